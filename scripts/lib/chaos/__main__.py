@@ -29,6 +29,7 @@ SCENARIOS = {
     "volume": "volume.run",
     "skew": "skew.run",
     "jobs": "jobs.run",
+    "job-failover": "job_failover.run",
 }
 
 

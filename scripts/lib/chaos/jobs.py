@@ -1,177 +1,162 @@
-"""Jobs enqueued at three nodes that are killed at random and come back: each acknowledged one is completed, once.
+"""Jobs are enqueued and done at random nodes while one node after another is killed, stopped or cut off.
 
-Producers and workers write down each acknowledgement. A request that fails is sent again, with the same idempotency key
-or lease, to the next node. A job that is delivered although its completion was acknowledged before is a fault.
+Every acknowledged job is completed, none is delivered after that, and only the victim answers with errors. There is one
+victim at a time: if the job partitions have not settled when the next fault is due, it waits for them.
 """
-import json
+import itertools
 import random
 import threading
 import time
-from dataclasses import dataclass, field
-from typing import Any
+from collections import Counter
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass
+from functools import partial
 
 from cluster import ClusterMember
-from http_client import BrokenAnswer, Connection
+from job_groups import wait_until_settled
+from network import Network
 from report import Target
 
 from chaos import results
-from chaos.results import Check, Failed
-from chaos.stage import Stage, say
+from chaos.job_clients import Client, Crew
+from chaos.job_ledger import Ledger, Outage
+from chaos.results import Check, NotShown
+from chaos.stage import Stage, network_fault, say
 
-JOBS, SHORT_JOBS = 100_000, 3_000
-BATCH = 50
+BATCH = 20
 QUEUES = [f"chaos-{number}" for number in range(12)]
-PRODUCERS, WORKERS = 5, 6
-# Between two kills, and until the node is started again.
-PAUSE_SECONDS, DOWN_SECONDS = (2.0, 6.0), (0.2, 3.0)
-# Leases that were lost with a node run out first.
-LEASE = "10s"
-END_SECONDS = 150
+WARM_UP_SECONDS = 0.5
+# Leases that were lost with a node have to run out first.
+END_SECONDS = 90
+
+# Takes a node away for so many seconds, and brings it back.
+Fault = Callable[[ClusterMember, float], None]
 
 
-@dataclass
-class Ledger:
-    """What the clients were told. Times are those of one monotonic clock."""
+@dataclass(frozen=True)
+class Form:
+    """The load goes on until there have been both so many jobs and so many faults."""
 
-    lock: threading.Lock = field(default_factory=threading.Lock)
-    acknowledged: set[int] = field(default_factory=set)
-    completed: dict[int, float] = field(default_factory=dict)
-    delivered: int = 0
-    faults: list[str] = field(default_factory=list)
-
-    def note_enqueued(self, serials: list[int]):
-        with self.lock:
-            self.acknowledged.update(serials)
-
-    def note_delivered(self, serial: int, asked: float):
-        with self.lock:
-            self.delivered += 1
-            if self.completed.get(serial, asked) < asked:
-                self.faults.append(f"job {serial} was delivered after its completion was acknowledged")
-
-    def note_completed(self, serial: int):
-        with self.lock:
-            self.completed.setdefault(serial, time.monotonic())
-
-    def missing(self) -> set[int]:
-        with self.lock:
-            return self.acknowledged - self.completed.keys()
+    jobs: int
+    jobs_per_second: int
+    faults_min: int
+    faults_max: int
+    period_seconds: float
+    # How long a victim is away: always long enough for an election.
+    away_seconds: tuple[float, float]
 
 
-class Client:
-    """Asks one node after the other until one answers."""
-
-    def __init__(self, nodes: list[ClusterMember], seed: int, end: threading.Event):
-        self.nodes, self.end = nodes, end
-        self.place = seed
-        self.connection: Connection | None = None
-
-    def post(self, path: str, body: dict[str, Any], key: str | None = None) -> Any | None:
-        """The answer; None if the test has ended first."""
-        headers = {"content-type": "application/json"} | ({"idempotency-key": key} if key else {})
-        while not self.end.is_set():
-            try:
-                if self.connection is None:
-                    node = self.nodes[self.place % len(self.nodes)]
-                    self.connection = Connection(node.port, timeout=20)
-                response = self.connection.request("POST", path, headers, json.dumps(body).encode())
-                if response.status in (200, 202):
-                    return response.json()
-                if response.status < 500:
-                    raise AssertionError(f"{path}: {response.status} {response.body[:500]!r}")
-            except (OSError, BrokenAnswer):
-                # Its node was killed.
-                pass
-            self.close()
-            self.place += 1
-            self.end.wait(0.05)
-        return None
-
-    def close(self):
-        if self.connection is not None:
-            self.connection.close()
-            self.connection = None
+FULL = Form(100_000, jobs_per_second=1_000, faults_min=15, faults_max=120, period_seconds=5, away_seconds=(1.0, 3.0))
+SHORT = Form(2_000, jobs_per_second=300, faults_min=3, faults_max=3, period_seconds=3, away_seconds=(1.0, 1.3))
 
 
-def produce(client: Client, ledger: Ledger, serials: range):
-    for start in range(serials.start, serials.stop, BATCH):
-        batch = list(range(start, min(start + BATCH, serials.stop)))
-        queue = QUEUES[start // BATCH % len(QUEUES)]
-        jobs = [{"type": "count", "queue": queue, "payload": serial, "timeout": LEASE} for serial in batch]
-        pending = {"jobs": jobs}
-        while (answer := client.post("/v1/jobs/batch", pending, key=f"batch-{start}")) is not None:
-            if all(result["status"] in (200, 202) for result in answer["results"]):
-                ledger.note_enqueued(batch)
-                break
+class Supply:
+    """Batches at a steady pace, each for whichever producer is free."""
 
+    def __init__(self, form: Form) -> None:
+        self.form = form
+        self.began = time.monotonic()
+        self.serials = itertools.count(0, BATCH)
+        self.faults_are_over = threading.Event()
 
-def work(client: Client, ledger: Ledger, name: str):
-    while not client.end.is_set():
-        asked = time.monotonic()
-        answer = client.post("/v1/lease", {"queues": QUEUES, "worker": name, "max": BATCH, "wait": "1s"})
-        jobs = answer["jobs"] if answer else []
-        for job in jobs:
-            ledger.note_delivered(job["payload"], asked)
-        settle(client, ledger, jobs)
-
-
-def settle(client: Client, ledger: Ledger, jobs: list[dict[str, Any]]):
-    while jobs:
-        settlements = [{"id": job["id"], "token": job["token"], "outcome": "complete"} for job in jobs]
-        answer = client.post("/v1/jobs/settle", {"settlements": settlements})
-        if answer is None:
-            return
-        statuses = [result["status"] for result in answer["results"]]
-        for job, status in zip(jobs, statuses, strict=True):
-            if status == 200:
-                ledger.note_completed(job["payload"])
-        # Another worker has it by now if the lease is lost.
-        jobs = [job for job, status in zip(jobs, statuses, strict=True) if status >= 500]
+    def produce(self, client: Client) -> None:
+        for first in self.serials:
+            if first >= self.form.jobs and self.faults_are_over.is_set():
+                return
+            sleep_until(self.began + first / self.form.jobs_per_second)
+            client.enqueue_batch(random.choice(QUEUES), range(first, first + BATCH))
 
 
 def run(is_short: bool) -> tuple[str, bool]:
-    count = SHORT_JOBS if is_short else JOBS
-    ledger, end, chance = Ledger(), threading.Event(), random.Random(1)
-    with Stage() as stage:
-        clients = [Client(stage.nodes, number, end) for number in range(PRODUCERS + WORKERS)]
-        share = count // PRODUCERS
-        shares = [range(number * share, (number + 1) * share) for number in range(PRODUCERS)]
-        producers = [threading.Thread(target=produce, args=(client, ledger, serials))
-                     for client, serials in zip(clients, shares, strict=False)]
-        workers = [threading.Thread(target=work, args=(client, ledger, f"worker-{number}"))
-                   for number, client in enumerate(clients[PRODUCERS:])]
-        began = time.monotonic()
-        for thread in producers + workers:
-            thread.start()
-        try:
-            kills = kill_while(stage, producers, chance)
-            enqueued = time.monotonic() - began
-            finished = stage.until(lambda: not ledger.missing(), "every acknowledged job completed", END_SECONDS)
-        finally:
-            end.set()
-            for thread in producers + workers:
-                thread.join()
-    for fault in ledger.faults[:12]:
-        say(f"  {fault}")
-    say(f"{len(ledger.acknowledged)} jobs acknowledged in {enqueued:.1f} s, {kills} kills")
+    form = SHORT if is_short else FULL
+    faults: dict[str, Fault] = {"killed": kill, "stopped": stop}
+    if (obstacle := network_fault()) is not None:
+        with Stage() as stage:
+            return play(stage, form, faults, NotShown("nodes that are cut off", obstacle))
+    with Network(3) as network, Stage(network) as stage:
+        return play(stage, form, faults | {"cut off": partial(cut_off, network, stage.nodes)})
+
+
+def play(stage: Stage, form: Form, faults: dict[str, Fault], *not_shown: NotShown) -> tuple[str, bool]:
+    wait_until_settled(stage.nodes)
+    ledger, supply = Ledger(), Supply(form)
+    # Clients that pick nodes at random soon all hang at a stopped one. Those with a home keep the survivors busy.
+    homes = [*stage.nodes, None, None, None]
+    with Crew(ledger) as crew:
+        producers = [crew.start(supply.produce, stage.nodes, home) for home in homes]
+        for home in homes:
+            crew.start(lambda client: client.work(QUEUES), stage.nodes, home)
+        kinds = inflict(stage, crew, form, faults)
+        supply.faults_are_over.set()
+        finished = stage.until(
+            lambda: all(task.done() for task in producers) and not ledger.missing() and are_queues_empty(stage),
+            "all queues empty after the last fault", END_SECONDS)
     checks: list[Check] = [
-        Target("jobs acknowledged", len(ledger.acknowledged), share * PRODUCERS),
-        Target("acknowledged jobs lost", len(ledger.missing()), 0, True),
-        Target("jobs delivered after their completion was acknowledged", len(ledger.faults), 0, True),
-        finished if isinstance(finished, Failed) else results.speed(finished, is_short)]
-    heading = (f"{PRODUCERS} producers and {WORKERS} workers at three nodes, {kills} kills at random; "
-               f"{ledger.delivered} deliveries, the last job acknowledged after {enqueued:.1f} s.")
+        Target("jobs acknowledged", len(ledger.acknowledged), form.jobs), *ledger.checks(), finished, *not_shown]
+    period = (ledger.outages[-1].began - ledger.outages[0].began) / (kinds.total() - 1)
+    counts = ", ".join(f"{kinds[kind]} {kind}" for kind in faults)
+    heading = (f"{len(ledger.acknowledged):,} jobs, {len(ledger.deliveries):,} deliveries; {kinds.total()} faults, one "
+               f"every {period:.1f} s (nodes: {counts}).")
     return results.told(checks, heading)
 
 
-def kill_while(stage: Stage, producers: list[threading.Thread], chance: random.Random) -> int:
-    """Kills one node after the other until all jobs are enqueued; each comes back. Returns how many."""
-    kills = 0
-    while kills == 0 or any(thread.is_alive() for thread in producers):
-        victim = chance.choice(stage.nodes)
-        time.sleep(chance.uniform(*PAUSE_SECONDS) if kills else 0.5)
-        victim.kill()
-        time.sleep(chance.uniform(*DOWN_SECONDS))
-        victim.start()
-        kills += 1
-    return kills
+def inflict(stage: Stage, crew: Crew, form: Form, faults: dict[str, Fault]) -> Counter[str]:
+    """Returns how many faults of each kind there were."""
+    ledger, chance = crew.ledger, random.Random(1)
+    kinds: Counter[str] = Counter()
+    due = time.monotonic() + WARM_UP_SECONDS
+    for kind in itertools.islice(shuffled_rounds(list(faults), chance), form.faults_max):
+        sleep_until(due)
+        victim, seconds = chance.choice(stage.nodes), chance.uniform(*form.away_seconds)
+        outage = Outage(victim.id, time.monotonic())
+        ledger.outages.append(outage)
+        faults[kind](victim, seconds)
+        wait_until_settled(stage.nodes)
+        outage.ended = time.monotonic()
+        kinds[kind] += 1
+        say(f"{victim.id} {kind} for {seconds:.1f} s, settled after {outage.ended - outage.began:.1f} s; so far "
+            f"{len(ledger.acknowledged):,} jobs and {len(ledger.errors_at_survivors())} errors at survivors")
+        crew.raise_failure()
+        if kinds.total() >= form.faults_min and len(ledger.acknowledged) >= form.jobs:
+            break
+        due = outage.began + form.period_seconds
+    return kinds
+
+
+def shuffled_rounds(kinds: list[str], chance: random.Random) -> Iterator[str]:
+    """In random order, but each kind once before any comes again."""
+    while True:
+        yield from chance.sample(kinds, len(kinds))
+
+
+def kill(victim: ClusterMember, seconds: float) -> None:
+    victim.kill()
+    time.sleep(seconds)
+    victim.start()
+
+
+def stop(victim: ClusterMember, seconds: float) -> None:
+    victim.pause()
+    time.sleep(seconds)
+    victim.resume()
+
+
+def cut_off(network: Network, nodes: list[ClusterMember], victim: ClusterMember, seconds: float) -> None:
+    """From the other nodes: clients still reach it."""
+    host = nodes.index(victim) + 1
+    others = [other for other in range(1, len(nodes) + 1) if other != host]
+    for other in others:
+        network.cut(host, other)
+    time.sleep(seconds)
+    for other in others:
+        network.heal(host, other)
+
+
+def are_queues_empty(stage: Stage) -> bool:
+    """A job whose completion was forgotten still counts as leased: the workers stay until it comes back."""
+    queues = stage.nodes[0].get("/v1/queues")["items"]
+    return not any(queue["counts"][state] for queue in queues for state in ("ready", "leased", "retrying"))
+
+
+def sleep_until(moment: float) -> None:
+    time.sleep(max(0, moment - time.monotonic()))
