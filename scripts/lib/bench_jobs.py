@@ -1,4 +1,6 @@
-"""Jobs on one node, synced to disk: enqueues beside beanstalkd and RQ, and what a long queue costs.
+"""Jobs on one node beside beanstalkd and RQ, what a long queue costs, and on three nodes beside RabbitMQ and NATS.
+
+This is the part about one node; bench_jobs_cluster.py has the other.
 
 The server has core 0 with all its threads, the load generator core 1. Every server syncs what it acknowledges: tribe as
 it always does, beanstalkd with `-b DIR -f 0`, Redis with `appendfsync always`. For RQ the load generator repeats the
@@ -6,43 +8,23 @@ commands that its own client sends for a job, so that Python is not what is meas
 """
 import argparse
 import json
-import random
-import subprocess
-import sys
-from dataclasses import dataclass
-from pathlib import Path
 
-import report
-from bench_http import CLIENT_CORE, SERVER_CORE
+import bench_jobs_cluster
+from bench_http import SERVER_CORE
 from cluster_node import ClusterNode
 from http_client import Connection
+from job_runs import CLIENTS, BenchmarkError, Load, payload, result_table, run
 from report import Target, median
-from servers import Redis, Server, pinned
+from servers import Redis, Server
 
-CLIENTS = 64
-PAYLOAD_BYTES = 1_024
 BATCH = 1_000
 FEW, MANY = 1_000, 1_000_000
-SOURCE = Path(__file__).parent / "job_load/job_load.c"
 # What job_load puts another id in the place of.
 ID_MARK = "JOB_ID__JOB_ID__JOB_ID__JOB_ID__JOB_"
 
 ENQUEUES_MIN = 10_000
 RATIO_MIN = 10 / 6
 COST_MAX = 1.5
-
-
-class BenchmarkError(Exception):
-    """A server or the load generator did not do what it should: its figures mean nothing."""
-
-
-@dataclass
-class Load:
-    rate: float
-    cpu_microseconds: float
-    busy: float
-    median_ms: float
-    p99_ms: float
 
 
 class Beanstalkd(Server):
@@ -56,9 +38,16 @@ def add_arguments(parser: argparse.ArgumentParser):
     parser.add_argument("--runs", type=int, default=3, help="rounds; the result is their median (3)")
     parser.add_argument("--seconds", type=float, default=5, help="of each run (5)")
     parser.add_argument("--many", type=int, default=MANY, help=f"jobs of the long queue ({MANY:,})")
+    parser.add_argument("--nodes", type=int, choices=(1, 3), help="only the part with so many nodes (both)")
 
 
 def measure(arguments: argparse.Namespace) -> tuple[str, list[Target]]:
+    parts = {1: measure_one_node, 3: bench_jobs_cluster.measure}
+    results = [part(arguments) for nodes, part in parts.items() if arguments.nodes in (None, nodes)]
+    return "\n\n".join(text for text, _ in results), [target for _, targets in results for target in targets]
+
+
+def measure_one_node(arguments: argparse.Namespace) -> tuple[str, list[Target]]:
     beside = measure_beside_others(arguments)
     lengths = measure_lengths(arguments)
     rates = {name: median([load.rate for load in loads]) for name, loads in beside.items()}
@@ -81,12 +70,12 @@ def measure_beside_others(arguments: argparse.Namespace) -> dict[str, list[Load]
         for name, make in servers.items():
             with make() as server:
                 content = recorded_enqueue(server.port) if name == "rq" else payload()
-                loads.setdefault(f"{name}, enqueue", []).append(run(server, name, "put", content, arguments.seconds))
+                loads.setdefault(f"{name}, enqueue", []).append(run([server], name, "put", content, arguments.seconds))
             # RQ's workers start a process for each job: their rate says nothing of the store.
             if name == "rq":
                 continue
             with make() as server:
-                loads.setdefault(f"{name}, life", []).append(run(server, name, "life", content, arguments.seconds))
+                loads.setdefault(f"{name}, life", []).append(run([server], name, "life", content, arguments.seconds))
     return loads
 
 
@@ -97,7 +86,7 @@ def measure_lengths(arguments: argparse.Namespace) -> dict[str, list[Load]]:
         with make_tribe() as tribe:
             fill(tribe, count)
             loads[f"{count:,} waiting"] = [
-                run(tribe, "tribe", "life", payload(), arguments.seconds) for _ in range(arguments.runs)]
+                run([tribe], "tribe", "life", payload(), arguments.seconds) for _ in range(arguments.runs)]
     return loads
 
 
@@ -109,12 +98,6 @@ def make_tribe() -> ClusterNode:
 
 def make_redis() -> Redis:
     return Redis(SERVER_CORE, {"appendonly": "yes", "appendfsync": "always"})
-
-
-def payload() -> bytes:
-    """JSON text that compresses as little as real payloads do: RQ's client compresses them."""
-    letters = random.Random(1)
-    return json.dumps("".join(letters.choices("abcdefghijklmnopqrstuvwxyz0123456789", k=PAYLOAD_BYTES - 2))).encode()
 
 
 def recorded_enqueue(port: int) -> bytes:
@@ -144,35 +127,3 @@ def fill(tribe: ClusterNode, count: int):
             answer = client.request("POST", "/v1/jobs/batch", {"Content-Type": "application/json"}, body)
             if answer.status != 202:
                 raise BenchmarkError(f"a batch is answered with {answer.status} {answer.body[:500]!r}")
-
-
-def run(server: Server, name: str, work: str, content: bytes, seconds: float) -> Load:
-    program, file = server.folder / "job_load", server.folder / "payload"
-    if not program.exists():
-        subprocess.run(["clang", "-O2", "-Wall", "-Wextra", "-Werror", "-o", program, SOURCE], check=True)
-    file.write_bytes(content)
-    command = [str(program), name, work, str(CLIENTS), str(seconds), str(server.port), str(file)]
-    before = server.cpu_seconds()
-    result = subprocess.run(
-        pinned(command, CLIENT_CORE), check=False, capture_output=True, text=True, timeout=seconds + 60)
-    cpu = server.cpu_seconds() - before
-    if result.returncode != 0:
-        raise BenchmarkError(f"{name}, {work}: {result.stderr}")
-    counted, measured, total, wrong, middle, p99 = map(float, result.stdout.split())
-    if wrong or not counted:
-        raise BenchmarkError(f"{name}, {work}: {wrong:.0f} wrong answers of {total:.0f}")
-    rate = counted / measured
-    load = Load(rate, cpu / total * 1e6, cpu / (total / rate), middle / 1_000, p99 / 1_000)
-    print(f"{name} {work}: {load.rate:,.0f}/s, {load.cpu_microseconds:.1f} µs, {load.busy:.2f} cores", file=sys.stderr)
-    return load
-
-
-def result_table(loads: dict[str, list[Load]]) -> str:
-    rows = []
-    for name, runs in loads.items():
-        rates = [load.rate for load in runs]
-        rows.append([
-            name, f"{median(rates):,.0f}", f"{min(rates):,.0f} to {max(rates):,.0f}",
-            f"{median([load.cpu_microseconds for load in runs]):.1f}", f"{median([load.busy for load in runs]):.2f}",
-            f"{median([load.median_ms for load in runs]):.2f}", f"{median([load.p99_ms for load in runs]):.2f}"])
-    return report.table(["", "jobs/s", "range", "CPU µs/job", "cores busy", "median ms", "p99 ms"], rows)

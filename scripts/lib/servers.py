@@ -66,6 +66,7 @@ class Server:
     """A running server. Use with `with`; what it prints is kept in two files of its folder."""
 
     name = "server"
+    start_seconds = START_SECONDS
 
     def __init__(self, cores: str | None = None):
         self.cores = cores
@@ -91,7 +92,7 @@ class Server:
                 pinned(self.command(), self.cores), stdin=subprocess.DEVNULL, stdout=output, stderr=errors,
                 env=self.environment(), start_new_session=True)
         try:
-            wait_until(self._is_ready_or_dead, f"{self.name} is ready", START_SECONDS)
+            wait_until(self._is_ready_or_dead, f"{self.name} is ready", self.start_seconds)
         except BaseException:
             self.kill()
             raise

@@ -1,11 +1,12 @@
 // The load generator of scripts/bench jobs: many clients, each with a connection of its own and one request under way,
 // on one thread with one epoll.
 //
-//     job_load SERVER WORK CLIENTS SECONDS PORT FILE
+//     job_load SERVER WORK CLIENTS SECONDS PORTS FILE
 //
-// SERVER is tribe, beanstalkd or rq; WORK is put (enqueue jobs) or life (enqueue a job, lease one, complete it, and so
-// on: the queue keeps its length). FILE has the payload: JSON text. For rq it has all bytes that its client sends for
-// one job, and MARK stands for the job's id, which is another one each time.
+// SERVER is tribe, beanstalkd, rq, rabbitmq or nats; WORK is put (enqueue jobs) or, for the first two, life (enqueue a
+// job, lease one, complete it, and so on: the queue keeps its length). PORTS are separated by commas, and clients take
+// them in turn. FILE has the payload: JSON text. For rq it has all bytes that its client sends for one job, and MARK
+// stands for the job's id, which is another one each time.
 //
 // A line of figures ends the run: jobs after the warm-up, seconds, jobs in all, answers that were not as they should,
 // and the latencies of the median and the 99th percentile in microseconds, of all requests of a job together.
@@ -23,6 +24,9 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "brokers.h"
+
+enum { PORTS_MAX = 16 };
 enum { CLIENTS_MAX = 1024, BUFFER = 1 << 16, FILE_MAX = 1 << 14, LATENCIES_MAX = 1000000, ID_LENGTH = 36 };
 static const uint64_t WARM_UP_NS = 500000000;
 // Where the id of a job stands in what RQ's client sends.
@@ -37,7 +41,9 @@ typedef struct {
     uint64_t started;
 } Client;
 
-static enum { TRIBE, BEANSTALKD, RQ } server;
+static enum { TRIBE, BEANSTALKD, RQ, BROKER } server;
+static const Broker *broker;
+static int ports[PORTS_MAX], port_count;
 static bool lives;
 static Client *clients;
 static char payload[FILE_MAX + 1];
@@ -62,6 +68,7 @@ static int connect_to(int port) {
     address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
     if (fd < 0 || connect(fd, (struct sockaddr *)&address, sizeof address) != 0) fail("connect");
     setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &one, sizeof one);
+    if (server == BROKER && !broker->open(fd)) fail("handshake");
     return fd;
 }
 
@@ -110,6 +117,7 @@ static void ask(Client *c) {
     case TRIBE: ask_tribe(c); break;
     case BEANSTALKD: ask_beanstalkd(c); break;
     case RQ: ask_redis(c); break;
+    case BROKER: c->request_length = broker->publish(c->fd, c->request, payload, payload_length); break;
     }
     if (write(c->fd, c->request, (size_t)c->request_length) != c->request_length) fail("write");
 }
@@ -168,6 +176,7 @@ static void copy_text(char *to, const char *answer, const char *name) {
 
 // False: the answer is not as it should be, or there was no job.
 static bool take_answer(Client *c, int length) {
+    if (server == BROKER) return broker->is_confirmation(c->in, length);
     if (server == RQ) return memmem(c->in, (size_t)length, "-", 1) != c->in && strstr(c->in, "\r\n-") == NULL;
     if (server == BEANSTALKD) {
         if (c->step == LEASE) return sscanf(c->in, "RESERVED %63s", c->id) == 1;
@@ -206,12 +215,26 @@ static int ascending(const void *a, const void *b) {
     return x < y ? -1 : x > y;
 }
 
+// Whether the client is done. Brokers also send what nobody has asked for, before or after an answer.
+static bool take_frames(Client *c) {
+    for (int length; (length = broker->frame_length(c->in, c->length)) > 0;) {
+        if (!broker->take_notice(c->fd, c->in)) {
+            if (!answered(c, length)) return true;
+            ask(c);
+        }
+        c->length -= length;
+        memmove(c->in, c->in + length, (size_t)c->length + 1);
+    }
+    return false;
+}
+
 // Whether the client is done.
 static bool receive(Client *c) {
     ssize_t got = read(c->fd, c->in + c->length, (size_t)(BUFFER - 1 - c->length));
     if (got <= 0) fail("the server has closed a connection");
     c->length += (int)got;
     c->in[c->length] = 0;
+    if (server == BROKER) return take_frames(c);
     int length = server == TRIBE ? http_length(c->in, c->length)
         : server == BEANSTALKD ? beanstalk_length(c->in, c->length) : redis_length(c->in, c->length);
     if (length == 0) return false;
@@ -223,13 +246,13 @@ static bool receive(Client *c) {
     return !goes_on;
 }
 
-static void run(double seconds, int port) {
+static void run(double seconds) {
     int epoll = epoll_create1(0), left = client_count;
+    for (int i = 0; i < client_count; i++) clients[i].fd = connect_to(ports[i % port_count]);
     begun = now_ns();
     ends = begun + WARM_UP_NS + (uint64_t)(seconds * 1e9);
     for (int i = 0; i < client_count; i++) {
         Client *c = &clients[i];
-        c->fd = connect_to(port);
         c->started = now_ns();
         struct epoll_event event = {.events = EPOLLIN, .data.u32 = (uint32_t)i};
         epoll_ctl(epoll, EPOLL_CTL_ADD, c->fd, &event);
@@ -239,7 +262,12 @@ static void run(double seconds, int port) {
         struct epoll_event events[CLIENTS_MAX];
         int count = epoll_wait(epoll, events, CLIENTS_MAX, 1000);
         if (count == 0 && now_ns() > ends + 10000000000u) fail("a server that does not answer");
-        for (int i = 0; i < count; i++) left -= receive(&clients[events[i].data.u32]);
+        for (int i = 0; i < count; i++) {
+            Client *c = &clients[events[i].data.u32];
+            if (!receive(c)) continue;
+            epoll_ctl(epoll, EPOLL_CTL_DEL, c->fd, NULL);
+            left--;
+        }
     }
 }
 
@@ -254,8 +282,13 @@ static void read_payload(const char *path) {
 }
 
 int main(int argc, char **argv) {
-    if (argc != 7) fail("usage: SERVER WORK CLIENTS SECONDS PORT FILE");
+    if (argc != 7) fail("usage: SERVER WORK CLIENTS SECONDS PORTS FILE");
     server = strcmp(argv[1], "tribe") == 0 ? TRIBE : strcmp(argv[1], "beanstalkd") == 0 ? BEANSTALKD : RQ;
+    broker = strcmp(argv[1], "rabbitmq") == 0 ? &rabbitmq : strcmp(argv[1], "nats") == 0 ? &nats : NULL;
+    if (broker != NULL) server = BROKER;
+    for (char *port = strtok(argv[5], ","); port != NULL && port_count < PORTS_MAX; port = strtok(NULL, ","))
+        ports[port_count++] = atoi(port);
+    if (port_count == 0) fail("no port");
     lives = strcmp(argv[2], "life") == 0;
     client_count = atoi(argv[3]);
     if (client_count < 1 || client_count > CLIENTS_MAX) fail("too many clients, or none");
@@ -264,7 +297,7 @@ int main(int argc, char **argv) {
     latencies = malloc(sizeof(uint32_t) * LATENCIES_MAX);
     if (clients == NULL || latencies == NULL) fail("memory");
     double seconds = atof(argv[4]);
-    run(seconds, atoi(argv[5]));
+    run(seconds);
     qsort(latencies, latency_count, sizeof *latencies, ascending);
     uint32_t p50 = latency_count ? latencies[latency_count / 2] : 0;
     uint32_t p99 = latency_count ? latencies[latency_count * 99 / 100] : 0;
