@@ -98,7 +98,7 @@ let package = Package(
         .target(
             name: "Simulator",
             dependencies: [
-                "Cluster", "Reactor", "TestSupport",
+                "Services", "Cluster", "Reactor", "TestSupport",
                 .product(name: "DequeModule", package: "swift-collections"),
                 .product(name: "HeapModule", package: "swift-collections"),
             ],
@@ -111,14 +111,6 @@ let package = Package(
                 .product(name: "ArgumentParser", package: "swift-argument-parser"),
             ],
             path: "Tests/Simulate",
-            swiftSettings: strict),
-        .executableTarget(
-            name: "MeasureJobs",
-            dependencies: [
-                "Services", "Cluster", "Reactor", "TestSupport",
-                .product(name: "ArgumentParser", package: "swift-argument-parser"),
-            ],
-            path: "Tests/MeasureJobs",
             swiftSettings: strict),
         .testTarget(name: "ReactorTests", dependencies: ["Reactor", "TestSupport"], swiftSettings: test),
         .testTarget(

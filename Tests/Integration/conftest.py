@@ -10,6 +10,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "scripts/lib"))
 import tokens  # noqa: E402
 from cluster import Cluster  # noqa: E402
 from http_client import Connection  # noqa: E402
+from job_groups import wait_until_settled  # noqa: E402
 from servers import Tribe, raise_descriptor_limit  # noqa: E402
 
 raise_descriptor_limit()
@@ -58,6 +59,7 @@ class ThreeNodes:
 
     def __init__(self):
         self.cluster = Cluster(3, settings={"cache": {"memory": "256MiB"}}).start()
+        wait_until_settled(self.cluster.nodes)
         self.port = self.cluster["n1"].port
         self.resp_port = self.cluster["n2"].entry["resp"]
 

@@ -1,11 +1,12 @@
-"""Jobs on three nodes: enqueued at any node, leased at any other, and still there when a killed node returns."""
+"""Jobs on three nodes: enqueued at any node, leased at any other, and still there when a node is killed."""
 import json
 import time
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from cluster import Cluster
+from cluster import Cluster, tribe
 from http_client import Connection
+from job_groups import groups, wait_until_settled
 from waiting import wait_until
 
 QUEUES = [f"queue-{number}" for number in range(12)]
@@ -15,7 +16,8 @@ QUEUES = [f"queue-{number}" for number in range(12)]
 def cluster():
     cluster = Cluster(3, settings={"loops": 1})
     try:
-        yield cluster.start()
+        wait_until_settled(cluster.start().nodes)
+        yield cluster
     finally:
         cluster.end()
 
@@ -70,18 +72,39 @@ def test_what_was_acknowledged_survives_a_killed_leader_and_what_was_settled_sta
         assert complete(first, job) == 200
     kept = {enqueue(first, queue, "kept") for queue in QUEUES}
     victim.kill()
-    cluster.wait_until_seen(victim.id, "unreachable", by=cluster.others(victim))
-    answers = [post(first, "/v1/jobs", {"type": "t", "queue": queue, "payload": 1}) for queue in QUEUES]
-    refused = [answer.json() for answer in answers if answer.status != 202]
-    assert refused and all(answer["code"] == "no_quorum" for answer in refused)
-    assert len(refused) < len(QUEUES), "queues of other nodes go on"
-    victim.start()
-    cluster.wait_until_well()
-    found: set[str] = set()
+    kept |= {enqueue(first, queue, "new") for queue in QUEUES}
+    assert {job["id"] for queue in QUEUES for job in lease(first, queue)} == kept
+    assert {first.get(f"/v1/jobs/{job}")["state"] for job in done} == {"completed"}
+    table = tribe("partitions", "--url", first.url).stdout
+    assert table.count("at-risk") == 16 and "n1,n2,n3" in table and "n2: it can't be reached" in table
+    assert any(copy["behind"] for group in groups(first) for copy in group["copies"] if copy["node"] == victim.id)
 
-    def finds_all() -> bool:
-        found.update(job["id"] for queue in QUEUES for job in lease(first, queue))
-        return kept <= found
 
-    wait_until(finds_all, "every job that was acknowledged is leased", 20)
-    assert not found & set(done)
+def test_waiting_workers_get_their_jobs_from_the_next_leader(cluster):
+    first, victim, _ = cluster.nodes
+    wanted = [[queue] for queue in QUEUES] + [[f"{queue}-{part}" for part in "abcd"] for queue in QUEUES]
+    with ThreadPoolExecutor(len(wanted)) as pool:
+        workers = [pool.submit(lease, first, *queues, wait="30s") for queues in wanted]
+        wait_until(lambda: sum(map(waiting_workers, cluster.nodes)) == 5 * len(QUEUES), "all workers wait")
+        victim.kill()
+        ids = [[enqueue(first, queues[-1], 1)] for queues in wanted]
+        assert [[job["id"] for job in worker.result()] for worker in workers] == ids
+
+
+def waiting_workers(node) -> int:
+    with Connection(node.port) as client:
+        lines = client.request("GET", "/metrics").body.decode().splitlines()
+    return sum(int(line.split()[-1]) for line in lines if line.startswith("tribe_jobs_waiting_workers"))
+
+
+def test_without_a_majority_queues_wait_and_say_for_whom(cluster):
+    first, second, third = cluster.nodes
+    kept = {enqueue(first, queue, "kept") for queue in QUEUES}
+    second.kill()
+    third.kill()
+    wait_until(lambda: {group["state"] for group in groups(first)} == {"no-quorum"}, "the outage is known", 30)
+    problem = post(first, "/v1/jobs", {"type": "t"}).json()
+    assert problem["code"] == "no_quorum" and "n2, n3 cannot be reached" in problem["detail"]
+    third.start()
+    wait_until(lambda: all(group["leader"] for group in groups(first)), "two nodes elect leaders", 30)
+    assert {job["id"] for queue in QUEUES for job in lease(first, queue)} == kept

@@ -5,6 +5,7 @@ import threading
 from pathlib import Path
 
 import pytest
+from cluster import tribe
 from cluster_node import ClusterNode
 from http_client import BrokenAnswer, Connection
 from waiting import wait_until
@@ -26,6 +27,10 @@ def post(connection: Connection, path: str, **body):
 def enqueue(node: ClusterNode):
     with Connection(node.http_port) as connection:
         return post(connection, "/v1/jobs", queue="mail", type="send", payload="x" * 500)
+
+
+def jobs(node: ClusterNode, *words: str):
+    return tribe("jobs", *words, "--url", f"http://127.0.0.1:{node.http_port}")
 
 
 def lease_all(node: ClusterNode) -> list[str]:
@@ -83,8 +88,34 @@ def test_a_damaged_file_is_set_aside_until_an_operator_begins_anew(node):
         node.stop()
         assert damaged.exists() and not file.exists()
 
-    file.touch(0o600)
     node.start()
+    assert enqueue(node).status == 503
+    assert jobs(node, "recover", "n1", "--accept-loss").returncode == 0
     assert enqueue(node).status == 202
     assert len(lease_all(node)) == 1
     assert damaged.exists()
+
+
+def test_salvage_keeps_the_jobs_around_damaged_pages(node):
+    ids = [enqueue(node).json()["id"] for _ in range(300)]
+    assert "no damaged file" in jobs(node, "salvage").stderr
+    node.stop()
+    [file] = node.data.glob("jobs-*.sqlite")
+    content = bytearray(file.read_bytes())
+    with_payloads = [start for start in range(0, len(content), PAGE) if b"x" * 500 in content[start:start + PAGE]]
+    gone = 0
+    for start in (with_payloads[10], with_payloads[25]):
+        gone += content[start:start + PAGE].count(b"x" * 500)
+        content[start:start + PAGE] = b"\xee" * PAGE
+    file.write_bytes(content)
+    node.start()
+    with Connection(node.http_port) as connection:
+        problem = post(connection, "/v1/queues/mail/lease", max=500).json()
+    assert problem["code"] == "storage_failed" and "tribe jobs salvage" in problem["detail"]
+    done = jobs(node, "salvage")
+    assert done.stdout == f"{len(ids) - gone} jobs salvaged, {gone} lost\n", done.stderr
+    leased = lease_all(node)
+    assert len(leased) == len(ids) - gone and set(leased) < set(ids)
+    with Connection(node.http_port) as connection:
+        assert {connection.request("GET", f"/v1/jobs/{job}").json()["state"] for job in {*ids} - {*leased}} == {"dead"}
+    assert Path(f"{file}.damaged").read_bytes() == content

@@ -1,11 +1,9 @@
 """Jobs go on without a node that never came, and without what was on a lost disk, once an operator says so."""
 import shutil
-import sqlite3
-from contextlib import closing
-from pathlib import Path
 
 import pytest
 from cluster import Cluster, tribe
+from job_groups import groups, wait_until_settled
 from test_cluster_jobs import QUEUES, enqueue, lease, post
 from waiting import wait_until
 
@@ -45,16 +43,6 @@ def payloads(node) -> dict[str, set]:
     return {queue: {job["payload"] for job in lease(node, queue)} for queue in QUEUES}
 
 
-def files(node) -> list[Path]:
-    return sorted((node.folder / "data").glob("jobs-*.sqlite"))
-
-
-def queues(file: Path) -> set[str]:
-    """Of the file of a partition that no node uses."""
-    with closing(sqlite3.connect(file)) as database:
-        return {name for name, in database.execute("SELECT name FROM queues")}
-
-
 def test_jobs_begin_without_a_node_that_never_came_when_an_operator_says_so(cluster):
     first, second, absent = cluster.nodes
     for node in (first, second):
@@ -76,74 +64,45 @@ def test_jobs_begin_without_a_node_that_never_came_when_an_operator_says_so(clus
     assert all(found == {"new"} for found in payloads(absent).values())
 
 
-def test_a_node_with_a_wiped_disk_begins_its_queues_anew_and_the_others_lose_nothing(cluster):
-    first, second, victim = cluster.start().nodes
-    for queue in QUEUES:
-        enqueue(first, queue, "old")
-    assert "none of its jobs are lost" in run(first, "recover", "n3", "--accept-loss").stderr
-    victim.kill()
-    shutil.rmtree(victim.folder / "data")
-    victim.start()
-    cluster.wait_until_well()
-    wait_until(lambda: any(try_to_enqueue(first, queue).status == 503 for queue in QUEUES), "the loss is known")
-    for node in cluster.nodes:
-        answers = {queue: try_to_enqueue(node, queue) for queue in QUEUES}
-        lost = {queue for queue, answer in answers.items() if answer.status != 202}
-        assert lost and len(lost) < len(QUEUES)
-        for queue in lost:
-            problem = answers[queue].json()
-            assert problem["code"] == "storage_failed"
-            assert "tribe jobs recover n3 --accept-loss" in problem["detail"]
-    assert "say --accept-loss" in run(first, "recover", "n3").stderr
-    recover(second, "n3")
-    all_take_jobs(cluster)
-    for queue, found in payloads(first).items():
-        assert found == ({"new"} if queue in lost else {"old", "new"})
-
-
-def test_others_take_over_for_a_node_that_is_gone_and_its_old_jobs_stay_unused_when_it_returns(cluster):
-    first, second, victim = cluster.start().nodes
-    for queue in QUEUES:
-        enqueue(first, queue, "old")
-    victim.kill()
-    cluster.wait_until_seen("n3", "unreachable", by=[first, second])
-    recover(first, "n3")
-    all_take_jobs(cluster)
-    victim.start()
-    cluster.wait_until_well()
-    wait_until(lambda: any("are not used" in line["message"] for line in victim.log()), "it names the old files")
-    found = payloads(victim)
-    assert {"new"} in found.values() and {"old", "new"} in found.values()
-    # Who has taken them over is lost too. They come back to the first, whose old file still does not count.
-    (name, *_) = (file.name for file in files(victim))
-    heir = next(node for node in (first, second) if (node.folder / "data" / name).exists())
-    heir.kill()
-    cluster.wait_until_seen(heir.id, "unreachable", by=cluster.others(heir))
-    recover(victim, heir.id)
-    all_take_jobs(cluster)
-    assert (victim.folder / "data" / f"{name}.given-up").exists()
-    taken_back = queues(victim.folder / "data" / f"{name}.given-up")
-    found = payloads(victim)
-    assert taken_back and all(found[queue] == {"new"} for queue in taken_back)
-
-
-def test_a_missing_file_costs_its_own_queues_alone(cluster):
-    cluster.start()
+def fill(cluster):
+    wait_until_settled(cluster.nodes)
     for queue in QUEUES:
         enqueue(cluster.nodes[0], queue, "old")
-    victim = max(cluster.nodes, key=lambda node: len(files(node)))
+    for node in cluster.nodes:
+        wait_until(lambda node=node: not any(copy["behind"] for group in groups(node) for copy in group["copies"]),
+                   "all copies are complete")
+
+
+def test_the_survivor_of_two_nodes_goes_on_with_its_copies_and_the_other_joins_it_later(start_cluster):
+    cluster = start_cluster(2)
+    survivor, victim = cluster.nodes
+    fill(cluster)
+    assert "nothing to recover" in run(survivor, "recover", "n2", "--accept-loss").stderr
     victim.kill()
-    missing, *others = files(victim)
-    assert others
-    lost = queues(missing)
-    for file in missing.parent.glob(missing.name + "*"):
-        file.unlink()
-    victim.start()
-    cluster.wait_until_well()
-    other = cluster.others(victim)[0]
-    problem = try_to_enqueue(other, min(lost)).json()
-    assert problem["code"] == "storage_failed" and "tribe jobs recover" in problem["detail"]
-    recover(other, victim.id)
+    cluster.wait_until_seen("n2", "unreachable", by=[survivor])
+    refused = [answer.json() for queue in QUEUES if (answer := try_to_enqueue(survivor, queue)).status != 202]
+    assert 0 < len(refused) < len(QUEUES)
+    assert all("tribe jobs recover n2 --accept-loss" in problem["detail"] for problem in refused)
+    assert "say --accept-loss" in run(survivor, "recover", "n2").stderr
+    recover(survivor, "n2")
     all_take_jobs(cluster)
-    for queue, found in payloads(other).items():
-        assert found == ({"new"} if queue in lost else {"old", "new"})
+    victim.start()
+    wait_until_settled(cluster.nodes)
+    assert any("are not used" in line["message"] for line in victim.log())
+    assert list((victim.folder / "data").glob("*.given-up"))
+    assert all(found == {"old", "new"} for found in payloads(victim).values())
+
+
+def test_the_last_of_three_copies_is_enough_to_recover(cluster):
+    last, wiped, gone = cluster.start().nodes
+    fill(cluster)
+    wiped.kill()
+    gone.kill()
+    shutil.rmtree(wiped.folder / "data")
+    wiped.start()
+    cluster.wait_until_seen("n2", "alive", by=[last])
+    wait_until(lambda: {group["state"] for group in groups(wiped)} == {"no-quorum"}, "the outage is known", 30)
+    assert "also waiting for n2" in run(wiped, "recover", "n3", "--accept-loss").stderr
+    recover(wiped, "n2", "n3")
+    all_take_jobs(cluster)
+    assert all(found == {"old", "new"} for found in payloads(wiped).values())

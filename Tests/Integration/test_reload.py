@@ -128,10 +128,13 @@ def test_settings_that_do_nothing_yet_are_warned_of(start):
     node = start({"jobReplicas": 3})
     def warnings() -> list[str]:
         return [line["key"] for line in logged(node, "setting is not in force yet") if line["level"] == "warning"]
-    assert warnings() == ["jobReplicas"]
+    assert warnings() == []
     node.change(jobs={"push": {"allow": ["10.0.0.0/8"]}})
     assert reload(node).returncode == 0
-    assert warnings() == ["jobReplicas", "jobs.push.allow"]
+    assert warnings() == ["jobs.push.allow"]
+    assert node.stop() == 0
+    node.start()
+    wait_until(lambda: warnings() == ["jobs.push.allow"], "a start warns too")
 
 
 def test_a_reload_of_what_is_in_force_is_no_fault(start):

@@ -1,20 +1,17 @@
-/// Which node leads each job partition. All nodes of a cluster keep the same record of it on their disks.
+/// Where the log of each job partition begins. All nodes of a cluster keep the same record of it on their disks.
 package struct JobPlane: Hashable, Sendable {
     package struct Partition: Hashable, Sendable {
         /// Random: a partition that is begun anew has another log.
         package let log: UInt64
-        package let leader: NodeID
-        /// Of the leader's data directory. A node that was wiped has lost the partition.
-        package let uid: NodeUID
+        /// The first voter, and the only one that may make the first file. Others join it (Job rule 2).
+        package let founder: RaftMember
 
-        package init(log: UInt64, leader: NodeID, uid: NodeUID) {
-            (self.log, self.leader, self.uid) = (log, leader, uid)
-        }
+        package init(log: UInt64, founder: RaftMember) { (self.log, self.founder) = (log, founder) }
     }
 
     /// Random: jobs begin once in the life of a cluster.
     package let id: UInt64
-    /// Rises when partitions get other leaders, and with each attempt to begin.
+    /// Rises when partitions begin anew, and with each attempt to begin.
     package let revision: UInt32
     package let partitions: [Partition]
 
@@ -22,15 +19,7 @@ package struct JobPlane: Hashable, Sendable {
         (self.id, self.revision, self.partitions) = (id, revision, partitions)
     }
 
-    package var leaders: [NodeID] { partitions.map(\.leader) }
-
-    /// The partitions that `node` leads and has not lost.
-    package func led(by node: PeerIdentity) -> [JobPartitionID] {
-        JobPartitionID.first(partitions.count).filter {
-            let partition = partitions[Int($0.rawValue)]
-            return partition.leader == node.id && partition.uid == node.uid
-        }
-    }
+    package subscript(id: JobPartitionID) -> Partition { partitions[Int(id.rawValue)] }
 }
 
 extension WireWriter {
@@ -40,9 +29,7 @@ extension WireWriter {
         append(UInt16(plane.partitions.count))
         for partition in plane.partitions {
             append(partition.log)
-            append(partition.leader)
-            append(partition.uid.high)
-            append(partition.uid.low)
+            append(partition.founder)
         }
     }
 }
@@ -54,10 +41,7 @@ extension WireReader {
         guard 1...JobPartitionID.countMax ~= count else { throw .invalid }
         var partitions: [JobPlane.Partition] = []
         for _ in 0..<count {
-            let log: UInt64 = try number()
-            let leader = try nodeID()
-            partitions.append(
-                JobPlane.Partition(log: log, leader: leader, uid: NodeUID(high: try number(), low: try number())))
+            partitions.append(JobPlane.Partition(log: try number(), founder: try raftMember()))
         }
         return JobPlane(id: id, revision: revision, partitions: partitions)
     }
@@ -71,17 +55,11 @@ package enum JobPlaneQuestion: Hashable, Sendable {
     case agree(JobPlane, roster: RosterMark)
     /// "All have agreed to it."
     case begun(JobPlane)
-    /// "How many jobs do you keep that have not ended well?"
-    case jobs
-    /// "Of which partitions that you lead have you lost the jobs?"
-    case lost
 
     private enum Kind: UInt8 {
         case know = 1
         case agree = 2
         case begun = 3
-        case jobs = 4
-        case lost = 5
     }
 
     package var bytes: [UInt8] {
@@ -98,8 +76,6 @@ package enum JobPlaneQuestion: Hashable, Sendable {
         case .begun(let plane):
             writer.append(Kind.begun.rawValue)
             writer.append(plane)
-        case .jobs: writer.append(Kind.jobs.rawValue)
-        case .lost: writer.append(Kind.lost.rawValue)
         }
         return writer.bytes
     }
@@ -107,8 +83,6 @@ package enum JobPlaneQuestion: Hashable, Sendable {
     package init(reading bytes: Span<UInt8>) throws(WireFault) {
         var reader = WireReader(bytes)
         switch try reader.word(Kind.self) {
-        case .jobs: self = .jobs
-        case .lost: self = .lost
         case .know: self = .know(above: try reader.number())
         case .agree:
             let roster = RosterMark(generation: Int(try reader.number(UInt32.self)), hash: try reader.number())
@@ -128,16 +102,12 @@ package enum JobPlaneAnswer: Hashable, Sendable {
     case begun(JobPlane)
     /// It has agreed to another record of this revision.
     case promised(UInt32)
-    case jobs(UInt64)
-    case lost([JobPartitionID])
 
     private enum Kind: UInt8 {
         case no = 1
         case agreed = 2
         case begun = 3
         case promised = 4
-        case jobs = 5
-        case lost = 6
     }
 
     package var bytes: [UInt8] {
@@ -151,13 +121,6 @@ package enum JobPlaneAnswer: Hashable, Sendable {
         case .promised(let revision):
             writer.append(Kind.promised.rawValue)
             writer.append(revision)
-        case .jobs(let count):
-            writer.append(Kind.jobs.rawValue)
-            writer.append(count)
-        case .lost(let partitions):
-            writer.append(Kind.lost.rawValue)
-            writer.append(UInt16(partitions.count))
-            for partition in partitions { writer.append(partition.rawValue) }
         }
         return writer.bytes
     }
@@ -165,19 +128,10 @@ package enum JobPlaneAnswer: Hashable, Sendable {
     package init(reading bytes: Span<UInt8>) throws(WireFault) {
         var reader = WireReader(bytes)
         switch try reader.word(Kind.self) {
-        case .jobs: self = .jobs(try reader.number())
         case .no: self = .no
         case .agreed: self = .agreed
         case .begun: self = .begun(try reader.jobPlane())
         case .promised: self = .promised(try reader.number())
-        case .lost:
-            var partitions: [JobPartitionID] = []
-            for _ in 0..<Int(try reader.number(UInt16.self)) {
-                let partition: UInt16 = try reader.number()
-                guard partition < JobPartitionID.countMax else { throw .invalid }
-                partitions.append(JobPartitionID(rawValue: partition))
-            }
-            self = .lost(partitions)
         }
         try reader.finish()
     }

@@ -1,25 +1,15 @@
 // The requests of this node about jobs, on their way to the nodes that lead the partitions.
 //
 // A request is answered once. Until then it is sent again whenever its answer may have been lost: the leader knows it
-// by its id and does nothing twice (Job rule 5). While a leader is suspect, or has no link yet, requests wait; once it
-// is unreachable they end, and say whether the change may have been made (rule 8). Patient ones, which are leases of
-// workers that wait for work, are kept until their time is over, so that no worker idles after its leader's return
-// (rule 30).
-
-/// How this node can reach another one.
-package enum JobPeerStanding: Hashable, Sendable {
-    /// It can be written to. This node itself always can.
-    case linked
-    /// It is there, or may soon be.
-    case awaited
-    case unreachable
-}
+// by its id and does nothing twice (Job rule 5). While a leader is elected, requests wait; once a majority is
+// unreachable they end, and say whether the change may have been made (rule 8). Patient ones, which are leases of
+// workers that wait for work, are kept until their time is over, so that no worker idles after an outage (rule 30).
 
 /// What became of a request.
 package enum JobRequestEnd: Hashable, Sendable {
     /// `mayStand`: the leader may have done what it was asked for.
-    case unavailable(leader: NodeID, mayStand: Bool)
-    case late(leader: NodeID?, mayStand: Bool)
+    case unavailable(JobOutage, mayStand: Bool)
+    case late(mayStand: Bool)
     case full
 }
 
@@ -46,8 +36,7 @@ package struct JobRequestTable: Sendable {
 
     private var requests: [UInt64: Request] = [:]
     /// By partition; none: jobs have not begun.
-    private var leaders: [NodeID] = []
-    private var standings: [NodeID: JobPeerStanding] = [:]
+    package private(set) var routes: [JobRoute] = []
     private var bytes = 0
     private var outbox: [JobRequestDirective] = []
     /// When what waits is to be tried again.
@@ -63,11 +52,9 @@ package struct JobRequestTable: Sendable {
 
     package var isEmpty: Bool { requests.isEmpty }
 
-    package func leader(of partition: JobPartitionID) -> NodeID? {
-        Int(partition.rawValue) < leaders.count ? leaders[Int(partition.rawValue)] : nil
+    package func route(of partition: JobPartitionID) -> JobRoute {
+        Int(partition.rawValue) < routes.count ? routes[Int(partition.rawValue)] : .awaited
     }
-
-    package func standing(of node: NodeID) -> JobPeerStanding { standings[node] ?? .awaited }
 }
 
 // MARK: - Requests
@@ -90,15 +77,24 @@ extension JobRequestTable {
         return takeOutbox()
     }
 
-    /// The leader has answered. False: nobody waits for that any more.
-    package mutating func answered(_ number: UInt64) -> Bool { remove(number) != nil }
+    /// A node has answered. False: nobody waits for that, or the request has gone on to the next leader.
+    package mutating func answered(_ number: UInt64, by node: NodeID) -> Bool {
+        requests[number]?.sentTo ?? node == node && remove(number) != nil
+    }
+
+    /// The node doesn't lead, or has stopped leading with the request in its log.
+    package mutating func turnedDown(_ number: UInt64, by node: NodeID, at now: UInt64) {
+        guard requests[number]?.sentTo == node else { return }
+        takeBack(number)
+        retryAt = retryAt ?? now + Self.retryTime
+    }
 
     /// Its caller waits no longer.
     package mutating func withdraw(_ number: UInt64) -> [JobRequestDirective] {
         remove(number)?.sentTo.map { [.recall(number, from: $0)] } ?? []
     }
 
-    /// It did not leave, or the other node would not take it.
+    /// It did not leave.
     package mutating func unsent(_ number: UInt64, at now: UInt64) {
         guard requests[number] != nil else { return }
         requests[number]?.sentTo = nil
@@ -118,16 +114,14 @@ extension JobRequestTable {
 
     /// Sends a request that waits, if its leader can be reached.
     private mutating func push(_ number: UInt64) {
-        guard let request = requests[number], request.sentTo == nil, let leader = leader(of: request.partition) else {
-            return
-        }
-        switch standing(of: leader) {
-        case .linked:
+        guard let request = requests[number], request.sentTo == nil else { return }
+        switch route(of: request.partition) {
+        case .leader(let leader):
             requests[number]?.sentTo = leader
             outbox.append(.send(number, to: leader))
         case .awaited: break
-        case .unreachable:
-            if !request.isPatient { end(number, .unavailable(leader: leader, mayStand: request.mayStand)) }
+        case .blocked(let outage):
+            if !request.isPatient { end(number, .unavailable(outage, mayStand: request.mayStand)) }
         }
     }
 
@@ -144,16 +138,11 @@ extension JobRequestTable {
 // MARK: - What happens meanwhile
 
 extension JobRequestTable {
-    /// Leaders or members are others from now on.
-    package mutating func changed(
-        leaders: [NodeID], standings: [NodeID: JobPeerStanding]
-    ) -> [JobRequestDirective] {
-        guard leaders != self.leaders || standings != self.standings else { return [] }
-        (self.leaders, self.standings) = (leaders, standings)
-        for (number, request) in requests {
-            guard let node = request.sentTo else { continue }
-            // A link that is down has lost what was on it; a leader that was replaced no longer answers.
-            if standing(of: node) != .linked || node != leader(of: request.partition) { takeBack(number) }
+    package mutating func changed(_ routes: [JobRoute]) -> [JobRequestDirective] {
+        guard routes != self.routes else { return [] }
+        self.routes = routes
+        for (number, request) in requests where request.sentTo != nil {
+            if request.sentTo != route(of: request.partition).leader { takeBack(number) }
         }
         pushAll()
         return takeOutbox()
@@ -176,7 +165,11 @@ extension JobRequestTable {
             guard let request = requests[number] else { continue }
             if let node = request.sentTo { outbox.append(.recall(number, from: node)) }
             let mayStand = request.mayStand || request.sentTo != nil
-            end(number, .late(leader: leader(of: request.partition), mayStand: mayStand))
+            if case .blocked(let outage) = route(of: request.partition) {
+                end(number, .unavailable(outage, mayStand: mayStand))
+            } else {
+                end(number, .late(mayStand: mayStand))
+            }
         }
         if let retryAt, retryAt <= now {
             self.retryAt = nil

@@ -69,7 +69,7 @@ package enum FrameType: UInt8, CaseIterable, Sendable {
     case jobs = 15
 
     /// The first version of the protocol that has it. A peer that speaks an older one would close the link.
-    package var versionMin: UInt16 { self == .jobs ? 2 : 1 }
+    package var versionMin: UInt16 { self == .jobs ? 3 : 1 }
 
     /// Whether a message that does not leave is handed back to its sender.
     package var isHandedBack: Bool { self == .exchange || self == .jobs }

@@ -26,8 +26,8 @@ package struct Hello: Hashable, Sendable {
         self.roster = roster
     }
 
-    /// Those that this program speaks. Version 2 has frames of the type `jobs`.
-    package static let versionsSpoken: ClosedRange<UInt16> = 1...2
+    /// Those that this program speaks. Version 3 has frames of the type `jobs`; those of 2 were never released.
+    package static let versionsSpoken: ClosedRange<UInt16> = 1...3
 
     /// Nobody could dial for long beyond this.
     private static let roundMax = UInt32.max / 2

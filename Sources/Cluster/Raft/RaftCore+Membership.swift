@@ -6,6 +6,7 @@ extension RaftCore {
     /// Says which members the group should have. Every member may be told; only a leader acts on it.
     package mutating func adopt(_ target: RaftTarget?, at now: UInt64) {
         self.now = now
+        if target?.leader != self.target?.leader { leadership.transferAgainAt = 0 }
         self.target = target
     }
 
@@ -13,7 +14,39 @@ extension RaftCore {
     package var followers: [RaftProgress] { leadership.followers }
 
     /// On how many disks the entry is, as far as a leader knows.
-    package func copies(of index: LogIndex) -> Int { members.all.count { match($0) >= index } }
+    package func copies(of index: LogIndex) -> Int {
+        leadership.followers.count { $0.match >= index } + (writes.synced >= index ? 1 : 0)
+    }
+
+    /// How many of the leader's entries a member lacks.
+    package func behind(_ member: RaftMember) -> UInt64 { log.lastIndex.rawValue - match(member).rawValue }
+
+    /// It leads, and no change of the members is under way.
+    package var isSettled: Bool { role == .leader && membersRecords.count == 1 && committed >= leadership.firstIndex }
+
+    /// Whether new entries reach any follower.
+    package var hasLiveFollower: Bool {
+        leadership.followers.contains { $0.phase == .replicating && $0.isActive(at: now, settings) }
+    }
+
+    /// Whether this follower has answered lately.
+    package func hears(_ member: RaftMember) -> Bool {
+        leadership.followers.contains { $0.member == member && $0.isActive(at: now, settings) }
+    }
+
+    /// A member has no store: it is new, or its file was damaged. A voter has forgotten its votes with the file, so it
+    /// counts for nothing until it is a learner; only then does it get a snapshot (Job rule 39).
+    package mutating func lacksCopy(_ member: RaftMember, at now: UInt64) {
+        self.now = now
+        guard let place = leadership.place(of: member) else { return }
+        leadership.followers[place].loseAll()
+        guard isSettled, members.learners.contains(member) else { return }
+        leadership.followers[place].forgiveLoss()
+        leadership.followers[place].heard(0, at: now)
+        guard leadership.followers[place].phase != .snapshot else { return }
+        leadership.followers[place].beginSnapshot()
+        work.snapshots.append(member)
+    }
 
     /// The leader's followers are the members that count now.
     mutating func noteMembers() {
@@ -31,7 +64,7 @@ extension RaftCore {
 
     /// Makes the next change that leads to the target, if one can be made now.
     mutating func pursueTarget() {
-        guard leadership.transfer == nil, membersRecords.count == 1, committed >= leadership.firstIndex else { return }
+        guard leadership.transfer == nil, isSettled else { return }
         let caughtUp = Set(leadership.followers.filter(isCaughtUp).map(\.member))
         for place in leadership.followers.indices where !members.voters.contains(leadership.followers[place].member) {
             leadership.followers[place].forgiveLoss()

@@ -247,7 +247,7 @@ extension RaftCore {
     /// Applied entries up to here are no longer needed: all members that are present have them.
     package var releasable: LogIndex {
         guard role == .leader else { return min(released, committed) }
-        let present = leadership.followers.filter { $0.isActive(at: now, settings) }
+        let present = leadership.followers.filter { now < $0.heardAt + settings.absenceMax }
         return present.map(\.match).reduce(committed, min)
     }
 

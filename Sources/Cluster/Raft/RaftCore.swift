@@ -150,7 +150,13 @@ extension RaftCore {
         if let place = leadership.place(of: member) { leadership.followers[place].restart() }
         guard role == .follower, following.leader == member, isReset else { return }
         following.heardAt = nil
-        electionAt = min(electionAt, now + draw(0...settings.resetWaitMax))
+        // All followers learn of it at once. They take turns, as random waits this short would often split the vote.
+        let heirs = members.voters.filter { $0 != member }
+        guard let place = heirs.firstIndex(of: own) else { return }
+        let turn = (UInt64(place) + logID % UInt64(heirs.count)) % UInt64(heirs.count)
+        let first = settings.resetWaitMax / 10
+        let wait = first + (settings.resetWaitMax - first) * turn / UInt64(max(heirs.count - 1, 1))
+        electionAt = min(electionAt, now + wait)
     }
 }
 

@@ -51,7 +51,7 @@ extension RaftMessage {
     package init(reading bytes: Span<UInt8>) throws(WireFault) {
         var reader = WireReader(bytes)
         log = try reader.number()
-        term = Term(rawValue: try reader.number())
+        term = try reader.term()
         switch try reader.word(Kind.self) {
         case .ask: body = .ask(RaftAsk(try reader.word(), last: try reader.logPosition()))
         case .vote: body = .vote(RaftVote(isPreVote: try reader.flag(), isGranted: try reader.flag()))
@@ -68,7 +68,7 @@ extension RaftMessage {
 }
 
 extension WireWriter {
-    fileprivate mutating func append(_ position: LogPosition) {
+    package mutating func append(_ position: LogPosition) {
         append(position.index.rawValue)
         append(position.term.rawValue)
     }
@@ -101,15 +101,19 @@ extension WireWriter {
 }
 
 extension WireReader {
-    fileprivate mutating func logIndex() throws(WireFault) -> LogIndex {
+    package mutating func logIndex() throws(WireFault) -> LogIndex { LogIndex(rawValue: try counter()) }
+
+    package mutating func term() throws(WireFault) -> Term { Term(rawValue: try counter()) }
+
+    package mutating func logPosition() throws(WireFault) -> LogPosition {
+        LogPosition(index: try logIndex(), term: try term())
+    }
+
+    private mutating func counter() throws(WireFault) -> UInt64 {
         let number: UInt64 = try number()
         // No log gets there, and arithmetic stays clear of the end.
         guard number < 1 << 62 else { throw .invalid }
-        return LogIndex(rawValue: number)
-    }
-
-    fileprivate mutating func logPosition() throws(WireFault) -> LogPosition {
-        LogPosition(index: try logIndex(), term: Term(rawValue: try number()))
+        return number
     }
 
     fileprivate mutating func raftAppend() throws(WireFault) -> RaftAppend {

@@ -141,5 +141,12 @@ package struct RaftProgress: Hashable, Sendable {
         }
     }
 
+    /// The follower has no log at all.
+    mutating func loseAll() {
+        (hasLostEntries, match) = (true, .zero)
+        if phase == .replicating { probe(from: next) }
+        isWaiting = true
+    }
+
     mutating func forgiveLoss() { hasLostEntries = false }
 }

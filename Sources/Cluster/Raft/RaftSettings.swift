@@ -17,6 +17,8 @@ package struct RaftSettings: Hashable, Sendable {
     package var transferMax: UInt64 = 500
     /// Between two attempts to give the leadership back to the preferred leader.
     package var transferInterval: UInt64 = 10_000
+    /// Entries are kept for a follower until it has been silent for so long. After that it may need a snapshot.
+    package var absenceMax: UInt64 = 750
 
     /// Sent to one follower and not acknowledged.
     package var underWayMax = 4 << 20

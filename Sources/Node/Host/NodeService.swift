@@ -25,9 +25,8 @@ protocol NodeService: AnyObject, Sendable {
     /// These settings are in force from now on.
     func adopt(_ settings: NodeSettings)
 
-    /// The settings file has another roster, which is not in force yet. `completion` is called on the first loop with
-    /// the reason why it must not be; nil: there is none.
-    func objection(to roster: Roster, completion: @escaping (String?) -> Void)
+    /// Its partitions that still need this node, which is leaving.
+    var needing: Int { get }
 
     /// Members, links or the roster have changed.
     func clusterChanged(_ view: ClusterView)
@@ -69,7 +68,7 @@ extension NodeService {
     static var messages: [FrameType] { [] }
 
     func adopt(_ settings: NodeSettings) {}
-    func objection(to roster: Roster, completion: @escaping (String?) -> Void) { completion(nil) }
+    var needing: Int { 0 }
     func clusterChanged(_ view: ClusterView) {}
     func registryChanged(_ view: RegistryView) {}
 
@@ -138,18 +137,7 @@ struct NodeServices: Sendable {
         return nil
     }
 
-    /// The first objection to a roster; see `NodeService.objection`.
-    func objection(to roster: Roster, completion: @escaping (String?) -> Void) { ask(all[...], roster, completion) }
-
-    private func ask(
-        _ services: ArraySlice<any NodeService>, _ roster: Roster, _ completion: @escaping (String?) -> Void
-    ) {
-        guard let service = services.first else { return completion(nil) }
-        service.objection(to: roster) { objection in
-            if let objection { return completion(objection) }
-            ask(services.dropFirst(), roster, completion)
-        }
-    }
+    var needing: Int { all.reduce(0) { $0 + $1.needing } }
 
     /// On the first loop, when all have stopped.
     func stop(completion: @escaping () -> Void) {

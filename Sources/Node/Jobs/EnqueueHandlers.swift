@@ -25,7 +25,7 @@ enum EnqueueHandlers {
         let request = EnqueueRequest(queue: job.queue, jobs: [job.job], idempotency: repetition.key)
         call.run(.enqueue(request), in: call.jobs.partition(of: job.queue)) { answer in
             guard case .enqueued(let jobs) = answer, let job = jobs.first else { return call.unexpected(answer) }
-            call.answer(job.status) { job.write(to: &$0, copies: call.copies) }
+            call.answer(job.status) { job.write(to: &$0, hasDisk: call.hasDisk) }
         }
     }
 
@@ -96,7 +96,7 @@ enum EnqueueHandlers {
                     if let problem { return problem.writeResult(to: &json, requestID) }
                     guard case .answer(.enqueued(let jobs)) = outcome.reply, index < jobs.count else { return }
                     json.member("status", Int(jobs[index].status.code))
-                    jobs[index].write(to: &json, copies: call.copies)
+                    jobs[index].write(to: &json, hasDisk: call.hasDisk)
                 }
                 results[place] = json.bytes
             }

@@ -4,13 +4,12 @@ import Services
 // How jobs, leases and queues look in answers. Payloads, results and progress go out as the bytes that came.
 
 extension Enqueued {
-    /// `copies`: on how many disks the job is.
-    func write(to json: inout JSONWriter, copies: Int) {
+    func write(to json: inout JSONWriter, hasDisk: Bool) {
         json.member("id", id.description)
         if isDuplicate {
             json.member("duplicate", true)
         } else {
-            json.member("copies", copies)
+            json.member("copies", hasDisk ? copies : 0)
         }
     }
 }

@@ -26,8 +26,8 @@ struct JobCall: Sendable {
         return token
     }
 
-    /// On how many disks an acknowledged job is; `tribe dev` has none.
-    var copies: Int { jobs.begin.dataDirectory == nil ? 0 : 1 }
+    /// False: `tribe dev`.
+    var hasDisk: Bool { jobs.begin.dataDirectory != nil }
 
     // MARK: Access
 

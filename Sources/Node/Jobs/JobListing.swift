@@ -121,7 +121,9 @@ struct MissingPartitions {
             for (partition, reply) in replies.sorted(by: { $0.partition < $1.partition }) {
                 json.object { json in
                     json.member("partition", Int(partition.rawValue))
-                    if case .unavailable(let leader, _) = reply { json.member("node", leader.text) }
+                    if case .unavailable(let outage, _) = reply, let node = outage.nodes.first {
+                        json.member("node", node.text)
+                    }
                 }
             }
         }

@@ -7,16 +7,14 @@ extension Problem {
         switch reply {
         case .answer(.refused(let refusal)): self.init(refusal)
         case .answer: return nil
-        case .unavailable(let leader, let mayStand):
-            let detail = "\(leader), the node that keeps these jobs, cannot be reached.\(Self.standing(mayStand))"
-            self.init(.noQuorum, detail)
-        case .lost(let leader):
+        case .unavailable(let outage, let mayStand):
             self.init(
-                .storageFailed,
-                "\(leader) has lost the jobs of this queue: its data folder is another one. Put the old one back, or "
-                    + "begin without them: tribe jobs recover \(leader) --accept-loss")
+                outage.unreachable.isEmpty ? .storageFailed : .noQuorum,
+                "Too few copies of this queue are available: \(outage.text).\(Self.standing(mayStand)) "
+                    + "If they are gone for good: tribe jobs recover \(outage.nodes.map(\.text).joined(separator: " "))"
+                    + " --accept-loss")
         case .late(let mayStand):
-            self.init(.deadline, "The node that keeps these jobs did not answer in time.\(Self.standing(mayStand))")
+            self.init(.deadline, "The nodes that keep these jobs did not answer in time.\(Self.standing(mayStand))")
         case .full:
             self.init(.overloaded, "Too many requests wait for nodes that do not answer.")
         case .notBegun(let missing):
@@ -42,10 +40,7 @@ extension Problem {
         case .conflict: self.init(.conflict, "The job's state does not allow it.")
         case .storageFull: self.init(.storageFull, "The disk has no room for more jobs (jobs.diskReserve).")
         case .storageFailed:
-            self.init(
-                .storageFailed,
-                "The file that holds these jobs cannot be read or written; its node's log says why. If it is lost, "
-                    + "tribe jobs recover begins without them.")
+            self.init(.storageFailed, "These jobs cannot be read or written; the log of their node says why.")
         case .tooManyQueues: self.init(.conflict, "There are as many queues as there may be.")
         case .busy: self.init(.overloaded, "Too many requests wait for the disk.")
         }
@@ -59,5 +54,15 @@ extension Problem {
         case .cancelled: self.init(.jobCancelled, "The job was cancelled.")
         case .notFound: self.init(.notFound, "There is no such job.")
         }
+    }
+}
+
+extension JobOutage {
+    fileprivate var text: String {
+        let reasons = [
+            (unreachable, "cannot be reached"),
+            (broken, "cannot use the job file (see tribe partitions; for a damaged file, tribe jobs salvage)"),
+        ]
+        return reasons.filter { !$0.0.isEmpty }.map { "\($0.phrase) \($1)" }.joined(separator: ", and ")
     }
 }

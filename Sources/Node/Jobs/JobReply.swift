@@ -6,10 +6,8 @@ import Services
 enum JobReply: Sendable {
     /// The partition's own answer, which may be a refusal.
     case answer(JobAnswer)
-    /// The node that leads the partition can't be reached. `mayStand`: it may have made the change before.
-    case unavailable(leader: NodeID, mayStand: Bool)
-    /// That node has lost them with its disk.
-    case lost(leader: NodeID)
+    /// The partition has no majority. `mayStand`: the change may have been made before.
+    case unavailable(JobOutage, mayStand: Bool)
     /// The time that the request had is over.
     case late(mayStand: Bool)
     /// So many requests wait for nodes that don't answer that no more are taken.

@@ -7,6 +7,7 @@ extension JobService {
     private static let recoveryRoutes: [APIRoute] = [
         APIRoute(Route(.post, "/v1/cluster/jobs/begin", .beginJobs, .anywhere(RecoveryHandlers.begin))),
         APIRoute(Route(.post, "/v1/cluster/jobs/recover", .recoverJobs, .anywhere(RecoveryHandlers.recover))),
+        APIRoute(Route(.post, "/v1/cluster/jobs/salvage", .salvageJobs, .anywhere(RecoveryHandlers.salvage))),
     ]
 
     private static let enqueueRoutes: [APIRoute] = [

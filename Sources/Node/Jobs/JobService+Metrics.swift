@@ -1,3 +1,4 @@
+import Cluster
 import Reactor
 import Services
 
@@ -20,26 +21,17 @@ extension JobService {
         }
     }
 
-    /// Asks the partitions of this node for their queues.
+    /// Asks the partitions that this node leads for their queues, so that the cluster counts each once.
     private func collectFigures(completion: @escaping ([QueueFigures]) -> Void) {
-        let partitions = parts.map { Array($0.led.partitions.values) } ?? []
+        let partitions = parts?.held.all.filter(\.isLeader).compactMap(\.store) ?? []
         var (queues, missing): ([QueueFigures], Int) = ([], partitions.count)
         guard missing > 0 else { return completion([]) }
         for partition in partitions {
-            partition.ask(.queues) { answer in
+            partition.peek(.queues) { answer in
                 if case .queues(let more) = answer { queues += more }
                 missing -= 1
                 if missing == 0 { completion(queues) }
             }
-        }
-    }
-
-    /// Jobs that would be missed if this node went: all that are not completed or cancelled.
-    func countJobs(completion: @escaping (UInt64) -> Void) {
-        collectFigures { queues in
-            let states = JobState.allCases.filter { $0 != .completed && $0 != .cancelled }
-            let count = queues.reduce(0) { sum, queue in states.reduce(sum) { $0 + queue.count(of: $1) } }
-            completion(UInt64(count))
         }
     }
 
@@ -52,7 +44,8 @@ extension JobService {
     }
 
     private static func sizes(_ rows: [Row], now: UInt64) -> [MetricFamily] {
-        var jobs = MetricFamily("tribe_jobs", .gauge, "Jobs that this node keeps, by queue and state.")
+        var jobs = MetricFamily(
+            "tribe_jobs", .gauge, "Jobs of the partitions that this node leads, by queue and state.")
         var ages = MetricFamily(
             "tribe_jobs_oldest_ready_seconds", .gauge, "How long the oldest ready job of a queue has been ready.",
             merging: .highest)
@@ -87,7 +80,7 @@ extension JobService {
         var family = MetricFamily(
             "tribe_jobs_waiting_workers", .gauge, "Workers of all nodes that wait here for jobs of a queue.")
         var others = 0
-        for (queue, count) in parts?.led.waitingWorkers ?? [] {
+        for (queue, count) in parts?.leases.waitingWorkers ?? [] {
             if named.contains(queue) { family.add(count, ("queue", queue)) } else { others += count }
         }
         if others > 0 { family.add(others, ("queue", "(others)")) }
@@ -95,20 +88,60 @@ extension JobService {
     }
 
     private var storage: [MetricFamily] {
-        let partitions = parts.map { Array($0.led.partitions.values) } ?? []
+        let partitions = parts?.held.all ?? []
         let statistics = partitions.compactMap { $0.store?.statistics }
         return [
-            MetricFamily("tribe_jobs_partitions_led", .gauge, "Job partitions that this node leads.", partitions.count),
             MetricFamily(
-                "tribe_jobs_partitions_failed", .gauge, "Job partitions of this node that can't be read or written.",
-                partitions.count(where: \.hasFailed)),
+                "tribe_jobs_partitions_led", .gauge, "Job partitions that this node leads.",
+                partitions.count(where: \.isLeader)),
+            MetricFamily(
+                "tribe_jobs_partitions_failed", .gauge,
+                "Job partitions of this node whose file or disk needs attention.",
+                partitions.count { $0.report?.trouble != nil }),
+            groups(.noQuorum, "tribe_jobs_partitions_without_quorum", "Job partitions that have lost their majority."),
+            groups(.atRisk, "tribe_jobs_partitions_at_risk", "Job partitions with too few sound copies, or no leader."),
             MetricFamily(
                 "tribe_jobs_commits_total", .counter, "Transactions of jobs, each synced to the disk once.",
                 statistics.reduce(0) { $0 + $1.commits }),
             MetricFamily(
                 "tribe_jobs_file_bytes", .gauge, "Size of the job files of this node.",
-                statistics.reduce(0) { $0 + $1.fileBytes + $1.logBytes }),
+                statistics.reduce(0) { $0 + $1.fileBytes }),
         ]
+    }
+
+    private func groups(_ state: JobGroup.State, _ name: String, _ help: String) -> MetricFamily {
+        var family = MetricFamily(name, .gauge, help, merging: .highest)
+        family.add(parts?.held.groups.count { $0.state == state } ?? 0)
+        return family
+    }
+
+    /// For `/v1/cluster/partitions`, which asks on the first loop.
+    func section(_ name: String, on loop: EventLoop) -> [UInt8]? {
+        guard name == "jobPartitions", loop === self.loop else { return nil }
+        var json = JSONWriter()
+        json.array { json in for group in parts?.held.groups ?? [] { json.object(group.write) } }
+        return json.bytes
+    }
+}
+
+extension JobGroup {
+    fileprivate func write(to json: inout JSONWriter) {
+        json.member("id", Int(id.rawValue))
+        json.member("state", state.rawValue)
+        json.member("leader", orNull: leader?.id.text)
+        json.member("term", Int(copies.values.map(\.term.rawValue).max() ?? 0))
+        json.member("moving", isMoving)
+        json.array("copies") { json in
+            for member in members.all {
+                json.object { json in
+                    json.member("node", member.id.text)
+                    json.member("voter", members.voters.contains(member))
+                    json.key("behind")
+                    if let count = behind(member) { json.integer(count) } else { json.null() }
+                    if let trouble = trouble(of: member) { json.member("trouble", trouble) }
+                }
+            }
+        }
     }
 }
 

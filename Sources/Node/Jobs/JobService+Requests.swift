@@ -34,12 +34,12 @@ extension JobService {
     }
 
     private func begin(
-        _ work: @escaping @Sendable (JobService) -> JobCalls.Work, _ partition: JobPartitionID, _ home: EventLoop,
+        _ work: @escaping @Sendable (JobCalls) -> JobCalls.Work, _ partition: JobPartitionID, _ home: EventLoop,
         _ time: UInt64, _ completion: @escaping @Sendable (JobReply) -> Void
     ) {
         loop.execute { [self] in
             guard let parts else { return home.execute { completion(.draining) } }
-            parts.calls.begin(work(self), in: partition, time: time) { reply in
+            parts.calls.begin(work(parts.calls), in: partition, time: time) { reply in
                 home.executeHereOrThere { completion(reply) }
             }
         }
@@ -68,25 +68,28 @@ extension JobService {
         guard let parts, let message = try? JobMessage(reading: payload.span) else { return }
         switch message.kind {
         case .command, .query, .lease: carryOut(message, for: peer.id, parts)
-        case .withdrawal: parts.led.withdraw(LedPartitions.Asker(node: peer.id, number: message.number))
+        case .withdrawal: parts.leases.withdraw(WaitingLeases.Asker(node: peer.id, number: message.number))
         case .answer:
-            guard let answer = try? JobAnswer(reading: message.body.span) else {
-                return parts.calls.answered(message.number, .refused(.storageFailed))
+            let answer = try? JobAnswer(reading: message.body.span.extracting(droppingFirst: 1))
+            let copied = answer?.with(copies: Int(message.body[0]))
+            parts.calls.answered(message.number, copied ?? .refused(.storageFailed), by: peer.id)
+        case .notLeader: parts.calls.answered(message.number, nil, by: peer.id)
+        case .report:
+            if let report = try? JobReport(reading: message.body.span) { parts.held.receive(report, from: peer) }
+        case .copies:
+            for (partition, message) in (try? CopyMessage.all(in: message.body.span)) ?? [] {
+                parts.held[partition]?.receive(message, from: RaftMember(peer))
             }
-            parts.calls.answered(message.number, answer)
-        case .notLeader: parts.calls.unsent(message.number)
         }
     }
 
     private func carryOut(_ message: JobMessage, for peer: NodeID, _ parts: Parts) {
-        let answer: (JobAnswer) -> Void = { answer in
-            let reply = JobMessage(.answer, number: message.number, message.partition, answer.bytes)
+        let answer: JobStore.Completion = { [number = message.number, partition = message.partition] answer in
+            let body = answer.map { [UInt8($0.copies)] + $0.bytes }
+            let reply = JobMessage(body == nil ? .notLeader : .answer, number: number, partition, body ?? [])
             parts.cluster.send([JobCalls.message(reply, to: peer)])
         }
-        guard let partition = parts.led.partitions[message.partition] else {
-            let reply = JobMessage(.notLeader, number: message.number, message.partition)
-            return parts.cluster.send([JobCalls.message(reply, to: peer)])
-        }
+        guard let partition = parts.held[message.partition] else { return answer(nil) }
         do throws(WireFault) {
             switch message.kind {
             case .command:
@@ -94,9 +97,9 @@ extension JobService {
                 partition.run(entry.command, id: entry.id, completion: answer)
             case .query: partition.ask(try JobQuery(reading: message.body.span), completion: answer)
             case .lease:
-                let asker = LedPartitions.Asker(node: peer, number: message.number)
-                parts.led.lease(try LeaseCall(reading: message.body.span), asker, completion: answer)
-            case .withdrawal, .answer, .notLeader: break
+                let asker = WaitingLeases.Asker(node: peer, number: message.number)
+                parts.leases.lease(try LeaseCall(reading: message.body.span), asker, completion: answer)
+            case .withdrawal, .answer, .notLeader, .report, .copies: break
             }
         } catch {
             // A later version asks for something that this one doesn't know.
@@ -109,8 +112,9 @@ extension JobService {
         switch message.kind {
         case .command, .query, .lease: parts?.calls.unsent(message.number)
         case .answer, .notLeader: sendLater(payload, to: peer)
-        // Jobs that are granted all the same are given back.
-        case .withdrawal: break
+        case .copies: parts?.held.lost(peer, isReset: false)
+        // Jobs that are granted all the same are given back, and the next report comes within a second.
+        case .withdrawal, .report: break
         }
     }
 

@@ -17,22 +17,32 @@ extension Operation {
         problems: problems)
 
     static let recoverJobs = Operation(
-        "recoverJobs", "Restart the queues of lost nodes, without their jobs",
+        "recoverJobs", "Restart queues that have lost most of their copies",
         detail: """
-            If a node is gone, the others take over its queues; if only its files are gone, it keeps them. Other \
-            queues keep their jobs. The answer comes once all nodes agree.
+            They go on from the best copy that is left, or empty if there is none. Other queues are not affected. The \
+            answer comes once all nodes agree.
             """,
         tag: .jobs, role: .admin,
         body: .json(
             .object([
                 .required("nodes", .array(.string), "Nodes that are gone for good, or have lost their files."),
-                .required("acceptLoss", .boolean, "true: the jobs that they kept are lost."),
-            ]), "Whose jobs are lost."),
+                .required("acceptLoss", .boolean, "true: jobs that only they had are lost."),
+            ]), "The nodes to go on without."),
         answers: [Answer(200, "Their queues take jobs again.", [.json(begun)])],
         problems: problems)
 
+    static let salvageJobs = Operation(
+        "salvageJobs", "Restart queues from the damaged files of this node",
+        detail: "For partitions without a sound copy. Keeps the jobs that can still be read, and the damaged files.",
+        tag: .jobs, role: .admin,
+        answers: [Answer(200, "The queues take jobs again.", [.json(begun)])],
+        problems: problems + [.storageFailed])
+
     private static let begun = Schema.object([
-        .required("partitions", .integer, "How many of the 16 parts of the queues have begun, empty.")
+        .required("partitions", .integer, "Job partitions that were started."),
+        .required("empty", .integer, "Those of them that start without jobs."),
+        .optional("salvaged", .integer, "Jobs that were read from damaged files."),
+        .optional("lost", .integer, "Jobs in them that are known to be lost."),
     ])
 
     private static let problems: [ProblemCode] = [.notFound, .conflict, .noQuorum, .draining, .deadline]

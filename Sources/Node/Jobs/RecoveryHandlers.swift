@@ -1,12 +1,13 @@
 import Cluster
 import Reactor
+import Services
 
 /// Routes for operators who go on without a node, or without the jobs that were on its disk.
 enum RecoveryHandlers {
     static let begin: SystemHandlers.Handler = { service, exchange, body in
         let call = JobCall(service, exchange)
-        guard let nodes = exchange.readJSON(body, { readNodes("without", &$0) }), mayAct(call) else { return }
-        call.jobs.beginJobs(without: nodes, on: exchange.loop, time: call.time) { answer(call, $0) }
+        guard let nodes = exchange.readJSON(body, { readNodes("without", &$0) }) else { return }
+        act(call) { $0.begin(without: nodes, time: call.time, completion: $1) }
     }
 
     static let recover: SystemHandlers.Handler = { service, exchange, body in
@@ -14,12 +15,17 @@ enum RecoveryHandlers {
         let nodes = exchange.readJSON(body) { fields in
             let nodes = readNodes("nodes", &fields)
             if fields.required("acceptLoss", .boolean) == false {
-                fields.fault("acceptLoss", "expected true: the jobs that these nodes kept are lost")
+                fields.fault("acceptLoss", "expected true: jobs that only these nodes had are lost")
             }
             return nodes
         }
-        guard let nodes, mayAct(call) else { return }
-        call.jobs.recoverJobs(of: nodes, on: exchange.loop, time: call.time) { answer(call, $0) }
+        guard let nodes else { return }
+        act(call) { $0.recover(nodes, time: call.time, completion: $1) }
+    }
+
+    static let salvage: SystemHandlers.Handler = { service, exchange, _ in
+        let call = JobCall(service, exchange)
+        act(call, within: salvageTime) { $0.salvage(time: call.time, completion: $1) }
     }
 
     private static func readNodes(_ name: String, _ fields: inout JSONFields) -> [NodeID]? {
@@ -31,21 +37,37 @@ enum RecoveryHandlers {
     private static let nodesMax = 100
     /// Milliseconds that an answer may take beyond the time that the nodes have to agree.
     private static let answerTime: UInt64 = 5_000
+    /// The same where whole files are copied first.
+    private static let salvageTime: UInt64 = 3_600_000
 
-    /// It concerns all queues. False after having answered.
-    private static func mayAct(_ call: JobCall) -> Bool {
-        guard call.isBound else {
-            call.exchange.expire(after: call.time + answerTime)
-            return true
+    /// Runs `action` on the first loop.
+    private static func act(
+        _ call: JobCall, within time: UInt64 = answerTime,
+        _ action: @escaping @Sendable (JobService.Parts, @escaping JobService.Parts.RecoveryCompletion) -> Void
+    ) {
+        guard !call.isBound else {
+            return call.exchange.respond(
+                .forbidden, "The token is bound to some queues, and this is about all of them.")
         }
-        call.exchange.respond(.forbidden, "The token is bound to some queues, and this is about all of them.")
-        return false
+        call.exchange.expire(after: call.time + time)
+        let (jobs, home) = (call.jobs, call.exchange.loop)
+        jobs.loop.execute {
+            guard let parts = jobs.parts else { preconditionFailure("a request before the start") }
+            action(parts) { result in home.executeHereOrThere { answer(call, result) } }
+        }
     }
 
-    private static func answer(_ call: JobCall, _ result: Result<Int, Problem>) {
+    private static func answer(_ call: JobCall, _ result: Result<JobRecovery, Problem>) {
         guard call.exchange.isAnswerable else { return }
         switch result {
-        case .success(let count): call.answer { $0.member("partitions", count) }
+        case .success(let recovery):
+            call.answer { json in
+                json.member("partitions", recovery.partitions)
+                json.member("empty", recovery.empty)
+                guard !recovery.salvaged.isEmpty else { return }
+                json.member("salvaged", recovery.salvaged.reduce(0) { $0 + $1.jobs })
+                json.member("lost", recovery.salvaged.reduce(0) { $0 + $1.lost })
+            }
         case .failure(let problem): call.exchange.respond(problem)
         }
     }

@@ -110,10 +110,16 @@ extension Health {
 
     private static func jobs(_ figures: ClusterFigures) -> Check {
         var check = Check(name: "jobs")
+        for sample in samples("tribe_jobs_partitions_failed", figures) where sample.value.number > 0 {
+            check.warn(15, max: 15, "a node has trouble with its job files or its disk: see tribe partitions")
+        }
         for sample in samples("tribe_jobs_oldest_ready_seconds", figures) where sample.value.number > 300 {
             let minutes = Int(sample.value.number / 60)
             let issue = "a job of the queue \(sample.firstLabel) has been waiting for \(minutes) minutes"
             if minutes >= 60 { check.fail(40, issue) } else { check.warn(15, max: 15, issue) }
+        }
+        for sample in samples("tribe_jobs_partitions_without_quorum", figures) where sample.value.number > 0 {
+            check.fail(40, "\(Int(sample.value.number)) job partitions have stopped: too few copies are available")
         }
         return check
     }

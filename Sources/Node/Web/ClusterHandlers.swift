@@ -15,10 +15,11 @@ enum ClusterHandlers {
         first.executeHereOrThere {
             let cluster = LoopParts.of(first).nodeCluster
             let (view, states) = (cluster.view, cluster.replication?.partitions)
+            let jobs = cluster.node.services.section("jobPartitions", on: first)
             home.executeHereOrThere {
                 guard exchange.isAnswerable else { return }
                 var json = JSONWriter()
-                ClusterDocument(view).writePartitions(states, to: &json)
+                ClusterDocument(view).writePartitions(states, jobs: jobs, to: &json)
                 answer(exchange, json.span)
             }
         }

@@ -43,8 +43,7 @@ package final class DraftFile: @unchecked Sendable {
     package func commit() throws(HostFile.Fault) {
         guard fsync(descriptor) == 0 else { throw HostFile.fault(draft) }
         close()
-        guard unsafe rename(draft, path) == 0 else { throw HostFile.fault(path) }
-        try HostFile.sync(folder: HostFile.folder(of: path))
+        try HostFile.move(draft, to: path)
     }
 
     /// Removes it; after a `commit` there is nothing to remove.

@@ -166,6 +166,15 @@ package enum HostFile {
     /// Gives a file another name, in place of what has that. What cannot be done is not.
     package static func rename(_ path: String, to other: String) { _ = unsafe Glibc.rename(path, other) }
 
+    /// The same within one folder, but it throws, and the new name is on the disk when it returns.
+    package static func move(_ path: String, to other: String) throws(Fault) {
+        guard unsafe Glibc.rename(path, other) == 0 else { throw fault(other) }
+        try sync(folder: folder(of: other))
+    }
+
+    /// Removes a file, if it can.
+    package static func remove(_ path: String) { _ = unsafe unlink(path) }
+
     /// Removes a folder and all that is in it. Symbolic links are removed, not followed. What cannot be removed stays.
     package static func removeFolder(_ path: String) {
         var request = unsafe uv_fs_t()
@@ -188,7 +197,7 @@ package enum HostFile {
     }
 
     /// Returns when the names in a folder are on the disk.
-    static func sync(folder: String) throws(Fault) {
+    package static func sync(folder: String) throws(Fault) {
         let descriptor = unsafe Glibc.open(folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
         guard descriptor >= 0 else { throw fault(folder) }
         defer { Glibc.close(descriptor) }

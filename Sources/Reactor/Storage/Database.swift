@@ -95,6 +95,29 @@ package final class Database: @unchecked Sendable {
     /// Of the write-ahead log, after the last transaction.
     package var logBytes: Int { unsafe Int(logPages.pointee) * pageBytes }
 
+    /// Of the database, once the write-ahead log is written into it.
+    package var fileBytes: Int {
+        get throws(DatabaseFault) { try number(of: "page_count") * pageBytes }
+    }
+
+    /// The same without free pages.
+    package var usedBytes: Int {
+        get throws(DatabaseFault) { try fileBytes - number(of: "freelist_count") * pageBytes }
+    }
+
+    /// Bytes of the database file, which only a checkpoint changes.
+    package func readFile(at offset: Int, _ count: Int) throws(DatabaseFault) -> [UInt8] {
+        var bytes = [UInt8](repeating: 0, count: count)
+        try check(unsafe tribe_read_file(connection, &bytes, Int32(count), Int64(offset)), "read the file")
+        return bytes
+    }
+
+    /// Reads every page, and throws if one is damaged.
+    package func verify() throws(DatabaseFault) {
+        let verdict = try prepare("PRAGMA quick_check(1)").first { $0.text(0) } ?? ""
+        guard verdict == "ok" else { throw DatabaseFault(.corrupt, verdict) }
+    }
+
     /// A transaction has begun and has not been committed or undone.
     package var isInTransaction: Bool { unsafe sqlite3_get_autocommit(connection) == 0 }
 

@@ -17,6 +17,8 @@ package final class Statement {
     }
 
     deinit { unsafe sqlite3_finalize(statement) }
+
+    package var columnCount: Int { unsafe Int(sqlite3_column_count(statement)) }
 }
 
 // MARK: - Parameters
@@ -69,6 +71,15 @@ extension Statement {
     package func bindNull() -> Statement {
         bound += 1
         return noted(unsafe sqlite3_bind_null(statement, bound))
+    }
+
+    /// All columns of another statement's row, as they are.
+    package func bind(row: borrowing DatabaseRow) -> Statement {
+        for column in 0..<(unsafe sqlite3_column_count(row.statement)) {
+            bound += 1
+            _ = noted(unsafe sqlite3_bind_value(statement, bound, sqlite3_column_value(row.statement, column)))
+        }
+        return self
     }
 
     /// Binding fails only for an index that the statement lacks, or a value past SQLite's limit of a gigabyte.
@@ -141,7 +152,7 @@ extension Statement {
 /// The row that a statement stands at. Columns count from 0.
 @safe
 package struct DatabaseRow: ~Copyable {
-    private let statement: OpaquePointer
+    fileprivate let statement: OpaquePointer
 
     fileprivate init(_ statement: OpaquePointer) { unsafe self.statement = statement }
 

@@ -11,6 +11,17 @@ package enum JobAnswer: Hashable, Sendable {
     /// How many jobs a step has changed, and whether there are more of them.
     case changed(count: Int, hasMore: Bool)
     case refused(JobRefusal)
+
+    /// On how many disks its new jobs are.
+    package var copies: Int {
+        if case .enqueued(let jobs) = self { jobs.first?.copies ?? 1 } else { 1 }
+    }
+
+    package func with(copies: Int) -> JobAnswer {
+        guard copies != self.copies, case .enqueued(var jobs) = self else { return self }
+        for place in jobs.indices { jobs[place].copies = copies }
+        return .enqueued(jobs)
+    }
 }
 
 /// Why nothing was done.
@@ -34,6 +45,8 @@ package struct Enqueued: Hashable, Sendable {
     package var id: JobID
     /// The job was there already: its unique key is held.
     package var isDuplicate = false
+    /// On how many disks it is. The leader adds this; it is not among the bytes of an answer.
+    package var copies = 1
 
     package init(id: JobID, isDuplicate: Bool = false) { (self.id, self.isDuplicate) = (id, isDuplicate) }
 }

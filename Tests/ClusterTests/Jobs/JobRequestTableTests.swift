@@ -3,14 +3,15 @@ import Testing
 
 private let a = NodeID("a")!
 private let b = NodeID("b")!
+private let outage = JobOutage(unreachable: [b])
 private let first = JobPartitionID(rawValue: 0)
 private let second = JobPartitionID(rawValue: 1)
 
 /// Requests about jobs on their way to the leaders of two partitions, `a` and `b`.
 struct JobRequestTableTests {
-    private func table(_ standing: JobPeerStanding = .linked) -> JobRequestTable {
+    private func table(_ route: JobRoute = .leader(b)) -> JobRequestTable {
         var table = JobRequestTable()
-        _ = table.changed(leaders: [a, b], standings: [a: .linked, b: standing])
+        _ = table.changed([.leader(a), route])
         return table
     }
 
@@ -18,8 +19,8 @@ struct JobRequestTableTests {
         var table = table()
         #expect(table.begin(1, first, bytes: 10, deadline: 100, at: 0) == [.send(1, to: a)])
         #expect(table.begin(2, second, bytes: 10, deadline: 100, at: 0) == [.send(2, to: b)])
-        #expect(table.answered(1) == true)
-        #expect(table.answered(1) == false, "the answer has come twice")
+        #expect(table.answered(1, by: a) == true)
+        #expect(table.answered(1, by: a) == false, "the answer has come twice")
         #expect(table.tick(at: 99).isEmpty)
     }
 
@@ -27,8 +28,8 @@ struct JobRequestTableTests {
         var table = JobRequestTable()
         #expect(table.begin(1, second, bytes: 10, deadline: 100, at: 0).isEmpty)
         #expect(table.begin(2, second, bytes: 10, deadline: 50, at: 0).isEmpty)
-        #expect(table.tick(at: 50) == [.end(2, .late(leader: nil, mayStand: false))])
-        #expect(table.changed(leaders: [a, b], standings: [b: .linked]) == [.send(1, to: b)])
+        #expect(table.tick(at: 50) == [.end(2, .late(mayStand: false))])
+        #expect(table.changed([.awaited, .leader(b)]) == [.send(1, to: b)])
     }
 
     @Test func whatABrokenLinkMayHaveLostIsSentAgain() {
@@ -36,17 +37,17 @@ struct JobRequestTableTests {
         _ = table.begin(1, second, bytes: 10, deadline: 1_000, at: 0)
         table.lost(b, at: 10)
         #expect(table.tick(at: 10 + JobRequestTable.retryTime) == [.send(1, to: b)])
-        #expect(table.answered(1) == true)
+        #expect(table.answered(1, by: b) == true)
     }
 
-    @Test func whileALeaderIsSuspectRequestsWaitAndOnceItIsUnreachableTheyEnd() {
+    @Test func duringAnElectionRequestsWaitAndWithoutAMajorityTheyEnd() {
         var table = table()
         _ = table.begin(1, second, bytes: 10, deadline: 1_000, at: 0)
-        #expect(table.changed(leaders: [a, b], standings: [a: .linked, b: .awaited]).isEmpty)
+        #expect(table.changed([.leader(a), .awaited]).isEmpty)
         #expect(table.begin(2, second, bytes: 10, deadline: 1_000, at: 5).isEmpty)
         #expect(
-            table.changed(leaders: [a, b], standings: [a: .linked, b: .unreachable]) == [
-                .end(1, .unavailable(leader: b, mayStand: true)), .end(2, .unavailable(leader: b, mayStand: false)),
+            table.changed([.leader(a), .blocked(outage)]) == [
+                .end(1, .unavailable(outage, mayStand: true)), .end(2, .unavailable(outage, mayStand: false)),
             ])
     }
 
@@ -55,11 +56,11 @@ struct JobRequestTableTests {
         var table = table()
         _ = table.begin(1, second, bytes: 10, deadline: 30_000, isPatient: true, at: 0)
         table.lost(b, at: 10)
-        #expect(table.changed(leaders: [a, b], standings: [a: .linked, b: .unreachable]).isEmpty)
+        #expect(table.changed([.leader(a), .blocked(outage)]).isEmpty)
         #expect(table.tick(at: 5_000).isEmpty)
-        #expect(table.changed(leaders: [a, b], standings: [a: .linked, b: .linked]) == [.send(1, to: b)])
+        #expect(table.changed([.leader(a), .leader(b)]) == [.send(1, to: b)])
         #expect(
-            table.tick(at: 30_000) == [.recall(1, from: b), .end(1, .late(leader: b, mayStand: true))],
+            table.tick(at: 30_000) == [.recall(1, from: b), .end(1, .late(mayStand: true))],
             "the leader is told that nobody waits any more")
     }
 
@@ -69,7 +70,7 @@ struct JobRequestTableTests {
         table.unsent(1, at: 0)
         #expect(table.tick(at: JobRequestTable.retryTime) == [.send(1, to: b)])
         table.unsent(1, at: 500)
-        #expect(table.tick(at: 1_000) == [.end(1, .late(leader: b, mayStand: false))])
+        #expect(table.tick(at: 1_000) == [.end(1, .late(mayStand: false))])
     }
 
     @Test func moreThanTheLimitIsRefusedAtOnce() {
@@ -83,6 +84,11 @@ struct JobRequestTableTests {
     @Test func anotherLeaderGetsWhatTheFirstHasNotAnswered() {
         var table = table()
         _ = table.begin(1, second, bytes: 10, deadline: 1_000, at: 0)
-        #expect(table.changed(leaders: [a, a], standings: [a: .linked, b: .linked]) == [.send(1, to: a)])
+        #expect(table.changed([.leader(a), .leader(a)]) == [.send(1, to: a)])
+        table.turnedDown(1, by: b, at: 0)
+        #expect(table.tick(at: 100).isEmpty)
+        #expect(table.answered(1, by: b) == false, "else a lease would wait at the new leader for nobody")
+        table.turnedDown(1, by: a, at: 100)
+        #expect(table.tick(at: 200) == [.send(1, to: a)])
     }
 }

@@ -32,6 +32,21 @@ struct RaftMembershipTests {
         #expect(Set(bench.members.map(\.store.machine)).count == 1)
     }
 
+    @Test func aVoterWithoutItsFileBecomesALearnerBeforeItGetsASnapshot() throws {
+        var bench = RaftBench(voters: ["n1"])
+        for name in ["n2", "n3"] { bench.add(RaftBench.member(name), RaftStore()) }
+        let (target, lost) = (bench.target("n1", "n2", "n3"), RaftBench.member("n3"))
+        _ = changes(&bench, to: target)
+        bench.crash("n3")
+        var part = SnapshotPart()
+        part.members = try #require(bench["n1"].core?.members)
+        #expect(part.refusal(by: lost, nil) == .declined)
+        bench.with("n1") { $0.lacksCopy(lost, at: $1) }
+        #expect(changes(&bench, to: target).last == "n1,n2+n3")
+        part.members = try #require(bench["n1"].core?.members)
+        #expect(part.refusal(by: lost, nil) == nil)
+    }
+
     @Test func aSecondVoterWaitsForTheThird() {
         var bench = RaftBench(voters: ["n1"])
         bench.add(RaftBench.member("n2"), RaftStore())

@@ -124,7 +124,6 @@ struct JobMachineTests {
         _ = try jobs.lease()
         try jobs.advance(by: 9_000, leasesMayEnd: false)
         #expect(try jobs.state(id) == .leased)
-        #expect(try jobs.machine.nextDue(leasesFrom: jobs.time + 77) == jobs.time + 77)
     }
 
     // MARK: Retention

@@ -16,12 +16,14 @@ import Testing
             let first = store.enqueue(.make())[0].id
             let command = JobCommand.enqueue(EnqueueRequest(queue: "mail", jobs: [.make()]))
             DiskFaults.during(DiskFaults(folder: folder, failsToSync: true)) {
-                #expect(store.submit(command) == .refused(.storageFailed))
-                #expect(store.ask(.job(first)) == .refused(.storageFailed))
+                #expect(store.submit(command) == nil)
+                #expect(store.ask(.job(first)) == nil)
             }
-            #expect(store.events.now.contains { $0.contains("disk I/O error") }, "\(store.events.now)")
-            #expect(Deadline.waitUntil { store.state(first) == .ready }, "the file is opened again")
-            #expect(store.enqueue(.make()).count == 1)
+            #expect(store.end.wait { $0??.description.contains("disk I/O error") == true })
+            let again = try TestJobStore(folder + "/jobs", JobStoreSettings(), .resume)
+            defer { again.close() }
+            #expect(again.state(first) == .ready)
+            #expect(again.enqueue(.make()).count == 1)
         }
     }
 
@@ -100,7 +102,7 @@ import Testing
     }
 
     private static func jobs(in path: String) throws -> [JobID] {
-        let machine = try JobFile(path: path).open(JobStoreSettings(), TestJobStore.partition)
+        let machine = try TestJobStore.opening(path, .resume).open(JobStoreSettings()).machine
         guard case .jobs(let jobs, _) = try machine.answer(.list(JobFilter(), after: nil, limit: 100)) else {
             return []
         }
@@ -138,10 +140,12 @@ import Testing
             try file.write(to: URL(filePath: path))
             if let again = try? TestJobStore(path) {
                 defer { again.close() }
-                #expect(again.submit(.lease(LeaseRequest(queues: ["mail"]))) == .refused(.storageFailed))
-                #expect(again.events.now.contains { $0.contains("\(path).damaged") }, "\(again.events.now)")
+                #expect(again.submit(.lease(LeaseRequest(queues: ["mail"]))) == nil)
+                #expect(again.end.wait { $0 == .setAside(path + ".damaged") })
             }
-            #expect(throws: JobStoreFault.setAside(path + ".damaged")) { try TestJobStore(path) }
+            #expect(throws: JobStoreFault.setAside(path + ".damaged")) {
+                try TestJobStore(path, JobStoreSettings(), .resume)
+            }
             #expect(try Data(contentsOf: URL(filePath: path + ".damaged")) == file)
         }
     }

@@ -39,11 +39,20 @@ struct JobStoreTests {
         #expect(store.lease().map(\.id) == [id])
     }
 
+    @Test func leasesThatFindNothingWriteNothing() throws {
+        let store = try TestJobStore()
+        defer { store.close() }
+        _ = store.enqueue(.make(), queue: "other")
+        let before = store.statistics.commits
+        for _ in 0..<10 { #expect(store.lease().isEmpty) }
+        #expect(store.statistics.commits == before)
+    }
+
     @Test func requestsThatWaitTogetherShareOneSync() throws {
         try withTemporaryFolder { folder in
             let store = try TestJobStore(folder + "/jobs")
             defer { store.close() }
-            let answers = Monitor<[JobAnswer]>([])
+            let answers = Monitor<[JobAnswer?]>([])
             let command = JobCommand.enqueue(EnqueueRequest(queue: "mail", jobs: [.make()]))
             for _ in 0..<500 { store.send(command, to: answers) }
             #expect(answers.wait { $0.count == 500 })

@@ -12,38 +12,53 @@ final class TestJobStore: @unchecked Sendable {
     let loop: EventLoop
     private var store: JobStore!
     let ready = Monitor<[ReadyJobs]>([])
-    let events = Monitor<[String]>([])
+    /// Why it has ended; `.some(nil)`: it was closed.
+    let end = Monitor<JobStoreFault??>(nil)
 
     static let partition = JobPartitionID(rawValue: 7)
 
-    init(_ path: String? = nil, _ settings: JobStoreSettings = JobStoreSettings()) throws {
+    /// Returns when it leads, or has ended.
+    init(
+        _ path: String? = nil, _ settings: JobStoreSettings = JobStoreSettings(), _ purpose: JobOpening.Purpose = .found
+    ) throws {
         loop = try EventLoop(index: 0)
-        do {
-            try loop.wait { [self] () throws(JobStoreFault) in
-                store = try JobStore(path: path, partition: Self.partition, loop: loop, settings: settings)
-                store.onReady = { [ready] jobs in ready.withLock { $0 += jobs } }
-                store.onEvent = { [events] event in events.withLock { $0.append(event) } }
+        let opened = Monitor<JobStoreFault??>(nil)
+        loop.execute { [self] in
+            JobStore.open(Self.opening(path, purpose), settings, loop: loop) { [self] result in
+                if case .failure(let fault) = result { return opened.withLock { $0 = fault } }
+                store = try? result.get()
+                store.start { [self] event in
+                    if case .ready(let jobs) = event { ready.withLock { $0 += jobs } }
+                    if case .ended(let fault) = event { end.withLock { $0 = .some(fault) } }
+                    if store.raft.isSettled || end.now != nil { opened.withLock { $0 = .some(nil) } }
+                }
             }
-        } catch {
-            loop.stopAndJoin()
-            throw error
         }
+        #expect(opened.wait { $0 != nil })
+        guard let fault = opened.now ?? nil else { return }
+        loop.stopAndJoin()
+        throw fault
     }
 
-    func submit(_ command: JobCommand, id: WriteID? = nil) -> JobAnswer {
+    static func opening(_ path: String?, _ purpose: JobOpening.Purpose) -> JobOpening {
+        let own = RaftMember(id: NodeID("n1")!, uid: NodeUID(high: 1, low: 1))
+        return JobOpening(purpose, path.map(JobFile.init), partition, log: 1, own: own)
+    }
+
+    func submit(_ command: JobCommand, id: WriteID? = nil) -> JobAnswer? {
         answers { $0.submit(command, id: id, completion: $1) }
     }
 
-    func ask(_ query: JobQuery) -> JobAnswer { answers { $0.ask(query, completion: $1) } }
+    func ask(_ query: JobQuery) -> JobAnswer? { answers { $0.ask(query, completion: $1) } }
 
     /// Sends without waiting; `answers` gets what comes.
-    func send(_ command: JobCommand, id: WriteID? = nil, to answers: Monitor<[JobAnswer]>) {
+    func send(_ command: JobCommand, id: WriteID? = nil, to answers: Monitor<[JobAnswer?]>) {
         loop.execute { [self] in store.submit(command, id: id) { answer in answers.withLock { $0.append(answer) } } }
     }
 
-    private func answers(_ ask: @escaping @Sendable (JobStore, @escaping (JobAnswer) -> Void) -> Void) -> JobAnswer {
-        let answer = Monitor<JobAnswer?>(nil)
-        loop.execute { [self] in ask(store) { reply in answer.withLock { $0 = reply } } }
+    private func answers(_ ask: @escaping @Sendable (JobStore, @escaping JobStore.Completion) -> Void) -> JobAnswer? {
+        let answer = Monitor<JobAnswer??>(nil)
+        loop.execute { [self] in ask(store) { reply in answer.withLock { $0 = .some(reply) } } }
         #expect(answer.wait { $0 != nil })
         return answer.now!
     }
@@ -51,9 +66,8 @@ final class TestJobStore: @unchecked Sendable {
     var statistics: JobStoreStatistics { loop.wait { [self] in store.statistics } }
 
     func close() {
-        let isClosed = Monitor(false)
-        loop.execute { [self] in store.close { isClosed.withLock { $0 = true } } }
-        #expect(isClosed.wait { $0 })
+        loop.wait { [self] in store.close() }
+        #expect(end.wait { $0 != nil })
         loop.stopAndJoin()
     }
 

@@ -22,7 +22,7 @@ package struct ClusterSimulation {
         case membership
         /// They hold copies of some partitions too, and have clients.
         case cache
-        /// They keep copies of a log by Raft, as a partition of jobs does. See `RaftRun`.
+        /// They keep copies of a log by Raft: once with plain commands, once with jobs. See `RaftRun`.
         case jobs
     }
 
@@ -83,11 +83,15 @@ package struct ClusterSimulation {
     private func runGroup() -> Outcome {
         let run = RaftRun(seed: seed, nodes: nodes, schedule: schedule, mutant: mutant, keeping: keeping)
         let (world, watch) = run.run()
+        let (jobWorld, jobWatch) = run.runJobs()
+        let trace = watch.violation == nil && jobWatch.violation != nil ? jobWorld.trace : world.trace
         return Outcome(
-            seed: seed, nodes: nodes, schedule: schedule, hash: world.trace.hash, violation: watch.violation,
-            events: world.eventCount, seconds: world.now.milliseconds / 1_000,
+            seed: seed, nodes: nodes, schedule: schedule, hash: world.trace.hash ^ jobWorld.trace.hash,
+            violation: watch.violation ?? jobWatch.violation, events: world.eventCount + jobWorld.eventCount,
+            seconds: (world.now.milliseconds + jobWorld.now.milliseconds) / 1_000,
             convergence: watch.recoveredAt.map { $0.milliseconds - FaultSchedule.healing }, falseSuspicions: 0,
-            operations: watch.counts, entriesMoved: 0, story: world.trace.story, lines: world.trace.lines)
+            operations: (watch.counts.asked + jobWatch.counts.asked, watch.counts.done + jobWatch.counts.done),
+            entriesMoved: 0, story: trace.story, lines: trace.lines)
     }
 
     private func runCluster() -> Outcome {

@@ -99,6 +99,14 @@ package enum Mutant: String, CaseIterable, Sendable {
     case readAtOnce = "read-at-once"
     /// A start drops the entries that were not applied.
     case cutLogEarly = "cut-log-early"
+    /// Commands go into the log without the ids of their requests.
+    case forgetRequestIDs = "forget-request-ids"
+    case snapshotWithoutKeys = "snapshot-without-keys"
+    /// Any token settles a job.
+    case takeOldToken = "take-old-token"
+    /// A start forgets the time of the last entry.
+    case letTimeGoBack = "let-time-go-back"
+    case endLeasesAtOnce = "end-leases-at-once"
 
     /// Where it can be found.
     package var plane: ClusterSimulation.Plane {
@@ -112,7 +120,8 @@ package enum Mutant: String, CaseIterable, Sendable {
             .answerUnheld, .acknowledgeUnapplied, .ignoreGaps, .forgetEdits, .ignoreBoots, .forgetRequests,
             .trustAfterStall, .compareNothing, .keepForeign, .claimEquality, .forgetMissed, .letChangesPass:
             .cache
-        case .answerBeforeSync, .forgetVote, .countOldTerms, .refuseAsLearner, .keepIdentity, .readAtOnce, .cutLogEarly:
+        case .answerBeforeSync, .forgetVote, .countOldTerms, .refuseAsLearner, .keepIdentity, .readAtOnce, .cutLogEarly,
+            .forgetRequestIDs, .snapshotWithoutKeys, .takeOldToken, .letTimeGoBack, .endLeasesAtOnce:
             .jobs
         }
     }

@@ -65,6 +65,11 @@ package enum Invariant: String, CaseIterable, Sendable {
     case soundDisks = "no log contradicts what is committed"
     case progress = "a healed group goes on"
     case rightMembers = "a healed group has the members that it should"
+    case keptJobs = "every acknowledged job is delivered"
+    case settledStays = "no settled job is delivered"
+    case oneLease = "only the latest lease settles a job"
+    case jobTime = "the time of a partition never goes back"
+    case leaseGrace = "a new leader ends no lease for ten seconds"
 }
 
 /// How soon, how often. Milliseconds unless they say otherwise.

@@ -69,11 +69,6 @@ extension RaftStore {
 }
 
 extension WireWriter {
-    mutating func append(_ position: LogPosition) {
-        append(position.index.rawValue)
-        append(position.term.rawValue)
-    }
-
     mutating func append(_ entry: RaftEntry) {
         append(entry.position)
         append(entry.content.kind.rawValue)
@@ -98,10 +93,6 @@ extension WireWriter {
 }
 
 extension WireReader {
-    mutating func logPosition() throws(WireFault) -> LogPosition {
-        LogPosition(index: LogIndex(rawValue: try number()), term: Term(rawValue: try number()))
-    }
-
     fileprivate mutating func promise() throws(WireFault) -> RaftPromise {
         let term = Term(rawValue: try number())
         return RaftPromise(term: term, vote: try flag() ? try raftMember() : nil)

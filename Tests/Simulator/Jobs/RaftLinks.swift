@@ -9,6 +9,8 @@ struct RaftLinks {
         /// The machine of a leader, in one message.
         case snapshot(RaftMachine)
         case installed(LogIndex)
+        /// Of a `JobProcess`.
+        case copy(CopyMessage)
     }
 
     enum News {
@@ -130,6 +132,9 @@ struct RaftLinks {
             case .installed(let index):
                 writer.append(UInt8(2))
                 writer.append(index.rawValue)
+            case .copy(let message):
+                writer.append(UInt8(3))
+                message.write(JobFiles.partition, to: &writer)
             }
         }
         calls.append(.write(socket, writer.bytes))
@@ -141,6 +146,7 @@ struct RaftLinks {
         case 0: return .raft(try RaftMessage(reading: try reader.span(reader.remaining)))
         case 1: return .snapshot(try RaftMachine(reading: &reader))
         case 2: return .installed(LogIndex(rawValue: try reader.number()))
+        case 3: return .copy(try CopyMessage.all(in: try reader.span(reader.remaining))[0].1)
         default: throw .invalid
         }
     }

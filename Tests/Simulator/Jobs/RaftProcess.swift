@@ -11,6 +11,14 @@ package struct RaftProcess: SimulatedProcess {
         /// This machine begins the group if its disk is empty. Only before there is one.
         package var isFounder = false
         package var mutant: Mutant?
+        /// For a `JobProcess`.
+        let files = JobFiles()
+
+        func target(linked: [RaftMember]) -> RaftTarget {
+            let nodes = copies.map { NodeID("n\($0 + 1)")! }
+            let uids = Dictionary(linked.map { ($0.id, $0.uid) }) { first, _ in first }
+            return RaftTarget(nodes: nodes, leader: nodes[0], uids: uids)
+        }
     }
 
     /// What invariants and clients hear.
@@ -135,7 +143,7 @@ package struct RaftProcess: SimulatedProcess {
     }
 
     /// Small, so that a run meets every limit.
-    private static let settings: RaftSettings = {
+    static let settings: RaftSettings = {
         var settings = RaftSettings()
         (settings.messageMax, settings.underWayMax, settings.recentMax) = (2_000, 8_000, 4_000)
         settings.uncommittedMax = 32_000
@@ -143,10 +151,7 @@ package struct RaftProcess: SimulatedProcess {
     }()
 
     private mutating func adoptTarget(at now: UInt64) {
-        let nodes = configuration.copies.map { NodeID("n\($0 + 1)")! }
-        let uids = links.peers.map { ($0.id, $0.uid) }
-        let target = RaftTarget(nodes: nodes, leader: nodes[0], uids: Dictionary(uids) { first, _ in first })
-        core?.adopt(target, at: now)
+        core?.adopt(configuration.target(linked: links.peers), at: now)
     }
 
     // MARK: Links
@@ -163,6 +168,7 @@ package struct RaftProcess: SimulatedProcess {
                 if !isDeaf(to: message) { core?.receive(message, from: peer, at: now) }
             case .message(.snapshot(let machine), let peer): take(machine, from: peer, at: now, calls: &calls)
             case .message(.installed(let index), let peer): core?.snapshotEnded(for: peer, at: index, at: now)
+            case .message(.copy, _): preconditionFailure("a message of another kind of run")
             }
         }
     }

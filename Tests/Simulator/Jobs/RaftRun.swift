@@ -20,16 +20,45 @@ package struct RaftRun {
         (self.mutant, self.keeping) = (mutant, keeping)
     }
 
+    /// Raft alone, under many commands.
     package func run() -> (world: World<RaftProcess>, watch: RaftWatch) {
+        let (world, operators) = makeWorld(of: RaftProcess.self)
+        let (watch, nemesis) = (RaftWatch(), RaftNemesis(seed: seed))
+        world.afterTurn = { world, machine in watch.look(at: machine, in: world) }
+        if !schedule.faults.isEmpty { watch.onTurningPoint = { nemesis.strike($0, in: $1) } }
+        let clients = RaftClients(seed: seed, until: SimulatedTime(milliseconds: Self.clientsUntil), watch)
+        world.schedule(at: SimulatedTime(milliseconds: Self.clientsFrom), clients.goOn)
+        for time in stride(from: Self.clientsFrom, to: Self.clientsUntil, by: 1_000) {
+            world.schedule(at: SimulatedTime(milliseconds: time)) { watch.demandProgress($0) }
+        }
+        let end = FaultSchedule.end
+        world.schedule(at: SimulatedTime(milliseconds: end - 1)) { watch.demandMembers(operators.copies, in: $0) }
+        world.run(until: SimulatedTime(milliseconds: end))
+        return (world, watch)
+    }
+
+    /// The same faults, with jobs on top.
+    func runJobs() -> (world: World<JobProcess>, watch: JobWatch) {
+        let world = makeWorld(of: JobProcess.self).world
+        let (watch, nemesis) = (JobWatch(seed: seed), RaftNemesis(seed: seed))
+        world.afterTurn = { world, machine in watch.look(at: machine, in: world) }
+        if !schedule.faults.isEmpty { watch.onElection = { nemesis.strike($0, in: $1) } }
+        world.schedule(at: SimulatedTime(milliseconds: Self.clientsFrom), watch.goOn)
+        world.schedule(at: SimulatedTime(milliseconds: FaultSchedule.end - 1), watch.demandAll)
+        world.run(until: SimulatedTime(milliseconds: FaultSchedule.end))
+        return (world, watch)
+    }
+
+    private func makeWorld<Process: GroupProcess>(
+        of _: Process.Type
+    ) -> (world: World<Process>, operators: RaftOperators) {
         var shape = SeededRandom(seed: seed, for: .shape)
         let configuration = RaftProcess.Configuration(machines: nodes, copies: [0, 1, 2], mutant: mutant)
-        let world = World<RaftProcess>(
+        let world = World<Process>(
             seed: seed, shape: NetworkShape(using: &shape),
             configurations: Array(repeating: configuration, count: nodes), keeping: keeping)
         world.machines[0].configuration.isFounder = true
-        let watch = RaftWatch()
         let operators = RaftOperators(nodes: nodes, losesDisks: schedule.faults.contains { $0.family == .wipe })
-        world.afterTurn = { world, machine in watch.look(at: machine, in: world) }
         world.edit = { world, edit in operators.edit(edit, in: world) }
         world.schedule(schedule)
         for machine in 0..<nodes {
@@ -37,24 +66,17 @@ package struct RaftRun {
                 $0.putIntoService(machine)
             }
         }
-        let nemesis = RaftNemesis(seed: seed)
-        if !schedule.faults.isEmpty { watch.onTurningPoint = { nemesis.strike($0, in: $1) } }
-        let clients = RaftClients(seed: seed, until: SimulatedTime(milliseconds: Self.clientsUntil), watch)
-        world.schedule(at: SimulatedTime(milliseconds: Self.clientsFrom)) { world in
-            // From now on an empty disk is one that was wiped.
-            operators.write(in: world)
-            clients.goOn(world)
-        }
-        let (healing, end) = (FaultSchedule.healing, FaultSchedule.end)
-        world.schedule(at: SimulatedTime(milliseconds: healing)) { $0.heal() }
-        for time in stride(from: Self.clientsFrom, to: Self.clientsUntil, by: 1_000) {
-            world.schedule(at: SimulatedTime(milliseconds: time)) { watch.demandProgress($0) }
-        }
-        world.schedule(at: SimulatedTime(milliseconds: end - 1)) { watch.demandMembers(operators.copies, in: $0) }
-        world.run(until: SimulatedTime(milliseconds: end))
-        return (world, watch)
+        // From then on an empty disk is one that was wiped.
+        world.schedule(at: SimulatedTime(milliseconds: Self.clientsFrom)) { operators.write(in: $0) }
+        world.schedule(at: SimulatedTime(milliseconds: FaultSchedule.healing)) { $0.heal() }
+        return (world, operators)
     }
 }
+
+private protocol GroupProcess: SimulatedProcess where Configuration == RaftProcess.Configuration {}
+
+extension RaftProcess: GroupProcess {}
+extension JobProcess: GroupProcess {}
 
 /// Fells leaders at the worst time, which chance would seldom hit: when they have just been elected, or have begun to
 /// change the members.
@@ -63,7 +85,7 @@ private final class RaftNemesis {
 
     init(seed: UInt64) { random = SeededRandom(seed: seed, for: .clients, index: 1) }
 
-    func strike(_ machine: Int, in world: World<RaftProcess>) {
+    func strike(_ machine: Int, in world: World<some GroupProcess>) {
         let isDue = random.happens(permille: 300)
         let wait = UInt64.random(in: 0...8, using: &random)
         let duration = UInt64.random(in: 100...(Bool.random(using: &random) ? 1_000 : 20_000), using: &random)
@@ -84,7 +106,7 @@ private final class RaftOperators {
 
     init(nodes: Int, losesDisks: Bool) { (self.nodes, self.losesDisks) = (nodes, losesDisks) }
 
-    func edit(_ edit: RosterEdit, in world: World<RaftProcess>) {
+    func edit(_ edit: RosterEdit, in world: World<some GroupProcess>) {
         switch edit {
         case .add:
             let others = (0..<nodes).filter { !copies.contains($0) }
@@ -95,7 +117,7 @@ private final class RaftOperators {
         write(in: world)
     }
 
-    func write(in world: World<RaftProcess>) {
+    func write(in world: World<some GroupProcess>) {
         let text = copies.map { "n\($0 + 1)" }.joined(separator: ", ")
         world.trace.note(.news, machine: 0, UInt64(copies[0]), at: world.now, "copies belong on \(text)")
         for machine in world.machines.indices {

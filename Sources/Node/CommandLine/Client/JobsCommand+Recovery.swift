@@ -31,11 +31,10 @@ extension JobsCommand {
 
     struct Recover: ParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Restart the queues of a node that lost its disk, without their jobs.",
+            abstract: "Restart queues that have lost most of their copies.",
             discussion: """
-                If the node is gone for good (make sure it is stopped), the others take over its queues. If it is \
-                running but its files are missing, it keeps them. Other queues keep their jobs. If you have a backup, \
-                restore that instead. The token needs the role admin.
+                They go on from the best copy that is left, or empty if there is none. Make sure that an unreachable \
+                node is stopped. The token needs the role admin.
 
                 EXAMPLES
                   tribe jobs recover n3 --accept-loss
@@ -44,14 +43,14 @@ extension JobsCommand {
         @Argument(help: "Id of the node; list all of them if several are lost.")
         var nodes: [String]
 
-        @Flag(help: "Confirm that the node's jobs are lost.")
+        @Flag(help: "Confirm that jobs which only these nodes had are lost.")
         var acceptLoss = false
 
         @OptionGroup var options: ClientOptions
 
         func validate() throws {
             guard acceptLoss else {
-                throw ValidationError("the jobs that \(nodes.joined(separator: ", ")) kept are lost: say --accept-loss")
+                throw ValidationError("jobs that only \(nodes.joined(separator: ", ")) had are lost: say --accept-loss")
             }
         }
 
@@ -62,6 +61,31 @@ extension JobsCommand {
                     json.array("nodes") { json in for node in nodes { json.string(node) } }
                     json.member("acceptLoss", acceptLoss)
                 }
+            }
+        }
+    }
+
+    struct Salvage: ParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Restart queues from a damaged file that is their last copy.",
+            discussion: """
+                Keeps the jobs that can still be read. Ask the node that has the file; large files need a longer \
+                --timeout. The token needs the role admin.
+
+                EXAMPLES
+                  tribe jobs salvage --url http://10.0.0.3:8080 --timeout 10m
+                """)
+
+        @OptionGroup var options: ClientOptions
+
+        func run() throws {
+            try reportingFailures {
+                let answer = try options.client().request("POST", "/v1/cluster/jobs/salvage")
+                guard !options.json, let document = try? JSONDocument(answer.body),
+                    let salvaged = document.root.member("salvaged")?.integer(as: Int.self),
+                    let lost = document.root.member("lost")?.integer(as: Int.self)
+                else { return Terminal.print(json: answer.body) }
+                HostProcess.writeToStandardOutput("\(salvaged) jobs salvaged, \(lost) lost\n")
             }
         }
     }

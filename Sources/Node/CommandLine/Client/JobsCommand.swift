@@ -13,7 +13,9 @@ struct JobsCommand: ParsableCommand {
               tribe jobs show 019b4c2f8a100003
               tribe jobs retry 019b4c2f8a100003
             """,
-        subcommands: [Enqueue.self, List.self, Show.self, Cancel.self, Retry.self, Begin.self, Recover.self])
+        subcommands: [
+            Enqueue.self, List.self, Show.self, Cancel.self, Retry.self, Begin.self, Recover.self, Salvage.self,
+        ])
 }
 
 extension JobsCommand {

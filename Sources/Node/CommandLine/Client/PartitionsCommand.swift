@@ -5,10 +5,11 @@ import Reactor
 struct PartitionsCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "partitions",
-        abstract: "Show which nodes hold the partitions of the cache.",
+        abstract: "Show which nodes hold the partitions of cache and jobs.",
         discussion: """
             The cache has 1,024 partitions. PRIMARY OF: partitions whose writes the node orders. COPY OF: partitions \
-            it holds a copy of. TO FILL: copies it has yet to receive.
+            it holds a copy of. TO FILL: copies it has yet to receive. For job partitions, BEHIND counts the log \
+            entries that a copy lacks.
 
             EXAMPLES
               tribe partitions
@@ -17,7 +18,7 @@ struct PartitionsCommand: ParsableCommand {
               tribe partitions --json
             """)
 
-    @Flag(help: "One line per partition.")
+    @Flag(help: "One line per cache partition.")
     var all = false
 
     @Flag(help: "One line per partition that is still moving.")
@@ -34,8 +35,12 @@ struct PartitionsCommand: ParsableCommand {
             guard let report = PartitionsReport(answer.body) else {
                 throw CommandFailure(kind: .negative, message: "the answer to /v1/cluster/partitions cannot be read")
             }
-            HostProcess.writeToStandardOutput(
-                moving ? report.movingLines : all ? report.lines : report.summary)
+            let jobs = JobPartitionsReport(answer.body, movingOnly: moving).text
+            let onlyJobsMove = moving && !jobs.isEmpty && !report.partitions.contains(where: \.isMoving)
+            let cache = onlyJobsMove ? "" : moving ? report.movingLines : all ? report.lines : report.summary
+            // The list of all cache partitions stays one table, for scripts.
+            let tables = all && !moving ? [cache] : [cache, jobs]
+            HostProcess.writeToStandardOutput(tables.filter { !$0.isEmpty }.joined(separator: "\n"))
         }
     }
 }

@@ -50,13 +50,16 @@ struct ClusterDocument {
 
     /// `{"partitions":[{"id":0,"primary":"n1","copies":["n1","n2"],…}]}`, all of them. `states`: nil: this node is
     /// alone and has everything.
-    func writePartitions(_ states: PartitionStates?, to json: inout JSONWriter) {
+    func writePartitions(_ states: PartitionStates?, jobs: [UInt8]? = nil, to json: inout JSONWriter) {
         json.object { json in
             json.array("partitions") { json in
                 for partition in PartitionID.all { write(partition, states?[partition] ?? alone(partition), to: &json) }
             }
             json.key("epoch")
             json.integer(snapshot.placement.epoch)
+            guard let jobs else { return }
+            json.key("jobs")
+            json.raw(jobs.span)
         }
     }
 

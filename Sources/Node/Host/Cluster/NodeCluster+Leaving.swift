@@ -8,7 +8,7 @@ extension NodeCluster {
     /// Begins to tell how it stands with the partitions. Once every loop has its replicas.
     func watchPartitions() {
         guard let replication else { return }
-        watch = PartitionWatch(node.group, replication) { [unowned self] in take($0) }
+        watch = PartitionWatch(node, replication) { [unowned self] in take($0) }
     }
 
     private func take(_ news: PartitionWatch.News) {

@@ -16,6 +16,7 @@ final class PartitionWatch: @unchecked Sendable {
     }
 
     private let group: LoopGroup
+    private let services: NodeServices
     private let replication: NodeReplication
     private let tell: (News) -> Void
     private(set) var summary = PartitionSummary(isFilled: false)
@@ -39,8 +40,8 @@ final class PartitionWatch: @unchecked Sendable {
     private static let restMin: UInt64 = 20
 
     /// `tell` is called on the first loop, never within a call.
-    init(_ group: LoopGroup, _ replication: NodeReplication, tell: @escaping (News) -> Void) {
-        self.group = group
+    init(_ node: NodeContext, _ replication: NodeReplication, tell: @escaping (News) -> Void) {
+        (group, services) = (node.group, node.services)
         self.replication = replication
         self.tell = tell
         gate = FillingGate(now: group.loops[0].monotonicNow)
@@ -111,7 +112,7 @@ final class PartitionWatch: @unchecked Sendable {
             if case .givesUp(let lacking) = look { unfilled = lacking }
             summary.isFilled = gate.isOpen
         }
-        if summary.isLeaving, round == self.round { summary.needing = holdings.needing }
+        if summary.isLeaving, round == self.round { summary.needing = holdings.needing + services.needing }
         if summary != before { tell(News(summary: summary, progress: nil, unfilled: unfilled)) }
         guard summary.needing == 0 else { return }
         let waiters = waiters

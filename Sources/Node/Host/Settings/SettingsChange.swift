@@ -58,13 +58,6 @@ struct SettingsChange: Sendable {
         }
     }
 
-    /// A service must not do without a node that the roster no longer has.
-    mutating func object(_ objection: String, _ reading: SettingsReading, _ sources: SettingsSources) {
-        faults.append(
-            SettingFault(
-                reading.place(of: SettingsTable["nodes"], sources), objection, hint: "Keep the node in \"nodes\""))
-    }
-
     /// What the cluster says of the roster: another node may have used its generation, or a higher one.
     mutating func judge(
         _ ruling: RosterKeeper.Ruling?, _ reading: SettingsReading, _ sources: SettingsSources

@@ -83,7 +83,7 @@ extension SettingsKeeper {
                 return Fresh(reading, nil)
             }
         } completion: { [self] fresh in
-            judge(fresh) { [self] report in
+            adopt(fresh) { [self] report in
                 isReading = false
                 log(report, cause: asked[0].cause)
                 for one in asked { one.completion(report) }
@@ -92,34 +92,17 @@ extension SettingsKeeper {
         }
     }
 
-    /// Asks the services whether they can do with the roster that was read.
-    private func judge(_ fresh: Fresh, completion: @escaping (ReloadReport) -> Void) {
-        guard fresh.reading.faults.isEmpty, reader.sources.file != nil else {
-            return adopt(fresh, nil, completion: completion)
-        }
-        let roster = Roster(of: fresh.reading.settings, own: node.identity.peer.id)
-        let box = LoopBox((fresh: fresh, completion: completion))
-        node.services.objection(to: roster) { [self] objection in
-            // It may come with another node's answer, in the middle of a step of the cluster's core, which takes no
-            // roster then.
-            loop.execute { [self] in adopt(box.value.fresh, objection, completion: box.value.completion) }
-        }
-    }
-
     /// Puts in force what was read, the roster too, or nothing; then calls `completion`.
-    private func adopt(_ fresh: Fresh, _ objection: String?, completion: @escaping (ReloadReport) -> Void) {
+    private func adopt(_ fresh: Fresh, completion: @escaping (ReloadReport) -> Void) {
         let clusterGeneration = cluster.view.snapshot.roster.generation
         var change = SettingsChange(
             from: settings, contents: contents, to: fresh.reading, reader.sources, memoryMax: node.cache.memoryMax,
             clusterGeneration: clusterGeneration)
-        if let objection { change.object(objection, fresh.reading, reader.sources) }
         let roster = Roster(of: change.settings, own: node.identity.peer.id)
         let hasFile = reader.sources.file != nil
         if hasFile, !change.isRejected {
             change.judge(cluster.read(roster), fresh.reading, reader.sources)
-        } else if hasFile, objection == nil, fresh.reading.faults.isEmpty,
-            fresh.reading.settings.generation <= clusterGeneration
-        {
+        } else if hasFile, fresh.reading.faults.isEmpty, fresh.reading.settings.generation <= clusterGeneration {
             // Refused already, and the cluster cannot take it over. It holds a condition until the file is mended.
             _ = cluster.read(Roster(of: fresh.reading.settings, own: node.identity.peer.id))
         }

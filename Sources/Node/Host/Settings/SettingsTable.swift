@@ -45,8 +45,8 @@ enum SettingsTable {
             "partitions", \.partitions, .number(1_024...1_024), .fixed,
             "Cache partitions. Keys belong to them for good."),
         Setting(
-            "jobReplicas", \.jobReplicas, .number(1...5), .fixed, is: .idle,
-            "Voters of a Raft group: 3 survive one loss, 5 survive two and make every write wait for three disks."),
+            "jobReplicas", \.jobReplicas, .number(1...5), .fixed,
+            "Copies of each job: 3 survive one loss, 5 survive two and make every write wait for three disks."),
     ]
 
     private static let node: [Setting] = [

@@ -15,7 +15,8 @@ final class JobCalls {
         let partition: JobPartitionID
         let work: Work
         let began: UInt64
-        let completion: (JobReply) -> Void
+        /// Nil: see `lease`.
+        let completion: (JobReply?) -> Void
     }
 
     private var table = JobRequestTable()
@@ -26,13 +27,15 @@ final class JobCalls {
     /// Leases that nobody waits for any more, and that may be granted all the same.
     private var recalled: Set<UInt64> = []
     private let own: NodeID
-    private let led: LedPartitions
+    /// Of this start: with a number it makes the id of a request.
+    private let sender: UInt64
+    private var latestRequest: UInt64 = 0
+    private let held: HeldPartitions
+    private let leases: WaitingLeases
     private let loop: EventLoop
     private let send: ([PeerMessage]) -> Void
     /// Nodes without which jobs can't begin.
     var missing: [NodeID] = []
-    /// Partitions whose jobs are gone with the disk of their leader.
-    var lost: Set<JobPartitionID> = []
     private var timer: LoopTimer?
     private var isTicking = false
 
@@ -42,18 +45,22 @@ final class JobCalls {
     private static let tickTime: UInt64 = 25
     /// What is longer goes over the bulk link, where it holds up no heartbeat.
     private static let controlMax = 32 << 10
-    private static let requestMax = Frame.messageMax - 1_024
 
-    init(own: NodeID, _ led: LedPartitions, loop: EventLoop, send: @escaping ([PeerMessage]) -> Void) {
-        (self.own, self.led, self.loop, self.send) = (own, led, loop, send)
+    init(_ held: HeldPartitions, _ leases: WaitingLeases, send: @escaping ([PeerMessage]) -> Void) {
+        (own, loop, self.held, self.leases, self.send) = (held.own.id, held.loop, held, leases, send)
+        var random = LoopRandom()
+        sender = random.next() | 1
         firstNumber = loop.now << 20
         latestNumber = firstNumber
         timer = LoopTimer(loop: loop) { [unowned self] in tick() }
     }
 
-    func leader(of partition: JobPartitionID) -> NodeID? { table.leader(of: partition) }
+    func leader(of partition: JobPartitionID) -> NodeID? { table.route(of: partition).leader }
 
-    func isUnreachable(_ node: NodeID) -> Bool { table.standing(of: node) == .unreachable }
+    func makeRequestID() -> WriteID {
+        latestRequest += 1
+        return WriteID(high: sender, low: latestRequest)
+    }
 
     func close() {
         timer?.close()
@@ -64,17 +71,21 @@ final class JobCalls {
 // MARK: - Calls
 
 extension JobCalls {
-    /// `completion` is called on this loop, at the latest when `time` milliseconds are over. Returns the call's number.
-    @discardableResult
-    func begin(
-        _ work: Work, in partition: JobPartitionID, time: UInt64, isPatient: Bool = false,
-        completion: @escaping (JobReply) -> Void
+    /// `completion` is called on this loop, at the latest when `time` milliseconds are over.
+    func begin(_ work: Work, in partition: JobPartitionID, time: UInt64, completion: @escaping (JobReply) -> Void) {
+        _ = begin(work, partition, time, isPatient: false) { $0.map(completion) }
+    }
+
+    /// Returns the call's number. No reply: its partitions no longer have one leader, so the caller has to split it.
+    func lease(_ call: LeaseCall, time: UInt64, completion: @escaping (JobReply?) -> Void) -> UInt64 {
+        begin(.lease(call), call.parts[0].partition, time, isPatient: call.waits, completion)
+    }
+
+    private func begin(
+        _ work: Work, _ partition: JobPartitionID, _ time: UInt64, isPatient: Bool,
+        _ completion: @escaping (JobReply?) -> Void
     ) -> UInt64 {
         latestNumber += 1
-        if lost.contains(partition), let leader = leader(of: partition) {
-            completion(.lost(leader: leader))
-            return latestNumber
-        }
         let bytes =
             switch work {
             case .command(let command, _): command.byteCount
@@ -107,7 +118,7 @@ extension JobCalls {
 
     private func recall(_ number: UInt64, from node: NodeID) {
         guard let call = calls[number], case .lease = call.work else { return }
-        if node == own { return led.withdraw(LedPartitions.Asker(node: own, number: number)) }
+        if node == own { return leases.withdraw(WaitingLeases.Asker(node: own, number: number)) }
         send([PeerMessage(.jobs, JobMessage(.withdrawal, number: number, call.partition).bytes, to: node)])
     }
 
@@ -125,10 +136,8 @@ extension JobCalls {
 
     private func reply(_ end: JobRequestEnd) -> JobReply {
         switch end {
-        case .unavailable(let leader, let mayStand): .unavailable(leader: leader, mayStand: mayStand)
-        case .late(nil, _): .notBegun(missing: missing)
-        case .late(let leader?, let mayStand):
-            isUnreachable(leader) ? .unavailable(leader: leader, mayStand: mayStand) : .late(mayStand: mayStand)
+        case .unavailable(let outage, let mayStand): .unavailable(outage, mayStand: mayStand)
+        case .late(let mayStand): table.routes.isEmpty ? .notBegun(missing: missing) : .late(mayStand: mayStand)
         case .full: .full
         }
     }
@@ -149,8 +158,8 @@ extension JobCalls {
                     }()
                 )
             }
-        guard body.count <= Self.requestMax else {
-            if table.answered(number) { calls.removeValue(forKey: number)?.completion(.full) }
+        guard body.count <= JobMessage.entryBytesMax else {
+            if table.answered(number, by: node) { calls.removeValue(forKey: number)?.completion(.full) }
             return
         }
         send([Self.message(JobMessage(kind, number: number, call.partition, body), to: node)])
@@ -161,18 +170,12 @@ extension JobCalls {
     }
 
     private func runHere(_ number: UInt64, _ call: Call) {
-        let completion: (JobAnswer) -> Void = { [self] in answered(number, $0) }
-        if case .lease(let lease) = call.work {
-            return led.lease(lease, LedPartitions.Asker(node: own, number: number), completion: completion)
-        }
-        guard let partition = led.partitions[call.partition] else {
-            // Its file is being closed before it begins anew.
-            return unsent(number)
-        }
+        let completion: JobStore.Completion = { [self] in answered(number, $0, by: own) }
         switch call.work {
-        case .command(let command, let id): partition.run(command, id: id, completion: completion)
-        case .query(let query): partition.ask(query, completion: completion)
-        case .lease: break
+        case .command(let command, let id): held[call.partition]?.run(command, id: id, completion: completion)
+        case .query(let query): held[call.partition]?.ask(query, completion: completion)
+        case .lease(let lease):
+            leases.lease(lease, WaitingLeases.Asker(node: own, number: number), completion: completion)
         }
     }
 }
@@ -180,8 +183,10 @@ extension JobCalls {
 // MARK: - What comes back
 
 extension JobCalls {
-    func answered(_ number: UInt64, _ answer: JobAnswer) {
-        guard table.answered(number), let call = calls.removeValue(forKey: number) else {
+    /// - Parameter answer: nil: the node doesn't lead the partition.
+    func answered(_ number: UInt64, _ answer: JobAnswer?, by node: NodeID) {
+        guard let answer else { return table.turnedDown(number, by: node, at: loop.monotonicNow) }
+        guard table.answered(number, by: node), let call = calls.removeValue(forKey: number) else {
             if recalled.remove(number) != nil || number <= firstNumber { giveBack(answer) }
             return
         }
@@ -195,13 +200,23 @@ extension JobCalls {
         begin(.command(.settle(jobs.map(\.givenBack)), id: nil), in: partition, time: 10_000) { _ in }
     }
 
-    /// A request did not leave, or the other node doesn't lead the partition.
+    /// A request did not leave.
     func unsent(_ number: UInt64) { table.unsent(number, at: loop.monotonicNow) }
 
     func lost(_ node: NodeID) { table.lost(node, at: loop.monotonicNow) }
 
-    func changed(leaders: [NodeID], standings: [NodeID: JobPeerStanding]) {
-        perform(table.changed(leaders: leaders, standings: standings))
+    func changed(_ routes: [JobRoute]) {
+        guard routes != table.routes else { return }
+        let split = calls.filter { _, call in
+            guard case .lease(let lease) = call.work else { return false }
+            let leader = routes[Int(call.partition.rawValue)].leader
+            return lease.parts.contains {
+                $0.partition != call.partition && (leader == nil || routes[Int($0.partition.rawValue)].leader != leader)
+            }
+        }
+        for number in split.keys { withdraw(number) }
+        perform(table.changed(routes))
+        for (_, call) in split.sorted(by: { $0.key < $1.key }) { call.completion(nil) }
     }
 
     private func startTicking() {

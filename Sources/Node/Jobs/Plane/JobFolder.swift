@@ -1,25 +1,28 @@
 import Cluster
 import Reactor
+import Services
 
-/// What a node keeps on its disk about jobs: the record of leaders, and which partitions have files. On the first loop;
+/// What a node keeps on its disk about jobs: the record of founders, and which logs it has founded. On the first loop;
 /// files are written in libuv's pool, one after the other.
 final class JobFolder {
     private struct Contents: Hashable, Sendable {
-        var record = JobLeaders.Record()
-        /// The log of each partition that has a file here.
-        var logs: [UInt16: UInt64] = [:]
-        /// Nodes that had jobs when they were last asked.
-        var busy: Set<NodeID> = []
+        var record = JobGenesis.Record()
+        /// The log of each partition that had a file here before jobs were replicated.
+        var unreplicated: [UInt16: UInt64] = [:]
+        /// The last log of each partition that began here.
+        var founded: [UInt16: UInt64] = [:]
     }
 
     /// Nil: jobs are in memory.
     private let folder: String?
     private let loop: EventLoop
     private var contents: Contents
+    /// The record in force, once it is on the disk.
+    private(set) var keptPlane: JobPlane?
     private var isWriting = false
-    private var waiting: [(String?) -> Void] = []
+    private var waiting: [(HostFile.Fault?) -> Void] = []
 
-    private static let format: UInt8 = 1
+    private static let format: UInt8 = 2
     private static let bytesMax = 1 << 20
 
     /// Reads the record; blocking. `folder`: nil keeps nothing.
@@ -30,6 +33,7 @@ final class JobFolder {
         let bytes = try HostFile.contents(of: file, bytesMax: Self.bytesMax)
         do throws(WireFault) {
             contents = try Self.read(bytes.span)
+            keptPlane = contents.record.plane
         } catch {
             // Without it an empty queue could stand in for a full one, so it is no reason to begin anew.
             throw HostFile.Fault(path: file, reason: "it is damaged, or a later release wrote it")
@@ -38,57 +42,40 @@ final class JobFolder {
 
     private var file: String? { folder.map { "\($0)/jobs" } }
 
-    var record: JobLeaders.Record { contents.record }
+    var record: JobGenesis.Record { contents.record }
 
     // MARK: Files of partitions
 
-    func path(of id: JobPartitionID) -> String? {
+    func file(of id: JobPartitionID) -> JobFile? {
         let number = (id.rawValue < 10 ? "0" : "") + String(id.rawValue)
-        return folder.map { "\($0)/jobs-\(number).sqlite" }
+        return folder.map { JobFile(path: "\($0)/jobs-\(number).sqlite") }
     }
 
-    func log(of id: JobPartitionID) -> UInt64 {
-        contents.record.plane?.partitions[Int(id.rawValue)].log ?? 0
+    /// What the founder of a log may do with its file.
+    func purpose(of id: JobPartitionID, log: UInt64) -> JobOpening.Purpose {
+        contents.founded[id.rawValue] == log ? .resume : contents.unreplicated[id.rawValue] == log ? .upgrade : .found
     }
 
-    /// Whether it has had jobs.
-    func hasFile(of id: JobPartitionID) -> Bool { contents.logs[id.rawValue] == log(of: id) }
-
-    func hasLostFile(of id: JobPartitionID) -> Bool {
-        guard hasFile(of: id), let path = path(of: id) else { return false }
-        return HostFile.status(of: path) == nil
-    }
-
-    /// Whether it has a file of earlier days here: an operator has given up what is in it, and the partition was begun
-    /// anew, with another log.
-    func hasFormerFile(of id: JobPartitionID) -> Bool { contents.logs[id.rawValue] != nil && !hasFile(of: id) }
-
-    /// Remembers that the partition has a file, with that log. Calls `completion` once that is on the disk, or with the
-    /// reason why it isn't.
-    func noteFile(of id: JobPartitionID, log: UInt64, completion: @escaping (String?) -> Void) {
-        guard contents.logs[id.rawValue] != log else { return completion(nil) }
-        contents.logs[id.rawValue] = log
-        save(completion: completion)
-    }
-
-    // MARK: Other nodes
-
-    var busy: Set<NodeID> { contents.busy }
-
-    func note(_ node: NodeID, isBusy: Bool) {
-        guard contents.busy.contains(node) != isBusy else { return }
-        if isBusy { contents.busy.insert(node) } else { contents.busy.remove(node) }
-        save { _ in }
+    /// Calls `completion` once that is on the disk, or with the reason why it isn't.
+    func noteFounded(_ id: JobPartitionID, log: UInt64, completion: @escaping (HostFile.Fault?) -> Void) {
+        contents.founded[id.rawValue] = log
+        save { [self] failure in
+            if failure != nil { contents.founded[id.rawValue] = nil }
+            completion(failure)
+        }
     }
 
     // MARK: The record
 
-    func keep(_ record: JobLeaders.Record, completion: @escaping (String?) -> Void) {
+    func keep(_ record: JobGenesis.Record, completion: @escaping (HostFile.Fault?) -> Void) {
         contents.record = record
-        save(completion: completion)
+        save { [self] failure in
+            if failure == nil { keptPlane = record.plane }
+            completion(failure)
+        }
     }
 
-    private func save(completion: @escaping (String?) -> Void) {
+    private func save(completion: @escaping (HostFile.Fault?) -> Void) {
         guard file != nil else { return completion(nil) }
         waiting.append(completion)
         if !isWriting { write() }
@@ -101,9 +88,9 @@ final class JobFolder {
         loop.offload {
             do throws(HostFile.Fault) {
                 try HostFile.replace(file, with: bytes)
-                return String?.none
+                return HostFile.Fault?.none
             } catch {
-                return "\(error)"
+                return error
             }
         } completion: { [self] failure in
             isWriting = false
@@ -112,7 +99,7 @@ final class JobFolder {
         }
     }
 
-    // MARK: On the disk: format 1 | checksum 8 | plane | draft | partitions with their logs | busy nodes
+    // MARK: On the disk: format 1 | checksum 8 | plane | draft | unreplicated logs | founded logs
 
     private static func bytes(of contents: Contents) -> [UInt8] {
         var body = WireWriter(capacity: 1_024)
@@ -120,13 +107,13 @@ final class JobFolder {
             body.append(plane != nil)
             if let plane { body.append(plane) }
         }
-        body.append(UInt16(contents.logs.count))
-        for (partition, log) in contents.logs.sorted(by: { $0.key < $1.key }) {
-            body.append(partition)
-            body.append(log)
+        for logs in [contents.unreplicated, contents.founded] {
+            body.append(UInt16(logs.count))
+            for (partition, log) in logs.sorted(by: { $0.key < $1.key }) {
+                body.append(partition)
+                body.append(log)
+            }
         }
-        body.append(UInt16(contents.busy.count))
-        for node in contents.busy.sorted() { body.append(node) }
         var writer = WireWriter(capacity: body.bytes.count + 9)
         writer.append(format)
         writer.append(XXH3.hash(body.bytes.span, seed: 0))
@@ -136,18 +123,27 @@ final class JobFolder {
 
     private static func read(_ bytes: Span<UInt8>) throws(WireFault) -> Contents {
         var reader = WireReader(bytes)
-        guard try reader.number(UInt8.self) == format else { throw .invalid }
+        let format: UInt8 = try reader.number()
+        guard 1...Self.format ~= format else { throw .invalid }
         let checksum: UInt64 = try reader.number()
         guard bytes.count > 9, XXH3.hash(bytes.extracting(9...), seed: 0) == checksum else { throw .invalid }
         var contents = Contents()
         if try reader.flag() { contents.record.plane = try reader.jobPlane() }
         if try reader.flag() { contents.record.draft = try reader.jobPlane() }
-        for _ in 0..<Int(try reader.number(UInt16.self)) {
-            let partition: UInt16 = try reader.number()
-            contents.logs[partition] = try reader.number()
-        }
-        for _ in 0..<Int(try reader.number(UInt16.self)) { contents.busy.insert(try reader.nodeID()) }
+        contents.unreplicated = try logs(&reader)
+        // Format 1 goes on with a list of nodes, which is no longer needed.
+        guard format > 1 else { return contents }
+        contents.founded = try logs(&reader)
         try reader.finish()
         return contents
+    }
+
+    private static func logs(_ reader: inout WireReader) throws(WireFault) -> [UInt16: UInt64] {
+        var logs: [UInt16: UInt64] = [:]
+        for _ in 0..<(try reader.number(UInt16.self)) {
+            let partition: UInt16 = try reader.number()
+            logs[partition] = try reader.number()
+        }
+        return logs
     }
 }

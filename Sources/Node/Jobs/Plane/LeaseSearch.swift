@@ -6,62 +6,45 @@ import Services
 /// at all of them. The first that has jobs wins; what others grant meanwhile is given back. Used on the first loop.
 final class LeaseSearch {
     private let calls: JobCalls
-    private let id: WriteID
+    /// Of the wait for work; 0: it doesn't wait.
     private let deadline: UInt64
     private let time: UInt64
     private let loop: EventLoop
-    private let began: UInt64
-    /// Parts with neighbours on the same node together, in the order of the queues.
-    private let steps: [[LeaseCall.Part]]
-    /// Calls under way, by their numbers.
-    private var open: Set<UInt64> = []
+    /// In the order of the queues, neighbours of one partition together.
+    private var parts: [LeaseCall.Part] = []
+    /// Its calls; those that are over do no harm here.
+    private var numbers: [UInt64] = []
+    /// Calls that wait for work.
+    private var waiting = 0
     private var completion: ((JobReply) -> Void)?
     /// What became of a request that got no answer.
     private var failure: JobReply?
-    /// A node has answered that it has no jobs.
+    /// A node has no jobs.
     private var isAnswered = false
 
     /// `wait`: for work, in milliseconds; `time`: for an answer of a node, beside that.
     init(
-        _ request: LeaseRequest, id: WriteID, wait: UInt64, time: UInt64, _ calls: JobCalls, loop: EventLoop,
+        _ request: LeaseRequest, wait: UInt64, time: UInt64, _ calls: JobCalls, loop: EventLoop,
         partition: (String) -> JobPartitionID, completion: @escaping (JobReply) -> Void
     ) {
-        (self.calls, self.id, self.time, self.loop, self.completion) = (calls, id, time, loop, completion)
-        began = loop.monotonicNow
-        deadline = wait > 0 ? began + wait : 0
-        steps = Self.steps(of: request, calls, partition)
-    }
-
-    private static func steps(
-        of request: LeaseRequest, _ calls: JobCalls, _ partition: (String) -> JobPartitionID
-    ) -> [[LeaseCall.Part]] {
-        var steps: [[LeaseCall.Part]] = []
+        (self.calls, self.time, self.loop, self.completion) = (calls, time, loop, completion)
+        deadline = wait > 0 ? loop.monotonicNow + wait : 0
+        var empty = request
+        empty.queues = []
         for queue in request.queues {
-            var own = request
-            own.queues = [queue]
-            let part = LeaseCall.Part(partition(queue), own)
-            guard let last = steps.last?.last, calls.leader(of: last.partition) == calls.leader(of: part.partition)
-            else {
-                steps.append([part])
-                continue
-            }
-            if last.partition == part.partition {
-                steps[steps.count - 1][steps[steps.count - 1].count - 1].request.queues.append(queue)
-            } else {
-                steps[steps.count - 1].append(part)
-            }
+            if parts.last?.partition != partition(queue) { parts.append(LeaseCall.Part(partition(queue), empty)) }
+            parts[parts.count - 1].request.queues.append(queue)
         }
-        return steps
     }
 
     func start() {
-        if steps.count == 1, deadline > 0 { waitForWork() } else { ask(0) }
+        if deadline > 0, byLeader(parts).count == 1 { waitForWork(parts) } else { ask(parts[...]) }
     }
 
     func withdraw() {
         completion = nil
-        for number in open { calls.withdraw(number) }
-        open = []
+        for number in numbers { calls.withdraw(number) }
+        numbers = []
     }
 
     /// The node is about to stop: nobody waits for work any more.
@@ -73,60 +56,61 @@ final class LeaseSearch {
         completion(reply)
     }
 
-    /// The queues of one node, without waiting.
-    private func ask(_ step: Int) {
-        guard step < steps.count else {
-            return deadline > loop.monotonicNow ? waitForWork() : endWithoutJobs()
-        }
-        var number: UInt64 = 0
-        number = calls.begin(
-            .lease(LeaseCall(id: id, waits: false, parts: steps[step])), in: steps[step][0].partition, time: time
-        ) { [self] reply in
-            open.remove(number)
-            guard completion != nil else { return }
-            if case .answer(.leased(let jobs)) = reply {
-                if !jobs.isEmpty { return end(reply) }
-                isAnswered = true
-            } else {
-                failure = failure ?? reply
-            }
-            ask(step + 1)
-        }
-        if completion != nil, number > 0 { open.insert(number) }
-    }
-
     /// One node that can't be reached is no reason to say that there is no work on the others.
     private func endWithoutJobs() { end(isAnswered ? .answer(.leased([])) : failure ?? .answer(.leased([]))) }
 
+    /// The first parts that one node leads, without waiting; then the rest.
+    private func ask(_ rest: ArraySlice<LeaseCall.Part>) {
+        guard completion != nil else { return }
+        guard let first = rest.first else {
+            return deadline > loop.monotonicNow ? waitForWork(parts) : endWithoutJobs()
+        }
+        let step = rest.prefix { haveOneLeader(first, $0) }
+        let call = LeaseCall(id: calls.makeRequestID(), waits: false, parts: Array(step))
+        let number = calls.lease(call, time: time) { [self] reply in
+            guard let reply else { return ask(rest) }
+            note(reply)
+            ask(rest.dropFirst(step.count))
+        }
+        numbers.append(number)
+    }
+
     /// At all nodes at once.
-    private func waitForWork() {
-        let left = deadline - loop.monotonicNow
-        var nodes: [NodeID?] = []
-        var parts: [[LeaseCall.Part]] = []
-        for step in steps {
-            let leader = calls.leader(of: step[0].partition)
-            if let place = nodes.firstIndex(of: leader) {
-                parts[place] += step
-            } else {
-                nodes.append(leader)
-                parts.append(step)
-            }
-        }
-        var waiting = nodes.count
-        failure = nil
-        for place in nodes.indices where completion != nil {
+    private func waitForWork(_ parts: [LeaseCall.Part]) {
+        let shares = byLeader(parts)
+        waiting += shares.count
+        for (place, share) in shares.enumerated() where completion != nil {
             let call = LeaseCall(
-                id: id, waits: true, nodes: UInt16(nodes.count), place: UInt16(place), parts: parts[place])
-            let number = calls.begin(
-                .lease(call), in: parts[place][0].partition, time: left, isPatient: true
-            ) { [self] reply in
+                id: calls.makeRequestID(), waits: true, nodes: UInt16(shares.count), place: UInt16(place), parts: share)
+            let number = calls.lease(call, time: deadline - min(deadline, loop.monotonicNow)) { [self] reply in
                 waiting -= 1
-                if case .answer(.leased(let jobs)) = reply, !jobs.isEmpty { return end(reply) }
-                if case .late = reply {} else { failure = failure ?? reply }
-                // One node that can't be reached is no reason to say that there is no work on the others.
-                if waiting == 0 { end(nodes.count == 1 ? failure ?? .answer(.leased([])) : .answer(.leased([]))) }
+                guard let reply else { return waitForWork(share) }
+                if case .late = reply { isAnswered = true } else { note(reply) }
+                if waiting == 0 { endWithoutJobs() }
             }
-            open.insert(number)
+            numbers.append(number)
         }
+    }
+
+    private func note(_ reply: JobReply) {
+        guard case .answer(.leased(let jobs)) = reply else {
+            failure = failure ?? reply
+            return
+        }
+        if jobs.isEmpty { isAnswered = true } else { end(reply) }
+    }
+
+    private func byLeader(_ parts: [LeaseCall.Part]) -> [[LeaseCall.Part]] {
+        parts.reduce(into: []) { shares, part in
+            guard let place = shares.firstIndex(where: { haveOneLeader($0[0], part) }) else {
+                return shares.append([part])
+            }
+            shares[place].append(part)
+        }
+    }
+
+    private func haveOneLeader(_ one: LeaseCall.Part, _ other: LeaseCall.Part) -> Bool {
+        let leader = calls.leader(of: one.partition)
+        return one.partition == other.partition || leader != nil && leader == calls.leader(of: other.partition)
     }
 }

@@ -92,6 +92,12 @@ extension AlertRule {
             threshold: 300,
             endLevel: 60),
         AlertRule(
+            "jobs-no-quorum", "Queues have stopped: most of their copies are unavailable", severity: .critical,
+            series: "tribe_jobs_partitions_without_quorum", threshold: 0, for: 10_000),
+        AlertRule(
+            "jobs-quorum-at-risk", "Jobs have too few copies: another failure may stop their queues",
+            series: "tribe_jobs_partitions_at_risk", threshold: 0, for: 60_000),
+        AlertRule(
             "jobs-without-workers", "Jobs are waiting and no worker takes them", severity: .critical,
             series: AlertFigures.jobsWithoutWorkers, threshold: 0, for: 60_000),
         AlertRule(

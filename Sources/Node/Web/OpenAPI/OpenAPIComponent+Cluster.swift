@@ -28,8 +28,25 @@ extension OpenAPIComponent {
             "What somebody should look at, by its name, with a text for people. Usually none."),
     ])
 
+    private static let jobPartition = Schema.object([
+        .required("id", .integer, "Its number."),
+        .required("state", .string, "ok; at-risk: too few sound copies, or an election; no-quorum: stopped."),
+        .required("leader", .nullable(.string), "The node that takes its requests."),
+        .required("term", .integer, "Rises with each election."),
+        .required("moving", .boolean, "Its copies or its leader are not yet where they belong."),
+        .required("copies", .array(jobCopy), "Voters first."),
+    ])
+
+    private static let jobCopy = Schema.object([
+        .required("node", .string, "Its id."),
+        .required("voter", .boolean, "false: a learner, which does not count towards a majority."),
+        .required("behind", .nullable(.integer), "Log entries that it lacks; null without a leader."),
+        .optional("trouble", .string, "What is wrong with it."),
+    ])
+
     static let partitionsSchema = Schema.object([
-        .required("partitions", .array(.component(.partition)), "All of them, by number."),
+        .required("partitions", .array(.component(.partition)), "Those of the cache, by number."),
+        .required("jobs", .array(jobPartition), "Those of jobs, by number. None until jobs have begun."),
         .required("epoch", .integer, "Of the placement."),
     ])
 

@@ -39,13 +39,6 @@ extension JobMachine {
             makeReady(&job, at: time)
         }
     }
-
-    /// When `advance` has something to do next. `leasesFrom`: no lease ends before.
-    func nextDue(leasesFrom: UInt64) throws(DatabaseFault) -> UInt64? {
-        let waiting = [try tables.nextDue(.scheduled), try tables.nextDue(.retrying)]
-        let lease = try tables.nextDue(.leased).map { max($0, leasesFrom) }
-        return (waiting + [lease]).compactMap { $0 }.min()
-    }
 }
 
 // MARK: - Retention
@@ -56,28 +49,39 @@ extension JobMachine {
     /// Jobs, keys and requests that one step deletes, of each.
     private static let dropsPerStep = 1_000
 
-    /// Deletes a bounded number of jobs that are over their queue's limits, of keys and of requests that are too old.
-    func dropOld(at time: UInt64) throws(DatabaseFault) {
+    /// The place of a queue that has jobs to drop. Looks at a bounded number of queues and moves `cursor` past them.
+    func findOld(from cursor: inout Int, at time: UInt64) throws(DatabaseFault) -> Int? {
+        for _ in 0..<min(queues.rows.count, Self.queuesPerStep) {
+            cursor = (cursor + 1) % queues.rows.count
+            if try nextToDrop(cursor, at: time) != nil { return cursor }
+        }
+        return nil
+    }
+
+    /// Deletes a bounded number of jobs that are over their queue's limits, beginning with the queue at `start`.
+    func dropOld(from start: Int = 0, at time: UInt64) throws(DatabaseFault) {
         enter(time)
         var left = Self.dropsPerStep
-        for _ in 0..<min(queues.rows.count, Self.queuesPerStep) where left > 0 {
-            retentionPlace = (retentionPlace + 1) % queues.rows.count
-            left -= try dropOld(retentionPlace, max: left)
-            left -= try dropDead(retentionPlace, max: left)
+        for step in 0..<min(queues.rows.count, Self.queuesPerStep) {
+            while left > 0, let id = try nextToDrop((start + step) % queues.rows.count, at: time) {
+                try drop(id)
+                left -= 1
+            }
         }
+    }
+
+    /// Deletes rows of keys and requests that no longer count. That changes no answer, so it needs no entry.
+    func forgetExpired() throws(DatabaseFault) {
         try keys.forget(Self.dropsPerStep, at: time)
         try requests.forget(Self.dropsPerStep, at: time)
     }
 
-    /// Drops up to `max` settled jobs of a queue that are over its limits, the oldest first. Returns how many.
-    private func dropOld(_ place: Int, max: Int) throws(DatabaseFault) -> Int {
-        let age = min((queues.rows[place].retention ?? defaultRetention).age, JobLimits.waitMax)
-        var count = 0
-        while count < max, let oldest = try oldestSettled(place), isOverfull(place) || oldest.rank + age < time {
-            try drop(oldest.id)
-            count += 1
-        }
-        return count
+    private func nextToDrop(_ place: Int, at time: UInt64) throws(DatabaseFault) -> JobID? {
+        let row = queues.rows[place]
+        let age = min((row.retention ?? defaultRetention).age, JobLimits.waitMax)
+        if let oldest = try oldestSettled(place), isOverfull(place) || oldest.rank + age < time { return oldest.id }
+        guard row[.dead] > 0, let oldest = try tables.first(1, .dead, in: row.id).first else { return nil }
+        return oldest.rank + JobLimits.deadKeptFor < time ? oldest.id : nil
     }
 
     /// For each job that settles: drops two while the queue has too many, so that it gets back to its limit.
@@ -101,18 +105,6 @@ extension JobMachine {
             if first.rank < oldest?.rank ?? .max { oldest = first }
         }
         return oldest
-    }
-
-    private func dropDead(_ place: Int, max: Int) throws(DatabaseFault) -> Int {
-        var count = 0
-        while count < max, queues.rows[place][.dead] > 0,
-            let oldest = try tables.first(1, .dead, in: queues.rows[place].id).first,
-            oldest.rank + JobLimits.deadKeptFor < time
-        {
-            try drop(oldest.id)
-            count += 1
-        }
-        return count
     }
 
     func drop(_ id: JobID) throws(DatabaseFault) {

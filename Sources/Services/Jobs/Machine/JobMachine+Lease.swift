@@ -1,3 +1,4 @@
+import Cluster
 import Reactor
 
 extension JobMachine {
@@ -14,6 +15,15 @@ extension JobMachine {
             }
         }
         return .leased(grant.jobs)
+    }
+
+    /// False: `lease` would hand out nothing, and this request has had no jobs before.
+    func mayGrant(_ request: LeaseRequest, id: WriteID?) throws(DatabaseFault) -> Bool {
+        if let id, try requests.outcome(of: id, at: time) != nil { return true }
+        for row in request.queues.compactMap(queues.place).map({ queues.rows[$0] }) where !row.isPaused {
+            if row[.ready] > 0, try !candidates(row.id, request, 1).isEmpty { return true }
+        }
+        return false
     }
 
     /// The jobs of one lease, and what else fits it.
@@ -83,6 +93,7 @@ extension JobMachine {
             number: job.attempt + 1, worker: "", startedAt: time, endedAt: time, ending: .failed, error: error)
         try notes.add(attempt, JobToken(rawValue: last.number), of: job.id)
         job.extras.insert(.attempts)
+        try tables.markPayloadLost(of: job.id)
         try bury(&job)
         try tables.update(job)
     }

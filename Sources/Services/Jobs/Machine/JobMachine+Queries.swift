@@ -38,7 +38,8 @@ extension JobMachine {
         if let latest = latestAttempt(of: job) { attempts.append(latest) }
         return .job(
             JobDetails(
-                summary: job.summary(queue: queues.name(of: job.queue)), payload: try tables.payload(of: id) ?? [],
+                summary: job.summary(queue: queues.name(of: job.queue)),
+                payload: try tables.payload(of: id) ?? Array("null".utf8),
                 progress: progress, result: result, attempts: attempts.suffix(JobLimits.attemptsKeptMax)))
     }
 

@@ -21,12 +21,10 @@ final class JobMachine {
     private let committing: Statement
     /// Something was written since the transaction began.
     private(set) var isChanged = false
-    /// Jobs that became ready since the transaction began.
+    /// Jobs that became ready in this transaction and were not taken yet.
     private(set) var ready = ReadyList()
     /// Of queues that have no retention of their own.
     var defaultRetention = JobRetention()
-    /// The queue at which retention goes on.
-    var retentionPlace = 0
 
     struct LastEntry {
         /// Rises by one with each entry; a lease's token.
@@ -85,6 +83,14 @@ extension JobMachine {
             try saveLast.bind(last.number).bind(last.time).bind(last.job.rawValue).run()
         }
         try committing.run()
+    }
+
+    /// Has `commit` save the time of the last entry although no job has changed.
+    func noteChange() { isChanged = true }
+
+    func takeReady() -> [ReadyJobs] {
+        defer { ready = ReadyList() }
+        return ready.all
     }
 
     /// Forgets what was applied since `begin`.

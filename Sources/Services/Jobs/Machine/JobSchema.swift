@@ -46,12 +46,18 @@ enum JobSchema {
         CREATE TABLE requests (
             high INTEGER NOT NULL, low INTEGER NOT NULL, time INTEGER NOT NULL, answer BLOB NOT NULL,
             PRIMARY KEY (high, low)) WITHOUT ROWID;
+        """,
         """
+        CREATE TABLE entries (
+            number INTEGER PRIMARY KEY, term INTEGER NOT NULL, kind INTEGER NOT NULL, checksum INTEGER NOT NULL,
+            bytes BLOB NOT NULL);
+        CREATE TABLE vote (id INTEGER PRIMARY KEY, checksum INTEGER NOT NULL, state BLOB NOT NULL);
+        """,
     ]
 
     /// Brings the tables of a new or older file to this release's version, and refuses a file that isn't ours to write.
     static func migrate(_ database: Database, _ partition: JobPartitionID) throws(JobStoreFault) {
-        do {
+        try JobStoreFault.catching {
             let version = try database.number(of: "user_version")
             let mark = try database.number(of: "application_id")
             guard version <= migrations.count else { throw JobStoreFault.laterVersion(version) }
@@ -61,12 +67,6 @@ enum JobSchema {
             if version < migrations.count { try database.checkpoint() }
             let owner = try database.prepare("SELECT partition FROM meta").first { $0.int(0) }
             guard owner == Int(partition.rawValue) else { throw JobStoreFault.foreign }
-        } catch let fault as DatabaseFault {
-            throw .database(fault)
-        } catch let fault as JobStoreFault {
-            throw fault
-        } catch {
-            preconditionFailure("\(error)")
         }
     }
 

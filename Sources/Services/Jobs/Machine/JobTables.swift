@@ -21,6 +21,12 @@ final class JobTables {
     private let selectNextType: Statement
     private let countSince: Statement
 
+    /// Then a damaged payload is a fault of the file: giving its job up here alone would make the copies differ.
+    var hasOtherCopies = false
+
+    /// In place of the checksum of a payload that is known to be lost.
+    private static let lostMark: UInt64 = 0
+
     static let columns = """
         id, queue, type, state, rank, attempt, lost, token, ending, lease, started, worker, size, extras, head
         """
@@ -110,10 +116,27 @@ extension JobTables {
 
     /// Nil: it is damaged (Job rule 14).
     func payload(of id: JobID) throws(DatabaseFault) -> [UInt8]? {
-        guard let (checksum, payload) = try selectBody.bind(id.rawValue).first({ ($0.uint(0), $0.blob(1)) }),
-            checksum == Self.checksum(of: payload)
-        else { return nil }
-        return payload
+        let body = try selectBody.bind(id.rawValue).first { (checksum: $0.uint(0), payload: $0.blob(1)) }
+        if let body, body.checksum == Self.checksum(of: body.payload) { return body.payload }
+        guard !hasOtherCopies || body?.checksum == Self.lostMark && body?.payload == [] else { throw Self.damaged(id) }
+        return nil
+    }
+
+    func markPayloadLost(of id: JobID) throws(DatabaseFault) {
+        try deleteBody.bind(id.rawValue).run()
+        try insertBody.bind(id.rawValue).bind(Self.lostMark).run(blob: [])
+    }
+
+    /// Throws if the payload of an unfinished job is damaged.
+    func verifyPayloads(in database: Database) throws(DatabaseFault) {
+        var damaged: JobID?
+        let select = try database.prepare(
+            "SELECT id, checksum, payload FROM jobs JOIN bodies USING (id) WHERE state < ? AND length(payload) > 0")
+        let _: [Void] = try select.bind(Int(JobState.completed.rawValue)).prefix { row in
+            if row.uint(1) != Self.checksum(of: row.blob(2)) { damaged = JobID(rawValue: row.uint(0)) }
+            return damaged == nil ? () : nil
+        }
+        if let damaged { throw Self.damaged(damaged) }
     }
 
     private static func checksum(of payload: [UInt8]) -> UInt64 { XXH3.hash(payload.span, seed: 0) }

@@ -1,102 +1,102 @@
-import Cluster
 import Reactor
 
-/// The file of a partition: what happens to it before it is opened, and when it is damaged.
-struct JobFile: Sendable {
-    let path: String
+/// The file of a partition while it is closed: what happens to it before it is opened, and when it is damaged or
+/// replaced. All of it blocks.
+package struct JobFile: Sendable {
+    package let path: String
 
-    /// Where SQLite keeps what it has not written into the database yet.
-    private var log: String { path + "-wal" }
-
-    /// Makes the file if there is none, for its owner alone. Blocking.
-    ///
-    /// The write-ahead log is copied, synced and renamed: after a failed sync Linux takes pages for written that are
-    /// not on the disk, and all that is written behind them would be lost with them (Job rule 16).
-    func prepare() throws(JobStoreFault) {
-        let isNew = HostFile.status(of: path) == nil
-        guard !isNew || HostFile.status(of: damagedPath(1)) == nil else { throw .setAside(damagedPath(1)) }
-        guard !isNew || HostFile.status(of: log) == nil else {
-            throw .file(path: log, reason: "it belongs to \(path), which is missing")
-        }
-        do throws(HostFile.Fault) {
-            try HostFile.makeFolder(HostFile.folder(of: path))
-            if isNew { try HostFile.replace(path, with: []) }
-            guard HostFile.status(of: log) != nil else { return }
-            let old = try StoredFile(log)
-            let copy = try DraftFile(of: log)
-            while copy.count < old.count {
-                let piece = old.bytes(at: copy.count, Self.copyStep)
-                guard !piece.isEmpty else { throw HostFile.Fault(path: log, reason: "it can't be read to its end") }
-                try copy.append(piece.span)
-            }
-            try copy.commit()
-        } catch {
-            throw .file(path: error.path, reason: error.reason)
-        }
+    /// Why a file has another name. Such files are never deleted (Job rule 17).
+    enum Aside: String {
+        case damaged
+        case givenUp = "given-up"
     }
 
     private static let copyStep = 1 << 20
 
-    func open(_ settings: JobStoreSettings, _ partition: JobPartitionID) throws(JobStoreFault) -> JobMachine {
-        try prepare()
-        do throws(JobStoreFault) {
-            return try Self.machine(in: path, settings, partition)
-        } catch {
-            guard case .database(let fault) = error, fault.kind == .corrupt else { throw error }
-            throw .setAside(setAside())
-        }
+    package init(path: String) { self.path = path }
+
+    /// Where SQLite keeps what it has not written into the database yet.
+    private var log: String { path + "-wal" }
+
+    package var exists: Bool { HostFile.status(of: path) != nil }
+
+    /// Where a file is put together that is to take this one's place.
+    var incoming: JobFile { JobFile(path: path + ".incoming") }
+
+    /// The file that was last set aside as damaged.
+    package var damaged: String? {
+        let count = count(.damaged)
+        return count == 0 ? nil : path(.damaged, count)
     }
 
-    /// `path`: nil for a database in memory.
-    static func machine(
-        in path: String?, _ settings: JobStoreSettings, _ partition: JobPartitionID
-    ) throws(JobStoreFault) -> JobMachine {
-        let database: Database
-        do throws(DatabaseFault) {
-            var limits = settings.database
-            if path == nil { limits.bytesMax = settings.bytesMax ?? JobStoreSettings.bytesInMemoryMax }
-            database = try Database(path, limits)
-        } catch {
-            throw .database(error)
+    /// Makes the file if there is none, for its owner alone.
+    ///
+    /// The write-ahead log is copied, synced and renamed: after a failed sync Linux takes pages for written that are
+    /// not on the disk, and all that is written behind them would be lost with them (Job rule 16).
+    func prepare() throws(HostFile.Fault) {
+        guard exists else {
+            if HostFile.status(of: log) != nil { _ = setAside(as: .givenUp) }
+            try HostFile.makeFolder(HostFile.folder(of: path))
+            return try HostFile.replace(path, with: [])
         }
-        let machine = try JobMachine(database, partition)
-        machine.defaultRetention = settings.retention
-        return machine
+        guard try hasLog else { return }
+        let old = try StoredFile(log)
+        let copy = try DraftFile(of: log)
+        while copy.count < old.count {
+            let piece = old.bytes(at: copy.count, Self.copyStep)
+            guard !piece.isEmpty else { throw HostFile.Fault(path: log, reason: "it can't be read to its end") }
+            try copy.append(piece.span)
+        }
+        try copy.commit()
     }
 
-    /// Gives the closed file another name, for `sqlite3 .recover` or whoever wants to see what was in it. It is never
-    /// deleted, and no new one takes its place (Job rule 17). Returns the name.
-    func setAside() -> String { setAside(as: "damaged") }
+    private var hasLog: Bool {
+        get throws(HostFile.Fault) { HostFile.status(of: log) == nil ? false : try StoredFile(log).count > 0 }
+    }
 
-    private func setAside(as word: String) -> String {
-        var number = 1
-        while HostFile.status(of: asidePath(word, number)) != nil { number += 1 }
-        let other = asidePath(word, number)
-        HostFile.rename(log, to: other + "-wal")
+    // The database always goes before its log. After a crash in between the node finds no file, and knows that it has
+    // lost one. A database without its log would look sound, and lack what it had acknowledged.
+
+    package func remove() {
+        HostFile.remove(path)
+        HostFile.remove(log)
+    }
+
+    /// Puts `incoming`, whose write-ahead log is empty, in this file's place. SQLite must not find the old log there.
+    func replaceWithIncoming() throws(HostFile.Fault) {
+        if try hasLog { remove() } else { HostFile.remove(log) }
+        try HostFile.sync(folder: HostFile.folder(of: path))
+        try HostFile.move(incoming.path, to: path)
+        incoming.remove()
+    }
+
+    /// Returns the new name.
+    func setAside(as reason: Aside) -> String {
+        let other = path(reason, count(reason) + 1)
         HostFile.rename(path, to: other)
+        HostFile.rename(log, to: other + "-wal")
         return other
     }
 
-    private func damagedPath(_ number: Int) -> String { asidePath("damaged", number) }
-
-    private func asidePath(_ word: String, _ number: Int) -> String {
-        "\(path).\(word)" + (number == 1 ? "" : "-\(number)")
+    func setAsideIfDamaged(_ fault: JobStoreFault) -> JobStoreFault {
+        fault.isDamage ? .setAside(setAside(as: .damaged)) : fault
     }
 
-    /// Puts an empty file in the place of one that an operator has given up, which gets another name. Returns that;
-    /// nil: there was none. Blocking.
-    func beginAnew() throws(HostFile.Fault) -> String? {
-        let isThere = HostFile.status(of: path) != nil || HostFile.status(of: log) != nil
-        let other = isThere ? setAside(as: "given-up") : nil
-        try HostFile.replace(path, with: [])
-        return other
+    private func count(_ reason: Aside) -> Int {
+        var count = 0
+        while HostFile.status(of: path(reason, count + 1)) != nil { count += 1 }
+        return count
+    }
+
+    private func path(_ reason: Aside, _ number: Int) -> String {
+        "\(path).\(reason.rawValue)" + (number == 1 ? "" : "-\(number)")
     }
 }
 
 extension JobStoreSettings {
-    var database: Database.Settings {
+    func database(isInMemory: Bool) -> Database.Settings {
         var settings = Database.Settings()
-        (settings.cacheBytes, settings.bytesMax) = (cacheBytes, bytesMax)
+        (settings.cacheBytes, settings.bytesMax) = (cacheBytes, bytesMax ?? (isInMemory ? Self.bytesInMemoryMax : nil))
         return settings
     }
 }

@@ -8,8 +8,11 @@ package enum JobStoreFault: Error, Hashable, CustomStringConvertible {
     case laterVersion(Int)
     /// Another program's file, or that of another partition.
     case foreign
-    /// The file was damaged and lies under another name now (Job rule 17). No new one is made in its place.
+    /// The file was damaged and lies under another name now (Job rule 17).
     case setAside(String)
+    /// The file belonged to no log, or to one that an operator has given up, and lies under another name now.
+    case givenUp(String)
+    case missing
     /// The system gives no thread.
     case thread(String)
 
@@ -21,7 +24,28 @@ package enum JobStoreFault: Error, Hashable, CustomStringConvertible {
             "a later release of Tribe wrote it (version \(version) of its tables): run that release or a newer one"
         case .foreign: "it isn't the job file of this partition"
         case .thread(let reason): reason
-        case .setAside(let path): "it was damaged and lies at \(path) now"
+        case .setAside(let path): "the file was damaged and is now \(path)"
+        case .givenUp(let path): "the file is not a copy of the current jobs and is now \(path)"
+        case .missing: "the file is missing"
+        }
+    }
+
+    package var isDamage: Bool {
+        if case .database(let fault) = self { fault.kind == .corrupt } else { false }
+    }
+
+    /// Runs calls of databases and files that throw faults of their own.
+    static func catching<Value>(_ body: () throws -> Value) throws(JobStoreFault) -> Value {
+        do {
+            return try body()
+        } catch let fault as DatabaseFault {
+            throw .database(fault)
+        } catch let fault as HostFile.Fault {
+            throw .file(path: fault.path, reason: fault.reason)
+        } catch let fault as JobStoreFault {
+            throw fault
+        } catch {
+            preconditionFailure("\(error)")
         }
     }
 }

@@ -9,12 +9,11 @@ package struct JobStoreSettings: Hashable, Sendable {
     package var bytesMax: Int?
     /// What a store in memory may grow to, unless `bytesMax` says otherwise.
     package static let bytesInMemoryMax = 64 << 20
-    /// Milliseconds after an opening in which no lease ends (Job rule 22).
+    /// Milliseconds after an election in which no lease ends (Job rule 22).
     package var leaseGrace: UInt64 = 10_000
 
-    /// Requests that may wait for the disk, and their bytes: beyond that they are refused as `busy`.
+    /// Requests that may wait for an answer: beyond that they are refused as `busy`.
     package static let waitingMax = 100_000
-    package static let waitingBytesMax = 64 << 20
 
     package init() {}
 }
@@ -23,21 +22,10 @@ package struct JobStoreSettings: Hashable, Sendable {
 package struct JobStoreStatistics: Hashable, Sendable {
     /// Transactions that changed something, each with one sync.
     package var commits = 0
-    /// Commands and questions that were answered.
-    package var requests = 0
-    /// Of the largest transaction.
-    package var batchMax = 0
-    /// Times that the write-ahead log was written into the database.
-    package var checkpoints = 0
-    /// Transactions that were undone or not acknowledged because of the disk.
-    package var faults = 0
-    /// Of the write-ahead log.
-    package var logBytes = 0
+    /// With the write-ahead log.
     package var fileBytes = 0
-    /// Within the file: room for new jobs.
-    package var freeBytes = 0
-    /// Why nothing can be read or written; nil: all is well.
-    package var failure: String?
+    /// Why there is no room for new jobs; nil: there is.
+    package var shortage: String?
 
     package init() {}
 }

@@ -13,7 +13,7 @@ package struct JobEntry: Hashable, Sendable {
     package var id: WriteID?
     package var command: JobCommand
 
-    private static let format: UInt8 = 1
+    static let format: UInt8 = 1
     private static let noID = WriteID(high: 0, low: 0)
 
     enum Kind: UInt8 {

@@ -64,9 +64,7 @@ package struct LeaseCall: Hashable, Sendable {
 
 extension LeaseCall.Part {
     fileprivate init(reading reader: inout WireReader) throws(WireFault) {
-        let partition: UInt16 = try reader.number()
-        guard partition < JobPartitionID.countMax else { throw .invalid }
-        self.partition = JobPartitionID(rawValue: partition)
+        partition = try reader.jobPartition()
         request = try LeaseRequest(reading: &reader)
     }
 }

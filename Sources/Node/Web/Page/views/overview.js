@@ -65,6 +65,7 @@ const checks = {
   'slow-responses': 'responseTime',
   'member-unreachable': 'nodes',
   memory: 'memory',
+  'jobs-no-quorum': 'jobs',
   'jobs-late': 'jobs'
 }
 

@@ -1,14 +1,14 @@
-// Who leads the job partitions, and how a cluster comes to know it (Job rule 3).
+// Where the logs of job partitions begin, and how a cluster comes to know it (Job rule 3).
 //
 // A queue that begins twice loses jobs: an empty one would stand in for a full one. So jobs begin once. The node with
-// the lowest id drafts a record of all leaders when all nodes of the roster are linked, and asks each to keep it. A
+// the lowest id drafts a record of all founders when all nodes of the roster are linked, and asks each to keep it. A
 // node keeps one draft at a time and answers only when it is on its disk; when all have it, jobs have begun, and
 // whoever has the record gives it to nodes that come later. A draft that others do not agree to is made again with a
 // higher revision.
 //
-// The same way leads to other leaders, when an operator gives a node up, or when one without jobs leaves the roster.
+// The same way leads to new logs, when an operator recovers partitions that have lost their majority.
 
-package enum JobLeadersDirective: Hashable, Sendable {
+package enum JobGenesisDirective: Hashable, Sendable {
     /// Keep `record` on the disk, then call `kept`.
     case keep
     case ask(NodeID, JobPlaneQuestion)
@@ -17,7 +17,7 @@ package enum JobLeadersDirective: Hashable, Sendable {
 }
 
 /// A pure core.
-package struct JobLeaders: Sendable {
+package struct JobGenesis: Sendable {
     /// What is on the disk of a node.
     package struct Record: Hashable, Sendable {
         /// In force.
@@ -42,8 +42,8 @@ package struct JobLeaders: Sendable {
     private var asked: Set<NodeID> = []
     /// An operator has told this node to go on without these; nil: none has.
     private var givenUp: Set<NodeID>?
-    /// Partitions that begin anew on the node that has lost them.
-    private var renewed: Set<JobPartitionID> = []
+    /// Partitions that begin anew with their founders.
+    private var renewed: [JobPartitionID: NodeID] = [:]
 
     package init(own: PeerIdentity, partitions: Int, seed: PlacementSeed, roster: Roster, record: Record = Record()) {
         (self.own, self.partitions, self.seed) = (own, partitions, seed)
@@ -58,16 +58,6 @@ package struct JobLeaders: Sendable {
     /// Nodes without which jobs can't begin, and that can't be reached.
     package var missing: [NodeID] { plane == nil ? others.filter { linked[$0] == nil } : [] }
 
-    /// Partitions whose leader has another data directory now: the jobs that were in them are gone.
-    package var lost: [JobPartitionID] {
-        guard let plane else { return [] }
-        return JobPartitionID.first(partitions).filter {
-            let partition = plane.partitions[Int($0.rawValue)]
-            let uid = partition.leader == own.id ? own.uid : linked[partition.leader]
-            return uid != nil && uid != partition.uid
-        }
-    }
-
     private var isProposing: Bool {
         givenUp != nil || plane == nil && roster.nodes.map(\.id).min() ?? own.id == own.id
     }
@@ -75,21 +65,21 @@ package struct JobLeaders: Sendable {
 
 // MARK: - The node that proposes
 
-extension JobLeaders {
+extension JobGenesis {
     /// Links or the roster have changed.
     package mutating func changed(
         _ roster: Roster, linked: [NodeID: NodeUID], using random: inout some RandomNumberGenerator
-    ) -> [JobLeadersDirective] {
+    ) -> [JobGenesisDirective] {
         let new = linked.keys.filter { self.linked[$0] == nil }.sorted()
         (self.roster, self.linked) = (roster, linked)
         asked = asked.filter { linked[$0] != nil }
-        // Whoever was away may know of other leaders.
-        let questions = new.map { JobLeadersDirective.ask($0, .know(above: plane?.revision ?? 0)) }
+        // Whoever was away may know of a later record.
+        let questions = new.map { JobGenesisDirective.ask($0, .know(above: plane?.revision ?? 0)) }
         return questions + advance(using: &random)
     }
 
     /// To be called every second until jobs have begun, and when `keep` is done.
-    package mutating func advance(using random: inout some RandomNumberGenerator) -> [JobLeadersDirective] {
+    package mutating func advance(using random: inout some RandomNumberGenerator) -> [JobGenesisDirective] {
         guard isKept, isProposing else { return learn(using: &random) }
         guard others.allSatisfy({ linked[$0] != nil }) else { return [] }
         guard let draft = record.draft else {
@@ -103,29 +93,23 @@ extension JobLeaders {
         return open.map { .ask($0, .agree(draft, roster: roster.mark)) }
     }
 
-    private func learn(using random: inout some RandomNumberGenerator) -> [JobLeadersDirective] {
-        if let gone = removedLeaders.first, roster.nodes.map(\.id).min() == own.id { return [.ask(gone, .jobs)] }
+    private func learn(using random: inout some RandomNumberGenerator) -> [JobGenesisDirective] {
         guard plane == nil, let id = linked.keys.sorted().randomElement(using: &random) else { return [] }
         return [.ask(id, .know(above: 0))]
     }
 
-    /// Leaders that the roster no longer has. They are replaced once they say that they have no jobs (Job rule 4).
-    private var removedLeaders: [NodeID] {
-        Set(plane?.leaders ?? []).filter { roster.index(of: $0) == nil }.sorted()
-    }
-
-    private mutating func begin(_ draft: JobPlane) -> [JobLeadersDirective] {
-        let tell = others.map { JobLeadersDirective.ask($0, .begun(draft)) }
+    private mutating func begin(_ draft: JobPlane) -> [JobGenesisDirective] {
+        let tell = others.map { JobGenesisDirective.ask($0, .begun(draft)) }
         return adopt(draft) + tell
     }
 
-    private mutating func adopt(_ plane: JobPlane) -> [JobLeadersDirective] {
+    private mutating func adopt(_ plane: JobPlane) -> [JobGenesisDirective] {
         record = Record(plane: plane)
-        (givenUp, renewed, agreed, asked) = (nil, [], [], [])
+        (givenUp, renewed, agreed, asked) = (nil, [:], [], [])
         return keep() + [.changed]
     }
 
-    private mutating func keep() -> [JobLeadersDirective] {
+    private mutating func keep() -> [JobGenesisDirective] {
         isKept = false
         return [.keep]
     }
@@ -141,22 +125,18 @@ extension JobLeaders {
             nodes: nodes.map { PlacementNode(id: $0.id, weight: $0.weight, zone: $0.zone) }, replicas: 1,
             partitions: partitions, seed: seed)
         let led = JobPartitionID.first(partitions).map { id -> JobPlane.Partition in
-            let before = plane?.partitions[Int(id.rawValue)]
-            let stays = before.map { givenUp?.contains($0.leader) != true } ?? false
-            if let before, stays, !renewed.contains(id) { return before }
-            let leader = stays ? before?.leader ?? own.id : placement.replicas(of: id)[0]
-            let uid = leader == own.id ? own.uid : linked[leader] ?? own.uid
-            return JobPlane.Partition(log: random.next(), leader: leader, uid: uid)
+            if let plane, renewed[id] == nil { return plane[id] }
+            let node = renewed[id] ?? placement.replicas(of: id)[0]
+            return JobPlane.Partition(log: random.next(), founder: RaftMember(id: node, uid: linked[node] ?? own.uid))
         }
         return JobPlane(id: plane?.id ?? random.next(), revision: revision + 1, partitions: led)
     }
 
-    /// An operator gives nodes up: jobs begin without them, or what they lead begins anew, empty, on other nodes.
-    /// `lost`: partitions that begin anew where they are.
+    /// An operator has the others go on without these nodes. `founders`: the partitions that get a new log, and where.
     package mutating func giveUp(
-        _ nodes: Set<NodeID>, lost: Set<JobPartitionID> = [], using random: inout some RandomNumberGenerator
-    ) -> [JobLeadersDirective] {
-        (givenUp, renewed) = (nodes, lost)
+        _ nodes: Set<NodeID>, founders: [JobPartitionID: NodeID] = [:], using random: inout some RandomNumberGenerator
+    ) -> [JobGenesisDirective] {
+        (givenUp, renewed) = (nodes, founders)
         (record.draft, agreed, asked) = (nil, [], [])
         return advance(using: &random)
     }
@@ -164,23 +144,21 @@ extension JobLeaders {
     /// The others have not agreed in time: nobody is given up.
     package mutating func stopGivingUp() {
         guard givenUp != nil else { return }
-        (givenUp, renewed) = (nil, [])
+        (givenUp, renewed) = (nil, [:])
         (record.draft, agreed, asked) = (nil, [], [])
     }
 }
 
 // MARK: - Questions and answers
 
-extension JobLeaders {
+extension JobGenesis {
     /// Another node asks. The answer must wait until `keep` is done, if that is directed.
-    package mutating func answer(_ question: JobPlaneQuestion) -> (JobPlaneAnswer, [JobLeadersDirective]) {
+    package mutating func answer(_ question: JobPlaneQuestion) -> (JobPlaneAnswer, [JobGenesisDirective]) {
         switch question {
         case .know(let revision):
             guard let plane, plane.revision > revision else { return (.no, []) }
             return (.begun(plane), [])
         case .begun(let other): return (.agreed, take(other))
-        // Its shell knows.
-        case .jobs, .lost: return (.no, [])
         case .agree(let other, let mark):
             guard other.partitions.count == partitions, mark == roster.mark else { return (.no, []) }
             if let plane, other.id != plane.id || other.revision <= plane.revision { return (.begun(plane), []) }
@@ -192,7 +170,8 @@ extension JobLeaders {
     }
 
     /// A record that is in force elsewhere.
-    private mutating func take(_ other: JobPlane) -> [JobLeadersDirective] {
+    private mutating func take(_ other: JobPlane) -> [JobGenesisDirective] {
+        guard other.partitions.count == partitions else { return [] }
         guard plane.map({ $0.id == other.id && $0.revision < other.revision }) ?? true else { return [] }
         return adopt(other)
     }
@@ -201,9 +180,8 @@ extension JobLeaders {
     package mutating func answered(
         _ node: NodeID, _ question: JobPlaneQuestion, _ answer: JobPlaneAnswer?,
         using random: inout some RandomNumberGenerator
-    ) -> [JobLeadersDirective] {
+    ) -> [JobGenesisDirective] {
         if case .begun(let plane) = answer { return take(plane) }
-        if answer == .jobs(0), givenUp == nil, removedLeaders.contains(node) { return giveUp([node], using: &random) }
         guard case .agree(let draft, _) = question else { return [] }
         asked.remove(node)
         guard draft == record.draft else { return [] }
@@ -216,7 +194,7 @@ extension JobLeaders {
             agreed = []
             return keep()
         // Another roster, or no answer: it is asked again within a second.
-        case .no, .begun, .jobs, .lost, nil: return []
+        case .no, .begun, nil: return []
         }
     }
 }

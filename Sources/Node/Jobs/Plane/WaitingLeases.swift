@@ -1,10 +1,9 @@
 import Cluster
-import Logging
 import Reactor
 import Services
 
-/// The partitions that this node leads, and the workers that wait for their jobs, of all nodes. Used on the first loop.
-final class LedPartitions {
+/// The workers of all nodes that ask for jobs of the partitions that this node leads. Used on the first loop.
+final class WaitingLeases {
     /// Whose lease it is: the node that asks, and its number there.
     struct Asker: Hashable {
         let node: NodeID
@@ -14,15 +13,14 @@ final class LedPartitions {
     private struct Wait {
         let call: LeaseCall
         let asker: Asker
-        let completion: (JobAnswer) -> Void
+        let completion: JobStore.Completion
         /// A partition is being asked for jobs.
         var isLooking = false
     }
 
-    private(set) var partitions: [JobPartitionID: QueuePartition] = [:]
-    /// Their files are being closed; they may be led again after that.
-    private var closing: Set<JobPartitionID> = []
-    private var isClosed = false
+    private let partitions: HeldPartitions
+    /// As of the last `dismissMisplaced`.
+    private var led: Set<JobPartitionID> = []
     private var desk = LeaseDesk()
     private var waits: [UInt64: Wait] = [:]
     private var ids: [Asker: UInt64] = [:]
@@ -30,41 +28,23 @@ final class LedPartitions {
     /// Withdrawn while a partition was asked: what it grants is given back.
     private var abandoned: Set<UInt64> = []
     private let loop: EventLoop
-    private let logger: Logger
 
-    init(loop: EventLoop, logger: Logger) { (self.loop, self.logger) = (loop, logger) }
+    init(_ partitions: HeldPartitions) { (self.partitions, loop) = (partitions, partitions.loop) }
 
-    /// The partitions that this node leads from now on.
-    ///
-    /// - Parameter onClose: a partition that was led before is closed: the leaders may be asked for again.
-    func lead(
-        _ ids: [JobPartitionID], _ folder: JobFolder, _ settings: JobStoreSettings, onClose: @escaping () -> Void
-    ) {
-        guard !isClosed else { return }
-        let former = partitions.filter { !ids.contains($0.key) || $0.value.log != folder.log(of: $0.key) }
-        for id in former.keys { partitions[id] = nil }
-        closing.formUnion(former.keys)
-        for (id, partition) in former {
-            partition.close { [self] in
-                closing.remove(id)
-                onClose()
-            }
-        }
-        for id in ids where partitions[id] == nil && !closing.contains(id) {
-            let partition = QueuePartition(id, folder, settings, loop: loop, logger: logger)
-            partition.onReady = { [unowned self] ready in for id in desk.wake(ready) { look(id, in: 0) } }
-            partitions[id] = partition
-        }
+    func wake(_ ready: [ReadyJobs]) {
+        for id in desk.wake(ready) { look(id, in: 0) }
     }
 
-    func adopt(_ settings: JobStoreSettings) {
-        for partition in partitions.values { partition.adopt(settings) }
+    /// Sends back the workers that wait for a partition that this node no longer leads (Job rule 30).
+    func dismissMisplaced() {
+        let before = led
+        led = Set(partitions.all.filter(\.isLeader).map(\.id))
+        guard !before.isSubset(of: led) else { return }
+        for (id, wait) in waits where !wait.isLooking && !leadsAll(wait.call) { remove(id)?.completion(nil) }
     }
 
-    func close(completion: @escaping () -> Void) {
-        isClosed = true
-        let countdown = Countdown(from: partitions.count, action: completion)
-        for partition in partitions.values { partition.close { countdown.arrive() } }
+    private func leadsAll(_ call: LeaseCall) -> Bool {
+        call.parts.allSatisfy { partitions[$0.partition]?.isLeader == true }
     }
 
     /// Workers that wait for jobs, by queue.
@@ -73,10 +53,10 @@ final class LedPartitions {
 
 // MARK: - Leases
 
-extension LedPartitions {
+extension WaitingLeases {
     /// Hands out jobs of the first part that has any. A call that waits is answered once there are some, or not at all:
-    /// whoever asks knows for how long he does.
-    func lease(_ call: LeaseCall, _ asker: Asker, completion: @escaping (JobAnswer) -> Void) {
+    /// the asking node keeps the time.
+    func lease(_ call: LeaseCall, _ asker: Asker, completion: @escaping JobStore.Completion) {
         // It was sent again, and is answered in any case.
         guard ids[asker] == nil else { return }
         latestID += 1
@@ -120,19 +100,21 @@ extension LedPartitions {
         guard let call = waits[id]?.call else { return }
         let part = call.parts[place]
         waits[id]?.isLooking = true
-        guard let partition = partitions[part.partition] else { return looked(id, place, .leased([])) }
+        guard let partition = partitions[part.partition] else { return looked(id, place, nil) }
         partition.run(.lease(part.request), id: call.id) { [self] in looked(id, place, $0) }
     }
 
-    private func looked(_ id: UInt64, _ place: Int, _ answer: JobAnswer) {
+    private func looked(_ id: UInt64, _ place: Int, _ answer: JobAnswer?) {
         waits[id]?.isLooking = false
         let isAbandoned = abandoned.remove(id) != nil
-        let isLast = place + 1 == waits[id]?.call.parts.count
+        let call = waits[id]?.call
+        let isLast = place + 1 == call?.parts.count
         switch answer {
         case .leased(let jobs) where !jobs.isEmpty:
             if isAbandoned { return giveBack(jobs) }
             remove(id)?.completion(answer)
-        case .leased where isLast && waits[id]?.call.waits == true:
+        case _ where answer == nil || call.map(leadsAll) == false: remove(id)?.completion(nil)
+        case .leased where isLast && call?.waits == true:
             if desk.wait(id) { look(id, in: 0) }
         case _ where isLast: remove(id)?.completion(answer)
         default: look(id, in: place + 1)

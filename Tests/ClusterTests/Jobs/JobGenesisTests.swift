@@ -2,11 +2,11 @@ import Cluster
 import TestSupport
 import Testing
 
-/// Nodes that agree on who leads the job partitions, with disks that forget what they have not kept yet.
-private struct LeadersNetwork {
+/// Nodes that agree on where job partitions begin, with disks that forget what they have not kept yet.
+private struct GenesisNetwork {
     struct Node {
-        var core: JobLeaders
-        var disk = JobLeaders.Record()
+        var core: JobGenesis
+        var disk = JobGenesis.Record()
     }
 
     let roster: Roster
@@ -20,8 +20,8 @@ private struct LeadersNetwork {
     }
 
     mutating func start(_ id: NodeID, uid: UInt64 = 1) {
-        let disk = uid == 1 ? nodes[id]?.disk ?? JobLeaders.Record() : JobLeaders.Record()
-        let core = JobLeaders(
+        let disk = uid == 1 ? nodes[id]?.disk ?? JobGenesis.Record() : JobGenesis.Record()
+        let core = JobGenesis(
             own: LinkNetwork.identity(id, uid: uid), partitions: 16, seed: PlacementSeed(rawValue: 1), roster: roster,
             record: disk)
         nodes[id] = Node(core: core, disk: disk)
@@ -52,7 +52,7 @@ private struct LeadersNetwork {
         }
     }
 
-    mutating func perform(_ directives: [JobLeadersDirective], of id: NodeID) {
+    mutating func perform(_ directives: [JobGenesisDirective], of id: NodeID) {
         for directive in directives {
             switch directive {
             case .keep:
@@ -73,30 +73,34 @@ private struct LeadersNetwork {
     func plane(_ id: NodeID) -> JobPlane? { nodes[id]!.core.plane }
 }
 
-struct JobLeadersTests {
+extension JobPlane {
+    fileprivate var founders: [NodeID] { partitions.map(\.founder.id) }
+}
+
+struct JobGenesisTests {
     private let a = NodeID("a")!
     private let b = NodeID("b")!
     private let c = NodeID("c")!
 
     @Test func jobsBeginOnceAllNodesHaveBeenUpTogether() throws {
-        var network = LeadersNetwork(["a", "b", "c"])
+        var network = GenesisNetwork(["a", "b", "c"])
         network.link([a, b])
         network.tick([a, b])
         #expect(network.plane(a) == nil && network.nodes[a]!.core.missing == [c])
         network.link([a, b, c])
         let plane = try #require(network.plane(a))
         #expect(network.plane(b) == plane && network.plane(c) == plane)
-        #expect(Set(plane.leaders) == [a, b, c])
+        #expect(Set(plane.founders) == [a, b, c])
     }
 
     @Test func aNodeAloneBeginsAtOnce() {
-        var network = LeadersNetwork(["a"])
+        var network = GenesisNetwork(["a"])
         network.tick([a])
-        #expect(network.plane(a)?.leaders == Array(repeating: a, count: 16))
+        #expect(network.plane(a)?.founders == Array(repeating: a, count: 16))
     }
 
-    @Test func aRestartOfAllKeepsTheLeaders() {
-        var network = LeadersNetwork(["a", "b", "c"])
+    @Test func aRestartOfAllKeepsTheRecord() {
+        var network = GenesisNetwork(["a", "b", "c"])
         network.link([a, b, c])
         let before = network.plane(a)
         for id in [a, b, c] { network.start(id) }
@@ -106,8 +110,8 @@ struct JobLeadersTests {
     }
 
     /// An empty disk is no permission to begin: the queues of the others would be doubled.
-    @Test func aNodeThatWasWipedLearnsTheLeadersFromTheOthers() throws {
-        var network = LeadersNetwork(["a", "b", "c"])
+    @Test func aNodeThatWasWipedLearnsTheRecordFromTheOthers() throws {
+        var network = GenesisNetwork(["a", "b", "c"])
         network.link([a, b, c])
         let before = try #require(network.plane(b))
         network.start(a, uid: 2)
@@ -115,63 +119,45 @@ struct JobLeadersTests {
         #expect(network.plane(a) == nil)
         network.link([a, b], uids: [a: 2])
         #expect(network.plane(a) == before)
-        #expect(before.led(by: LinkNetwork.identity(a, uid: 2)).isEmpty, "what it led is lost")
     }
 
-    @Test func whatALostNodeLedBeginsAnewOnlyWhenAnOperatorSaysSo() throws {
-        var network = LeadersNetwork(["a", "b", "c"])
+    @Test func partitionsGetNewLogsOnlyWhenAnOperatorSaysSo() throws {
+        var network = GenesisNetwork(["a", "b", "c"])
         network.link([a, b, c])
         let before = try #require(network.plane(a))
         network.link([a, b])
         network.link([c])
         network.tick([a, b])
         #expect(network.plane(a) == before)
-        let directives = network.nodes[b]!.core.giveUp([c], using: &network.random)
+        let lost = JobPartitionID.all.filter { before[$0].founder.id == c }.map { ($0, a) }
+        let directives = network.nodes[b]!.core.giveUp(
+            [c], founders: Dictionary(uniqueKeysWithValues: lost), using: &network.random)
         network.perform(directives, of: b)
         network.tick([a, b])
         let after = try #require(network.plane(a))
-        #expect(network.plane(b) == after && !after.leaders.contains(c))
-        for (old, new) in zip(before.partitions, after.partitions) where old.leader != c { #expect(old == new) }
+        #expect(network.plane(b) == after && !after.founders.contains(c))
+        for (old, new) in zip(before.partitions, after.partitions) {
+            #expect((old.log == new.log) == (old.founder.id != c))
+        }
         network.link([a, b, c])
         #expect(network.plane(c) == after, "whoever returns learns of it")
     }
 
     @Test func jobsBeginWithoutANodeThatNeverCameWhenAnOperatorSaysSo() throws {
-        var network = LeadersNetwork(["a", "b", "c"])
+        var network = GenesisNetwork(["a", "b", "c"])
         network.link([b, c])
         network.tick([b, c])
         #expect(network.plane(b) == nil)
         network.perform(network.nodes[c]!.core.giveUp([a], using: &network.random), of: c)
         network.tick([b, c])
         let plane = try #require(network.plane(b))
-        #expect(network.plane(c) == plane && Set(plane.leaders) == [b, c])
+        #expect(network.plane(c) == plane && Set(plane.founders) == [b, c])
         network.link([a, b, c])
         #expect(network.plane(a) == plane, "who comes late begins nothing of its own")
     }
 
-    @Test func whatAWipedNodeLedBeginsAnewOnItWithOtherLogs() throws {
-        var network = LeadersNetwork(["a", "b", "c"])
-        network.link([a, b, c])
-        let before = try #require(network.plane(a))
-        network.start(c, uid: 2)
-        network.link([a, b, c], uids: [c: 2])
-        let lost = Set(network.nodes[a]!.core.lost)
-        #expect(lost == Set(before.led(by: LinkNetwork.identity(c, uid: 1))))
-        #expect(Set(network.nodes[c]!.core.lost) == lost, "it knows that itself")
-        network.perform(network.nodes[a]!.core.giveUp([], lost: lost, using: &network.random), of: a)
-        network.tick([a, b, c])
-        let after = try #require(network.plane(c))
-        #expect(network.plane(a) == after && after.leaders == before.leaders)
-        #expect(Set(after.led(by: LinkNetwork.identity(c, uid: 2))) == lost)
-        for id in JobPartitionID.first(16) {
-            let isSame = before.partitions[Int(id.rawValue)] == after.partitions[Int(id.rawValue)]
-            #expect(isSame != lost.contains(id))
-        }
-        #expect(network.nodes[a]!.core.lost.isEmpty)
-    }
-
     @Test func aNodeIsNotGivenUpLaterOnceTheOthersHaveNotAgreedInTime() throws {
-        var network = LeadersNetwork(["a", "b", "c"])
+        var network = GenesisNetwork(["a", "b", "c"])
         network.link([a, b, c])
         let before = try #require(network.plane(a))
         for id in [a, b, c] { network.link([id]) }

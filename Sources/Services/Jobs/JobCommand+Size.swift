@@ -1,0 +1,21 @@
+extension JobCommand {
+    /// About what it needs in memory.
+    package var byteCount: Int {
+        let own = 200
+        return switch self {
+        case .enqueue(let request): request.jobs.reduce(own) { $0 + own + $1.payload.count }
+        case .settle(let settlements): settlements.reduce(own) { $0 + $1.byteCount }
+        case .lease, .cancel, .retry, .configure, .purge, .redrive: own
+        }
+    }
+}
+
+extension Settlement {
+    fileprivate var byteCount: Int {
+        switch outcome {
+        case .complete(let data), .extend(_, let data): 100 + (data?.count ?? 0)
+        case .fail(let error, _, _): 100 + error.message.utf8.count + error.detail.utf8.count
+        case .release: 100
+        }
+    }
+}

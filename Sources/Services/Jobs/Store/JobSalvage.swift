@@ -1,0 +1,116 @@
+package import Cluster
+import Reactor
+
+/// Makes a new file of the rows that can still be read in a damaged one (Job rule 17). Indexes and counts are rebuilt.
+/// A job whose payload is lost stays, and is dead once its turn comes. Blocking.
+package struct JobSalvage: Sendable {
+    package private(set) var jobs = 0
+    /// Jobs that the queues had counted and that are gone, or have lost their payloads.
+    package private(set) var lost = 0
+
+    /// How often a range of rows with damage at both ends is halved, in search of sound pages in between.
+    private static let splitsMax = 12
+
+    /// The damaged file stays as it is.
+    package init(_ file: JobFile, _ partition: JobPartitionID) throws(JobStoreFault) {
+        guard let damaged = file.damaged else { throw .missing }
+        file.incoming.remove()
+        defer { file.incoming.remove() }
+        try JobStoreFault.catching {
+            try file.incoming.prepare()
+            try rebuild(try JobCopy(try Database(file.incoming.path), partition), from: try Database(damaged))
+        }
+        try JobStoreFault.catching { try file.replaceWithIncoming() }
+    }
+
+    private mutating func rebuild(_ copy: JobCopy, from old: Database) throws(DatabaseFault) {
+        let new = copy.database
+        try new.execute("BEGIN IMMEDIATE")
+        for table in ["meta", "queues", "jobs", "bodies", "notes"] {
+            try Rows(table, key: "id", from: old, to: new).copy()
+        }
+        for (table, key) in [("attempts", "job"), ("tags", "hash"), ("keys", "queue")] {
+            try Rows(table, key: key, from: old, to: new).copy()
+        }
+        let states = JobState.allCases.map { "\($0)" }.joined(separator: " + ")
+        let counted = try new.prepare("SELECT total(\(states)) FROM queues").first { $0.int(0) } ?? 0
+        let tables = copy.machine.tables
+        for id in try new.prepare("SELECT id FROM jobs").all({ JobID(rawValue: $0.uint(0)) }) {
+            if (try? tables.job(id)) == nil {
+                try tables.delete(id)
+            } else if try tables.payload(of: id) == nil {
+                try tables.markPayloadLost(of: id)
+            } else {
+                jobs += 1
+            }
+        }
+        lost = max(0, counted - jobs)
+        try new.execute(Self.repairs)
+        // No group has this log, so the file can only found a new one.
+        copy.log.state.log = 0
+        try copy.log.save()
+        try new.execute("COMMIT")
+        try new.checkpoint(emptiesLog: true)
+    }
+
+    private static var repairs: String {
+        let counts = JobState.allCases.map {
+            "\($0) = (SELECT count(*) FROM jobs WHERE queue = queues.id AND state = \($0.rawValue))"
+        }
+        return """
+            INSERT OR IGNORE INTO queues (id, name) SELECT DISTINCT queue, 'salvaged-' || queue FROM jobs;
+            UPDATE queues SET \(counts.joined(separator: ", ")), settled_bytes = (
+                SELECT total(size) FROM jobs WHERE queue = queues.id
+                AND state IN (\(JobState.completed.rawValue), \(JobState.cancelled.rawValue)));
+            UPDATE meta SET entry = max(entry, (SELECT ifnull(max(token), 0) FROM jobs)),
+                last_job = max(last_job, (SELECT ifnull(max(id), 0) FROM jobs));
+            DELETE FROM bodies WHERE id NOT IN (SELECT id FROM jobs);
+            DELETE FROM notes WHERE id NOT IN (SELECT id FROM jobs);
+            DELETE FROM attempts WHERE job NOT IN (SELECT id FROM jobs);
+            DELETE FROM tags WHERE job NOT IN (SELECT id FROM jobs);
+            DELETE FROM keys WHERE until IS NULL AND job NOT IN (SELECT id FROM jobs);
+            """
+    }
+
+    /// The rows of a table whose first column is `key`.
+    private struct Rows {
+        private let upward: Statement
+        private let downward: Statement
+        private let insert: Statement
+
+        init(_ table: String, key: String, from old: Database, to new: Database) throws(DatabaseFault) {
+            let select = "SELECT * FROM \(table) WHERE \(key) BETWEEN ? AND ? ORDER BY \(key)"
+            (upward, downward) = (try old.prepare(select), try old.prepare(select + " DESC"))
+            let marks = Array(repeating: "?", count: upward.columnCount).joined(separator: ", ")
+            insert = try new.prepare("INSERT OR REPLACE INTO \(table) VALUES (\(marks))")
+        }
+
+        /// Reads from both ends up to the damage, then does the same with each half of what is left.
+        func copy(_ low: Int = .min, _ high: Int = .max, splits: Int = splitsMax) throws(DatabaseFault) {
+            var (left, right) = (low, high)
+            guard try !scan(upward.bind(low).bind(high), reached: &left),
+                try !scan(downward.bind(low).bind(high), reached: &right), left < right, splits > 0
+            else { return }
+            let middle = left >> 1 + right >> 1
+            try copy(left, middle, splits: splits - 1)
+            try copy(middle + 1, right, splits: splits - 1)
+        }
+
+        /// False: it ran into damage.
+        private func scan(_ select: Statement, reached key: inout Int) throws(DatabaseFault) -> Bool {
+            var failure: DatabaseFault?
+            let rows: [Void]? = try? select.prefix { row in
+                key = row.int(0)
+                do throws(DatabaseFault) {
+                    try insert.bind(row: row).run()
+                } catch {
+                    // A row that breaks a constraint is damaged, and left out.
+                    if error.kind != .other { failure = error }
+                }
+                return failure == nil ? () : nil
+            }
+            if let failure { throw failure }
+            return rows != nil
+        }
+    }
+}

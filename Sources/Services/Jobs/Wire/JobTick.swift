@@ -1,0 +1,40 @@
+package import Cluster
+
+/// The entry by which a leader lets time pass: due jobs become ready, leases end, old jobs go. It carries all that
+/// comes from the leader's clock and settings, so that every copy does the same (Job rule 18).
+///
+///     tick  format 1 | kind 1 | time 8 | leases may end 1 | retention | first queue to clear
+package struct JobTick: Hashable, Sendable {
+    /// Milliseconds since 1970.
+    package var time: UInt64
+    package var leasesMayEnd: Bool
+    /// Of queues that have none of their own, from this entry on.
+    package var retention: JobRetention
+    /// Old jobs are dropped from this queue on. Nil: none are.
+    package var oldPlace: Int?
+
+    /// Follows the kinds of `JobEntry`.
+    static let kind: UInt8 = 9
+
+    package var bytes: [UInt8] {
+        var writer = WireWriter(capacity: 48)
+        writer.append(JobEntry.format)
+        writer.append(Self.kind)
+        writer.append(time)
+        writer.append(leasesMayEnd)
+        retention.write(to: &writer)
+        writer.append(optional: oldPlace) { $0.append(UInt32($1)) }
+        return writer.bytes
+    }
+}
+
+extension JobTick {
+    package init(reading bytes: Span<UInt8>) throws(WireFault) {
+        var reader = WireReader(bytes)
+        guard try reader.raw(2) == [JobEntry.format, Self.kind] else { throw .invalid }
+        (time, leasesMayEnd) = (try reader.number(), try reader.flag())
+        retention = try JobRetention(reading: &reader)
+        oldPlace = try reader.flag() ? Int(try reader.number(UInt32.self)) : nil
+        try reader.finish()
+    }
+}

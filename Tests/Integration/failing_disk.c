@@ -1,0 +1,22 @@
+// Preloaded into a node: SQLite's writes or syncs fail while the folder $DISK_FAULTS has a file "full" or "sync".
+#define _GNU_SOURCE
+#include <errno.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+static int fails(const char *fault, int code) {
+    char path[PATH_MAX];
+    snprintf(path, sizeof path, "%s/%s", getenv("DISK_FAULTS"), fault);
+    if (access(path, F_OK) != 0) return 0;
+    errno = code;
+    return 1;
+}
+
+int fdatasync(int descriptor) { return fails("sync", EIO) ? -1 : (int)syscall(SYS_fdatasync, descriptor); }
+
+ssize_t pwrite64(int descriptor, const void *bytes, size_t count, off64_t offset) {
+    return fails("full", ENOSPC) ? -1 : syscall(SYS_pwrite64, descriptor, bytes, count, offset);
+}

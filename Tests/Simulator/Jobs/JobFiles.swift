@@ -1,0 +1,75 @@
+import Cluster
+import Reactor
+import Services
+
+/// The databases of one run, in memory. They outlive processes; a simulated disk only says which one a machine has, and
+/// whether its last transaction was synced. A crash rolls back the one that was not.
+final class JobFiles: @unchecked Sendable {
+    // A run has one thread.
+
+    private var copies: [UInt64: JobCopy] = [:]
+    /// By file, the last sync that was asked for and not seen to finish.
+    private var syncs: [UInt64: UInt64] = [:]
+    private var latest: UInt64 = 0
+
+    static let partition = JobPartitionID(rawValue: 0)
+
+    func add(_ copy: JobCopy) -> UInt64 {
+        latest += 1
+        copies[latest] = copy
+        return latest
+    }
+
+    /// What the disk has to keep for the file's open transaction to count.
+    func beginSync(of file: UInt64) -> [UInt8] {
+        latest += 1
+        syncs[file] = latest
+        return file.littleEndianBytes + latest.littleEndianBytes
+    }
+
+    func endSync(of file: UInt64) throws {
+        syncs[file] = nil
+        try copies[file]?.commit()
+    }
+
+    /// Nothing of the last process's memory is left. `lastSync`: as the disk has it.
+    func open(_ file: UInt64, lastSync: UInt64 = 0, tampering: String = "") throws -> JobCopy {
+        if syncs.removeValue(forKey: file) == lastSync { try endSync(of: file) }
+        let database = copies[file]!.database
+        try database.execute((database.isInTransaction ? "ROLLBACK;" : "") + tampering)
+        copies[file] = try JobCopy(database, Self.partition)
+        return copies[file]!
+    }
+
+    func snapshot(of copy: JobCopy, without omitted: String?) throws -> UInt64 {
+        try copy.commit()
+        let snapshot = try JobCopy(try Database(nil), Self.partition)
+        let tables = try copy.database.prepare("SELECT name FROM sqlite_schema WHERE type = 'table'").all { $0.text(0) }
+        for table in tables where table != omitted {
+            let select = try copy.database.prepare("SELECT * FROM \(table)")
+            let marks = Array(repeating: "?", count: select.columnCount).joined(separator: ",")
+            let insert = try snapshot.database.prepare("INSERT OR REPLACE INTO \(table) VALUES (\(marks))")
+            let copied = try select.all { (try? insert.bind(row: $0).run()) != nil }
+            precondition(!copied.contains(false), "a row of \(table) can't be copied")
+        }
+        return add(snapshot)
+    }
+}
+
+extension JobCopy {
+    /// Of all that must be equal on copies that have applied the same entries. Between transactions.
+    func digest() throws -> UInt64 {
+        var digest: UInt64 = 0
+        for source in ["entry, last_job FROM meta", "* FROM queues", "* FROM jobs", "* FROM bodies", "* FROM attempts"]
+        {
+            let select = try database.prepare("SELECT \(source)")
+            _ = try select.all { row in
+                for column in 0..<Int32(select.columnCount) {
+                    let bytes = row.blob(column)
+                    digest = XXH3.hash(bytes.span, seed: digest)
+                }
+            }
+        }
+        return digest
+    }
+}

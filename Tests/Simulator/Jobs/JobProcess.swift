@@ -1,0 +1,256 @@
+import Cluster
+import Reactor
+import Services
+import TestSupport
+
+/// A node with one job partition: the shipping `JobReplica` and `JobCopy`, on SQLite in memory.
+struct JobProcess: SimulatedProcess {
+    typealias Configuration = RaftProcess.Configuration
+
+    enum News {
+        case leads
+        case applied(LogPosition, JobAnswer)
+        case reached(LogIndex, time: UInt64, digest: UInt64)
+        case answered(UInt64, JobAnswer?)
+        /// It has let leases end so many milliseconds after its election.
+        case endsLeases(after: UInt64)
+        case fault(RaftFault)
+    }
+
+    let own: RaftMember
+    /// Nil: it has no file, or is replacing it.
+    private(set) var replica: JobReplica?
+    var news: [News] = []
+    private var configuration: Configuration
+    private var links: RaftLinks
+    private var random: SeededRandom
+    private var copy: JobCopy?
+    private var file: UInt64 = 0
+    private let found: [String: [UInt8]]
+    private var tasks: [JobTask] = []
+    private var snapshots: [RaftMember] = []
+    private var sentSnapshots: [RaftMember: LogIndex] = [:]
+    /// What the disk is at. It does one thing at a time.
+    private var wait: Wait?
+    private var led: (term: Term, since: UInt64)?
+
+    private enum Wait {
+        case identity
+        case loss
+        /// `results`: nil if they did not have to wait.
+        case sync(write: UInt64?, results: JobResults?)
+        case install(from: RaftMember?)
+    }
+
+    private var mutant: Mutant? { configuration.mutant }
+    private var files: JobFiles { configuration.files }
+
+    init(_ start: ProcessStart<Configuration>) {
+        (configuration, random, found) = (start.configuration, start.random, start.files)
+        let newLife: UInt64 = random.next()
+        let life = start.files["life"].map { UInt64(littleEndian: $0) } ?? newLife
+        own = RaftMember(id: NodeID("n\(start.machine + 1)")!, uid: NodeUID(high: 0, low: life))
+        links = RaftLinks(machine: start.machine, of: configuration.machines, own: own, at: start.moment.monotonic)
+    }
+
+    mutating func handle(_ event: ProcessEvent<Configuration>, at moment: Moment, calls: inout [SystemCall]) {
+        do {
+            try take(event, at: moment, calls: &calls)
+            try work(at: moment, calls: &calls)
+        } catch {
+            preconditionFailure("a database in memory has failed: \(error)")
+        }
+        let deadline = replica.map { min($0.deadline, $0.raft.deadline) } ?? moment.monotonic + 60_000
+        calls.append(.wake(at: min(links.nextWake, deadline)))
+    }
+
+    private mutating func take(_ event: ProcessEvent<Configuration>, at moment: Moment, calls: inout [SystemCall])
+        throws
+    {
+        let now = moment.monotonic
+        var heard: [RaftLinks.News] = []
+        switch event {
+        case .started: try start(at: now, calls: &calls)
+        case .timer:
+            heard = links.wake(at: now, calls: &calls)
+            if replica?.raft.deadline ?? .max <= now { replica?.raft.tick(at: now) }
+        case .accepted(let socket), .connected(let socket): links.opened(socket, at: now, calls: &calls)
+        case .dialFailed(let socket, _): heard = links.ended(socket, isReset: false, at: now)
+        case .received(let socket, let bytes): heard = links.received(bytes, from: socket, at: now)
+        case .closed(let socket, _): heard = links.ended(socket, isReset: true, at: now)
+        case .persisted: try persisted(at: moment, calls: &calls)
+        case .reload(let configuration):
+            self.configuration = configuration
+            adoptTarget(at: now)
+        case .terminate:
+            replica = nil
+            calls.append(.exit)
+        case .asked(let bytes): try ask(UInt64(littleEndian: bytes), Array(bytes[8...]), at: moment)
+        case .congested, .drained: break
+        }
+        for news in heard { try note(news, at: now, calls: &calls) }
+    }
+
+    // MARK: The file
+
+    private mutating func start(at now: UInt64, calls: inout [SystemCall]) throws {
+        guard found["life"] != nil else {
+            wait = .identity
+            return calls.append(.persist(0, name: "life", own.uid.low.littleEndianBytes))
+        }
+        guard let record = found["file"], !record.isEmpty else { return }
+        // Now and then the first machine finds its file damaged. It is the same member, without log and votes.
+        guard own.id.text != "n1" || !random.happens(permille: 100) else {
+            wait = .loss
+            return calls.append(.persist(0, name: "file", []))
+        }
+        file = UInt64(littleEndian: record)
+        let tampering = mutant == .letTimeGoBack ? "UPDATE meta SET time = 0" : ""
+        copy = try files.open(file, lastSync: UInt64(littleEndian: Array(record[8...])), tampering: tampering)
+        try begin(at: now)
+    }
+
+    private mutating func begin(at now: UInt64) throws {
+        var settings = JobStoreSettings()
+        // Another one on each machine: only the leader's may count.
+        settings.retention = JobRetention(count: 5 + Int(own.uid.low % 10), age: 20_000)
+        if mutant == .endLeasesAtOnce { settings.leaseGrace = 0 }
+        var limits = RaftProcess.settings
+        limits.absenceMax = 5_000
+        let raft = RaftCore(
+            own: own, logID: 1, stored: try copy!.stored(), settings: limits, seed: random.next(), at: now)
+        replica = JobReplica(raft, try copy!.status(), settings)
+        adoptTarget(at: now)
+        try noteState()
+    }
+
+    private mutating func sync(_ wait: Wait, calls: inout [SystemCall]) {
+        self.wait = wait
+        calls.append(.persist(0, name: "file", files.beginSync(of: file)))
+    }
+
+    private mutating func persisted(at moment: Moment, calls: inout [SystemCall]) throws {
+        try files.endSync(of: file)
+        switch wait.take()! {
+        case .identity where configuration.isFounder:
+            copy = try JobCopy(try Database(nil), JobFiles.partition)
+            try copy!.found(1, as: own)
+            file = files.add(copy!)
+            sync(.install(from: nil), calls: &calls)
+        case .identity, .loss: break
+        case .sync(let write, let results):
+            if let write { replica?.raft.written(write, at: moment.monotonic) }
+            if let results { take(results, at: moment) }
+            if try copy!.status().applied.rawValue % 32 == 0, write != nil { try noteState() }
+        case .install(let leader):
+            try begin(at: moment.monotonic)
+            if let leader { links.send(.copy(.receipt(transfer: 0, .installed)), to: leader, calls: &calls) }
+        }
+    }
+
+    private mutating func noteState() throws {
+        let status = try copy!.status()
+        news.append(.reached(status.applied, time: status.time, digest: try copy!.digest()))
+    }
+
+    // MARK: Other nodes
+
+    private mutating func adoptTarget(at now: UInt64) {
+        replica?.raft.adopt(configuration.target(linked: links.peers), at: now)
+    }
+
+    private mutating func note(_ news: RaftLinks.News, at now: UInt64, calls: inout [SystemCall]) throws {
+        switch news {
+        case .up: adoptTarget(at: now)
+        case .down(let peer, let isReset):
+            replica?.raft.linkLost(to: peer, isReset: isReset, at: now)
+            replica?.raft.snapshotEnded(for: peer, at: nil, at: now)
+            adoptTarget(at: now)
+        case .message(.raft(let message), let peer), .message(.copy(.raft(let message)), let peer):
+            replica?.raft.receive(message, from: peer, at: now)
+            guard copy == nil, wait == nil, case .append = message.body else { return }
+            links.send(.copy(.noCopy(log: 1)), to: peer, calls: &calls)
+        case .message(.copy(.noCopy), let peer): replica?.raft.lacksCopy(peer, at: now)
+        case .message(.copy(.receipt(_, let receipt)), let peer):
+            let index = sentSnapshots[peer]
+            replica?.raft.snapshotEnded(for: peer, at: receipt == .installed ? index : nil, at: now)
+        case .message(.copy(.part(let part)), let peer):
+            if let refusal = wait == nil ? part.refusal(by: own, replica?.raft) : .declined {
+                return links.send(.copy(.receipt(transfer: 0, refusal)), to: peer, calls: &calls)
+            }
+            (file, copy) = (part.transfer, try files.open(part.transfer))
+            try copy!.adoptSnapshot(promise: part.promise(from: peer, replica?.raft))
+            (replica, tasks, snapshots) = (nil, [], [])
+            sync(.install(from: peer), calls: &calls)
+        case .message(.snapshot, _), .message(.installed, _): preconditionFailure("a message of another kind of run")
+        }
+    }
+
+    private mutating func sendSnapshot(to member: RaftMember, at now: UInt64, calls: inout [SystemCall]) throws {
+        guard replica!.raft.hears(member), links.peers.contains(member) else {
+            return replica!.raft.snapshotEnded(for: member, at: nil, at: now)
+        }
+        var part = SnapshotPart()
+        part.transfer = try files.snapshot(of: copy!, without: mutant == .snapshotWithoutKeys ? "keys" : nil)
+        let stored = try copy!.stored()
+        (part.last, part.members) = (stored.log.position(at: stored.applied), stored.members[0].members)
+        (part.term, sentSnapshots[member]) = (replica!.raft.promise.term, stored.applied)
+        links.send(.copy(.part(part)), to: member, calls: &calls)
+    }
+
+    // MARK: Clients
+
+    /// No bytes: a read.
+    private mutating func ask(_ ticket: UInt64, _ bytes: [UInt8], at moment: Moment) throws {
+        guard replica != nil else { return news.append(.answered(ticket, nil)) }
+        guard !bytes.isEmpty else { return replica!.ask(ticket, .queues, at: moment) }
+        var entry = try JobEntry(reading: bytes.span)
+        if mutant == .forgetRequestIDs { entry.id = nil }
+        if mutant == .takeOldToken, case .settle(var all) = entry.command {
+            let select = try copy!.database.prepare("SELECT token FROM jobs WHERE id = ?").bind(all[0].id.rawValue)
+            all[0].token = JobToken(rawValue: try select.first { $0.uint(0) } ?? 0)
+            entry.command = .settle(all)
+        }
+        replica!.submit(ticket, entry.command, id: entry.id, at: moment)
+    }
+
+    // MARK: Work
+
+    private mutating func work(at moment: Moment, calls: inout [SystemCall]) throws {
+        while let work = replica?.takeWork(at: moment) {
+            watch(work, at: moment.monotonic)
+            for envelope in work.messages { links.send(.raft(envelope.message), to: envelope.to, calls: &calls) }
+            tasks += work.tasks
+            snapshots += work.snapshots
+            guard wait == nil else { return }
+            while let member = snapshots.popLast() { try sendSnapshot(to: member, at: moment.monotonic, calls: &calls) }
+            guard !tasks.isEmpty else { return }
+            let results = try copy!.stage(tasks)
+            tasks = []
+            let waits = results.awaitsCommit
+            if !waits { take(results, at: moment) }
+            if results.needsCommit { sync(.sync(write: results.write, results: waits ? results : nil), calls: &calls) }
+        }
+    }
+
+    private mutating func take(_ results: JobResults, at moment: Moment) {
+        news += results.answers.map { .applied($0.position, $0.answer) }
+        replica?.take(results, at: moment)
+    }
+
+    private mutating func watch(_ work: JobReplica.Work, at now: UInt64) {
+        news += work.answers.map { .answered($0.ticket, $0.answer) } + work.faults.map { .fault($0) }
+        guard replica!.raft.role == .leader else { return }
+        if led?.term != replica!.raft.promise.term {
+            led = (replica!.raft.promise.term, now)
+            news.append(.leads)
+        }
+        for case .write(let write) in work.tasks {
+            for case .command(let bytes) in write.entries.map(\.content) {
+                if (try? JobTick(reading: bytes.span))?.leasesMayEnd == true {
+                    news.append(.endsLeases(after: now - led!.since))
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,167 @@
+import Cluster
+import Services
+import TestSupport
+
+/// Producers, workers and readers of one job partition, and what must hold for them. A client sends its request again
+/// until it is answered, as a node does.
+final class JobWatch {
+    typealias JobWorld = World<JobProcess>
+
+    private(set) var violation: Violation?
+    private(set) var counts = (asked: 0, done: 0)
+    var onElection: ((Int, JobWorld) -> Void)?
+
+    private struct Request {
+        /// Nil: a read.
+        let entry: JobEntry?
+        /// Jobs that were acknowledged when it was first sent.
+        let known: Int
+        let end: SimulatedTime
+    }
+
+    private var random: SeededRandom
+    private var leader = 0
+    private var requests: [UInt64: Request] = [:]
+    /// The request of each attempt.
+    private var tickets: [UInt64] = []
+    private var serial: UInt64 = 0
+    private var lastAnswerAt = SimulatedTime.zero
+
+    // The first copy that applies an entry makes history; all others have to agree with it.
+
+    private var answers: [LogIndex: (term: Term, answer: JobAnswer)] = [:]
+    private var states: [LogIndex: (time: UInt64, digest: UInt64)] = [:]
+    private var acknowledged: Set<JobID> = []
+    private var jobs: [[UInt8]: JobID] = [:]
+    private var tokens: [JobID: JobToken] = [:]
+    private var completed: Set<JobID> = []
+
+    init(seed: UInt64) { random = SeededRandom(seed: seed, for: .clients) }
+
+    private func check(_ holds: Bool, _ invariant: Invariant, _ world: JobWorld, _ text: @autoclosure () -> String) {
+        guard !holds, violation == nil else { return }
+        violation = Violation(invariant: invariant, time: world.now, text: text())
+        world.isOver = true
+    }
+
+    // MARK: Clients
+
+    /// After healing there are only workers and readers, so that the queue runs empty.
+    func goOn(_ world: JobWorld) {
+        switch Int.random(in: 0..<10, using: &random) {
+        case 0..<4 where world.now.milliseconds < FaultSchedule.healing: enqueue(world)
+        case 0..<8:
+            var lease = LeaseRequest(queues: ["q"])
+            (lease.max, lease.time) = (10, 2_000)
+            begin(.lease(lease), world)
+        default: begin(nil, world)
+        }
+        world.schedule(at: world.now.after(milliseconds: .random(in: 0...800, using: &random))) { self.goOn($0) }
+    }
+
+    private func enqueue(_ world: JobWorld) {
+        var job = NewJob(type: "t", payload: serial.littleEndianBytes)
+        if random.happens(permille: 200) { job.start = .after(.random(in: 1...3_000, using: &random)) }
+        // Clocks jump by hours in some runs, and a key must outlast that.
+        let key = random.happens(permille: 200) ? IdempotencyKey(key: "\(serial)", body: 1, keptFor: .max) : nil
+        let command = JobCommand.enqueue(EnqueueRequest(queue: "q", jobs: [job], idempotency: key))
+        begin(command, world)
+        if key != nil { world.schedule(at: world.now.after(milliseconds: 20_000)) { self.begin(command, $0) } }
+    }
+
+    private func begin(_ command: JobCommand?, _ world: JobWorld) {
+        serial += 1
+        counts.asked += 1
+        let id: WriteID? = if case .settle = command { nil } else { WriteID(high: 1, low: serial) }
+        requests[serial] = Request(
+            entry: command.map { JobEntry($0, id: id) }, known: acknowledged.count,
+            end: world.now.after(milliseconds: 5_000))
+        send(serial, world)
+    }
+
+    private func send(_ number: UInt64, _ world: JobWorld) {
+        guard let request = requests[number], world.now < request.end else { return }
+        let anywhere = Int.random(in: 0..<world.machines.count, using: &random)
+        let bytes = UInt64(tickets.count).littleEndianBytes + (request.entry?.bytes ?? [])
+        tickets.append(number)
+        _ = world.ask(random.happens(permille: 200) ? anywhere : leader, bytes)
+        world.schedule(at: world.now.after(milliseconds: 500)) { self.send(number, $0) }
+    }
+
+    private func answered(_ request: Request, _ answer: JobAnswer, _ world: JobWorld) {
+        counts.done += 1
+        lastAnswerAt = world.now
+        switch (request.entry?.command, answer) {
+        case (_, .enqueued(let all)): acknowledged.insert(all[0].id)
+        case (_, .leased(let jobs)):
+            for job in jobs {
+                // Some workers outlast their lease.
+                let time = UInt64.random(in: 0...(random.happens(permille: 150) ? 6_000 : 300), using: &random)
+                let settlement = Settlement(id: job.id, token: job.token, outcome: .complete(result: nil))
+                world.schedule(at: world.now.after(milliseconds: time)) { self.begin(.settle([settlement]), $0) }
+            }
+        case (.settle(let all), .settled([.done(.completed, expiresAt: nil)])):
+            check(tokens[all[0].id] == all[0].token, .oneLease, world, "an old token has settled job \(all[0].id)")
+            completed.insert(all[0].id)
+        case (_, .queues(let queues)):
+            let count = queues.first?.enqueued ?? 0
+            check(count >= request.known, .freshAnswers, world, "a read finds \(count) of \(request.known) jobs")
+        default: break
+        }
+    }
+
+    // MARK: After each turn
+
+    func look(at machine: Machine<JobProcess>, in world: JobWorld) {
+        guard machine.process?.news.isEmpty == false, let all = machine.process?.news else { return }
+        machine.process?.news = []
+        let name = "n\(machine.index + 1)"
+        for news in all {
+            switch news {
+            case .leads:
+                world.trace.note(.news, machine: machine.index, at: world.now, "leads the jobs")
+                leader = machine.index
+                onElection?(machine.index, world)
+            case .applied(let position, let answer): applied(position, answer, name, world)
+            case .reached(let index, let time, let digest):
+                let latest = states.filter { $0.key < index }.map(\.value.time).max() ?? 0
+                check(time >= latest, .jobTime, world, "\(name) has the time \(time) after \(latest)")
+                let known = states.updateValue((time, digest), forKey: index)?.digest ?? digest
+                check(known == digest, .oneHistory, world, "\(name) has other tables at entry \(index)")
+            case .answered(let ticket, let answer):
+                guard let answer, let request = requests.removeValue(forKey: tickets[Int(ticket)]) else { continue }
+                answered(request, answer, world)
+            case .endsLeases(let time): check(time >= 10_000, .leaseGrace, world, "\(name) does after \(time) ms")
+            case .fault(let fault): check(false, .soundDisks, world, "\(name): \(fault)")
+            }
+        }
+    }
+
+    private func applied(_ position: LogPosition, _ answer: JobAnswer, _ name: String, _ world: JobWorld) {
+        if let known = answers.updateValue((position.term, answer), forKey: position.index) {
+            return check(known == (position.term, answer), .oneHistory, world, "\(name) differs at \(position)")
+        }
+        guard case .leased(let leased) = answer else { return }
+        for job in leased {
+            check(!completed.contains(job.id), .settledStays, world, "job \(job.id) is delivered again")
+            let twin = jobs.updateValue(job.id, forKey: job.payload) ?? job.id
+            check(twin == job.id, .doneOnce, world, "one request has made the jobs \(twin) and \(job.id)")
+            tokens[job.id] = job.token
+        }
+    }
+
+    /// Unless most voters have lost their files.
+    func demandAll(_ world: JobWorld) {
+        let cores = world.machines.compactMap { $0.process?.replica?.raft }
+        guard let latest = cores.max(by: { $0.log.last < $1.log.last }),
+            latest.members.hasQuorum(cores.map(\.own).contains)
+        else { return }
+        check(world.now.since(lastAnswerAt) < 5_000_000, .progress, world, "no answer since \(lastAnswerAt)")
+        let missing = acknowledged.subtracting(tokens.keys).sorted()
+        check(missing.isEmpty, .keptJobs, world, "never delivered: \(missing)")
+        let homes = world.machines[0].configuration.copies
+        let isWhole = homes.allSatisfy { world.machines[$0].process?.replica != nil }
+        let isRight = isWhole && latest.members.voters.count == (homes.count == 2 ? 1 : 3)
+        check(isRight, .rightMembers, world, "the members are \(latest.members.text)")
+    }
+}
