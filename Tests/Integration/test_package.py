@@ -19,7 +19,8 @@ PACKAGES = REPOSITORY / ".build/packages"
 @pytest.fixture(scope="module")
 def debian(tmp_path_factory) -> Iterator[Path]:
     """A folder with Debian 12 and apt, and the packages in its root."""
-    subprocess.run([REPOSITORY / "scripts/package"], check=True, capture_output=True)
+    subprocess.run([REPOSITORY / "scripts/package"], check=True, capture_output=True,
+                   env=os.environ | {"DPKG_DEB_COMPRESSOR_LEVEL": "1"})
     folder = tmp_path_factory.mktemp("debian")
     subprocess.run(["mmdebstrap", "--quiet", "--mode=root", "--variant=apt", "--skip=cleanup/apt/lists", "bookworm",
                     folder], check=True)

@@ -40,7 +40,8 @@ def free_port() -> int:
         with socket.socket() as probe:
             probe.bind(("127.0.0.1", 0))
             port = probe.getsockname()[1]
-        if port % PROCESSES == PROCESS and port not in given_ports:
+        # Linux picks odd ports, so the lowest bit cannot tell the shares apart.
+        if port // 2 % PROCESSES == PROCESS and port not in given_ports:
             given_ports.add(port)
             return port
 
