@@ -1,6 +1,7 @@
 """Nodes that cannot reach each other: both say so, and name the likely cause."""
 import os
 import secrets
+import socket
 
 import pytest
 from cluster import Cluster, tribe, write_secret
@@ -20,6 +21,10 @@ def pair():
 
 def isolation(node) -> str | None:
     return node.get("/v1/cluster")["conditions"].get("isolated")
+
+
+def doctor(node) -> str:
+    return tribe("doctor", "--config", str(node.settings_file), "--node", node.id).stdout
 
 
 def wait_until_isolated(nodes, cause: str):
@@ -42,6 +47,17 @@ def test_with_different_secrets_both_say_so_wherever_an_operator_looks(pair):
     status = tribe("status", "--url", node.url)
     assert status.returncode == 1 and "reached no other node" in status.stdout
     assert max(map(len, status.stdout.splitlines())) <= 80, status.stdout
+    assert "another secret" in doctor(node)
+
+
+def test_a_peer_port_that_drops_packets_is_blamed_on_a_firewall(pair):
+    node, other = pair.nodes
+    address = (other.entry["host"], other.entry["peer"])
+    # With its backlog full, a listener ignores further attempts to connect.
+    with socket.create_server(address, backlog=0), socket.create_connection(address):
+        node.start()
+        wait_until_isolated([node], "a firewall may block the port")
+        assert "firewall" in doctor(node)
 
 
 def test_nodes_of_different_clusters_say_so_and_log_each_refusal_once(pair):
@@ -53,6 +69,16 @@ def test_nodes_of_different_clusters_say_so_and_log_each_refusal_once(pair):
         refusals = [line for line in node.log() if "refused" in line["message"]]
         # By this node and by the other one.
         assert 1 <= len(refusals) <= 2, refusals
+    assert "another cluster" in doctor(pair.nodes[0])
+
+
+@pytest.mark.parametrize("secret", [False, True])
+def test_the_doctor_reaches_a_peer_without_disturbing_it(start_cluster, secret):
+    node, other = start_cluster(2, secret=secret).nodes
+    assert "n2 can be reached" in doctor(node)
+    assert other.states()["n1"] == "alive" and not [line for line in other.log() if "refused" in line["message"]]
+    other.kill()
+    assert "nothing listens" in doctor(node)
 
 
 @pytest.mark.parametrize("spoil", [lambda text: "\ufeff" + text, lambda text: text + "  ", lambda text: text + "\r"],

@@ -14,6 +14,8 @@ extension LinkTable {
             return reject(id, .malformed, "HELLO cannot be read", at: now, using: &random)
         }
         if let (reason, detail) = refusal(of: hello, on: id) {
+            // A `PeerProbe` expects to be refused, so there is nothing to report.
+            if hello.versions == Hello.probeVersions, !id.isDialled { return refuse(id, reason) }
             return reject(id, reason, detail, at: now, using: &random)
         }
         guard let place = place(of: hello.identity.id), let connection = connections[id] else { return }
@@ -43,7 +45,7 @@ extension LinkTable {
     private func refusal(of hello: Hello, on id: ConnectionID) -> (GoodbyeReason, String)? {
         let peer = hello.identity
         if let known = connections[id]?.peer, known != peer.id {
-            return (.wrongIdentity, "\(known) says that it is \(peer.id)")
+            return (.wrongIdentity, "\(known) claims to be \(peer.id)")
         }
         guard hello.cluster == roster.cluster else { return (.wrongCluster, "it belongs to '\(hello.cluster)'") }
         guard hello.version(with: Hello.versionsSpoken) != nil else {
@@ -67,7 +69,7 @@ extension LinkTable {
         guard before.uid == peer.uid else {
             return (.uidConflict, "another node with the id \(peer.id) is connected")
         }
-        guard before.boot <= peer.boot else { return (.bootSuperseded, "\(peer.id) has started again since") }
+        guard before.boot <= peer.boot else { return (.bootSuperseded, "\(peer.id) has restarted since") }
         guard hello.kind == .control || before.boot == peer.boot else {
             return (.noControl, "there is no control link to this start of \(peer.id)")
         }

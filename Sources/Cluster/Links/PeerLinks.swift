@@ -18,6 +18,7 @@ package final class PeerLinks: @unchecked Sendable {
     /// Nil: peers prove nothing.
     private(set) var keys: PeerKeys?
     private var listener: TCPListener?
+    private var isClosing = false
     private let timer: LoopTimer
     private var isTimerSet = false
     private var whenClosed: (() -> Void)?
@@ -44,10 +45,10 @@ package final class PeerLinks: @unchecked Sendable {
     package static let strangersMax = 64
     private static let sweepTime: UInt64 = 100
 
-    /// Listens on the address of `claim`. `secrets`: newest first; nil: without TLS. `own`: the name under which this
+    /// Listens on `claim`, if any. `secrets`: newest first; nil: without TLS. `own`: the name under which this
     /// node proves itself. `step`: hands an input to the core; may call `perform`. On `loop`.
     package init(
-        loop: EventLoop, claim: PortClaim, secrets: [String]?, own: NodeID, settings: LinkSettings = LinkSettings(),
+        loop: EventLoop, claim: PortClaim?, secrets: [String]?, own: NodeID, settings: LinkSettings = LinkSettings(),
         step: @escaping (LinkInput) -> Void
     ) throws {
         loop.assertInLoop()
@@ -58,6 +59,7 @@ package final class PeerLinks: @unchecked Sendable {
         weak var links: PeerLinks?
         timer = LoopTimer(loop: loop) { links?.sweep() }
         links = self
+        guard let claim else { return }
         do {
             listener = try TCPListener(loop: loop, claim: claim) { links?.accepted($0) }
         } catch {
@@ -217,7 +219,8 @@ package final class PeerLinks: @unchecked Sendable {
     /// Listens, dials and tells no more. What is to be closed after writing still has its time; then `whenClosed`, with
     /// which every handle is closed or closing.
     package func close(whenClosed: @escaping () -> Void = {}) {
-        guard listener != nil else { return }
+        guard !isClosing else { return }
+        isClosing = true
         listener?.close()
         listener = nil
         self.whenClosed = whenClosed
@@ -229,7 +232,7 @@ package final class PeerLinks: @unchecked Sendable {
     }
 
     private func finishClosing() {
-        guard listener == nil, ending.isEmpty, !isClosed else { return }
+        guard isClosing, ending.isEmpty, !isClosed else { return }
         isClosed = true
         timer.close()
         whenClosed?()

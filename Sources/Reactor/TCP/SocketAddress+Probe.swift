@@ -2,26 +2,6 @@ import CLibuv
 import Glibc
 
 extension SocketAddress {
-    /// Connects for a moment, to find out whether it can be done within `time` milliseconds. Says why not.
-    package func tryConnecting(time: Int32) throws(UVError) {
-        let family = Int32(storage.ss_family)
-        let kind = SOCK_STREAM.rawValue | SOCK_CLOEXEC.rawValue | SOCK_NONBLOCK.rawValue
-        let descriptor = socket(family, Int32(kind), 0)
-        guard descriptor >= 0 else { throw UVError(operation: "socket", code: -errno) }
-        defer { close(descriptor) }
-        let size = family == AF_INET6 ? MemoryLayout<sockaddr_in6>.size : MemoryLayout<sockaddr_in>.size
-        var code = unsafe withPointer { unsafe Glibc.connect(descriptor, $0, socklen_t(size)) } == 0 ? 0 : errno
-        if code == EINPROGRESS {
-            var wait = pollfd(fd: descriptor, events: Int16(POLLOUT), revents: 0)
-            code = ETIMEDOUT
-            if unsafe poll(&wait, 1, time) == 1 {
-                var length = socklen_t(MemoryLayout<Int32>.size)
-                unsafe getsockopt(descriptor, SOL_SOCKET, SO_ERROR, &code, &length)
-            }
-        }
-        guard code == 0 else { throw UVError(operation: "connect to \(self)", code: -code) }
-    }
-
     /// Listens for a moment, to find out whether it can be done. Says why not.
     package func tryListening() throws(UVError) {
         var storage = storage

@@ -33,7 +33,7 @@ struct DoctorCommand: ParsableCommand {
         let reading = SettingsReader(sources: settings.sources(file: config, nodeID: node)).read()
         try reading.exitIfWrong()
         let settings = reading.settings
-        let doctor = Doctor(settings, on: HostFacts(lookingFor: settings))
+        let doctor = Doctor(settings, on: try HostFacts(lookingFor: settings))
         if json {
             Terminal.print(doctor.write)
         } else {
@@ -44,7 +44,7 @@ struct DoctorCommand: ParsableCommand {
 }
 
 extension HostFacts {
-    init(lookingFor settings: NodeSettings) {
+    init(lookingFor settings: NodeSettings) throws {
         descriptorMax = HostProcess.descriptorMax
         memoryLimit = HostProcess.memoryLimit
         cores = HostProcess.coreCount
@@ -76,24 +76,30 @@ extension HostFacts {
             portFaults = settings.listeningAddresses.map { ($0, "\(error)") }
         }
         guard let own = settings.ownNode else { return }
-        peers = settings.roster.filter { $0.id != own.id }.prefix(Self.peersMax).map { ($0.id, Self.fault(of: $0)) }
+        peers = try Self.probe(Array(settings.roster.filter { $0.id != own.id }.prefix(Self.peersMax)), own, settings)
     }
 
-    /// Nodes that are tried: each may take `peerTime`.
-    private static let peersMax = 10
-    /// Milliseconds.
-    private static let peerTime: Int32 = 1_000
+    private static let peersMax = 50
+    /// Milliseconds for all peers to answer.
+    private static let peerTime = 4_000
 
-    private static func fault(of node: RosterNode) -> String? {
-        guard let address = try? SocketAddress(resolving: node.peerAddress) else {
-            return LinkObstacle.dial(.unreachable).likelyCause(at: node)
+    private static func probe(
+        _ nodes: [RosterNode], _ own: RosterNode, _ settings: NodeSettings
+    ) throws -> [(id: NodeID, fault: String?)] {
+        HostProcess.ignoreBrokenPipes()
+        let secrets = settings.secretFile.flatMap { try? PeerSecrets.read($0).texts }
+        let loop = try EventLoop(index: 0)
+        defer { loop.stopAndJoin() }
+        let probe = try loop.wait {
+            try PeerProbe(loop: loop, own: own.id, cluster: settings.cluster, secrets: secrets, nodes: nodes)
         }
-        do throws(UVError) {
-            try address.tryConnecting(time: peerTime)
-            return nil
-        } catch {
-            let failure: DialFailure = error.isRefused ? .refused : error.isTimedOut ? .timedOut : .unreachable
-            return LinkObstacle.dial(failure).likelyCause(at: node)
+        _ = Polling(for: peerTime).until { _ in loop.wait { probe.outcomes.count } == nodes.count }
+        let outcomes = loop.wait {
+            probe.close()
+            return probe.outcomes
+        }
+        return nodes.enumerated().map { index, node in
+            (node.id, outcomes[index, default: .dial(.timedOut)]?.likelyCause(at: node))
         }
     }
 }
