@@ -171,6 +171,7 @@ def test_the_history_of_all_nodes_adds_up(start_cluster):
 @pytest.mark.parametrize("query", [
     "", "series=nothing", "series=requests&series=errors", "series=requests&step=5s", "series=requests&step=2h",
     "series=requests&from=yesterday", "series=requests&limit=1", "series=%zz",
+    "series=dashboard:", "series=dashboard:score&step=10s",
     "series=requests&from=2026-01-02T00:00:00Z&to=2026-01-01T00:00:00Z"])
 def test_a_bad_question_about_history_is_refused(client, query):
     assert expect_problem(client.request("GET", f"/v1/metrics/history?{query}"), 422)["errors"]
@@ -201,7 +202,12 @@ def test_every_node_finds_the_same_health_and_never_waits_for_others(start_clust
     def healths(nodes) -> list[dict]:
         return [node.get("/api/health") for node in nodes]
 
-    wait_until(lambda: all(health["score"] == 100 for health in healths(cluster.nodes)), "all is well")
+    def score(node) -> int:
+        # For a second the answer may still be the 503 from before the others started.
+        with Connection(node.port) as client:
+            return client.request("GET", "/api/health").json()["score"]
+
+    wait_until(lambda: all(score(node) == 100 for node in cluster.nodes), "all is well")
     cluster["n3"].pause()
     try:
         others = [cluster["n1"], cluster["n2"]]

@@ -8,6 +8,9 @@ struct HistoryQuery {
     }
 
     private(set) var selection = HistorySelection.requests
+    /// The line of the timeline that `series=dashboard:…` names instead.
+    private(set) var line: String?
+    private(set) var from: UInt64?
     /// As the caller wrote it, for the other nodes.
     private(set) var series = [UInt8]()
     /// Milliseconds.
@@ -16,15 +19,16 @@ struct HistoryQuery {
     private(set) var times: ClosedRange<UInt64> = 0...UInt64.max
     private(set) var faults: [Problem.Fault] = []
 
+    private static let linePrefix = "dashboard:".utf8
     private static let stepMax: UInt64 = 3_600_000
     private static let expectedSeries = """
         requests, queries, errors, or a kind and a name: request:/users/{id}, operation:stripe, counter:orders, \
-        gauge:depth, timing:pdf.
+        gauge:depth, timing:pdf, dashboard:score.
         """
 
     init(_ query: Span<UInt8>) {
         var pairs = QueryPairs(query)
-        var (seen, from, to) = ([Name](), UInt64(0), UInt64.max)
+        var (seen, to) = ([Name](), UInt64.max)
         while let pair = pairs.nextPair() {
             var (nameBytes, value) = ([UInt8](), [UInt8]())
             do throws(PercentFault) {
@@ -49,15 +53,23 @@ struct HistoryQuery {
             switch name {
             case .series: readSeries(value)
             case .step: readStep(value)
-            case .from: from = time(name, value) ?? from
+            case .from: from = time(name, value)
             case .to: to = time(name, value) ?? to
             }
         }
         if !seen.contains(.series) { fault(.series, "Missing: \(Self.expectedSeries)") }
-        if from <= to { times = from...to } else { fault(.to, "Must not be before from.") }
+        if line != nil, seen.contains(.step), !step.isMultiple(of: 60_000) {
+            fault(.step, "A multiple of 1m: dashboard series have one value a minute.")
+        }
+        let first = from ?? 0
+        if first <= to { times = first...to } else { fault(.to, "Must not be before from.") }
     }
 
     private mutating func readSeries(_ value: [UInt8]) {
+        if value.starts(with: Self.linePrefix), value.count > Self.linePrefix.count {
+            line = String(decoding: value.dropFirst(Self.linePrefix.count), as: UTF8.self)
+            return
+        }
         guard let selection = HistorySelection(value) else { return fault(.series, "One of \(Self.expectedSeries)") }
         (self.selection, series) = (selection, value)
     }

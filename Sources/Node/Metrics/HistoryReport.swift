@@ -2,7 +2,7 @@ import Cluster
 import Reactor
 import Services
 
-/// What was reported in the last hour, over time and of all nodes: `GET /v1/metrics/history`.
+/// `GET /v1/metrics/history`: an hour of what applications reported to any node, or 14 days of a dashboard series.
 struct HistoryReport: Sendable {
     let points: [HistoryPoint]
     let isTimed: Bool
@@ -24,10 +24,16 @@ struct HistoryReport: Sendable {
         }
     }
 
-    /// `completion` is called on the first loop.
+    /// `completion` is called on any thread.
     private static func gather(
         _ node: NodeContext, _ query: HistoryQuery, completion: @escaping @Sendable (HistoryReport) -> Void
     ) {
+        if let line = query.line {
+            return MetricsService.of(node).history(of: line, from: query.from) { points in
+                let merged = HistoryPoint.merged(points.filter { query.times.contains($0.time) }, step: query.step)
+                completion(HistoryReport(points: merged, isTimed: false, missing: []))
+            }
+        }
         MemberDocuments.gather(node, .init(kind: .history, argument: query.series)) { own, others, missing in
             let documents = [own] + others
             let points = documents.flatMap { (try? Self.points(reading: $0)) ?? [] }

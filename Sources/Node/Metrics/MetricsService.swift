@@ -111,6 +111,11 @@ final class MetricsService: NodeService, @unchecked Sendable {
         loop.executeHereOrThere { [self] in timeline.plot(of: range, completion: completion) }
     }
 
+    /// See `TimelineKeeper.history`. From any loop.
+    func history(of line: String, from time: UInt64?, completion: @escaping @Sendable ([HistoryPoint]) -> Void) {
+        loop.executeHereOrThere { [self] in timeline.history(of: line, from: time, completion: completion) }
+    }
+
     // MARK: Figures
 
     /// This node's own. On the first loop.

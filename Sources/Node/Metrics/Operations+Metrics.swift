@@ -16,7 +16,7 @@ extension Operation {
             "The events."),
         answers: [
             Answer(
-                202, "Counted.", [.json(.object([.required("accepted", .integer, "How many.")]))])
+                202, "Counted.", [.json(.object([.required("accepted", .integer, "Number of events.")]))])
         ])
 
     static let getMetricsSummary = Operation(
@@ -53,30 +53,31 @@ extension Operation {
                             of: .object([
                                 .required("class", .string, "The error's class."),
                                 .required("route", .nullable(.string), "Where it happened; null: it was not reported."),
-                                .required("count", .integer, "How often."),
-                                .required("firstSeen", .formatted("date-time"), "When it was reported first."),
-                                .required("lastSeen", .formatted("date-time"), "When it was reported last."),
+                                .required("count", .integer, "Number of reports."),
+                                .required("firstSeen", .formatted("date-time"), "When it was first reported."),
+                                .required("lastSeen", .formatted("date-time"), "When it was last reported."),
                                 .required("example", .string, "The latest message."),
                             ])))
                 ])
         ])
 
     static let getMetricHistory = Operation(
-        "getMetricHistory", "Metrics of the last hour",
+        "getMetricHistory", "One metric over time",
         detail: """
-            Data points for charts, from all nodes. They are kept in memory and lost in a restart. Times are in \
-            milliseconds. Periods without reports have no data point.
+            Data points for the whole cluster. Application series cover the last hour and are lost in a restart. \
+            dashboard:NAME is a line of GET /v1/metrics/timeline, with one value a minute, kept on disk for 14 days. \
+            Times are in milliseconds. Periods without values have no data point.
             """,
         tag: .metrics, role: .read,
         parameters: [
             .query(
                 "series", .string,
                 "Required: requests, queries, errors, or kind and name as in request:/users/{id}, operation:stripe, "
-                    + "counter:orders, gauge:depth, timing:pdf."),
+                    + "counter:orders, gauge:depth, timing:pdf, dashboard:score."),
             .query(
-                "step", .component(.duration), "From one point to the next: a multiple of 10s, which is the default."),
-            .query("from", .formatted("date-time"), "The first point; an hour ago unless given."),
-            .query("to", .formatted("date-time"), "The last point; now unless given."),
+                "step", .component(.duration), "Interval between points: a multiple of 10s (the default)."),
+            .query("from", .formatted("date-time"), "The first point; an hour ago by default."),
+            .query("to", .formatted("date-time"), "The last point; now by default."),
         ],
         answers: [
             Answer(
@@ -85,20 +86,20 @@ extension Operation {
                     .json(
                         page(
                             of: .object([
-                                .required("time", .formatted("date-time"), "When the span begins."),
-                                .required("count", .integer, "Values in it."),
-                                .required("errors", .integer, "Those that failed; of queries, slow ones."),
-                                .required("average", .number, "Of the values."),
-                                .required("sum", .number, "Of the values."),
+                                .required("time", .formatted("date-time"), "Start of the interval."),
+                                .required("count", .integer, "Number of values in the interval."),
+                                .required("errors", .integer, "Failures; for queries, slow ones."),
+                                .required("average", .number, "Average of the values."),
+                                .required("sum", .number, "Sum of the values."),
                             ])))
                 ])
         ])
 
     private static func page(of item: Schema) -> Schema {
         .object([
-            .required("items", .array(item), "All of them."),
+            .required("items", .array(item), "The complete list."),
             .required("next", .null, "There is no other page."),
-            .required("missing", .array(.string), "Members that did not answer: what they know is not included."),
+            .required("missing", .array(.string), "Nodes that did not answer and are not included."),
         ])
     }
 
@@ -158,15 +159,16 @@ extension Operation {
 
     private static let healthSchema = Schema.object([
         .required("status", .words(Health.Status.allCases.map(\.rawValue)), "The score in a word."),
-        .required("score", .integerWithin(0...100), "100 less a penalty for each thing that is wrong."),
-        .optional("issues", .array(.string), "What is wrong, for people."),
+        .required("score", .integerWithin(0...100), "100 minus a penalty for each problem."),
+        .optional("issues", .array(.string), "A description of each problem."),
         .optional(
             "checks",
             .dictionary(
                 of: .object([
-                    .required("status", .words(Health.Check.State.allCases.map(\.rawValue)), "How this part is."),
-                    .required("penalty", .integer, "What it takes from the score."),
-                ])), "What was looked at, by name."),
+                    .required(
+                        "status", .words(Health.Check.State.allCases.map(\.rawValue)), "The result of the check."),
+                    .required("penalty", .integer, "Points deducted from the score."),
+                ])), "Health checks, by name."),
     ])
 
     // MARK: Events
@@ -175,53 +177,54 @@ extension Operation {
         event(
             "request",
             [
-                .required("route", .string, "Its pattern, as in /users/{id}: each has figures of its own."),
-                .required("status", .integerWithin(100...599), "Of the response."), duration,
+                .required("route", .string, "The route pattern, such as /users/{id}; each has its own metrics."),
+                .required("status", .integerWithin(100...599), "HTTP status of the response."), duration,
             ]),
         event("query", [duration]),
         event(
             "error",
             [
                 .required("class", .string, "Such as TypeError."),
-                .optional("message", .string, "Of which the first \(MetricEvents.messageMax) characters are kept."),
+                .optional("message", .string, "Truncated to \(MetricEvents.messageMax) characters."),
                 .optional("route", .string, "Where it happened."),
             ]),
-        event("user", [.required("id", .oneOf([.string, .integer]), "Whose; only a hash of it is kept.")]),
+        event("user", [.required("id", .oneOf([.string, .integer]), "The user's id; only a hash is kept.")]),
         event(
             "operation",
             [
-                .required("name", .string, "Of the service that was called."),
-                .required("outcome", .words(MetricEvents.Outcome.allCases.map(\.rawValue)), "How it went."), duration,
+                .required("name", .string, "Name of the service that was called."),
+                .required("outcome", .words(MetricEvents.Outcome.allCases.map(\.rawValue)), "Outcome of the call."),
+                duration,
             ]),
-        event("counter", [name, .optional("value", .number, "What is added; 1 unless given."), labels]),
-        event("gauge", [name, .required("value", .number, "The value from now on."), labels]),
+        event("counter", [name, .optional("value", .number, "Amount to add; 1 by default."), labels]),
+        event("gauge", [name, .required("value", .number, "The new value."), labels]),
         event("timing", [name, .required("value", durationSchema, "How long it took."), labels]),
     ]
 
     private static func event(_ kind: String, _ members: [Schema.Member]) -> Schema {
-        .object([.required("kind", .words([kind]), "What this is.")] + members)
+        .object([.required("kind", .words([kind]), "The kind of event.")] + members)
     }
 
     private static let durationSchema = Schema.oneOf([.component(.duration), .number])
     private static let duration = Schema.Member.required(
         "duration", durationSchema, "Text with a unit, or a number of seconds.")
-    private static let name = Schema.Member.required("name", .string, "Of a metric that you make up.")
+    private static let name = Schema.Member.required("name", .string, "Name of your custom metric.")
     private static let labels = Schema.Member.optional(
         "labels", .dictionary(of: .string),
-        "At most \(MetricEvents.labelsMax); each combination has figures of its own.")
+        "At most \(MetricEvents.labelsMax); each combination is a separate series.")
 
     // MARK: Summary
 
     private static let summarySchema = Schema.object([
         .required("metrics", .object(metricMembers), "The last minute."),
-        .required("health", healthSchema, "As GET /api/health has it."),
+        .required("health", healthSchema, "The same as GET /api/health."),
         .required("circuitBreakers", .dictionary(of: .object([])), "By name."),
         .required(
             "nodes",
             .array(
                 .object([
                     .required("id", .string, "The member."),
-                    .required("memoryUsage", .number, "Of what it may have."),
+                    .required("memoryUsage", .number, "Fraction of its memory limit."),
                 ])), "Members that answered."),
         .required("missing", .array(.string), "Members that did not: their figures are not included."),
     ])
@@ -229,25 +232,25 @@ extension Operation {
     private static let metricMembers: [Schema.Member] = [
         .required("activeUsers", .integer, "Different users of the last five minutes, to about 1 %."),
         .required("requestsPerMinute", .integer, "Requests."),
-        .required("avgResponseTime", .number, "Of all requests."),
+        .required("avgResponseTime", .number, "Average over all requests."),
         .required("p95ResponseTime", .number, "95 % took no longer."),
         .required("p99ResponseTime", .number, "99 % took no longer."),
-        .required("errorRate", .number, "Failed requests, of all."),
+        .required("errorRate", .number, "Fraction of requests that failed."),
         .required("errorsPerMinute", .integer, "Failed requests or reported errors, whichever are more."),
-        .required("cacheHitRate", .number, "Of the reads of Tribe's cache."),
-        .required("memoryUsage", .number, "Of the fullest node."),
+        .required("cacheHitRate", .number, "Fraction of cache reads that were hits."),
+        .required("memoryUsage", .number, "Memory use of the fullest node."),
         .required(
             "database",
             .object([
-                .required("queries", .integer, "Queries."), .required("avgTime", .number, "Of all."),
-                .required("slow", .integer, "Those of a second and more."),
-            ]), "What was reported as queries."),
+                .required("queries", .integer, "Queries."), .required("avgTime", .number, "Average duration."),
+                .required("slow", .integer, "Queries that took a second or more."),
+            ]), "Reported database queries."),
         .required(
             "operations",
             .dictionary(
                 of: .object([
-                    .required("calls", .integer, "Calls."), .required("errors", .integer, "Failed ones."),
-                    .required("avgTime", .number, "Of all."),
+                    .required("calls", .integer, "Calls."), .required("errors", .integer, "Failed calls."),
+                    .required("avgTime", .number, "Average duration."),
                 ])), "Calls to other services, by name."),
     ]
 }

@@ -16,6 +16,12 @@ package struct HistoryPoint: Hashable, Sendable {
     /// Milliseconds from one point to the next.
     package static let step = MetricSeries.longSlot
 
+    /// The value of `line` in `minute` as a point, if there is one.
+    package static func of(_ line: String, in minute: Timeline.Minute) -> HistoryPoint? {
+        guard let found = minute.values.first(where: { $0.line == line }) else { return nil }
+        return HistoryPoint(time: minute.number * 60_000, tally: Tally(count: 1, sum: found.value))
+    }
+
     /// The points of several nodes as one line, with a point for each `step` that has values. `step`: a multiple of
     /// ten seconds, in milliseconds.
     package static func merged(_ points: [HistoryPoint], step: UInt64) -> [HistoryPoint] {

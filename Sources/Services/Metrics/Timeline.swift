@@ -115,8 +115,16 @@ package struct Timeline: Sendable {
         return finished
     }
 
+    /// The latest `count` minutes, at most 60, without empty ones. The last one has not ended yet.
+    package func latestMinutes(_ count: UInt64) -> [Minute] {
+        let end = slot / Self.slotsPerMinute + 1
+        return (end - min(end, count)..<end).compactMap(minute)
+    }
+
     private func minute(_ number: UInt64) -> Minute? {
-        let places = (0..<Self.slotsPerMinute).map { Int((number * Self.slotsPerMinute + $0) % UInt64(Self.slotCount)) }
+        // Slots after the current one still hold the values of an hour ago.
+        let slots = number * Self.slotsPerMinute..<min((number + 1) * Self.slotsPerMinute, slot + 1)
+        let places = slots.map { Int($0 % UInt64(Self.slotCount)) }
         let values = lines.sorted { $0.key < $1.key }.compactMap { name, line -> Minute.Value? in
             let values = places.map { line.values[$0] }.filter { !$0.isNaN }
             guard !values.isEmpty else { return nil }

@@ -17,8 +17,12 @@ package final class TimelineFile: Sendable {
         package let first: UInt64
         /// How many minutes are combined into one.
         package let step: UInt64
+        /// The only line to read. Nil: all lines.
+        package let line: String?
 
-        package init(first: UInt64, step: UInt64) { (self.first, self.step) = (first, step) }
+        package init(first: UInt64, step: UInt64, line: String? = nil) {
+            (self.first, self.step, self.line) = (first, step, line)
+        }
     }
 
     package static let minutesMax: UInt64 = 14 * 24 * 60
@@ -104,9 +108,10 @@ private final class TimelineTable: @unchecked Sendable {
                 """
                 SELECT minute / ?1 * ?1 AS start, name,
                     CAST(CASE WHEN name LIKE 'breaker:%' THEN max(value) ELSE avg(value) END AS INTEGER)
-                FROM minutes JOIN lines ON id = line WHERE minute >= ?2 GROUP BY start, line ORDER BY start, name
+                FROM minutes JOIN lines ON id = line WHERE minute >= ?2 AND ?3 IN ('', name)
+                GROUP BY start, line ORDER BY start, name
                 """)
-            rows = try statement.bind(span.step).bind(span.first).all { row in
+            rows = try statement.bind(span.step).bind(span.first).bind(span.line ?? "").all { row in
                 (row.uint(0), Timeline.Minute.Value(line: row.text(1), value: Double(row.int(2)) / Self.precision))
             }
         }

@@ -13,6 +13,9 @@ final class TimelineKeeper: @unchecked Sendable {
     private var file: TimelineFile?
     /// The last hour as JSON, cached because every open dashboard keeps asking for it.
     private var latest: (slot: UInt64, json: [UInt8])?
+    /// Longer ranges as JSON. Reading one can take a second, so dashboards share both the read and its result.
+    private var plots: [TimelineRange: (expiry: UInt64, json: [UInt8])] = [:]
+    private var waiting: [TimelineRange: [@Sendable ([UInt8]) -> Void]] = [:]
     /// False until the last hour before a restart has been read from the file.
     private var isRestored = false
 
@@ -49,12 +52,31 @@ final class TimelineKeeper: @unchecked Sendable {
     /// `completion` gets JSON, on the first loop.
     func plot(of range: TimelineRange, completion: @escaping @Sendable ([UInt8]) -> Void) {
         guard let file, let minutes = range.minutes else { return completion(hour) }
-        let (loop, step) = (loop, range.step)
+        if let plot = plots[range], plot.expiry > loop.monotonicNow { return completion(plot.json) }
+        waiting[range, default: []].append(completion)
+        guard waiting[range]?.count == 1 else { return }
+        let step = range.step
         let last = loop.now / 60_000 / step * step
         let first = last - min(last, minutes - step)
-        file.read(TimelineFile.Span(first: first, step: step)) { found in
+        file.read(TimelineFile.Span(first: first, step: step)) { [self] found in
             let json = TimelinePlot(found, first: first, last: last, step: step).json
-            loop.executeHereOrThere { completion(json) }
+            loop.executeHereOrThere { [self] in
+                // Good for a fifth of a step.
+                plots[range] = (loop.monotonicNow + step * 60_000 / 5, json)
+                for completion in waiting.removeValue(forKey: range) ?? [] { completion(json) }
+            }
+        }
+    }
+
+    /// One point for each minute of `line` from `time` on, or of the last hour. `completion` is called on any thread.
+    func history(of line: String, from time: UInt64?, completion: @escaping @Sendable ([HistoryPoint]) -> Void) {
+        let recent = timeline.latestMinutes(file == nil ? 60 : 1)
+        guard let file else { return completion(recent.compactMap { HistoryPoint.of(line, in: $0) }) }
+        let first = (time ?? loop.now - min(loop.now, 3_600_000)) / 60_000
+        file.read(TimelineFile.Span(first: first, step: 1, line: line)) { saved in
+            // After a restart, the file has an older part of the current minute.
+            let minutes = saved.filter { $0.number != recent.first?.number } + recent
+            completion(minutes.compactMap { HistoryPoint.of(line, in: $0) })
         }
     }
 
@@ -70,6 +92,7 @@ final class TimelineKeeper: @unchecked Sendable {
     func stop(completion: @escaping () -> Void) {
         guard let file else { return completion() }
         self.file = nil
+        for minute in timeline.latestMinutes(1) { file.keep(minute) }
         let (loop, end) = (loop, LoopCall(completion))
         file.close { loop.executeHereOrThere { end.run() } }
     }
