@@ -6,6 +6,7 @@ import tokens
 from cluster import tribe
 from event_stream import EventStream
 from http_client import Connection
+from resp_client import RESPConnection
 
 STREAM = "/v1/metrics/stream"
 
@@ -49,6 +50,39 @@ def test_prefixes_tell_what_takes_the_memory(node):
     assert (survey["looked"], survey["isComplete"]) == (31, True)
 
 
+def test_every_node_ranks_the_hottest_keys_of_all(start_cluster):
+    cluster = start_cluster(3, settings={"loops": 2})
+    assert tribe("status", "--url", cluster["n1"].url, "--wait", "all").returncode == 0
+    with Connection(cluster["n1"].port) as client, RESPConnection(cluster["n2"].resp_port) as redis:
+        for number in range(12):
+            busy_shop.ask(client, "PUT", f"/v1/cache/hot:{number}", "text/plain", b"x")
+            for _ in range(number):
+                assert client.request("GET", f"/v1/cache/hot:{number}").body == redis.call("GET", f"hot:{number}")
+        assert client.request("GET", f"/v1/hot-keys?prefix={'x' * 513}").status == 422
+    ranking = [{"key": f"hot:{number}", "reads": 2 * number} for number in range(11, 0, -1)]
+    for node in cluster.nodes:
+        assert node.get("/v1/hot-keys") == {"items": ranking, "missing": []}
+        assert node.get("/v1/hot-keys?prefix=hot:1")["items"] == [*ranking[:2], ranking[-1]]
+    cluster["n3"].kill()
+    assert cluster["n1"].get("/v1/hot-keys")["missing"] == ["n3"]
+
+
+def test_a_bound_token_sees_only_its_own_hot_keys(start_node, tmp_path):
+    file = tokens.write(tmp_path / "tokens", [tokens.entry("all"), tokens.entry("shop", keys=["shop:*"])])
+    with Connection(start_node(tokens=file).port) as client:
+        for key in ("shop:1", "bank:1"):
+            client.request("PUT", f"/v1/cache/{key}", tokens.bearer("all"), b"x")
+            client.request("GET", f"/v1/cache/{key}", tokens.bearer("all"))
+        ranking = client.request("GET", "/v1/hot-keys", tokens.bearer("shop")).json()
+    assert ranking["items"] == [{"key": "shop:1", "reads": 1}]
+
+
+def test_reads_right_after_the_start_are_counted(start_node):
+    with Connection(start_node().port) as client:
+        client.request("GET", "/v1/cache/early")
+        assert client.request("GET", "/v1/metrics/figures").json()["cache"]["readsPerMinute"] == 1
+
+
 def test_top_writes_one_screen_where_there_is_no_terminal(node):
     url = f"http://127.0.0.1:{node.port}"
     text = tribe("top", "--url", url)
@@ -60,7 +94,7 @@ def test_top_writes_one_screen_where_there_is_no_terminal(node):
 def test_figures_need_the_role_read(start_node, tmp_path):
     file = tokens.write(tmp_path / "tokens", [tokens.entry("reader", ["read"]), tokens.entry("writer", ["write"])])
     with Connection(start_node(tokens=file).port) as client:
-        for path in (STREAM, "/v1/metrics/figures", "/v1/metrics/timeline", "/v1/prefixes", "/?plain"):
+        for path in (STREAM, "/v1/metrics/figures", "/v1/metrics/timeline", "/v1/prefixes", "/v1/hot-keys", "/?plain"):
             assert client.request("GET", path).status == 401, path
             assert client.request("GET", path, tokens.bearer("writer")).status == 403, path
         assert client.request("GET", "/?plain", tokens.bearer("reader")).status == 200

@@ -15,6 +15,7 @@ extension CacheService {
         },
         APIRoute(Route(.get, "/v1/cache", .listCacheKeys, .anywhere(CacheListing.handle))),
         APIRoute(Route(.get, "/v1/prefixes", .surveyPrefixes, .anywhere(PrefixSurvey.handle))),
+        APIRoute(Route(.get, "/v1/hot-keys", .listHotKeys, .anywhere(HotKeyReport.handle))),
         APIRoute(Route(.delete, "/v1/cache", .invalidateCache, .anywhere(CacheHandlers.deleteMany))),
     ]
 

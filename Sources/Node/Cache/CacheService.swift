@@ -14,6 +14,8 @@ final class CacheService: NodeService, @unchecked Sendable {
     /// Nil: the node has no data directory.
     private var snapshots: SnapshotKeeper?
 
+    static let questions: [PeerQuestion] = [.hotKeys]
+
     init(_ start: ServiceStart) throws {
         let settings = start.settings
         directory = try CacheDirectory(
@@ -31,6 +33,12 @@ final class CacheService: NodeService, @unchecked Sendable {
     }
 
     func adopt(_ settings: NodeSettings) { snapshots?.adopt(settings.snapshotInterval) }
+
+    func answer(
+        _ question: PeerQuestion, _ payload: [UInt8], from peer: PeerIdentity, completion: @escaping ([UInt8]) -> Void
+    ) {
+        HotKeyReport.answerPeer(directory, prefix: payload, completion: completion)
+    }
 
     func stop(completion: @escaping () -> Void) {
         guard let snapshots else { return completion() }

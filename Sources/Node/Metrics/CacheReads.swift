@@ -14,6 +14,8 @@ struct CacheReads {
     mutating func note(_ families: [MetricFamily], at second: UInt64) {
         func total(_ name: String) -> Int { Int(MetricFamily.value(name, in: families) ?? 0) }
         let counts = Counts(hits: total("tribe_cache_hits_total"), misses: total("tribe_cache_misses_total"))
+        // Counters start at zero, so reads before the first sample count too.
+        if samples.isEmpty { samples.append((second - min(second, 1), Counts())) }
         if samples.last?.second == second { samples.removeLast() }
         samples.append((second, counts))
         samples.removeAll { $0.second + Self.secondsMax < second }

@@ -21,6 +21,7 @@ extension CacheTable {
         record.countAccess()
         if isCounted {
             if isStale { counts.staleHits += 1 } else { counts.hits += 1 }
+            hotKeys.count(key.bytes, hash: key.hash, now: now)
         }
         return CacheEntry(record, isStale: isStale)
     }

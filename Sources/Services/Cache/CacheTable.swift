@@ -74,6 +74,7 @@ package struct CacheTable: ~Copyable {
     /// What this table has charged to the account.
     var use = MemoryUse()
     var counts = CacheStatistics()
+    var hotKeys = HotKeys()
     /// Room for what is stored now was made before; see `CacheTable+Reserving`.
     var hasReservedRoom = false
     package internal(set) var changes = ChangeLog()

@@ -20,6 +20,8 @@ enum PeerQuestion: UInt8, CaseIterable {
     case jobs = 9
     /// "Who has asked you for jobs?"
     case workers = 10
+    /// "Which keys with this prefix are read most?" See `HotKeyReport`.
+    case hotKeys = 12
 
     var payload: [UInt8] { [rawValue] }
 

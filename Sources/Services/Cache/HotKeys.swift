@@ -1,0 +1,129 @@
+package import Cluster
+import Reactor
+
+/// Finds the most frequently read keys of one loop, in constant memory. A pure core.
+///
+/// This is Space-Saving (Metwally, Agrawal and El Abbadi, 2005), split into small sets by hash: a new key replaces the
+/// lowest-ranked key of its set and inherits that rank, so it has time to prove itself. Only its own reads count.
+///
+/// The first reads of each minute are all counted, which makes a quiet cache exact. After that, reads are sampled at
+/// growing, irregular gaps, and a read between two samples costs one decrement.
+package struct HotKeys: Sendable {
+    package struct Item: Equatable, Sendable {
+        package let key: [UInt8]
+        /// Hits in this minute and the one before.
+        package let reads: UInt32
+    }
+
+    private struct Slot {
+        var key: [UInt8] = []
+        var hash: UInt64 = 0
+        /// Its own reads plus those of the keys it replaced.
+        var rank: UInt32 = 0
+        var reads: UInt32 = 0
+        var readsBefore: UInt32 = 0
+    }
+
+    /// Longer keys are not tracked. With `listMax`, this keeps a list within one message between nodes.
+    static let keyMax = 512
+    package static let listMax = 100
+    private static let setCount = 32
+    private static let setSize = 8
+    /// The longest gap grows by one for every so many reads in a minute.
+    private static let exactReads: UInt32 = 1_024
+    private static let gapMax: UInt32 = 256
+
+    private var slots = [Slot](repeating: Slot(), count: setCount * setSize)
+    /// Minutes since 1970, and the reads in that minute.
+    private var minute: UInt64 = 0
+    private var total: UInt32 = 0
+    /// The number of reads that the next sample stands for, and how many of them are still to come.
+    private var gap: UInt32 = 1
+    private var countdown: UInt32 = 1
+    /// State of a xorshift generator. Regular gaps would keep hitting the same key of a repeating pattern.
+    private var noise: UInt32 = 1
+
+    @inline(__always)
+    mutating func count(_ key: Span<UInt8>, hash: UInt64, now: UInt64) {
+        countdown &-= 1
+        if countdown == 0 { sample(key, hash: hash, now: now) }
+    }
+
+    /// All keys with reads, in no particular order.
+    mutating func items(now: UInt64) -> [Item] {
+        advance(to: now / 60_000)
+        return slots.map { Item(key: $0.key, reads: $0.reads &+ $0.readsBefore) }.filter { $0.reads > 0 }
+    }
+
+    /// Adds up the items of several loops or nodes and returns the `listMax` hottest, in order.
+    package static func ranking(_ items: [Item]) -> [Item] {
+        let sums = Dictionary(items.map { ($0.key, Int($0.reads)) }, uniquingKeysWith: +)
+        let sorted = sums.sorted { left, right in
+            left.value == right.value ? left.key.lexicographicallyPrecedes(right.key) : left.value > right.value
+        }
+        return sorted.prefix(listMax).map { Item(key: $0.key, reads: UInt32(clamping: $0.value)) }
+    }
+
+    @inline(never)
+    private mutating func sample(_ key: Span<UInt8>, hash: UInt64, now: UInt64) {
+        advance(to: now / 60_000)
+        if key.count <= Self.keyMax {
+            let index = claimSlot(for: key, hash: hash)
+            slots[index].rank &+= gap
+            slots[index].reads &+= gap
+        }
+        total &+= gap
+        noise ^= noise << 13
+        noise ^= noise >> 17
+        noise ^= noise << 5
+        gap = 1 + noise % min(1 + total / Self.exactReads, Self.gapMax)
+        countdown = gap
+    }
+
+    private mutating func claimSlot(for key: Span<UInt8>, hash: UInt64) -> Int {
+        let first = Int(hash % UInt64(Self.setCount)) * Self.setSize
+        var lowest = first
+        for index in first..<first + Self.setSize {
+            if slots[index].hash == hash, slots[index].rank > 0 { return index }
+            if slots[index].rank < slots[lowest].rank { lowest = index }
+        }
+        slots[lowest].key.removeAll(keepingCapacity: true)
+        slots[lowest].key.append(span: key)
+        slots[lowest].hash = hash
+        slots[lowest].reads = 0
+        slots[lowest].readsBefore = 0
+        return lowest
+    }
+
+    private mutating func advance(to next: UInt64) {
+        guard next != minute else { return }
+        for index in slots.indices {
+            let kept = next == minute + 1 ? slots[index].reads : 0
+            slots[index].readsBefore = kept
+            slots[index].rank = kept
+            slots[index].reads = 0
+        }
+        (minute, total, gap, countdown) = (next, 0, 1, 1)
+    }
+}
+
+extension HotKeys.Item {
+    package static func write(_ items: [Self], to writer: inout WireWriter) {
+        writer.append(list: items) { writer, item in
+            writer.append(UInt16(item.key.count))
+            writer.append(raw: item.key)
+            writer.append(item.reads)
+        }
+    }
+
+    package static func read(from reader: inout WireReader) throws(WireFault) -> [Self] {
+        try reader.list(max: HotKeys.listMax) { reader throws(WireFault) in
+            let length = try reader.number(UInt16.self)
+            return Self(key: try reader.raw(Int(length)), reads: try reader.number())
+        }
+    }
+}
+
+extension CacheShard {
+    package var hotKeys: [HotKeys.Item] { box.contents.table.hotKeys.items(now: loop.now) }
+}
