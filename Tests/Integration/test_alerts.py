@@ -24,7 +24,7 @@ class Recorder(ThreadingHTTPServer):
         super().__init__(("127.0.0.1", 0), RecorderHandler)
         self.requests: list[tuple[str, str, dict]] = []
         self.answers: list[tuple[int, dict]] = []
-        threading.Thread(target=self.serve_forever, daemon=True).start()
+        threading.Thread(target=self.serve_forever, args=(0.02,), daemon=True).start()
 
     def url(self, path: str) -> str:
         return f"http://127.0.0.1:{self.server_port}{path}"
@@ -126,9 +126,6 @@ def test_alerts_about_applications_jobs_and_breakers_survive_the_node_that_sends
     about_applications, about_jobs = {"breaker-open", "errors", "slow-responses"}, {
         "dead-jobs", "jobs-late", "jobs-without-workers"}
     node = cluster["n2"]
-    for rule in ("errors", "jobs-without-workers", "slow-responses"):
-        put_rule(node, rule, **{"for": "0s"})
-    put_rule(node, "jobs-late", threshold=0, endsAt=0)
     ask(node, "POST", "/v1/breakers/payments/open", {"reason": "they are down"})
     ask(node, "POST", "/v1/metrics/events", {"events": [
         {"kind": "request", "route": "/", "status": 500, "duration": "3s"}] * 20}, status=202)
@@ -138,6 +135,10 @@ def test_alerts_about_applications_jobs_and_breakers_survive_the_node_that_sends
         [job] = lease(client, dead)
         assert settle(client, job, "fail", retry=False).status == 200
         enqueue(client, late)
+    # Saving a rule has all rules checked at once, instead of within ten seconds.
+    for rule in ("errors", "jobs-without-workers", "slow-responses"):
+        put_rule(node, rule, **{"for": "0s"})
+    put_rule(node, "jobs-late", threshold=0, endsAt=0)
     wait_until(lambda: told(recorder, "firing").keys() == about_applications | about_jobs, "each rule fires", 90)
 
     cluster["n1"].kill()
@@ -147,14 +148,21 @@ def test_alerts_about_applications_jobs_and_breakers_survive_the_node_that_sends
     wait_until(lambda: told(recorder, "resolved").keys() >= about_applications, "another node tells of the end", 90)
 
     cluster["n1"].start()
-    put_rule(node, "dead-jobs", threshold=1)
     with Connection(node.port) as client:
         [job] = lease(client, late, wait="20s")
         assert settle(client, job).status == 200
+    put_rule(node, "dead-jobs", threshold=1)
     wait_until(lambda: told(recorder, "resolved").keys() >= about_jobs, "the other alerts end", 90)
     for status in ("firing", "resolved"):
         counts = told(recorder, status)
         assert [counts[rule] for rule in about_applications | about_jobs] == [1] * 6, counts
+    summaries = [rule["summary"] for rule in ask(node, "GET", ALERTS)["rules"]
+                 if rule["id"] in about_applications | about_jobs]
+
+    def ends_in_slack() -> list[list[bool]]:
+        return [[line.startswith("✅") for line in recorder.lines() if summary in line] for summary in summaries]
+
+    wait_until(lambda: ends_in_slack() == [[False, True]] * 6, "Slack has each alert once, then its end", 30)
 
 
 def test_a_target_that_refuses_gets_the_message_when_it_said(cluster, recorder):
@@ -188,6 +196,6 @@ def test_a_test_message_says_what_each_target_answers(cluster, recorder):
      ["/threshold", "/for", "/severity", "/color"]),
     ("memory", {"threshold": 0.5, "endsAt": 0.7}, ["/endsAt"]),
 ])
-def test_all_faults_of_a_rule_are_named_at_once(cluster, rule, body, places):
-    problem = ask(cluster["n1"], "PUT", f"{ALERTS}/rules/{rule}", body, status=422)
+def test_all_faults_of_a_rule_are_named_at_once(start_node, rule, body, places):
+    problem = ask(start_node(), "PUT", f"{ALERTS}/rules/{rule}", body, status=422)
     assert sorted(fault["pointer"] for fault in problem["errors"]) == sorted(places)

@@ -20,6 +20,8 @@ final class AlertService: NodeService, @unchecked Sendable {
     private var evaluation: LoopTimer?
     /// Attempts to send again.
     private var retry: LoopTimer?
+    /// The members that are present, and since when (monotonic) that has been so.
+    private var present: (ids: [NodeID], since: UInt64) = ([], 0)
 
     private var book = AlertBook()
     private var targets: [AlertTarget] = []
@@ -36,6 +38,9 @@ final class AlertService: NodeService, @unchecked Sendable {
     /// Milliseconds.
     private static let interval: UInt64 = 10_000
     private static let heartbeatInterval: UInt64 = 60_000
+    /// A node that has just returned answers before it has opened its queues. For this long, a missing series does not
+    /// end an alert.
+    private static let settlingTime: UInt64 = 8_000
     /// Until the registries of two nodes are alike, about.
     private static let comparingTime: UInt64 = 100
 
@@ -78,6 +83,8 @@ final class AlertService: NodeService, @unchecked Sendable {
 
     /// So does the end of the node that evaluated before.
     func clusterChanged(_ view: ClusterView) {
+        let ids = view.snapshot.members.filter(\.isPresent).map(\.id)
+        if ids != present.ids { present = (ids, loop.monotonicNow) }
         let isEvaluator = Self.evaluator(in: view) == view.snapshot.own.id
         guard isEvaluator != wasEvaluator else { return }
         wasEvaluator = isEvaluator
@@ -125,7 +132,8 @@ final class AlertService: NodeService, @unchecked Sendable {
         let input = AlertBook.Input(
             rules: AlertDocument.rules(in: view).map(\.rule),
             figures: AlertFigures.read(answers.families, cluster.view.snapshot.members),
-            isComplete: answers.missing.isEmpty, silences: AlertDocument.silences(in: view),
+            isComplete: answers.missing.isEmpty && now.monotonic >= present.since + Self.settlingTime,
+            silences: AlertDocument.silences(in: view),
             targets: targets.map(\.name), repeatInterval: settings.repeatInterval,
             message: UUIDText.v4(using: &random).text, own: node.identity.peer.id, now: now)
         store(book.evaluate(input, AlertDocument.alerts(in: view))) { [self] in
@@ -191,7 +199,8 @@ final class AlertService: NodeService, @unchecked Sendable {
             let now = loop.monotonicNow
             if let failure = outcome.alertFailure {
                 logger.warning(
-                    "a message of alerts was not taken", metadata: ["by": "\(target.name)", "reason": "\(failure)"])
+                    "an alert notification was not delivered",
+                    metadata: ["by": "\(target.name)", "reason": "\(failure)"])
             }
             if let sent = queues[target.name]?.finish(AlertQueue.Answer(outcome), now: now) {
                 store(AlertBook.delivered(sent, to: target.name, AlertDocument.alerts(in: cluster?.registry.view)))
