@@ -8,6 +8,7 @@ import tokens
 from browser import Browser, Page
 from http_client import Connection
 from servers import Tribe
+from waiting import wait_until
 
 VIEWS = ["overview", "jobs", "cache", "breakers", "alerts", "cluster"]
 # Set it to a folder to look at every view by eye.
@@ -20,6 +21,14 @@ JUDGE = """axe.run(document, {resultTypes: ['violations']}).then((result) => res
 def browser():
     with Browser() as found:
         yield found
+
+
+@pytest.fixture(autouse=True)
+def close_pages(browser):
+    """An open page redraws every second, at the expense of later tests."""
+    yield
+    for page in list(browser.pages.values()):
+        page.close()
 
 
 @pytest.fixture(scope="module")
@@ -47,7 +56,7 @@ def show(page: Page, view: str):
     page.evaluate(f"location.hash = '#/{view}'")
     name = view.split("/")[0].split("?")[0]
     page.wait(f"""document.querySelector('main.{name}') && !document.querySelector('.waiting')
-        && !/Loading…|Asking the nodes/.test(document.querySelector('main').textContent)""", f"{view} is complete")
+        && !/Loading…/.test(document.querySelector('main').textContent)""", f"{view} is complete")
 
 
 def failed_job(shop: Tribe) -> str:
@@ -97,10 +106,71 @@ def test_a_job_is_retried_by_keyboard_alone(browser, shop):
     page.wait("document.querySelector('.details .headline')", "the job is there")
     page.tab_to(lambda name: name == "Retry")
     page.press("Enter")
-    page.wait("/runs again/.test(document.querySelector('.news').textContent)", "the page says so")
+    page.wait("/will run again/.test(document.querySelector('.news').textContent)", "the page says so")
     with Connection(shop.port) as client:
         assert client.request("GET", f"/v1/jobs/{job}").json()["state"] == "ready"
     assert page.errors == []
+
+
+def click(page: Page, name: str, **fields: str):
+    """Presses a button, then fills in and confirms its dialog if there are `fields`."""
+    button = f"[...document.querySelectorAll('button')].find((one) => (one.ariaLabel ?? one.textContent) === {name!r})"
+    page.wait(button, f"there is a button {name}")
+    page.evaluate(f"{button}.click()")
+    for field, text in fields.items():
+        page.wait(f"document.activeElement.name === {field!r}", f"the dialog asks for {field}")
+        page.type(text)
+    if fields:
+        page.press("Enter")
+
+
+def test_operators_act_on_jobs_breakers_and_the_cache(browser, start_node):
+    node = start_node()
+    busy_shop.open_shop(node.port)
+    page = open_page(browser, node.port, "jobs?state=dead")
+    with Connection(node.port) as client:
+        def get(path: str) -> dict:
+            return client.request("GET", path).json()
+
+        click(page, "Pause mail")
+        wait_until(lambda: get("/v1/queues/mail")["paused"], "the queue is paused")
+        click(page, "Retry all")
+        page.tab_to(lambda name: name == "Retry all")
+        page.press("Enter")
+        wait_until(lambda: get("/v1/queues/mail")["counts"]["ready"] == 6, "both failed jobs are ready")
+        show(page, "breakers")
+        click(page, "Force open: mail", reason="maintenance")
+        assert wait_until(lambda: get("/v1/breakers/mail").get("override"), "it is open")["reason"] == "maintenance"
+        show(page, "cache")
+        leaders = "[...document.querySelectorAll('.rankings li:first-child a')].map((link) => link.textContent)"
+        assert page.evaluate(leaders) == ["product:0", "image:logo"]
+        click(page, "Invalidate a tag…", tag="shop")
+        wait_until(lambda: client.request("GET", "/v1/cache/product:0").status == 404, "the entry is gone")
+    assert page.errors == []
+
+
+def test_every_plot_can_be_read_as_a_table(browser, shop):
+    page = open_page(browser, shop.port)
+    click(page, "Show tables")
+    for view, count in (("overview", 6), ("cache", 2), ("cluster", 1)):
+        show(page, view)
+        page.wait(f"document.querySelectorAll('table.figures').length === {count}", f"{view} has tables")
+        assert page.evaluate("document.querySelectorAll('.plot').length") == 0
+
+
+def test_a_hidden_page_closes_its_stream_and_resumes(browser, shop):
+    page = open_page(browser, shop.port)
+    hide = """Object.defineProperty(document, 'hidden', {value: %s, configurable: true})
+        document.dispatchEvent(new Event('visibilitychange'))"""
+    page.evaluate("""{ const original = fetch; window.streams = []
+        window.fetch = (path, options) => {
+            if (path.endsWith('/stream')) streams.push(options.signal)
+            return original(path, options) } }; 0""")
+    page.evaluate(hide % "true")
+    page.evaluate(hide % "false")
+    page.wait("streams.length === 1 && !streams[0].aborted", "the stream is open again")
+    page.evaluate(hide % "true")
+    page.wait("streams.length === 1 && streams[0].aborted", "the stream is closed")
 
 
 def test_a_killed_node_is_seen_within_three_seconds(browser, start_cluster):

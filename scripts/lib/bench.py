@@ -7,6 +7,7 @@ import bench_connections
 import bench_http
 import bench_jobs
 import bench_memory
+import bench_page
 import bench_resp
 import bench_snapshot
 import bench_tls
@@ -16,7 +17,7 @@ from servers import raise_descriptor_limit
 
 BENCHES = {"http": bench_http, "resp": bench_resp, "upstash": bench_upstash, "memory": bench_memory,
            "connections": bench_connections, "tls": bench_tls, "cluster": bench_cluster, "jobs": bench_jobs,
-           "snapshot": bench_snapshot}
+           "snapshot": bench_snapshot, "page": bench_page}
 
 
 def parse_arguments() -> argparse.Namespace:

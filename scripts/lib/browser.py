@@ -130,6 +130,10 @@ class Page:
         scheme = "dark" if dark else "light"
         self.command("Emulation.setEmulatedMedia", features=[{"name": "prefers-color-scheme", "value": scheme}])
 
+    def close(self) -> None:
+        self.browser.command("Target.closeTarget", targetId=self.target)
+        del self.browser.pages[self.session]
+
     def go(self, url: str) -> None:
         self.command("Page.navigate", url=url)
 

@@ -109,6 +109,8 @@ export class Resource {
 
   /** Hidden pages don't load anything. */
   #wait() {
+    // Overlapping refreshes must not leave two timers running.
+    clearTimeout(this.#timer)
     this.#timer = setTimeout(() => (document.hidden ? this.#wait() : this.refresh()), this.interval)
   }
 

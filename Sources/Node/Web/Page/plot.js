@@ -4,6 +4,7 @@
 
 import { h } from './dom.js'
 import { hour, moments } from './format.js'
+import { button } from './parts.js'
 
 /** The index under the cursor, and a function that redraws the page. */
 const cursor = { index: null, redraw: () => {} }
@@ -18,6 +19,17 @@ function point(index) {
   cursor.redraw()
 }
 
+let asTables = false
+
+/** A button that turns all plots into tables, and back. */
+export function tableSwitch() {
+  const toggle = () => {
+    asTables = !asTables
+    cursor.redraw()
+  }
+  return button(asTables ? 'Show plots' : 'Show tables', toggle, { class: 'quiet' })
+}
+
 const width = 1000
 const height = 100
 
@@ -26,6 +38,7 @@ const height = 100
  * value at the top of the axis.
  */
 export function plot({ title, times, lines, format, top = 1 }) {
+  if (asTables) return plotTable({ title, times, lines, format })
   const highest = Math.max(top, ...lines.flatMap((line) => line.values.map((value) => value ?? 0)))
   const scale = nice(highest)
   const length = times.length
@@ -67,9 +80,16 @@ export function plot({ title, times, lines, format, top = 1 }) {
       h.span({ class: 'axis high', 'aria-hidden': 'true' }, format(scale)),
       index != null && mark(times, lines, index, format)
     ),
-    h.div({ class: 'times', 'aria-hidden': 'true' }, h.span(moments(times)(times[0])), h.span('now'))
+    h.div({ class: 'times', 'aria-hidden': 'true' }, h.span(moments(times)(times[0])), legend(lines), h.span('now'))
   )
 }
+
+const legend = (lines) =>
+  lines.length > 1 &&
+  h.span(
+    { class: 'samples' },
+    lines.map((line) => h.span({ class: line.tone ?? '' }, line.name))
+  )
 
 function mark(times, lines, index, format) {
   const share = index / (times.length - 1)
@@ -114,7 +134,7 @@ function nice(value) {
 }
 
 /** The data of a plot as a table, newest first. */
-export function plotTable({ title, times, lines, format }, rows = 12) {
+function plotTable({ title, times, lines, format }, rows = 12) {
   const step = Math.max(1, Math.floor(times.length / rows))
   const picked = []
   for (let index = times.length - 1; index >= 0; index -= step) picked.push(index)

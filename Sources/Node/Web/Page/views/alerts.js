@@ -239,7 +239,7 @@ async function changeRule(rule) {
   await put(
     rule,
     { ...rest, threshold: Number(threshold), endsAt: Number(endsAt), ...(reason && { reason }) },
-    `${rule.id} is changed.`
+    `${rule.id} was updated.`
   )
 }
 

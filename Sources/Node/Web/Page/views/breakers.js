@@ -29,7 +29,7 @@ export const breakers = {
       h.h1({ class: 'unseen' }, 'Breakers'),
       section(
         'Circuit breakers',
-        { note: rows.length > 0 && `${plural(rows.length, 'service')}, with their last hour` },
+        { note: rows.length > 0 && `${plural(rows.length, 'service')}, last hour` },
         problem(list.problem),
         rows.length === 0
           ? !list.problem && empty(list.data ? 'Breakers appear here when they are first used.' : 'Loading…')
@@ -172,7 +172,7 @@ async function change(name, word) {
           ['30m', '30 minutes'],
           ['2h', '2 hours'],
           ['1d', 'a day'],
-          ['', 'until somebody resets it']
+          ['', 'until it is reset']
         ]
       }
     ].filter(Boolean)

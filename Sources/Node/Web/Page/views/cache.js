@@ -4,13 +4,15 @@ import { h } from '../dom.js'
 import { get, query, request, segment } from '../api.js'
 import { ago, bytes, count, full, percent, plural, seconds, span } from '../format.js'
 import { live, line, perMinute, Resource } from '../live.js'
-import { plot } from '../plot.js'
+import { plot, tableSwitch } from '../plot.js'
 import { ask, attempt, button, empty, field, figure, meter, problem, section, table } from '../parts.js'
 import { contentOf } from '../value.js'
 
 const pageSize = 25
+const rankingSize = 8
 
 let survey = null
+let hot = null
 let list = null
 let entry = null
 let prefix = ''
@@ -22,13 +24,14 @@ export const cache = {
   open(here) {
     trail = []
     adopt(here)
-    survey = new Resource((signal) => get(`/v1/prefixes${query({ prefix })}`, signal), 10_000)
+    survey = new Resource((signal) => get(`/v1/prefixes${query({ prefix })}`, signal), 60_000)
+    hot = new Resource((signal) => get(`/v1/hot-keys${query({ prefix })}`, signal), 10_000)
     list = new Resource(
       (signal) => get(`/v1/cache${query({ prefix, limit: pageSize, cursor: trail.at(-1) })}`, signal),
       5_000
     )
     return () => {
-      for (const resource of [survey, list, entry]) resource?.stop()
+      for (const resource of [survey, hot, list, entry]) resource?.stop()
       entry = null
       shownItem = null
     }
@@ -38,7 +41,7 @@ export const cache = {
     adopt(here)
     if (former === prefix) return
     trail = []
-    for (const resource of [survey, list]) {
+    for (const resource of [survey, hot, list]) {
       resource.data = null
       resource.refresh()
     }
@@ -48,7 +51,7 @@ export const cache = {
     live.now && summary(live.now),
     h.div(
       { class: `split ${shownItem ? 'open' : ''}` },
-      h.div({ class: 'stack' }, search(), groups(), keys()),
+      h.div({ class: 'stack' }, search(), rankings(), groups(), keys()),
       shownItem && details()
     )
   ]
@@ -67,7 +70,7 @@ async function load(key, signal) {
   const status = response.headers.get('cache-status') ?? ''
   return {
     type: response.headers.get('content-type'),
-    etag: response.headers.get('etag'),
+    etag: response.headers.get('etag')?.replaceAll('"', ''),
     ttl: /ttl=(\d+)/.exec(status)?.[1],
     bytes: new Uint8Array(await response.arrayBuffer())
   }
@@ -83,14 +86,14 @@ function summary({ cache, metrics }) {
   return h.section(
     { class: 'card summary', 'aria-label': 'Figures' },
     h.dl(
-      figure('Hits', cache.readsPerMinute > 0 ? percent(metrics.cacheHitRate) : '–', 'in the last minute'),
+      figure('Hit rate', cache.readsPerMinute > 0 ? percent(metrics.cacheHitRate) : '–', 'last minute'),
       figure('Entries', count(cache.entries), 'copies included'),
       figure('Memory', bytes(cache.memoryUsed), `of ${bytes(cache.memoryBudget)}`),
-      figure('Evicted', count(evicted), 'a minute')
+      figure('Evicted', count(evicted), 'per minute')
     ),
     times.length > 1 && [
       h.div(
-        h.h2('Hit rate'),
+        h.div({ class: 'caption' }, h.h2('Hit rate')),
         plot({
           title: 'Hit rate',
           times,
@@ -100,9 +103,9 @@ function summary({ cache, metrics }) {
         })
       ),
       h.div(
-        h.h2('Reads a minute'),
+        h.div({ class: 'caption' }, h.h2('Reads / min'), tableSwitch()),
         plot({
-          title: 'Reads a minute',
+          title: 'Reads per minute',
           times,
           lines: [{ name: 'reads', values: line('cacheReads') }],
           format: count,
@@ -126,7 +129,7 @@ function search() {
     { actions: button('Invalidate a tag…', invalidate) },
     h.form(
       { class: 'search', role: 'search', onsubmit: find },
-      field({ name: 'prefix', label: 'Keys that begin with', value: prefix, type: 'search', onchange: find }),
+      field({ name: 'prefix', label: 'Key prefix', value: prefix, type: 'search', onchange: find }),
       h.button({ class: 'unseen' }, 'Search')
     )
   )
@@ -151,48 +154,54 @@ async function invalidate() {
 
 function groups() {
   const found = survey.data
-  if (survey.problem || !found || !found.groups.some((group) => !group.isKey)) return problem(survey.problem)
+  if (survey.problem || !found || !found.groups.some((group) => !group.isKey)) return null
   const all = found.groups.reduce((sum, group) => sum + group.bytes, 0)
   const about = found.isComplete ? '' : '≈ '
   return section(
     'What fills the cache',
     { note: found.isComplete ? plural(found.looked, 'key') : `estimated from ${plural(found.looked, 'key')}` },
-    h.div(
-      { class: 'memory' },
-      h.div(
-        table(
-          'Keys by prefix',
-          [
-            {
-              name: 'Prefix',
-              cell: (group) =>
-                group.isKey
-                  ? h.a({ class: 'name', href: address(group.prefix) }, group.prefix)
-                  : h.a({ class: 'name', href: `#/cache${query({ prefix: group.prefix })}` }, `${group.prefix}…`)
-            },
-            { name: 'Keys', number: true, cell: (group) => about + count(group.keys) },
-            { name: 'Size', number: true, cell: (group) => about + bytes(group.bytes) },
-            { name: 'Share', class: 'wide', cell: (group) => meter(group.bytes / all, undefined, 2) }
-          ],
-          found.groups,
-          (group) => group.prefix
-        )
-      ),
-      found.largest.length > 0 &&
-        h.div(
-          h.h3('Largest values'),
-          h.ul(
-            { class: 'largest' },
-            found.largest.map((item) =>
-              h.li(
-                { key: item.key ?? item.key64 },
-                item.key ? h.a({ class: 'name', href: address(item.key) }, item.key) : h.code(item.key64),
-                h.span(bytes(item.size))
-              )
-            )
-          )
-        )
+    table(
+      'Keys by prefix',
+      [
+        {
+          name: 'Prefix',
+          cell: (group) =>
+            group.isKey
+              ? h.a({ class: 'name', href: address(group.prefix) }, group.prefix)
+              : h.a({ class: 'name', href: `#/cache${query({ prefix: group.prefix })}` }, `${group.prefix}…`)
+        },
+        { name: 'Keys', number: true, cell: (group) => about + count(group.keys) },
+        { name: 'Size', number: true, cell: (group) => about + bytes(group.bytes) },
+        { name: 'Share', class: 'wide more', cell: (group) => meter(group.bytes / all, undefined, 2) }
+      ],
+      found.groups,
+      (group) => group.prefix
     )
+  )
+}
+
+function rankings() {
+  const sample = survey.data?.isComplete === false && `in a sample of ${count(survey.data.looked)}`
+  return h.div(
+    { class: 'rankings' },
+    ranking('Hottest keys', 'last two minutes', hot, hot.data?.items, (item) => plural(item.reads, 'hit')),
+    ranking('Largest values', sample, survey, survey.data?.largest, (item) => bytes(item.size))
+  )
+}
+
+function ranking(title, note, resource, items, describe) {
+  const row = (item) =>
+    h.li(
+      { key: item.key ?? item.key64 },
+      item.key ? h.a({ class: 'name', href: address(item.key) }, item.key) : h.code({ class: 'name' }, item.key64),
+      h.span(describe(item))
+    )
+  return section(
+    title,
+    { note },
+    items?.length > 0
+      ? h.ul(items.slice(0, rankingSize).map(row))
+      : (problem(resource.problem) ?? empty(items ? 'None.' : 'Loading…'))
   )
 }
 
@@ -273,6 +282,7 @@ function details() {
     if (!(await ask({ title: 'Delete this entry?', text: shownItem, action: 'Delete', tone: 'danger' }))) return
     if (await attempt(() => request('DELETE', `/v1/cache/${segment(shownItem)}`), 'The entry has been deleted.')) {
       list.refresh()
+      survey.refresh()
       location.hash = address(null)
     }
   }

@@ -4,7 +4,7 @@ import { h } from '../dom.js'
 import { get, post, segment } from '../api.js'
 import { bytes, count, exact, milliseconds, percent, plural, span } from '../format.js'
 import { live, line, Resource } from '../live.js'
-import { plot } from '../plot.js'
+import { plot, tableSwitch } from '../plot.js'
 import { ask, attempt, button, empty, figure, meter, problem, section, shape, state } from '../parts.js'
 
 let status = null
@@ -14,8 +14,16 @@ export const cluster = {
   title: 'Cluster',
   trouble: () => [live.now.members.filter((member) => member.state !== 'alive' || !member.answers).length, 'bad'],
   open() {
-    status = new Resource((signal) => get('/v1/cluster/status', signal), 2_000)
-    partitions = new Resource((signal) => get('/v1/cluster/partitions', signal), 5_000)
+    let placement = null
+    partitions = new Resource((signal) => get('/v1/cluster/partitions', signal), 60_000)
+    // The list of partitions is long, so it is reloaded early only when their numbers change.
+    status = new Resource(async (signal) => {
+      const found = await get('/v1/cluster/status', signal)
+      const latest = JSON.stringify([found.moving, found.nodes.map((node) => [node.state, node.partitions])])
+      if (placement && placement !== latest) partitions.refresh()
+      placement = latest
+      return found
+    }, 2_000)
     return () => {
       status.stop()
       partitions.stop()
@@ -28,7 +36,7 @@ export const cluster = {
       problem(status.problem),
       found
         ? [issues(found), h.div({ class: 'nodes' }, found.nodes.map(node)), map(found)]
-        : !status.problem && empty('Asking the nodes…')
+        : !status.problem && empty('Loading…')
     ]
   }
 }
@@ -93,8 +101,9 @@ function node({ id, state: held, http, resp, figures, partitions: share }) {
       figure('Keys', count(figures?.keys), figures && `${bytes(figures.memoryUsed)} of ${bytes(figures.memoryBudget)}`),
       figure('Connections', count(figures?.connections)),
       share && figure('Partitions', count(share.primary + share.copy), `primary of ${exact(share.primary)}`),
-      figure('Longest pause', figures ? milliseconds(figures.lagMaxMilliseconds) : '–', 'since its start')
+      figure('Longest pause', figures ? milliseconds(figures.lagMaxMilliseconds) : '–', 'since start')
     ),
+    h.div({ class: 'caption' }, h.small('Memory over time'), tableSwitch()),
     times.length > 1 &&
       plot({
         title: `Memory of ${id}`,
@@ -113,7 +122,7 @@ function drainButton(id, isDraining) {
     status.refresh()
   }
   if (isDraining)
-    return button('Take back', () => act('undrain', `${id} takes its data back.`), { 'aria-label': `Take ${id} back` })
+    return button('Undrain', () => act('undrain', `${id} is getting its data back.`), { 'aria-label': `Undrain ${id}` })
   return button(
     'Drain…',
     async () => {

@@ -43,8 +43,8 @@ export function jobDetails(job, back, changed) {
       h.span(
         { class: 'actions' },
         canRetry &&
-          button(isOver ? 'Retry' : 'Run now', () => act('retry', `${found.type} runs again.`), { class: 'main' }),
-        !isOver && button('Cancel', () => act('cancel', `${found.type} is cancelled.`), { class: 'danger' })
+          button(isOver ? 'Retry' : 'Run now', () => act('retry', `${found.type} will run again.`), { class: 'main' }),
+        !isOver && button('Cancel', () => act('cancel', `${found.type} was cancelled.`), { class: 'danger' })
       )
     ),
     h.dl(
@@ -81,7 +81,7 @@ const outcomes = {
   completed: ['good', 'Completed'],
   failed: ['bad', 'Failed'],
   lost: ['warn', 'Worker lost'],
-  released: ['idle', 'Given back'],
+  released: ['idle', 'Released'],
   running: ['busy', 'Running'],
   cancelled: ['idle', 'Cancelled']
 }

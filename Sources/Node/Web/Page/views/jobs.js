@@ -8,7 +8,7 @@ import { ask, attempt, button, empty, field, problem, section, state, stateIn, t
 import { jobDetails, jobStates } from './job.js'
 
 const spans = [
-  ['', 'At any time'],
+  ['', 'Any time'],
   ['3600', 'In the last hour'],
   ['86400', 'In the last day'],
   ['604800', 'In the last week']
@@ -90,6 +90,8 @@ function queueTable() {
   const rows = queues.data?.items ?? []
   const rate = (name, member) =>
     count(perMinute((document) => document.queues.find((queue) => queue.name === name)?.[member]))
+  const oldest = ({ name, counts }) =>
+    counts.ready > 0 && figures.has(name) ? span(figures.get(name).oldestSeconds) : '–'
   const of = (wanted) => ({
     number: true,
     cell: (queue) =>
@@ -112,6 +114,7 @@ function queueTable() {
             },
             { name: 'State', cell: (queue) => queueState(queue, figures.get(queue.name)) },
             { name: 'Waiting', ...of('ready') },
+            { name: 'Oldest', number: true, class: 'more', cell: oldest },
             { name: 'Running', class: 'more', ...of('leased') },
             { name: 'Retrying', class: 'more', ...of('retrying') },
             { name: 'Scheduled', class: 'more', ...of('scheduled') },
@@ -134,7 +137,7 @@ function queueState(queue, figures) {
   if (queue.counts.ready > 0 && queue.counts.leased === 0 && !figures.waitingWorkers && oldest > 30)
     return state('bad', 'No workers')
   if (queue.counts.ready > 0 && oldest > 300) return state('warn', `${span(oldest)} behind`)
-  return state('good', 'Keeps up')
+  return state('good', 'OK')
 }
 
 function spark(name) {
@@ -298,7 +301,7 @@ function sweeps() {
       button('Retry all', () => sweep('retry', 'Run these jobs again?', 'Retry all', 'will run again')),
     filter.state &&
       canCancel &&
-      button('Cancel all', () => sweep('cancel', 'Cancel these jobs?', 'Cancel all', 'are cancelled', 'danger')),
+      button('Cancel all', () => sweep('cancel', 'Cancel these jobs?', 'Cancel all', 'cancelled', 'danger')),
     !filter.state && 'choose a state to retry or cancel them together.'
   )
 }

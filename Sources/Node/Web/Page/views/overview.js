@@ -4,20 +4,19 @@ import { h } from '../dom.js'
 import { get, query } from '../api.js'
 import { ago, bytes, count, exact, milliseconds, percent, plural, span } from '../format.js'
 import { live, line, page, perMinute, Resource, timeline } from '../live.js'
-import { plot, plotTable } from '../plot.js'
-import { button, empty, meter, problem, section, shape, state, stateIn, table } from '../parts.js'
+import { plot, tableSwitch } from '../plot.js'
+import { empty, meter, problem, section, shape, state, stateIn, table } from '../parts.js'
 
 const places = { nodes: 'cluster', memory: 'cluster', cluster: 'cluster', circuitBreakers: 'breakers', jobs: 'jobs' }
 const advice = {
-  cluster: 'See the cluster',
-  breakers: 'See the breakers',
-  jobs: 'See the jobs',
-  alerts: 'See the alerts'
+  cluster: 'View cluster',
+  breakers: 'View breakers',
+  jobs: 'View jobs',
+  alerts: 'View alerts'
 }
 const numbers = ['No', 'One', 'Two', 'Three', 'Four', 'Five', 'Six', 'Seven', 'Eight', 'Nine']
 
 let errors = null
-let asTables = false
 /** Data for a longer range. Null while plots show the last hour. */
 let past = null
 let range = '1h'
@@ -44,15 +43,15 @@ export const overview = {
   },
   draw() {
     const { now } = live
-    if (!now) return h.p({ class: 'waiting' }, 'Asking the nodes…')
+    if (!now) return h.p({ class: 'waiting' }, 'Loading…')
     return [
       verdict(now),
       plots(now),
       h.div(
         { class: 'columns' },
         h.div({ class: 'stack' }, breakers(now), queues(now)),
-        h.div({ class: 'stack' }, failures(), services(now)),
-        nodes(now)
+        failures(),
+        h.div({ class: 'stack' }, nodes(now), services(now))
       )
     ]
   }
@@ -125,7 +124,7 @@ function charts({ metrics, queues, cache }, shown) {
   const completed = perMinute((document) => document.queues.reduce((total, queue) => total + queue.completedTotal, 0))
   return [
     {
-      title: 'Requests a minute',
+      title: 'Requests per minute',
       value: count(metrics.requestsPerMinute),
       note: `${plural(metrics.activeUsers, 'user')} in 5 min`,
       lines: [one('requests', 'requests')],
@@ -133,7 +132,7 @@ function charts({ metrics, queues, cache }, shown) {
       top: 10
     },
     {
-      title: 'Errors a minute',
+      title: 'Errors per minute',
       value: count(metrics.errorsPerMinute),
       note: `${percent(metrics.errorRate)} of requests`,
       lines: [one('errors', 'errors', 'bad')],
@@ -149,9 +148,9 @@ function charts({ metrics, queues, cache }, shown) {
       top: 10
     },
     {
-      title: 'Cache hits',
+      title: 'Cache hit rate',
       value: cache.readsPerMinute > 0 ? percent(metrics.cacheHitRate) : '–',
-      note: `${count(cache.readsPerMinute)} reads a minute`,
+      note: `${count(cache.readsPerMinute)} reads per minute`,
       lines: [one('hits', 'cacheHitRate')],
       format: percent,
       top: 1
@@ -165,10 +164,10 @@ function charts({ metrics, queues, cache }, shown) {
       top: 10
     },
     {
-      title: 'Jobs done a minute',
+      title: 'Jobs done per minute',
       value: count(completed),
-      note: `${count(sum('dead'))} failed for good`,
-      lines: [one('done', 'jobsCompleted'), one('failed attempts', 'jobsFailed', 'bad')],
+      note: `${count(sum('dead'))} failed permanently`,
+      lines: [one('done', 'jobsCompleted'), one('failed', 'jobsFailed', 'bad')],
       format: count,
       top: 10
     }
@@ -183,24 +182,17 @@ function plots(now) {
     h.header(
       h.h2('Over time'),
       h.select(
-        { 'aria-label': 'Span of the plots', value: range, onchange: (event) => choose(event.target.value) },
+        { 'aria-label': 'Time range', value: range, onchange: (event) => choose(event.target.value) },
         ranges.map(([word, text]) => h.option({ value: word }, text))
       ),
-      button(
-        asTables ? 'Show plots' : 'Show tables',
-        () => {
-          asTables = !asTables
-          page.draw()
-        },
-        { class: 'quiet' }
-      )
+      tableSwitch()
     ),
     charts(now, shown).map((chart) =>
       h.article(
         { class: 'card chart', key: chart.title },
         h.h3(chart.title),
         h.p({ class: 'value' }, chart.value, h.small(chart.note)),
-        times.length > 1 && (asTables ? plotTable({ ...chart, times }) : plot({ ...chart, times }))
+        times.length > 1 && plot({ ...chart, times })
       )
     )
   )
@@ -313,7 +305,7 @@ function queues({ queues }) {
 function failures() {
   const groups = (errors.data?.items ?? []).slice(0, 6)
   return section(
-    'Errors of applications',
+    'Application errors',
     {},
     groups.length === 0
       ? (problem(errors.problem) ?? empty(errors.data ? 'No errors reported.' : 'Loading…'))
@@ -340,7 +332,7 @@ function services({ metrics }) {
     rows.length > 0 &&
     section(
       'Calls to other services',
-      { note: 'the last minute' },
+      { note: 'last minute' },
       table(
         'Calls to other services',
         [

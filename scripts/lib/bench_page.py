@@ -1,0 +1,85 @@
+"""The dashboard: processor time that 50 open pages cost one node of three.
+
+Fifty browsers would starve the nodes. So one browser shows each view for a minute while its requests are recorded,
+and plain connections then replay them, each with its own event stream.
+"""
+import argparse
+import json
+import sys
+import time
+from concurrent.futures import ThreadPoolExecutor
+
+from browser import Browser
+from cluster import Cluster, ClusterMember
+from event_stream import EventStream
+from http_client import Connection
+from report import Target
+
+VIEWS = ["overview", "jobs", "cache", "breakers", "alerts", "cluster"]
+STREAM = "/v1/metrics/stream"
+PAGES = 50
+PERCENT_MAX = 2
+
+
+def add_arguments(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument("--seconds", type=int, default=60, help="length of the recording and of each run (60)")
+
+
+def measure(arguments: argparse.Namespace) -> tuple[str, list[Target]]:
+    cluster = Cluster(3)
+    try:
+        node = cluster.start().nodes[0]
+        fill(node)
+        views = record(node, arguments.seconds)
+        idle = replay(node, [], arguments.seconds)
+        overview = replay(node, [views[0]] * PAGES, arguments.seconds)
+        mixed = replay(node, [views[number % len(views)] for number in range(PAGES)], arguments.seconds)
+    finally:
+        cluster.end()
+    return f"With 10,000 keys, 1,000 jobs and 10 breakers; on top of {idle:.1f} % of a core without pages.", [
+        Target(f"{PAGES} pages on the overview", overview - idle, PERCENT_MAX, True, " %"),
+        Target(f"{PAGES} pages spread over all views", mixed - idle, PERCENT_MAX, True, " %")]
+
+
+def fill(node: ClusterMember) -> None:
+    with Connection(node.port) as client:
+        for part in range(10):
+            puts = [{"op": "put", "key": f"part{part}:{number}", "value": "eA=="} for number in range(1_000)]
+            for path, body in (
+                    ("/v1/cache/batch", {"operations": puts}),
+                    ("/v1/jobs/batch", {"jobs": [{"queue": f"queue{part}", "type": "work"}] * 100}),
+                    (f"/v1/breakers/service{part}/report", {"reports": [{"outcome": "success"}]})):
+                answer = client.request("POST", path, body=json.dumps(body).encode())
+                assert answer.status < 300, answer
+
+
+def record(node: ClusterMember, seconds: int) -> list[list[str]]:
+    """For each view, the paths that it requests once it has loaded."""
+    print("recording", file=sys.stderr)
+    with Browser() as browser:
+        pages = [browser.open(f"{node.url}/#/{view}") for view in VIEWS]
+        for page in pages:
+            page.wait("document.querySelector('.link small')", "the page has loaded")
+        for page in pages:
+            page.requests.clear()
+        time.sleep(seconds)
+        assert not any(page.evaluate("document.hidden") for page in pages), "hidden pages request nothing"
+        return [[url.removeprefix(node.url) for url in page.requests if not url.endswith(STREAM)] for page in pages]
+
+
+def replay(node: ClusterMember, pages: list[list[str]], seconds: int) -> float:
+    """Percent of a core that the node uses while these pages are open."""
+    def watch(paths: list[str]) -> None:
+        with EventStream(node.port, STREAM) as stream, Connection(node.port) as client:
+            for second in range(seconds):
+                stream.next_event()
+                for path in paths[second * len(paths) // seconds:(second + 1) * len(paths) // seconds]:
+                    assert client.request("GET", path).status == 200, path
+
+    print(f"{len(pages)} pages, {sum(map(len, pages))} requests", file=sys.stderr)
+    used = node.cpu_seconds()
+    with ThreadPoolExecutor(PAGES) as pool:
+        watchers = pool.map(watch, pages)
+        time.sleep(seconds)
+        list(watchers)
+    return float(node.cpu_seconds() - used) / seconds * 100
