@@ -3,11 +3,12 @@ import json
 import os
 import socket
 import subprocess
+import termios
 
 import pytest
 import tokens
 from certificates import Certificate
-from cluster import Cluster, tribe
+from cluster import Cluster, is_listening, tribe
 from http_client import Connection, render_request
 from servers import TRIBE
 from waiting import wait_until
@@ -125,3 +126,35 @@ def test_a_port_that_is_taken_is_an_exit_status_of_its_own(lone_node, held):
     with socket.create_server((node.entry["host"], node.entry[held])):
         started = tribe("start", "--config", str(node.settings_file), "--node", "n1")
     assert started.returncode == 2 and "another process listens there" in started.stderr
+
+
+def test_variables_of_kubernetes_services_are_ignored(start_node):
+    endings = ["SERVICE_HOST", "SERVICE_PORT", "SERVICE_PORT_HTTP", "PORT", "PORT_8080_TCP", "PORT_8080_TCP_ADDR"]
+    node = start_node(settings={f"{service}_{ending}": "tcp://127.0.0.1:1"
+                                for service in ("TRIBE", "TRIBE_CACHE", "TRIBE_JOBS") for ending in endings})
+    assert ask(node.port, "/livez") == 200
+
+
+def test_a_node_serves_while_its_terminal_is_stopped(lone_node):
+    node, cluster = lone_node
+    screen, terminal = os.openpty()
+    os.set_blocking(screen, False)
+    with open(screen, "rb", buffering=0) as output, open(terminal, "wb"):
+        shown = bytearray()
+
+        def shows(text: bytes) -> bool:
+            shown.extend(output.read(1 << 16) or b"")
+            return text in shown
+
+        node.process = subprocess.Popen(node.command(), stdout=terminal, stderr=terminal, env=node.environment(),
+                                        start_new_session=True)
+        node.port = node.entry["http"]
+        wait_until(lambda: shows(b"listens on") and is_listening(node.port), "the node has started")
+        # As Ctrl-S does.
+        termios.tcflow(terminal, termios.TCOOFF)
+        for generation in (2, 3):
+            cluster.give_settings(node, generation=generation)
+            assert tribe("reload", "--url", node.url).returncode == 0
+        assert ask(node.port, "/livez") == 200 and not shows(b"settings reloaded")
+        termios.tcflow(terminal, termios.TCOON)
+        wait_until(lambda: shows(b"settings reloaded"), "the lines appear")

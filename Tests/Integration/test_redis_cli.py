@@ -5,7 +5,7 @@ import subprocess
 
 import pytest
 
-from resp_client import Error, RESPConnection, encode
+from resp_client import OK, Error, RESPConnection, encode
 
 pytestmark = pytest.mark.clustered
 
@@ -101,3 +101,10 @@ def test_redis_benchmark_with_a_command_of_ones_own(node, resp):
         capture_output=True, text=True, timeout=60)
     assert result.returncode == 0 and "ERR" not in result.stdout + result.stderr, result
     assert resp.call("GET", "counter") == b"1000"
+
+
+def test_a_harness_can_flush_functions_and_scripts_and_read_the_average_ttl(start_node):
+    with RESPConnection(start_node().resp_port) as redis:
+        assert redis.call("FUNCTION", "FLUSH") == redis.call("SCRIPT", "FLUSH") == OK
+        assert redis.call("SET", "key", "x", "EX", 1_000) == OK
+        assert 900_000 < int(redis.call("INFO", "keyspace").partition(b"avg_ttl=")[2]) <= 1_000_000
