@@ -181,7 +181,7 @@ def test_nodes_that_are_taken_out_of_the_roster_leave_what_they_hold(cluster):
     assert missing(cluster["n1"]) == []
     for gone in (cluster["n3"], fourth):
         assert readiness(gone) == (503, "draining")
-        wait_until(lambda: gone.has_logged("out of the roster: others have all of its data"), "it may go", 30)
+        wait_until(lambda: gone.has_logged("removed from the roster: all data has been handed over"), "it may go", 30)
         assert gone.stop() == 0
     assert missing(cluster["n2"]) == []
     assert json.loads(tribe("status", "--url", cluster["n1"].url, "--json").stdout)["moving"] == 0
@@ -200,6 +200,6 @@ def test_a_node_that_takes_the_place_of_another_gets_what_that_one_holds(start_c
     cluster["n1"].write(staying)
     assert tribe("reload", "--url", cluster["n1"].url).returncode == 0
     wait_until(lambda: holders(cluster["n1"]) == {"n1", "n2", "n4"} and is_still(cluster["n1"]), "n4 has it", 40)
-    wait_until(lambda: old.has_logged("out of the roster: others have all of its data"), "n3 may go", 30)
+    wait_until(lambda: old.has_logged("removed from the roster: all data has been handed over"), "n3 may go", 30)
     assert old.stop() == 0
     assert missing(new) == []

@@ -24,7 +24,7 @@ def test_a_fourth_node_is_added_by_editing_one_file(cluster):
     result = tribe("reload", "--url", cluster["n2"].url)
     assert result.returncode == 0, result.stderr
     assert "Generation 2 is in force" in result.stdout
-    assert "known to all" in result.stdout
+    assert "reachable nodes have the roster" in result.stdout
     cluster.wait_until_well()
     for node in cluster.nodes:
         view = node.get("/v1/cluster")

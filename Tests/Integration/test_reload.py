@@ -90,7 +90,7 @@ def test_the_directory_of_another_node_is_refused(start):
     record = node.data / "node.json"
     record.write_text(record.read_text().replace('"id":"n1"', '"id":"n2"'))
     result = run_start(node)
-    assert result.returncode == 2 and "that of node n2" in result.stderr
+    assert result.returncode == 2 and "belongs to node n2" in result.stderr
 
 
 def test_a_record_that_cannot_be_read_is_left_alone(start):

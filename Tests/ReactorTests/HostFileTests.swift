@@ -41,8 +41,8 @@ import Testing
         let pipe = folder.appending(path: "pipe").path
         let made = unsafe mkfifo(pipe, 0o600)
         #expect(made == 0)
-        #expect(fault(pipe) == "it is no file but a pipe, socket or device")
-        #expect(fault("/dev/zero") == "it is no file but a pipe, socket or device")
+        #expect(fault(pipe) == "it is a pipe, socket or device, not a file")
+        #expect(fault("/dev/zero") == "it is a pipe, socket or device, not a file")
         #expect(fault(folder.path) == "it is a folder")
         #expect(fault(folder.path + "/absent") == "No such file or directory")
     }

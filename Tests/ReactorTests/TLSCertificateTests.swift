@@ -65,7 +65,7 @@ import Testing
         let path = files.folder + "/encrypted.pem"
         try TestCertificate.openssl(["ec", "-in", files.key, "-aes256", "-passout", "pass:secret", "-out", path])
         try FileManager.default.setAttributes([.posixPermissions: 0o600], ofItemAtPath: path)
-        let reason = "the key is encrypted, and nobody is there to be asked for its passphrase"
+        let reason = "the key is encrypted, and a server cannot prompt for its passphrase"
         #expect(fault(key: path) == "\(path): \(reason)")
     }
 

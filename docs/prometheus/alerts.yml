@@ -21,7 +21,7 @@ groups:
         expr: "sum by (instance) (increase(tribe_loop_stalls_total[5m])) > 3"
         for: 0s
         labels: {severity: warning}
-        annotations: {summary: "{{ $labels.instance }} stood still several times in 5 minutes"}
+        annotations: {summary: "{{ $labels.instance }} stalled several times in 5 minutes"}
       - alert: TribeErrors
         expr: "sum(tribe_app_errors_per_minute) > 10"
         for: 30s
@@ -46,9 +46,9 @@ groups:
         expr: "sum by (queue) (tribe_jobs{state=\"ready\"}) > 0 unless sum by (queue) (tribe_jobs{state=\"leased\"}) > 0 unless sum by (queue) (tribe_jobs_waiting_workers) > 0"
         for: 1m
         labels: {severity: critical}
-        annotations: {summary: "Nobody works on the jobs of {{ $labels.queue }}"}
+        annotations: {summary: "No worker takes the jobs of {{ $labels.queue }}"}
       - alert: TribeJobsFailed
         expr: "sum by (queue) (tribe_jobs_dead_recently) > 0"
         for: 0s
         labels: {severity: warning}
-        annotations: {summary: "{{ $value }} jobs of {{ $labels.queue }} failed for good in the last 5 minutes"}
+        annotations: {summary: "{{ $value }} jobs of {{ $labels.queue }} failed permanently in the last 5 minutes"}

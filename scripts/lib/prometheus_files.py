@@ -37,7 +37,7 @@ ALERTS = [
     Alert("TribeMemory", "tribe_memory_usage_ratio > 0.9", "1m",
           "critical", "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its memory"),
     Alert("TribeStalls", "sum by (instance) (increase(tribe_loop_stalls_total[5m])) > 3", "0s",
-          "warning", "{{ $labels.instance }} stood still several times in 5 minutes"),
+          "warning", "{{ $labels.instance }} stalled several times in 5 minutes"),
     Alert("TribeErrors", "sum(tribe_app_errors_per_minute) > 10", "30s",
           "critical", "Applications report {{ $value }} errors a minute"),
     Alert("TribeSlowResponses",
@@ -50,9 +50,9 @@ ALERTS = [
     Alert("TribeJobsWithoutWorkers",
           'sum by (queue) (tribe_jobs{state="ready"}) > 0 unless sum by (queue) (tribe_jobs{state="leased"}) > 0'
           " unless sum by (queue) (tribe_jobs_waiting_workers) > 0", "1m",
-          "critical", "Nobody works on the jobs of {{ $labels.queue }}"),
+          "critical", "No worker takes the jobs of {{ $labels.queue }}"),
     Alert("TribeJobsFailed", "sum by (queue) (tribe_jobs_dead_recently) > 0", "0s",
-          "warning", "{{ $value }} jobs of {{ $labels.queue }} failed for good in the last 5 minutes"),
+          "warning", "{{ $value }} jobs of {{ $labels.queue }} failed permanently in the last 5 minutes"),
 ]
 
 BOARD = {
@@ -93,7 +93,7 @@ BOARD = {
         Panel("99% of HTTP requests within", "s", (
             ("{{instance}}", ("histogram_quantile(0.99, sum by (instance, le) "
              "(rate(tribe_http_request_duration_seconds_bucket[$__rate_interval])))")),)),
-        Panel("Partitions on their way", "short", (("moving", "max(tribe_cluster_partitions_moving)"),)),
+        Panel("Partitions moving", "short", (("moving", "max(tribe_cluster_partitions_moving)"),)),
     ],
 }
 
@@ -119,6 +119,7 @@ def rules() -> str:
 
 
 def board() -> str:
+    """Compact JSON with a line for each panel."""
     panels: list[dict[str, Any]] = []
     top = 0
     for title, row in BOARD.items():
@@ -128,7 +129,7 @@ def board() -> str:
         for column, panel in enumerate(row):
             panels.append({
                 "type": "timeseries", "title": panel.title, "id": len(panels) + 1,
-                "datasource": {"type": "prometheus", "uid": "${source}"},
+                "datasource": {"uid": "${source}", "type": "prometheus"},
                 "gridPos": {"x": column * width, "y": top + 1, "w": width, "h": 7},
                 "fieldConfig": {"defaults": {"unit": panel.unit, "min": 0}, "overrides": []},
                 "targets": [{"refId": chr(ord("A") + number), "legendFormat": legend, "expr": expression}
@@ -137,7 +138,8 @@ def board() -> str:
     source = {"name": "source", "label": "Data source", "type": "datasource", "query": "prometheus"}
     return json.dumps({
         "title": "Tribe", "uid": "tribe", "tags": ["tribe"], "schemaVersion": 39, "refresh": "10s",
-        "time": {"from": "now-1h", "to": "now"}, "templating": {"list": [source]}, "panels": panels}, indent=1) + "\n"
+        "time": {"from": "now-1h", "to": "now"}, "templating": {"list": [source]}, "panels": panels},
+        separators=(",", ":")).replace('{"type":', '\n{"type":') + "\n"
 
 
 def main() -> None:

@@ -77,7 +77,7 @@ extension ClusterCore {
             let id = rejection.isByPeer ? own.id : peer ?? own.id
             hold(.uidConflict, Self.conflictText(id), until: moment)
         case .notInRoster where rejection.isByPeer, .rosterOutdated where rejection.isByPeer && !wasLinked:
-            hold(.rosterWithoutNode, "the rosters of other nodes do not have this one", until: moment)
+            hold(.rosterWithoutNode, "this node is not in the other nodes' roster", until: moment)
         case .notInRoster, .unknown, .leaving, .replaced, .wrongCluster, .version, .bootSuperseded, .wrongIdentity,
             .noControl, .closed, .malformed, .rosterOutdated:
             break

@@ -404,5 +404,7 @@ package struct ClusterCore: Sendable {
         }
     }
 
-    static func conflictText(_ id: NodeID) -> String { "a second node says that it is \(id), which is still heard" }
+    static func conflictText(_ id: NodeID) -> String {
+        "a second node claims the id \(id) while the first is still running"
+    }
 }

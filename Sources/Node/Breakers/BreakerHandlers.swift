@@ -85,7 +85,7 @@ extension CallReport {
     private static let errorClassMax = 256
 
     static let shape = JSONShape<CallReport>.object { fields in
-        let token = fields.optional("token", .text("the token of an answer to acquire") { CallToken($0) })
+        let token = fields.optional("token", .text("a token returned by acquire") { CallToken($0) })
         let outcome: Word? = fields.required("outcome", .word)
         var report = CallReport(token: token, outcome: outcome?.outcome ?? .ignored)
         report.duration = fields.optional("duration", .duration(in: 0...durationMax)) ?? 0

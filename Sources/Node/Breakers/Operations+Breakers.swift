@@ -15,10 +15,10 @@ extension Operation {
                     .json(
                         .object([
                             .required("allow", .boolean, "false: do not call, use a fallback."),
-                            .required("state", state, "Of the breaker."),
+                            .required("state", state, "The breaker's state."),
                             .optional("token", .string, "Pass it on when you report the call."),
-                            .optional("retryAfter", .component(.duration), "When it is worth asking again."),
-                            .optional("fallback", .object([]), "Any JSON: what the settings have for refused callers."),
+                            .optional("retryAfter", .component(.duration), "How long to wait before asking again."),
+                            .optional("fallback", .object([]), "The fallback from the breaker's settings; any JSON."),
                         ]))
                 ])
         ])
@@ -28,7 +28,7 @@ extension Operation {
         tag: .breakers, role: .write,
         parameters: [
             name,
-            .header("X-Tribe-Client", .string, "Names the caller; else it is known by its token and address."),
+            .header("X-Tribe-Client", .string, "Identifies the caller; defaults to its token and address."),
         ],
         body: .json(
             .object([.required("reports", .array(.object(call)), "Up to \(BreakerHandlers.reportsMax).")]), "The calls."
@@ -39,8 +39,8 @@ extension Operation {
                 [
                     .json(
                         .object([
-                            .required("state", state, "Of the breaker."),
-                            .optional("retryAfter", .component(.duration), "Calls are refused for so long."),
+                            .required("state", state, "The breaker's state."),
+                            .optional("retryAfter", .component(.duration), "How long calls will be refused."),
                         ]))
                 ])
         ])
@@ -54,7 +54,7 @@ extension Operation {
         "listBreakers", "List breakers",
         tag: .breakers, role: .read,
         parameters: [
-            .query("limit", .integerWithin(1...BreakerList.limitMax), "Most breakers to a page; 100 unless given."),
+            .query("limit", .integerWithin(1...BreakerList.limitMax), "Page size; 100 by default."),
             .query("cursor", .string, "The value of next from the previous page."),
         ],
         answers: [
@@ -78,14 +78,17 @@ extension Operation {
             and have no settings of their own; the longest prefix wins. An empty object removes the settings.
             """,
         tag: .breakers, role: .admin,
-        parameters: [.path("name", .string, "Of the breaker, or a prefix with * behind it.")],
-        body: .json(settings, "What is missing has its default."),
+        parameters: [.path("name", .string, "A breaker name, or a prefix followed by *.")],
+        body: .json(settings, "Omitted settings get their defaults."),
         answers: [
             Answer(
                 200, "The breaker, or the settings of the prefix.",
                 [
                     .json(
-                        .object([.required("name", .string, "As given."), .required("settings", settings, "In force.")])
+                        .object([
+                            .required("name", .string, "The prefix."),
+                            .required("settings", settings, "The effective settings."),
+                        ])
                     )
                 ])
         ],
@@ -119,12 +122,12 @@ extension Operation {
     private static func override(
         _ id: String, _ summary: String, _ detail: String, hasEnd: Bool = true
     ) -> Operation {
-        let reason = Schema.Member.optional("reason", .string, "For the audit and for other operators.")
-        let end = Schema.Member.optional("for", .component(.duration), "When it ends by itself; never unless given.")
+        let reason = Schema.Member.optional("reason", .string, "Shown in the audit log and to other operators.")
+        let end = Schema.Member.optional("for", .component(.duration), "When the override expires; never by default.")
         return Operation(
             id, summary, detail: detail, tag: .breakers, role: .admin, parameters: [name],
             body: .json(.object(hasEnd ? [reason, end] : [reason]), "Why, and for how long.", isRequired: false),
-            answers: [Answer(200, "In force on all nodes that can be reached.", [.json(breaker)])],
+            answers: [Answer(200, "Applied on all reachable nodes.", [.json(breaker)])],
             problems: [.conflict, .storageFull])
     }
 
@@ -139,8 +142,8 @@ extension Operation {
         body: .json(
             .object([
                 .required("action", .words(["reset"]), "What to do."),
-                .optional("name", .string, "Of the breaker."),
-                .optional("reason", .string, "For the audit."),
+                .optional("name", .string, "The breaker's name."),
+                .optional("reason", .string, "Shown in the audit log."),
             ]), "The action."),
         answers: [states], problems: [.conflict, .storageFull])
 
@@ -151,24 +154,25 @@ extension Operation {
                 .dictionary(
                     of: .object([
                         .required("state", .string, "In capitals: CLOSED, OPEN, HALF_OPEN."),
-                        .required("failures", .integer, "In the window, or those that opened it."),
+                        .required("failures", .integer, "Counted in the window, or when the breaker opened."),
                     ])))
         ])
 
     // MARK: Shared
 
-    private static let name = Parameter.path("name", .string, "Of the breaker: usually that of the service it guards.")
+    private static let name = Parameter.path(
+        "name", .string, "The breaker's name, usually that of the service it guards.")
 
     private static let state = Schema.words(["closed", "open", "half_open", "forced_open", "disabled", "observe"])
 
     private static let call: [Schema.Member] = [
         .required("outcome", .words(["success", "failure", "ignored"]), "ignored: says nothing about the service."),
-        .optional("token", .string, "As acquire gave it."),
+        .optional("token", .string, "The token returned by acquire."),
         .optional("duration", .component(.duration), "How long the call took."),
         .optional("status", .integerWithin(0...999), "HTTP status: some failures are the caller's (ignoreStatus)."),
-        .optional("class", .string, "Of the error, for people."),
-        .optional("retryAfter", .component(.duration), "How long the service wants to be left alone."),
-        .optional("local", .boolean, "The caller decided by itself, by a state that it held."),
+        .optional("class", .string, "A description of the error."),
+        .optional("retryAfter", .component(.duration), "How long the service asked callers to wait."),
+        .optional("local", .boolean, "The caller decided locally, from a cached state."),
     ]
 
     private static let breaker = Schema.object([
@@ -179,33 +183,33 @@ extension Operation {
         .required(
             "window",
             .object([
-                .required("calls", .integer, "All that count."),
-                .required("failures", .integer, "Those that failed."),
-                .required("slowCalls", .integer, "Those that took too long."),
-            ]), "Calls in the window; of a breaker that is not closed, those that opened it."),
+                .required("calls", .integer, "Counted calls."),
+                .required("failures", .integer, "Failed calls."),
+                .required("slowCalls", .integer, "Slow calls."),
+            ]), "Calls in the window; unless the breaker is closed, the calls that opened it."),
         .optional(
             "override",
             .object([
                 .required("state", state, "The state that an operator has set."),
                 .required("by", .string, "The operator's token."),
-                .required("reason", .string, "As given."),
+                .required("reason", .string, "The operator's reason."),
                 .optional("until", .formatted("date-time"), "When it ends."),
-            ]), "An operator's word, which counts above the breaker's own verdict."),
-        .required("settings", settings, "In force."),
+            ]), "An operator's override, which takes precedence over the measured state."),
+        .required("settings", settings, "The effective settings."),
     ])
 
     private static let settings = Schema.object([
         .optional("window", .component(.duration), "How long a call counts."),
-        .optional("minimumCalls", .integer, "Fewer calls in the window open nothing."),
+        .optional("minimumCalls", .integer, "Minimum number of calls in the window before it can open."),
         .optional("failureRate", .number, "Share of failed calls that opens the breaker."),
         .optional("slowCallRate", .number, "Share of slow calls that opens it."),
-        .optional("slowCallDuration", .component(.duration), "From when on a call is slow."),
+        .optional("slowCallDuration", .component(.duration), "Duration above which a call is slow."),
         .optional(
             "reporters", .integer,
-            "How many callers must see it, or all if there are fewer: one with a bad password opens nothing."),
+            "How many callers must see failures (all, if there are fewer), so that one bad password cannot open it."),
         .optional("openFor", .component(.duration), "How long it stays open at first; doubles while probes fail."),
-        .optional("openForMax", .component(.duration), "Its longest."),
-        .optional("probes", .integer, "Calls let through in all of the cluster while it is half open."),
+        .optional("openForMax", .component(.duration), "The longest time it stays open."),
+        .optional("probes", .integer, "Calls allowed across the cluster while it is half open."),
         .optional("successesToClose", .integer, "Probes that must succeed."),
         .optional("ignoreStatus", .array(.string), "Failures that are the caller's: 404, 4xx, or an exception, !429."),
         .optional("fallback", .object([]), "Any JSON, handed to callers that are refused."),

@@ -51,7 +51,8 @@ enum OperatorHandlers {
             change(name, to: state, for: time, reason, service, exchange) {
                 var json = JSONWriter(capacity: 1_024)
                 guard let breaker = BreakerHandlers.loopBreakers(node, loop)[name] else {
-                    return exchange.respond(.overloaded, "There are as many breakers as there may be (breakers.max).")
+                    return exchange.respond(
+                        .overloaded, "The maximum number of breakers has been reached (breakers.max).")
                 }
                 BreakerDocument(breaker, loop).write(to: &json)
                 BreakerHandlers.answer(exchange, json.span)

@@ -70,7 +70,7 @@ enum NodeProcess {
                 })
         } catch DataDirectory.Fault.ofAnotherNode(let id) {
             let place = reading.place(of: SettingsTable["dataDir"], reader.sources)
-            throw refuse([SettingFault(place, "the folder is that of node \(id)", hint: "Give each node its own: {id}")]
+            throw refuse([SettingFault(place, "the folder belongs to node \(id)", hint: "Give each node its own: {id}")]
             )
         } catch {
             logger.error("cannot start", metadata: ["reason": "\(explain(error))"])
@@ -90,9 +90,9 @@ enum NodeProcess {
         case let error as UVError where error.isAddressInUse:
             "\(error.operation): another process listens there; stop it, or choose another port"
         case let error as UVError where error.isPermissionDenied:
-            "\(error.operation): this user may not; choose a port above 1023"
+            "\(error.operation): permission denied; choose a port above 1023"
         case CacheFault.noAddressSpace(let bytes):
-            "the system gives no \(bytes >> 30) GiB of addresses for the cache (ulimit -v, or vm.overcommit_memory=2)"
+            "cannot reserve \(bytes >> 30) GiB of address space for the cache (ulimit -v, or vm.overcommit_memory=2)"
         case DataDirectory.Fault.unusable(let fault):
             "dataDir: \(fault)"
         case DataDirectory.Fault.inUse(let path):

@@ -106,6 +106,6 @@ struct RosterSpread {
         guard isComplete else {
             return "the roster is not known yet to \(behind.joined(separator: ", ")), only to \(known) nodes.\(missing)"
         }
-        return "The roster is known to all \(known) nodes that are there.\(missing)\n"
+        return "All \(known) reachable nodes have the roster.\(missing)\n"
     }
 }

@@ -97,7 +97,7 @@ final class APIService: HTTPService {
     func expire(_ exchange: HTTPExchange) {
         if isUpstash(exchange) { return upstash.expire(exchange) }
         exchange.respond(
-            .deadline, "The request was not answered within its deadline. It may still have had its effect.")
+            .deadline, "The request was not answered within its deadline. It may still have taken effect.")
     }
 
     func refuse(_ exchange: HTTPExchange, _ refusal: HTTPRefusal) {
@@ -146,8 +146,8 @@ final class APIService: HTTPService {
     }
 
     private static let partOfABody = Problem(
-        .badRequest, "A PUT replaces the whole: no part of it can be stored alone.",
-        faults: [Problem.Fault(header: "Content-Range", "Leave it out, and send everything.")])
+        .badRequest, "A PUT replaces the whole value; partial updates are not supported.",
+        faults: [Problem.Fault(header: "Content-Range", "Omit this header and send the whole value.")])
 
     /// Whether anybody may know what the router says of a request without a route: OPTIONS, and other methods on paths
     /// that are open.

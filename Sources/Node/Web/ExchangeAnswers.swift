@@ -41,7 +41,7 @@ extension HTTPExchange {
     static let keyMax = 512
 
     private func refuseKey<Result>(length: Int) -> Result? {
-        respond(.invalidKey, "A key has 1 to \(Self.keyMax) bytes over HTTP, not \(length).")
+        respond(.invalidKey, "A key must be 1 to \(Self.keyMax) bytes over HTTP, not \(length).")
         return nil
     }
 

@@ -9,8 +9,8 @@ extension Operation {
             """,
         tag: .system, role: .admin,
         parameters: [
-            .query("limit", .integerWithin(1...1_000), "Changes in an answer; 100 unless given."),
-            .query("cursor", .string, "`next` of the answer before."),
+            .query("limit", .integerWithin(1...1_000), "Page size; 100 by default."),
+            .query("cursor", .string, "`next` from the previous page."),
         ],
         answers: [Answer(200, "A page of changes.", [.json(auditPage)])], problems: [.badCursor])
 
@@ -21,12 +21,12 @@ extension Operation {
                 .object([
                     .required("at", .formatted("date-time"), "When."),
                     .required("by", .string, "The name of the token."),
-                    .required("node", .string, "Which node took the change."),
+                    .required("node", .string, "The node that accepted the change."),
                     .required("key", .string, "What was changed."),
-                    .required("action", .words(["changed", "deleted"]), "What became of it."),
+                    .required("action", .words(["changed", "deleted"]), "The kind of change."),
                     .optional("value", .object([]), "The new value, unless it is long."),
-                    .optional("reason", .string, "As the operator gave it."),
-                    .optional("until", .formatted("date-time"), "When the value ends by itself."),
+                    .optional("reason", .string, "The operator's reason."),
+                    .optional("until", .formatted("date-time"), "When the value expires."),
                 ])), "The newest first."),
         .required("next", .nullable(.string), "Where the next page begins; null: there is none."),
         .required("missing", .array(.string), "Members that did not answer; they may know of more."),

@@ -6,7 +6,7 @@ extension Operation {
     static let getLiveness = Operation(
         "getLiveness", "Liveness check",
         tag: .system, role: .open,
-        answers: [Answer(200, "The process works.", [plainText])])
+        answers: [Answer(200, "The process is alive.", [plainText])])
 
     static let getReadiness = Operation(
         "getReadiness", "Readiness check",

@@ -3,7 +3,7 @@ import Reactor
 
 extension HTTPExchange {
     /// Who made a change, for the registry and the audit: the name of the token.
-    var authorName: String { (caller as? Token)?.name ?? "anybody" }
+    var authorName: String { (caller as? Token)?.name ?? "anonymous" }
 }
 
 extension APIService {
@@ -30,15 +30,15 @@ extension HTTPExchange {
     fileprivate func respond(_ outcome: RegistryOutcome) {
         switch outcome {
         case .done: preconditionFailure("a change that was made is no problem")
-        case .refused(.keyLength(let max)): respond(.invalidKey, "The name has to be shorter: \(max) bytes in all.")
+        case .refused(.keyLength(let max)): respond(.invalidKey, "The name is too long: at most \(max) bytes in total.")
         case .refused(.valueLength(let max)):
-            respond(.payloadTooLarge, "A setting may have \(ByteSize.render(max)).")
-        case .refused(.textLength(let max)): respond(.payloadTooLarge, "The reason may have \(max) bytes.")
-        case .refused(.ended): respond(.invalidParameter, "The end lies in the past.")
+            respond(.payloadTooLarge, "A setting must not exceed \(ByteSize.render(max)).")
+        case .refused(.textLength(let max)): respond(.payloadTooLarge, "The reason must not exceed \(max) bytes.")
+        case .refused(.ended): respond(.invalidParameter, "The end time is in the past.")
         case .refused(.full):
-            respond(.storageFull, "There are as many settings as there may be: delete some that are not needed.")
+            respond(.storageFull, "The maximum number of settings has been reached: delete some first.")
         case .overtaken(let author):
-            respond(.conflict, "\(author) changed the same at the same moment, and that change holds.")
+            respond(.conflict, "\(author) changed this at the same time, and their change won.")
         case .notKept(let reason):
             respond(.storageFull, "The change is in force, but a restart may lose it: \(reason).")
         }

@@ -59,7 +59,7 @@ enum SystemHandlers {
     private static func answer(_ exchange: HTTPExchange, _ report: ReloadReport) {
         guard exchange.isAnswerable else { return }
         guard report.faults.isEmpty else {
-            let detail = "None was taken over; generation \(report.generation) stays in force."
+            let detail = "No setting was applied; generation \(report.generation) stays in force."
             return exchange.respond(Problem(.settingsRejected, detail, faults: report.faults.map(Problem.Fault.init)))
         }
         var writer = JSONWriter()

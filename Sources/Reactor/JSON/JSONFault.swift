@@ -99,7 +99,7 @@ extension JSONStop.Reason {
         case .controlCharacter: "a control character in a string must be written as an escape"
         case .unknownEscape: "expected one of \" \\ / b f n r t u after '\\'"
         case .expectedHexDigit: "expected four hexadecimal digits after '\\u'"
-        case .halfSurrogatePair: "half of a surrogate pair is no character"
+        case .halfSurrogatePair: "half of a surrogate pair is not a character"
         case .invalidUTF8: "the text is not valid UTF-8"
         case .duplicateName: "the object has an earlier member of this name"
         }

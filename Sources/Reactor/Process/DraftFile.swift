@@ -73,7 +73,7 @@ package final class StoredFile: Sendable {
         var status = stat()
         guard unsafe fstat(descriptor, &status) == 0, status.st_mode & S_IFMT == S_IFREG else {
             Glibc.close(descriptor)
-            throw HostFile.Fault(path: path, reason: "it is no file")
+            throw HostFile.Fault(path: path, reason: "it is not a file")
         }
         count = Int(status.st_size)
     }

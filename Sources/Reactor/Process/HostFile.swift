@@ -114,12 +114,12 @@ package enum HostFile {
         let kind = status.st_mode & S_IFMT
         guard kind != S_IFDIR else { throw Fault(path: path, reason: "it is a folder") }
         guard kind == S_IFREG || !demand.contains(.regular) else {
-            throw Fault(path: path, reason: "it is no file but a pipe, socket or device")
+            throw Fault(path: path, reason: "it is a pipe, socket or device, not a file")
         }
         let mode = "it has mode 0\(String(status.st_mode & 0o777, radix: 8)): "
         let isOpen = Status.isOpenToOthers(mode: status.st_mode & 0o7777, isOwn: status.st_uid == geteuid())
         if demand.contains(.ownerOnly), isOpen {
-            throw Fault(path: path, reason: mode + "others than its owner may use it; chmod 600 '\(path)'")
+            throw Fault(path: path, reason: mode + "other users have access to it; chmod 600 '\(path)'")
         }
         if demand.contains(.restricted), status.st_mode & (S_IROTH | S_IWOTH) != 0 {
             throw Fault(path: path, reason: mode + "everybody may read or change it; chmod o-rw '\(path)'")
@@ -147,7 +147,7 @@ package enum HostFile {
     /// Makes a folder, and those that it is in, which are all for their owner alone.
     package static func makeFolder(_ path: String) throws(Fault) {
         if let status = status(of: path) {
-            guard status.isFolder else { throw Fault(path: path, reason: "it is no folder") }
+            guard status.isFolder else { throw Fault(path: path, reason: "it is not a folder") }
             return
         }
         let parent = folder(of: path)

@@ -13,8 +13,8 @@ package struct SocketAddress: Sendable, CustomStringConvertible {
         package var description: String {
             switch self {
             case .noPort(let text): "'\(text)' has no port: write HOST:PORT, such as 127.0.0.1:8080 or [::1]:8080"
-            case .badPort(let text): "'\(text)' is no port: a number from 0 (any free port) to 65535"
-            case .badHost(let text): "'\(text)' is no IP address: write 127.0.0.1, [::1] or localhost"
+            case .badPort(let text): "'\(text)' is not a port: use a number from 0 (any free port) to 65535"
+            case .badHost(let text): "'\(text)' is not an IP address: write 127.0.0.1, [::1] or localhost"
             case .unknownName(let name): "'\(name)' has no address: neither /etc/hosts nor the name server knows it"
             }
         }

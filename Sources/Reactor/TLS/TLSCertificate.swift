@@ -54,7 +54,7 @@ package struct TLSCertificateFiles: Sendable, Equatable {
         // With the certificate in place, OpenSSL compares the two as it takes the key.
         if Self.mismatches.contains(reason) { return .mismatch(certificate: certificate, key: key) }
         if reason == Self.noPassphrase {
-            return .file(key, reason: "the key is encrypted, and nobody is there to be asked for its passphrase")
+            return .file(key, reason: "the key is encrypted, and a server cannot prompt for its passphrase")
         }
         return .file(key, reason: "no private key in PEM: \(reason)")
     }

@@ -162,7 +162,7 @@ extension TLSEngine {
         switch context.proof {
         case .secrets where !isResumed:
             // Cannot be: the one side has no certificate to show, the other would not trust any.
-            state = .failed(.connection(reason: "the peer has not proved to know a secret"))
+            state = .failed(.connection(reason: "the peer did not prove that it knows a secret"))
         case .secrets, .certificate, .trust:
             state = .established
         }

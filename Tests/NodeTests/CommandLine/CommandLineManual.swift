@@ -12,7 +12,9 @@ enum CommandLineManual {
         return lead + chapters.joined()
     }
 
-    private static let shared: Set<String> = ["url", "timeout", "json", "loops", "memory", "set", "version", "help"]
+    private static let shared: Set<String> = [
+        "url", "timeout", "json", "loops", "memory", "set", "reason", "version", "help",
+    ]
 
     private static let lead = """
         # The command line
@@ -29,6 +31,7 @@ enum CommandLineManual {
         | `--json` | Print JSON for programs, one object per line in lists |
         | `--loops <n>`, `--memory <size>` | Event loops and cache memory of the node |
         | `--set <key=value>` | Any [setting](settings.md); may be repeated |
+        | `--reason <text>` | Why you override a breaker or silence an alert, for other operators and the audit log |
 
         | variable | |
         |---|---|
@@ -51,7 +54,8 @@ enum CommandLineManual {
     private static func chapter(of command: HelpDump.Command) -> String {
         let (text, examples) = command.explanation
         var lines = ["", "## tribe \(command.usage)", "", text]
-        if !examples.isEmpty { lines += [""] + examples.map { "  \($0)" } }
+        let example = examples.first { $0.contains(" --") && !$0.contains("--json") && !$0.contains("--url") }
+        if let example { lines += ["", "  \(example)"] }
         let subcommands = command.subcommands ?? []
         let rows =
             subcommands.isEmpty

@@ -91,7 +91,8 @@ import Testing
         #expect(reading.faults.count == 2)
         #expect(reading.faults.first?.description.contains("/nodes/1/id: /nodes/0/id has") == true)
         #expect(
-            reading.faults.last?.description.contains("/nodes/1/http: port 2 of localhost is that of /nodes/0/http")
+            reading.faults.last?.description.contains(
+                "/nodes/1/http: port 2 of localhost is already used by /nodes/0/http")
                 == true)
     }
 
@@ -116,7 +117,7 @@ import Testing
         let made = unsafe mkfifo(fixture.file, 0o600)
         #expect(made == 0)
         let faults = SettingsReader(sources: SettingsSources(file: fixture.file)).read().faults
-        #expect(faults.map(\.message) == ["\(fixture.file): it is no file but a pipe, socket or device"])
+        #expect(faults.map(\.message) == ["\(fixture.file): it is a pipe, socket or device, not a file"])
     }
 
     @Test(arguments: ["cluster", "generation", "nodes"])

@@ -149,36 +149,37 @@ extension Problem {
     init(_ ending: Forwarder.Ending) {
         switch ending {
         case .answered(.refused(.notEnoughCopies)):
-            self.init(.notEnoughCopies, "Fewer nodes than acks demands confirmed the write in time. It may stand.")
+            self.init(
+                .notEnoughCopies, "Fewer nodes than acks requires confirmed the write in time. It may still be stored.")
         case .answered(.refused(.tooFewNodes)):
             self.init(
                 .notEnoughCopies,
-                "acks demands more copies beyond the primary than there are other living nodes. Nothing was written.")
+                "acks requires more replicas than there are other live nodes. Nothing was written.")
         case .answered(.refused(.forgotten)):
             self.init(
                 .deadline,
-                "The request was tried several times; what came of it is not known. It may have had its effect.")
+                "The request was tried several times and its outcome is unknown. It may have taken effect.")
         case .unanswered(mayStand: true):
             self.init(
-                .deadline, "The primary of this key did not answer in time. The request may still have had its effect.")
+                .deadline, "The primary of this key did not answer in time. The request may still have taken effect.")
         case .unanswered(mayStand: false), .answered(.reroute), .answered(.refused(.late)):
             self.init(.deadline, "No node could answer for this key in time. Nothing was changed.")
         case .full, .answered(.refused(.full)):
             self.init(.overloaded, "Too many requests for this key are under way.")
         case .answered(.refused(.tooLong)):
             self.init(
-                .payloadTooLarge, "Another node has this key, and the body is longer than what goes from node to node.")
+                .payloadTooLarge, "Another node has this key, and the body is too large to forward.")
         case .stale:
             self.init(
                 .overloaded,
-                "This node stood still for a while, and the request may be older than it looks. Nothing "
+                "This node was paused for a while, so the request may be out of date. Nothing "
                     + "was changed.")
         case .outside:
             self.init(
                 .draining,
-                "The other nodes do not count this one among them; /readyz?verbose says why. Nothing was changed.")
+                "The other nodes have excluded this one; /readyz?verbose says why. Nothing was changed.")
         case .answered(.refused(.unreadable)), .answered(.done):
-            self.init(.overloaded, "The node that has this key runs another version and did not understand.")
+            self.init(.overloaded, "The node that has this key runs a version that does not support the request.")
         }
     }
 }

@@ -72,7 +72,7 @@ struct BatchOperation: Sendable {
                 return (1...HTTPExchange.keyMax).contains(key.count) ? key : nil
             })
         if text == nil, binary == nil { _ = fields.required("key", .string) }
-        if text != nil, binary != nil { fields.fault("key64", "Not together with key.") }
+        if text != nil, binary != nil { fields.fault("key64", "Cannot be combined with key.") }
         return text ?? binary
     }
 
@@ -134,9 +134,9 @@ extension Problem {
         switch refusal {
         case .answerTooLarge:
             let max = ByteSize.render(BatchAllowance.answerMax)
-            self.init(.answerTooLarge, "With this value the answer would have more than \(max).")
+            self.init(.answerTooLarge, "This value would make the response larger than \(max).")
         case .noMemory:
-            self.init(.overloaded, "There is no memory now for this value in the answer.")
+            self.init(.overloaded, "Not enough memory to return this value right now.")
         }
     }
 }
@@ -218,7 +218,7 @@ extension BatchOperation {
     ) throws(CacheFault) {
         let valueMax = shard.valueMax
         guard put.value.count <= valueMax else {
-            let problem = Problem(.payloadTooLarge, "The value may have \(ByteSize.render(valueMax)) at most.")
+            let problem = Problem(.payloadTooLarge, "The value must not exceed \(ByteSize.render(valueMax)).")
             return Self.write(problem, to: &writer, requestID)
         }
         let tags = put.tags.map { shard.tagID(of: $0.span) }
@@ -230,7 +230,8 @@ extension BatchOperation {
             writer.member("status", isNew ? 201 : 204)
             writer.member("etag", version.entityTag.text)
         case .failed(let current):
-            let detail = current == nil ? "No entry has this key." : "The stored entry is not as the operation demands."
+            let detail =
+                current == nil ? "No entry has this key." : "The stored entry does not meet the operation's condition."
             Self.write(Problem(.preconditionFailed, detail), to: &writer, requestID)
             if let current { writer.member("etag", current.entityTag.text) }
         case .leaseVoid:

@@ -20,7 +20,7 @@ enum CacheBatch {
         let (node, home) = (service.node, service.loop)
         let bound = service.boundToken(of: exchange)
         guard let allowance = BatchAllowance(results: operations.count, account: node.cache.account) else {
-            return exchange.respond(.overloaded, "There is no memory now for so many results.")
+            return exchange.respond(.overloaded, "Not enough memory for this many results right now.")
         }
         guard service.coordinator == nil else { return runAtPrimaries(operations, exchange, service, allowance) }
         var dealt = [[Numbered]](repeating: [], count: node.cache.shards.count)

@@ -71,7 +71,7 @@ extension CacheHandlers {
 
     static func answerFailedCondition(_ exchange: HTTPExchange, current: Version?) {
         let detail =
-            current == nil ? "No entry has this key." : "The entry that has this key is not as the request demands."
+            current == nil ? "No entry has this key." : "The stored entry does not meet the request's condition."
         exchange.respond(.preconditionFailed, detail) { response in
             if let current { response.header("ETag") { writeTag(current, to: $0) } }
         }
@@ -93,7 +93,8 @@ extension CacheHandlers {
         guard let acks, acks > 0 else { return true }
         guard acks < node.live.replicas else {
             let most = node.live.replicas - 1
-            exchange.respond(invalid: [Problem.Fault(parameter: "acks", "At most \(most): replicas less the primary.")])
+            exchange.respond(invalid: [Problem.Fault(parameter: "acks", "At most \(most): replicas minus the primary.")]
+            )
             return false
         }
         guard exchange.isCaptured || acks <= node.copies.othersAlive else {
@@ -186,7 +187,7 @@ extension CacheHandlers {
         _ names: [(HTTPFieldName, String)], _ head: HTTPRequestHead, _ faults: inout [Problem.Fault]
     ) {
         for (name, spelling) in names where head.count(of: name) > 1 {
-            faults.append(Problem.Fault(header: spelling, "In one line: it came in \(head.count(of: name))."))
+            faults.append(Problem.Fault(header: spelling, "Send this header once, not \(head.count(of: name)) times."))
         }
     }
 
@@ -196,7 +197,7 @@ extension CacheHandlers {
         let wanted = readIfMatch(head, &faults)
         if head[.ifMatch] != nil {
             guard head[.ifNoneMatch] == nil else {
-                faults.append(Problem.Fault(header: "If-Match", "Not together with If-None-Match."))
+                faults.append(Problem.Fault(header: "If-Match", "Cannot be combined with If-None-Match."))
                 return .always
             }
             switch wanted {

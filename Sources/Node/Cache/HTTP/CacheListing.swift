@@ -28,7 +28,7 @@ final class CacheListing: @unchecked Sendable {
                 found.loop < service.node.cache.shards.count
             else {
                 return exchange.respond(
-                    .badCursor, "The cursor is none of this cluster, or of this node since its start if it is alone.")
+                    .badCursor, "The cursor comes from another cluster, or from before this standalone node restarted.")
             }
             position = found
         }

@@ -129,7 +129,7 @@ struct CacheQuery {
 
     private mutating func checkedTag(_ name: Name, _ tag: ArraySlice<UInt8>) -> [UInt8]? {
         guard !tag.isEmpty, tag.count <= Self.tagLengthMax else {
-            fault(name, "A tag has 1 to \(Self.tagLengthMax) bytes.")
+            fault(name, "A tag must be 1 to \(Self.tagLengthMax) bytes long.")
             return nil
         }
         return Array(tag)

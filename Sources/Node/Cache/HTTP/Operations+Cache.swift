@@ -91,7 +91,7 @@ extension Operation {
         ],
         body: .json(
             .object([
-                .required("ttl", .component(.duration), "From now on."),
+                .required("ttl", .component(.duration), "Counted from now."),
                 .optional("stale", .component(.duration), "How long to keep the expired value for refreshes."),
             ]), "The new time to live."),
         answers: [Answer(204, "Set.", headers: [copies])],
@@ -152,7 +152,7 @@ extension Operation {
         tag: .cache, role: .read,
         parameters: [
             .query("prefix", .string, "Only keys that begin with this."),
-            .query("limit", .integerWithin(1...1000), "Most keys to a page; 100 unless given."),
+            .query("limit", .integerWithin(1...1000), "Page size; 100 by default."),
             .query("cursor", .string, "The value of next from the previous page."),
         ],
         answers: [Answer(200, "A page, in no particular order.", [.json(.component(.keyPage))])],

@@ -62,7 +62,7 @@ extension Problem {
         case .unanswered, .answered(.reroute), .answered(.refused(.late)), .full, .stale:
             self.init(
                 .deadline,
-                "No node could answer for a part of the keys in time. If the request removes keys, others may be gone.")
+                "Some keys could not be reached in time. If the request deletes keys, others may already be gone.")
         case .answered, .outside: self.init(fault.ending)
         }
     }

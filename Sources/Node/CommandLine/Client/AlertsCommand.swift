@@ -124,7 +124,7 @@ private struct TestAlerts: ParsableCommand {
                 isWell = isWell && failure == nil
                 lines += "\(target.member("name")?.string ?? "?"): \(Terminal.plain(failure ?? "taken"))\n"
             }
-            if lines.isEmpty { lines = "the settings name no target: alerts are lines in the log\n" }
+            if lines.isEmpty { lines = "no alert target is configured, so alerts only go to the log\n" }
             HostProcess.writeToStandardOutput(options.json ? answer.line : Array(lines.utf8))
             if !isWell { throw ExitCode(CommandFailure.Kind.negative.rawValue) }
         }

@@ -125,7 +125,7 @@ final class JobWorker: @unchecked Sendable {
             plan.report("extend", job) { $0.member("lease", "\(plan.lease)ms") }
         } completion: { [self] status in
             guard status == 404 || status == 409, run.heartbeat != nil else { return }
-            say("job \(job.id) was cancelled or given to another worker: its command is told to end")
+            say("job \(job.id) was cancelled or given to another worker: stopping its command")
             run.isLost = true
             run.child?.send(.terminate)
         }

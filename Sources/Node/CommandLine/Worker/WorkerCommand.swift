@@ -41,7 +41,7 @@ struct WorkerCommand: ParsableCommand {
 
     @Option(
         help: ArgumentHelp(
-            "If this worker is silent for so long, its jobs go to another one. (default: 30s)",
+            "Jobs go to another worker after this much silence. (default: 30s)",
             valueName: "duration"))
     var lease: String?
 

@@ -39,7 +39,7 @@ final class EventStreams {
         }
         guard streams.count < Self.countMax else {
             return exchange.respond(
-                .overloaded, "As many clients as there may be are told of events: \(Self.countMax) on a loop.")
+                .overloaded, "Too many event streams are open: the limit is \(Self.countMax) per loop.")
         }
         let stream = ClusterEventStream { [unowned self] in didEnd($0) }
         streams[ObjectIdentifier(stream)] = stream

@@ -14,7 +14,7 @@ extension NodeCluster {
     private func take(_ news: PartitionWatch.News) {
         if let lacking = news.unfilled {
             logger.warning(
-                "ready although something is missing: nothing has come for a while",
+                "ready with incomplete data: the transfer has stalled",
                 metadata: ["partitions": "\(lacking)"])
         }
         publish(news.summary, news.progress)
@@ -53,7 +53,7 @@ extension NodeCluster {
         guard isRemoved else { return }
         watch.whenNeedless { [self] in
             guard self.isRemoved else { return }
-            logger.info("out of the roster: others have all of its data")
+            logger.info("removed from the roster: all data has been handed over")
             depart()
         }
     }

@@ -17,9 +17,9 @@ struct NodeReadiness {
         let (draining, joined) = (node.isDraining || view.partitions.isLeaving, snapshot.isJoined)
         let refusal: String? =
             if snapshot.isStranger {
-                "refused by the roster of others"
+                "refused: not in the other nodes' roster"
             } else if snapshot.isAstray {
-                "refused: this node's clock is not that of most others"
+                "refused: this node's clock disagrees with the majority"
             } else {
                 nil
             }

@@ -64,15 +64,15 @@ extension MetricsPage {
         write("tribe_link_frames_total", "Frames.", "direction") {
             [("sent", $0.framesSent), ("received", $0.framesReceived)]
         }
-        write("tribe_link_frames_dropped_total", .counter, "Frames to send that there was no room for.") {
+        write("tribe_link_frames_dropped_total", .counter, "Outgoing frames dropped because the queue was full.") {
             $0.framesDropped
         }
-        write("tribe_link_dials_total", .counter, "Connections tried.") { $0.dials }
-        write("tribe_link_dial_failures_total", "Connections tried in vain.", "reason") { statistics in
+        write("tribe_link_dials_total", .counter, "Connection attempts.") { $0.dials }
+        write("tribe_link_dial_failures_total", "Failed connection attempts.", "reason") { statistics in
             DialFailure.allCases.map { ("\($0)", statistics.dialFailures[$0, default: 0]) }
         }
         write("tribe_link_connects_total", .counter, "Times the link came up.") { $0.connects }
-        write("tribe_link_losses_total", "Times it was lost, by how.", "evidence") { statistics in
+        write("tribe_link_losses_total", "Times the link was lost, by cause.", "evidence") { statistics in
             LinkEvidence.allCases.map { ("\($0)", statistics.losses[$0, default: 0]) }
         }
     }

@@ -51,7 +51,7 @@ struct MetricsPage {
         let rows = all.routes.enumerated().compactMap { index, metrics in
             metrics.map { (labels: labels(ofRoute: index), metrics: $0) }
         }
-        page.family("tribe_http_requests_total", .counter, "Answers by route and class of status.")
+        page.family("tribe_http_requests_total", .counter, "Responses by route and status class.")
         for row in rows {
             for hundreds in 1...5 where row.metrics.answers[hundreds] > 0 {
                 page.sample(
@@ -85,7 +85,7 @@ struct MetricsPage {
 
     private func writeLoops(to page: inout PrometheusText) {
         write("tribe_connections", .gauge, "Open connections by loop.", to: &page) { $0.connections }
-        write("tribe_loop_turns_total", .counter, "Turns of the loop.", to: &page) { $0.loop.turns }
+        write("tribe_loop_turns_total", .counter, "Event loop iterations.", to: &page) { $0.loop.turns }
         write("tribe_loop_stalls_total", .counter, "Times the loop was blocked for over 500 ms.", to: &page) {
             $0.loop.stalls
         }

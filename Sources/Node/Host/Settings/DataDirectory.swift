@@ -137,7 +137,7 @@ final class DataDirectory: Sendable {
         let root = document.root
         guard root.member("format")?.integer(as: Int.self) == 1, let id = root.member("id")?.string,
             let text = root.member("uid")?.string, let uid = UUIDText.parse(text)
-        else { throw .unreadable(path: file, reason: "it is no record of a node, or of a later version") }
+        else { throw .unreadable(path: file, reason: "it is not a node record, or a later version wrote it") }
         guard id == settings.nodeID else { throw .ofAnotherNode(id: id) }
         var changed: [(setting: Setting, recorded: Int)] = []
         for setting in fixed {

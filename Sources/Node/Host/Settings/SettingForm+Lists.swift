@@ -108,7 +108,7 @@ private struct RosterReading {
     private mutating func checkID(_ id: String, in node: JSONValue) {
         guard let member = node.member("id") else { return }
         if let earlier = ids[id] {
-            let hint = "Give each node an id of its own"
+            let hint = "Give each node a unique id"
             faults.add(.invalidValue, at: member, hint: hint, "\(earlier) has the id \"\(id)\" too")
         } else {
             ids[id] = member.pointer
@@ -121,7 +121,7 @@ private struct RosterReading {
         let address = "\(SocketAddress.canonical(host: host)) \(port)"
         if let earlier = addresses[address] {
             let hint = "Choose another port: no two listeners share host and port"
-            faults.add(.invalidValue, at: member, hint: hint, "port \(port) of \(host) is that of \(earlier)")
+            faults.add(.invalidValue, at: member, hint: hint, "port \(port) of \(host) is already used by \(earlier)")
         } else {
             addresses[address] = member.pointer
         }

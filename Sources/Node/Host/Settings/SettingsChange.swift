@@ -116,7 +116,7 @@ struct SettingsChange: Sendable {
                 SettingFault(
                     reading.place(of: SettingsTable[key], sources),
                     "\(key) is required until the node is started again: it listens on \(open), which is not loopback",
-                    hint: "Keep \(key) here, start the node again, then take it away"))
+                    hint: "Keep \(key), restart the node, then remove it"))
         }
     }
 }

@@ -153,7 +153,8 @@ struct SettingsReader: Sendable {
             return
         }
         guard setting.sources != .file else {
-            return reading.faults.append(SettingFault(place, "only the settings file has this", hint: setting.hint))
+            return reading.faults.append(
+                SettingFault(place, "this can only be set in the settings file", hint: setting.hint))
         }
         if let problem = setting.parse(variable.value, context, &reading.settings) {
             let got = setting.isSecret ? "" : ", got \"\(variable.value.prefix(48))\""
@@ -195,7 +196,8 @@ struct SettingsReader: Sendable {
             return reading.faults.append(SettingFault(place, "\(setting.key) is a secret", hint: hint))
         }
         guard setting.sources != .file else {
-            return reading.faults.append(SettingFault(place, "only the settings file has this", hint: setting.hint))
+            return reading.faults.append(
+                SettingFault(place, "this can only be set in the settings file", hint: setting.hint))
         }
         if let problem = setting.parse(flag.text, context, &reading.settings) {
             let message = "\(problem.message), got \"\(flag.text.prefix(48))\""

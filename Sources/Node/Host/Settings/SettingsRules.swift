@@ -112,7 +112,7 @@ struct SettingsRules {
             add(
                 "cache.valueMax", root,
                 "cache.valueMax (\(ByteSize.render(settings.valueMax))) is more than nodes can send each other",
-                hint: "At most \(ByteSize.render(settings.valueMaxLimit)) go in one message", code: .outOfRange)
+                hint: "A message holds at most \(ByteSize.render(settings.valueMaxLimit))", code: .outOfRange)
         }
         checkMembership(root)
     }
@@ -172,11 +172,11 @@ struct SettingsRules {
         for setting in SettingsTable.all where setting.isFile {
             guard case .text(let path) = setting.value(settings), !path.contains("{id}") else { continue }
             guard let status = HostFile.status(of: path) else {
-                add(setting.key, root, "there is no file \(path)", hint: "Make it, or take the key away")
+                add(setting.key, root, "there is no file \(path)", hint: "Create the file, or remove the setting")
                 continue
             }
             guard status.isFile else {
-                add(setting.key, root, "\(path) is no file", hint: "Name a file")
+                add(setting.key, root, "\(path) is not a file", hint: "Name a file")
                 continue
             }
             if setting.isPrivateFile, status.isOpenToOthers {

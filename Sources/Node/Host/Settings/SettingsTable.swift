@@ -55,7 +55,7 @@ enum SettingsTable {
             "Folder for the node's identity, its jobs and its cache on disk. Created with mode 0700."),
         Setting(
             "loops", \.loops, .number(1...NodeSettings.loopsMax), .restart, default: "one per core",
-            "Event loops, one thread each. More than one per core brings nothing."),
+            "Event loops, one thread each. More than one per core does not help."),
     ]
 
     private static let security: [Setting] = [

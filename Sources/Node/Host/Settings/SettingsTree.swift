@@ -75,7 +75,7 @@ struct SettingsFileReading {
     private mutating func take(_ setting: Setting, _ value: JSONValue) {
         guard setting.sources != .variable else {
             let hint = "Set the variable \(setting.variable), or name a file of mode 0600"
-            return faults.add(.invalidValue, at: value, hint: hint, "a secret has no place in the settings file")
+            return faults.add(.invalidValue, at: value, hint: hint, "secrets do not belong in the settings file")
         }
         places[setting.key] = value.position
         _ = setting.read(value, context, faults, &settings)

@@ -107,7 +107,8 @@ extension AlertMessage {
     /// To try the targets.
     init(test id: String, by author: String, _ node: NodeID, _ now: UInt64) {
         self.init(id: id, at: now)
-        let rule = AlertRule("test", "A test by \(author): alerts arrive here", series: "test", threshold: 0)
+        let rule = AlertRule(
+            "test", "Test message from \(author): alerts will arrive here", series: "test", threshold: 0)
         let notice = Alert.Notice(message: id, kind: .firing, at: now, since: now, value: 1, owed: [])
         items = [Item(Alert.Key(rule: rule.id, labels: [], node: node), rule, notice)]
     }

@@ -35,7 +35,7 @@ enum AlertHandlers {
         guard let changed else { return }
         let rules = AlertDocument.rules(in: LoopParts.of(service.loop).registry.view)
         guard former != nil || rules.count < rulesMax else {
-            return exchange.respond(.conflict, "There are \(rulesMax) rules, and there can be no more.")
+            return exchange.respond(.conflict, "The limit of \(rulesMax) rules has been reached.")
         }
         var json = JSONWriter()
         json.object { changed.writeMembers(to: &$0) }
@@ -108,7 +108,7 @@ enum AlertHandlers {
         let head = exchange.head
         var query = QueryFields(head.query)
         let id = query.text("id")
-        if id == nil { query.fault("id", "Which silence ends? GET /api/admin/alerts/silences has their ids.") }
+        if id == nil { query.fault("id", "Missing: the id of a silence. GET /api/admin/alerts/silences lists them.") }
         guard query.finish(exchange), let id else { return }
         let key = AlertSilence.prefix + id
         guard LoopParts.of(service.loop).registry.view[key] != nil else {

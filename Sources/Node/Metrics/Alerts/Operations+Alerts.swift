@@ -3,7 +3,7 @@
 extension Operation {
     static let getAlerts = Operation(
         "getAlerts", "List firing alerts, rules and silences",
-        detail: "Any node answers the same. `evaluator` is the node that watches at present.",
+        detail: "Every node gives the same answer. `evaluator` is the node that currently checks the rules.",
         tag: .metrics, role: .admin,
         answers: [
             Answer(
@@ -11,9 +11,9 @@ extension Operation {
                 [
                     .json(
                         .object([
-                            .required("alerts", .array(alert), "Those that fire, and those whose end is not told yet."),
+                            .required("alerts", .array(alert), "Firing alerts, and resolved ones not yet announced."),
                             .required("rules", .array(.object(ruleMembers)), "By id."),
-                            .required("silences", .array(silence), "Those in force."),
+                            .required("silences", .array(silence), "Active silences."),
                             .required("evaluator", .nullable(.string), "Null: this node does not know the others yet."),
                         ]))
                 ])
@@ -26,14 +26,14 @@ extension Operation {
 
     static let putAlertRule = Operation(
         "putAlertRule", "Create or change an alert rule",
-        detail: "What is left out stays as it is. A new rule needs `series` and `threshold`. It is evaluated at once.",
+        detail: "Omitted fields keep their values. A new rule needs `series` and `threshold`. It is evaluated at once.",
         tag: .metrics, role: .admin, parameters: [ruleID],
-        body: .json(.object(settings.map(\.asOptional) + [reason]), "What is to be changed."),
+        body: .json(.object(settings.map(\.asOptional) + [reason]), "The fields to change."),
         answers: [told], problems: [.conflict, .storageFull])
 
     static let deleteAlertRule = Operation(
         "deleteAlertRule", "Delete an alert rule",
-        detail: "A default rule becomes what it was at first; to be rid of it, set `enabled` to false.",
+        detail: "A default rule is reset instead; to turn it off, set `enabled` to false.",
         tag: .metrics, role: .admin, parameters: [ruleID],
         answers: [told], problems: [.notFound, .conflict, .storageFull])
 
@@ -42,7 +42,7 @@ extension Operation {
         tag: .metrics, role: .admin,
         answers: [
             Answer(
-                200, "All of them.",
+                200, "The complete list.",
                 [
                     .json(
                         .object([
@@ -60,15 +60,15 @@ extension Operation {
             .object([
                 .optional("rule", .string, "The id of a rule."), labels.asOptional,
                 .required("for", .component(.duration), "For how long, up to 30 days."), reason,
-            ]), "What is to be silent."),
+            ]), "The alerts to silence."),
         answers: [
             Answer(
-                200, "It is in force.",
+                200, "The change has been applied.",
                 [
                     .json(
                         .object([
-                            .required("id", .string, "Of the silence."),
-                            .required("until", .formatted("date-time"), "When it ends by itself."), pending,
+                            .required("id", .string, "The silence's id."),
+                            .required("until", .formatted("date-time"), "When it expires."), pending,
                         ]))
                 ])
         ], problems: [.conflict, .storageFull])
@@ -76,21 +76,22 @@ extension Operation {
     static let endAlertSilence = Operation(
         "endAlertSilence", "End a silence",
         tag: .metrics, role: .admin,
-        parameters: [.query("id", .string, "Of the silence; required.")],
+        parameters: [.query("id", .string, "The silence's id; required.")],
         answers: [told], problems: [.notFound, .conflict, .storageFull])
 
     static let testAlerts = Operation(
         "testAlerts", "Send a test message to every target",
-        detail: "From the node that is asked, at once.",
+        detail: "This node sends it immediately.",
         tag: .metrics, role: .admin,
         answers: [
             Answer(
-                200, "What came of it.",
+                200, "The result for each target.",
                 [
                     .json(
                         .object([
                             .required(
-                                "targets", .array(testResult), "All that the settings name; none: only logs tell.")
+                                "targets", .array(testResult),
+                                "All configured targets. Without any, alerts only go to the log.")
                         ]))
                 ])
         ])
@@ -98,24 +99,25 @@ extension Operation {
     // MARK: Shapes
 
     private static let ruleID = Parameter.path("id", .string, "\(AlertRule.idPhrase).")
-    private static let reason = Schema.Member.optional("reason", .string, "Why, for the audit.")
+    private static let reason = Schema.Member.optional("reason", .string, "The reason, for the audit log.")
     private static let pending = Schema.Member.required(
-        "pending", .array(.string), "Members that could not be told yet; they learn of it when they are back.")
-    private static let told = Answer(200, "It is in force.", [.json(.object([pending]))])
+        "pending", .array(.string), "Unreachable nodes; they get the change when they return.")
+    private static let told = Answer(200, "The change has been applied.", [.json(.object([pending]))])
     private static let labels = Schema.Member.required(
         "labels", .dictionary(of: .string), "Only values that have all of these labels.")
 
     private static let settings: [Schema.Member] = [
-        .required("summary", .string, "What is wrong, for people."),
-        .required("severity", .words(AlertRule.Severity.allCases.map(\.rawValue)), "How bad it is."),
-        .required("series", .string, "The metric that is watched; each of its values is an alert of its own."),
+        .required("summary", .string, "A human-readable description of the problem."),
+        .required("severity", .words(AlertRule.Severity.allCases.map(\.rawValue)), "The alert's severity."),
+        .required("series", .string, "The metric to watch; each of its series is a separate alert."),
         labels,
-        .required("comparison", .words(AlertRule.Comparison.allCases.map(\.rawValue)), "Which values are wrong."),
-        .required("threshold", .number, "Beyond which value."),
-        .required("for", .component(.duration), "For how long, before the alert fires."),
+        .required(
+            "comparison", .words(AlertRule.Comparison.allCases.map(\.rawValue)), "Which side of the threshold fires."),
+        .required("threshold", .number, "The value to compare with."),
+        .required("for", .component(.duration), "How long the condition must last before the alert fires."),
         .required("endsAt", .number, "The value at which the alert ends."),
         .required(
-            "missing", .words(AlertRule.Missing.allCases.map(\.rawValue)), "What it means that there is no value."),
+            "missing", .words(AlertRule.Missing.allCases.map(\.rawValue)), "What to do if the metric has no value."),
         .required("enabled", .boolean, "False: the rule is not evaluated."),
     ]
 
@@ -125,30 +127,30 @@ extension Operation {
     ]
 
     private static let ruleMembers: [Schema.Member] =
-        [.required("id", .string, "Of the rule.")] + settings
-        + [.required("default", .boolean, "Every cluster has it, and nobody has changed it.")] + change
+        [.required("id", .string, "The rule's id.")] + settings
+        + [.required("default", .boolean, "True for an unchanged default rule.")] + change
 
     private static let silence = Schema.object(
         [
-            .required("id", .string, "Of the silence."), .optional("rule", .string, "Missing: all rules."), labels,
-            .optional("until", .formatted("date-time"), "When it ends by itself."),
+            .required("id", .string, "The silence's id."), .optional("rule", .string, "Missing: all rules."), labels,
+            .optional("until", .formatted("date-time"), "When it expires."),
         ] + change)
 
     private static let alert = Schema.object([
         .required("rule", .string, "Its id."),
-        .required("labels", .dictionary(of: .string), "Which value it is about."),
+        .required("labels", .dictionary(of: .string), "Labels of the affected series."),
         .required("summary", .string, "What is wrong."),
-        .required("severity", .words(AlertRule.Severity.allCases.map(\.rawValue)), "How bad it is."),
-        .required("state", .words(["firing", "over"]), "over: its end is not told yet."),
-        .required("value", .number, "When it was told last."),
+        .required("severity", .words(AlertRule.Severity.allCases.map(\.rawValue)), "The alert's severity."),
+        .required("state", .words(["firing", "over"]), "over: resolved, but not yet announced."),
+        .required("value", .number, "As of the last notification."),
         .required("since", .formatted("date-time"), "When it began."),
         .optional("endedAt", .formatted("date-time"), "When it ended."),
         .required("silenced", .boolean, "A silence covers it."),
-        .required("waitingFor", .array(.string), "Targets that have not taken its last message yet."),
+        .required("waitingFor", .array(.string), "Targets that have not accepted the last message yet."),
     ])
 
     private static let testResult = Schema.object([
-        .required("name", .string, "Of the target; its URL is a secret."),
+        .required("name", .string, "The target's name; its URL is secret."),
         .required("taken", .boolean, "It answered with a status from 200 to 299."),
         .optional("failure", .string, "What went wrong."),
     ])

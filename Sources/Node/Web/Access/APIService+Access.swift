@@ -63,7 +63,7 @@ extension APIService {
     }
 
     private func respondLimited(_ exchange: HTTPExchange, _ token: Token, _ wait: UInt64) {
-        let detail = "The rate of the token '\(token.name)' is used up."
+        let detail = "The token '\(token.name)' has reached its rate limit."
         exchange.respond(Problem(.tooManyRequests, detail, retryAfter: Self.seconds(wait)))
     }
 

@@ -94,7 +94,7 @@ private enum TokenShapes {
         let keys = fields.optional("keys", patterns)
         let queues = fields.optional("queues", patterns)
         let rate = fields.optional("rate", rate)
-        if roles?.isEmpty ?? false { fields.fault("roles", "a token without a role is of no use") }
+        if roles?.isEmpty ?? false { fields.fault("roles", "a token needs at least one role") }
         guard let name, let digest, let roles else { return nil }
         return TokenEntry(name: name, digest: digest, roles: roles, keys: keys, queues: queues, rate: rate)
     }

@@ -8,88 +8,88 @@ extension OpenAPIComponent {
         .required("state", stateSchema, "As this node sees it."),
         .required(
             "uid", .nullable(.string),
-            "The identity behind the id; another one after its data was wiped. Null: it was never heard of."),
-        .required("version", .nullable(.string), "Of the program; null: it is not known yet."),
+            "The node's instance, which changes when its data is wiped. Null if it has never been seen."),
+        .required("version", .nullable(.string), "Tribe version; null if not yet known."),
         .required("http", .string, "Address and port."),
         .required("resp", .nullable(.string), "Address and port; null: it does not speak RESP."),
         .required("zone", .nullable(.string), "From the roster; null: none."),
         .required(
             "incarnation", .string,
-            "Hexadecimal. Raised by the member itself; of two claims about it the higher is newer."),
+            "Hexadecimal. Raised by the member itself; the higher number marks the newer state."),
     ])
 
     static let clusterSchema = Schema.object([
-        .required("members", .array(.component(.member)), "All of the roster, by id."),
-        .required("generation", .integer, "Of the roster."),
-        .required("rosterHash", .string, "Of two rosters of one generation that with the lower hash is used."),
-        .required("epoch", .integer, "Names the placement: another one with every change of who holds what."),
+        .required("members", .array(.component(.member)), "All nodes in the roster, by id."),
+        .required("generation", .integer, "The roster's generation."),
+        .required("rosterHash", .string, "If two rosters have the same generation, the lower hash wins."),
+        .required("epoch", .integer, "Identifies the placement; changes whenever a partition is reassigned."),
         .required(
             "conditions", .dictionary(of: .string),
-            "What somebody should look at, by its name, with a text for people. Usually none."),
+            "Conditions that need attention, by name, with a description. Usually empty."),
     ])
 
     static let partitionsSchema = Schema.object([
         .required("partitions", .array(.component(.partition)), "All of them, by number."),
-        .required("epoch", .integer, "Of the placement."),
+        .required("epoch", .integer, "Identifies the placement."),
     ])
 
     static let partitionSchema = Schema.object([
         .required("id", .integerWithin(0...1_023), "Its number."),
-        .required("primary", .nullable(.string), "The node that stamps its writes; null: none does at the moment."),
-        .required("copies", .array(.string), "All that hold it or are to hold it, the primary first."),
-        .required("complete", .array(.string), "Those that are known to hold all of it."),
+        .required("primary", .nullable(.string), "The node that orders its writes; null if there is none right now."),
+        .required("copies", .array(.string), "Nodes that hold it or will hold it, primary first."),
+        .required("complete", .array(.string), "Nodes known to have a complete copy."),
         .required("reign", .integer, "Rises whenever another node becomes primary."),
-        .required("moving", .boolean, "It is not yet where it belongs while these nodes are there."),
+        .required("moving", .boolean, "True while it is moving to other nodes."),
     ])
 
     static let drainSchema = Schema.object([
         .required("id", .string, "The node."),
-        .required("draining", .boolean, "Whether it is to own nothing."),
+        .required("draining", .boolean, "Whether the node is giving up its data."),
     ])
 
     static let clusterStatusSchema = Schema.object([
         .required("status", .words(["ok", "degraded"]), "ok: all nodes are alive and ready and agree on the roster."),
-        .required("issues", .array(.string), "Why it is degraded, for people."),
-        .required("nodes", .array(.component(.nodeStatus)), "All of the roster, by id."),
+        .required("issues", .array(.string), "Human-readable reasons why it is degraded."),
+        .required("nodes", .array(.component(.nodeStatus)), "All nodes in the roster, by id."),
         .required("missing", .array(.string), "Nodes that did not answer in time."),
         .required("moving", .integer, "Partitions that are not yet where they belong."),
-        .required("generation", .integer, "Of the roster, as the node that was asked has it."),
+        .required("generation", .integer, "The roster's generation on the answering node."),
         .required("rosterHash", .string, "The same."),
-        .required("epoch", .integer, "Of the placement."),
+        .required("epoch", .integer, "Identifies the placement."),
     ])
 
     static let nodeStatusSchema = Schema.object([
         .required("id", .string, "From the roster."),
-        .required("state", stateSchema, "As the node that was asked sees it."),
+        .required("state", stateSchema, "As the answering node sees it."),
         .required("http", .string, "Address and port."),
         .required("resp", .string, "Address and port."),
-        .optional("partitions", .object(shares), "How many it has. Missing: the node that was asked has no others."),
-        .required("figures", .nullable(.object(figures)), "What it says of itself; null: it did not answer in time."),
+        .optional("partitions", .object(shares), "Its partition counts; absent on a standalone node."),
+        .required("figures", .nullable(.object(figures)), "The node's own report; null if it did not answer in time."),
     ])
 
     private static let shares: [Schema.Member] = [
-        .required("primary", .integer, "Whose writes it stamps."),
-        .required("copy", .integer, "Of which it holds all besides."),
-        .required("unfilled", .integer, "Which it is to hold, and does not yet."),
+        .required("primary", .integer, "Partitions it is the primary of."),
+        .required("copy", .integer, "Other partitions it has a complete copy of."),
+        .required("unfilled", .integer, "Partitions it has yet to receive."),
     ]
 
     private static let figures: [Schema.Member] = [
-        .required("version", .string, "Of the program."),
+        .required("version", .string, "Tribe version."),
         .required("ready", .boolean, "As /readyz says."),
-        .required("reasons", .array(.string), "Why it is not."),
-        .required("uptimeSeconds", .integer, "Since its start."),
+        .required("reasons", .array(.string), "Why it is not ready."),
+        .required("uptimeSeconds", .integer, "Time since it started."),
         .required("keys", .integer, "Entries of its cache."),
-        .required("memoryUsed", .integer, "Bytes of its cache, everything counted."),
+        .required("memoryUsed", .integer, "Cache memory in bytes, overhead included."),
         .required("memoryBudget", .integer, "Bytes that its cache may use."),
-        .required("lagMaxMilliseconds", .integer, "By how much its loops were late at worst."),
-        .required("connections", .integer, "Open ones of clients."),
-        .required("generation", .integer, "Of the roster in force there."),
+        .required("lagMaxMilliseconds", .integer, "The longest event loop delay."),
+        .required("connections", .integer, "Open client connections."),
+        .required("generation", .integer, "The generation of its roster."),
         .required("rosterHash", .string, "The same."),
-        .optional("needing", .integer, "Of a node that leaves: partitions that still need it. 0: it may be stopped."),
+        .optional("needing", .integer, "While draining: partitions that still need the node. At 0 it can be stopped."),
     ]
 
     static let reloadSchema = Schema.object([
-        .required("generation", .integer, "Of the settings that are in force."),
+        .required("generation", .integer, "The generation of the active settings."),
         .required("applied", .array(.string), "Keys that have changed and are in force."),
         .required("needsRestart", .array(.string), "Keys that have changed and keep their old value until a restart."),
     ])

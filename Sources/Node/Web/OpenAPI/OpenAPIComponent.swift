@@ -52,13 +52,13 @@ enum OpenAPIComponent: String, CaseIterable, Sendable {
         case .batchIncrement: Self.batchOperation("increment", Self.incrementMembers)
         case .batchResult: Self.batchResultSchema
         case .batchResults:
-            .object([.required("results", .array(.component(.batchResult)), "One for each operation, in their order.")])
+            .object([.required("results", .array(.component(.batchResult)), "One for each operation, in order.")])
         case .counter: .object([.required("value", .integer64, "The integer after the increment, exact.")])
         case .commandResult: .oneOf([.string, .integer64, .null, .array(.component(.commandResult))])
         case .invalidation:
             .object([
                 .required(
-                    "pending", .array(.string), "Members that could not be told yet; they apply it when they are back.")
+                    "pending", .array(.string), "Unreachable nodes; they apply it when they return.")
             ])
         case .member: Self.memberSchema
         case .clusterState: Self.clusterSchema
@@ -87,7 +87,7 @@ enum OpenAPIComponent: String, CaseIterable, Sendable {
 
     /// Members of an increment, in a batch or alone.
     static let incrementMembers: [Schema.Member] = [
-        .optional("by", .integer64, "What is added, 1 unless given; negative to count down."),
+        .optional("by", .integer64, "Amount to add, 1 by default; negative to count down."),
         .optional("ttl", .component(.duration), "Time to live, only if this creates the key."),
     ]
 }
@@ -99,18 +99,18 @@ extension OpenAPIComponent {
         .required("type", .formatted("uri-reference"), "The page that explains the code."),
         .required("title", .string, "The same for every problem of a code."),
         .required("status", .integerWithin(400...599), "The status of the answer."),
-        .required("detail", .string, "What is wrong with this very request."),
+        .required("detail", .string, "What is wrong with this particular request."),
         .required(
             "instance", .formatted("uri-reference"),
-            "urn:uuid: and the request's id, or # and the id if the client gave one that is no UUID."),
-        .required("code", .string, "A stable word, for programs."),
+            "urn:uuid: and the request's id, or # and the id if it is not a UUID."),
+        .required("code", .string, "A stable, machine-readable code."),
         .optional(
             "errors",
             .array(
                 .object([
-                    .optional("pointer", .formatted("json-pointer"), "Where in the body of the request."),
-                    .optional("parameter", .string, "Or which query parameter."),
-                    .optional("header", .string, "Or which header field."),
+                    .optional("pointer", .formatted("json-pointer"), "The location in the request body."),
+                    .optional("parameter", .string, "The query parameter at fault."),
+                    .optional("header", .string, "The header at fault."),
                     .required("detail", .string, "What is wrong there."),
                 ])), "Everything that is wrong with the request."),
     ])
@@ -118,7 +118,7 @@ extension OpenAPIComponent {
     private static let problemEntrySchema = Schema.object([
         .required("code", .words(ProblemEntry.allCodes), "The code."),
         .required("status", .integerWithin(400...599), "The status that it comes with."),
-        .required("title", .string, "A few words."),
+        .required("title", .string, "A short summary."),
         .required("meaning", .string, "What has happened."),
         .required("remedy", .string, "What to do about it."),
     ])
@@ -135,7 +135,7 @@ extension OpenAPIComponent {
     private static let keyInfoSchema = Schema.object(
         keyMembers + [
             .required("size", .integer, "Bytes of the value."),
-            .required("ttl", .nullable(.component(.duration)), "What is left to live; null: for ever."),
+            .required("ttl", .nullable(.component(.duration)), "Remaining time to live; null if it never expires."),
             .required("etag", .string, "The version, as in ETag."),
             .required("writtenAt", .formatted("date-time"), "When it got this version."),
         ])
@@ -162,8 +162,8 @@ extension OpenAPIComponent {
 
     private static let putMembers: [Schema.Member] = [
         .required("value", .base64, "The value in base64."),
-        .optional("contentType", .string, "Kept, and answered by GET; application/octet-stream unless given."),
-        .optional("contentEncoding", .string, "Kept, and answered by GET."),
+        .optional("contentType", .string, "Returned by GET; application/octet-stream by default."),
+        .optional("contentEncoding", .string, "Returned by GET."),
         .optional("ttl", .component(.duration), "Time to live; without it the value does not expire."),
         .optional("stale", .component(.duration), "How long past its ttl the value is kept for refreshers."),
         .optional("tags", .array(.string), "Tags that invalidate it."),
@@ -174,13 +174,14 @@ extension OpenAPIComponent {
     private static let batchResultSchema = Schema.object([
         .required("status", .integerWithin(200...599), "What the single route would have answered."),
         .optional(
-            "value", .oneOf([.base64, .integer64]), "Of a get, in base64; of an increment, the integer."),
-        .optional("contentType", .string, "Of a get."),
-        .optional("contentEncoding", .string, "Of a get, if it was given."),
+            "value", .oneOf([.base64, .integer64]), "For get, the value in base64; for increment, the integer."),
+        .optional("contentType", .string, "For get only."),
+        .optional("contentEncoding", .string, "For get, if one was stored."),
         .optional(
-            "etag", .string, "Of a get or put: the version; of a put whose condition failed, that of the present entry."
+            "etag", .string, "For get and put, the version; if a put's condition failed, the current one."
         ),
-        .optional("ttl", .nullable(.component(.duration)), "Of a get: what is left to live; null: for ever."),
+        .optional(
+            "ttl", .nullable(.component(.duration)), "For get: remaining time to live; null if it never expires."),
         .optional("problem", .component(.problem), "Why it failed, if it did."),
     ])
 }

@@ -118,7 +118,7 @@ enum CommonField {
     static let requestFields: [(name: String, parameter: Operation.Parameter)] = [
         (
             "RequestID",
-            .header("X-Request-Id", .string, "Names the request in logs; the answer carries it. Made if absent.")
+            .header("X-Request-Id", .string, "Identifies the request in logs and the response. Generated if absent.")
         ),
         (
             "RequestTimeout",
@@ -130,7 +130,7 @@ enum CommonField {
     ]
 
     static let answerFields: [(name: String, header: Operation.Header)] = [
-        ("RequestID", Operation.Header("X-Request-Id", "Names this request.")),
+        ("RequestID", Operation.Header("X-Request-Id", "Identifies this request.")),
         ("RetryAfter", Operation.Header("Retry-After", "Seconds to wait before another attempt.", .integer)),
         ("Authenticate", Operation.Header("WWW-Authenticate", "Always Bearer.")),
     ]

@@ -30,8 +30,8 @@ struct Operation: Sendable {
             case .breakers: "Circuit breakers with one verdict for the whole cluster, answered by every node at once."
             case .commands: "Redis commands over HTTP, as the clients of Upstash send them."
             case .jobs: "Background work: queues that lose nothing they have acknowledged, delayed jobs and retries."
-            case .metrics: "What applications report, and how they and the cluster are."
-            case .system: "Health, metrics, the cluster, and the server's account of itself."
+            case .metrics: "Application metrics, and the health of applications and the cluster."
+            case .system: "Health, metrics, the cluster, and this API's description."
             }
         }
     }
