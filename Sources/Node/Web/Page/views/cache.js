@@ -93,7 +93,7 @@ function summary({ cache, metrics }) {
     ),
     times.length > 1 && [
       h.div(
-        h.div({ class: 'caption' }, h.h2('Hit rate')),
+        h.div({ class: 'caption' }, h.h2('Hit rate'), tableSwitch()),
         plot({
           title: 'Hit rate',
           times,
@@ -103,7 +103,7 @@ function summary({ cache, metrics }) {
         })
       ),
       h.div(
-        h.div({ class: 'caption' }, h.h2('Reads / min'), tableSwitch()),
+        h.div({ class: 'caption' }, h.h2('Reads per minute')),
         plot({
           title: 'Reads per minute',
           times,
