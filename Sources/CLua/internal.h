@@ -37,6 +37,11 @@ struct tribe_lua {
     int is_compiling_only;
     int is_interrupted;
     int is_out_of_memory;
+    int is_running;
+    // Bytes allocated since the last look at whether the script has to end.
+    size_t bytes_since_look;
+    // Values in the reply so far.
+    size_t value_count;
     // As `redis.setresp` has chosen: 2 or 3.
     int protocol;
     int function_count;

@@ -49,8 +49,15 @@ static int run_command(lua_State *lua, int raises) {
         return raises ? lua_error(lua) : 1;
     }
     if (count > 16) words = lua_newuserdata(lua, (size_t)count * sizeof *words);
+    size_t bytes = 0;
     for (int index = 1; index <= count; index++) {
         words[index - 1].start = (const uint8_t *)lua_tolstring(lua, index, &words[index - 1].count);
+        bytes += words[index - 1].count;
+    }
+    // The host copies every word, and they may all be the same long string.
+    if (bytes > state->bytes_max) {
+        push_error(lua, "the command is too long for a script");
+        return raises ? lua_error(lua) : 1;
     }
     state->answer.count = 0;
     state->host.call(state->host.context, words, (size_t)count);

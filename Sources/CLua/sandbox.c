@@ -11,6 +11,9 @@
 #include <math.h>
 #include <string.h>
 
+// More elements than this do not fit into the memory of a script.
+static const lua_Number SHIFT_MAX = 1 << 22;
+
 // MARK: - Replacements
 
 // As Redis has it: of an error that is a table, scripts get the text.
@@ -28,6 +31,71 @@ static int protected_call(lua_State *lua) {
     lua_pushboolean(lua, status == 0);
     lua_insert(lua, 1);
     return lua_gettop(lua);
+}
+
+// Calls the function that a replacement wraps, with the arguments on the stack.
+static int call_wrapped(lua_State *lua) {
+    lua_pushvalue(lua, lua_upvalueindex(1));
+    lua_insert(lua, 1);
+    lua_call(lua, lua_gettop(lua) - 1, LUA_MULTRET);
+    return lua_gettop(lua);
+}
+
+// Lua disables hooks while it handles an error that a hook raised, so nothing could stop that handler.
+static int handle_unless_interrupted(lua_State *lua) { return state_of(lua)->is_interrupted ? 0 : call_wrapped(lua); }
+
+static int call_with_handler(lua_State *lua) {
+    luaL_checkany(lua, 2);
+    lua_settop(lua, 2);
+    lua_pushcclosure(lua, handle_unless_interrupted, 1);
+    return call_wrapped(lua);
+}
+
+static int compare(lua_State *lua) {
+    look_between(lua);
+    if (!lua_isnil(lua, lua_upvalueindex(1))) return call_wrapped(lua);
+    lua_pushboolean(lua, lua_lessthan(lua, 1, 2));
+    return 1;
+}
+
+// Sorting long strings can take hours without running a single instruction.
+static int sort(lua_State *lua) {
+    luaL_checktype(lua, 1, LUA_TTABLE);
+    lua_settop(lua, 2);
+    if (!lua_isnil(lua, 2)) luaL_checktype(lua, 2, LUA_TFUNCTION);
+    lua_pushcclosure(lua, compare, 1);
+    return call_wrapped(lua);
+}
+
+static int call_after_look(lua_State *lua) {
+    look_between(lua);
+    return call_wrapped(lua);
+}
+
+// `table.foreach` and `table.foreachi` run no instructions if they are given a C function.
+static int for_each(lua_State *lua) {
+    luaL_checktype(lua, 2, LUA_TFUNCTION);
+    lua_settop(lua, 2);
+    lua_pushcclosure(lua, call_after_look, 1);
+    return call_wrapped(lua);
+}
+
+// `table.insert` and `table.remove` shift every position up to the end, even in a table that is almost empty.
+static void check_shift(lua_State *lua, int has_position) {
+    luaL_checktype(lua, 1, LUA_TTABLE);
+    if (!has_position) return;
+    lua_Number shifted = (lua_Number)lua_objlen(lua, 1) - luaL_checkint(lua, 2);
+    luaL_argcheck(lua, shifted <= SHIFT_MAX, 2, "position out of bounds");
+}
+
+static int insert_element(lua_State *lua) {
+    check_shift(lua, lua_gettop(lua) == 3);
+    return call_wrapped(lua);
+}
+
+static int remove_element(lua_State *lua) {
+    check_shift(lua, !lua_isnoneornil(lua, 2));
+    return call_wrapped(lua);
 }
 
 // Bytecode is not checked by Lua, and can do anything. The name of a chunk is always the same one, which the registry
@@ -174,6 +242,13 @@ static void make_readonly(lua_State *lua) {
     lua_pop(lua, 1);
 }
 
+// Wraps the function `name` of the table at the top.
+static void wrap(lua_State *lua, const char *name, lua_CFunction wrapper) {
+    lua_getfield(lua, -1, name);
+    lua_pushcclosure(lua, wrapper, 1);
+    lua_setfield(lua, -2, name);
+}
+
 static void replace_globals(lua_State *lua) {
     static const luaL_Reg replacements[] = {
         {"pcall", protected_call}, {"loadstring", load_string}, {"load", load_pieces},
@@ -201,7 +276,18 @@ static void replace_globals(lua_State *lua) {
     lua_pushnil(lua);
     lua_setfield(lua, -2, "dump");
     replace_pattern_functions(lua);
-    lua_pop(lua, 2);
+    // An old name for Lua's own `gmatch`, which cannot be interrupted.
+    lua_getfield(lua, -1, "gmatch");
+    lua_setfield(lua, -2, "gfind");
+    lua_getglobal(lua, "table");
+    wrap(lua, "sort", sort);
+    wrap(lua, "foreach", for_each);
+    wrap(lua, "foreachi", for_each);
+    wrap(lua, "insert", insert_element);
+    wrap(lua, "remove", remove_element);
+    lua_pushvalue(lua, LUA_GLOBALSINDEX);
+    wrap(lua, "xpcall", call_with_handler);
+    lua_pop(lua, 4);
 }
 
 void close_sandbox(lua_State *lua) {

@@ -4,13 +4,26 @@
 #include <stdlib.h>
 #include <string.h>
 
-// Instructions between two looks at whether the script has to end.
-static const int INSTRUCTIONS_PER_LOOK = 10000;
+// Instructions between two looks at whether the script has to end. One of them can copy megabytes.
+static const int INSTRUCTIONS_PER_LOOK = 200;
+// Allocation looks too: each coroutine counts its own instructions, so short ones never reach the hook.
+static const size_t BYTES_PER_LOOK = 256 << 10;
 // Functions of scripts that are kept; a program that writes its values into the text makes a new one each time.
 static const int FUNCTIONS_MAX = 1000;
 
 // Buffers that one long value has made longer than this are given back.
 static const size_t BUFFER_BYTES_KEPT = 1 << 20;
+
+static int may_grow(tribe_lua *state, size_t growth) {
+    if (growth > state->bytes_max - state->bytes_used) return 0;
+    if (!state->is_running) return 1;
+    state->bytes_since_look += growth;
+    if (state->bytes_since_look >= BYTES_PER_LOOK && !state->is_interrupted) {
+        state->bytes_since_look = 0;
+        state->is_interrupted = state->host.interrupt(state->host.context);
+    }
+    return !state->is_interrupted;
+}
 
 static void *allocate(void *context, void *old, size_t old_size, size_t size) {
     tribe_lua *state = context;
@@ -19,7 +32,7 @@ static void *allocate(void *context, void *old, size_t old_size, size_t size) {
         free(old);
         return NULL;
     }
-    if (size > old_size && size - old_size > state->bytes_max - state->bytes_used) return NULL;
+    if (size > old_size && !may_grow(state, size - old_size)) return NULL;
     void *new = realloc(old, size);
     if (new != NULL) state->bytes_used += size - old_size;
     return new;
@@ -259,9 +272,12 @@ static tribe_lua_outcome start(tribe_lua *state, tribe_lua_word name, tribe_lua_
     state->output.count = 0;
     state->is_interrupted = state->is_out_of_memory = 0;
     state->protocol = 2;
+    state->bytes_since_look = state->value_count = 0;
     if (!state->input.is_short) {
         lua_sethook(state->lua, look, LUA_MASKCOUNT, INSTRUCTIONS_PER_LOOK);
+        state->is_running = 1;
         call_protected(state, RUN);
+        state->is_running = 0;
         lua_sethook(state->lua, NULL, 0, 0);
     }
     int is_short = state->input.is_short || state->output.is_short || state->is_out_of_memory;

@@ -7,6 +7,8 @@
 static const size_t BUFFER_BYTES_MAX = (size_t)64 << 20;
 // Arrays in arrays of a reply; what one node tells another has such a limit too.
 static const int DEPTH_MAX = 32;
+// Values in a reply. A small table that contains itself would otherwise make billions.
+static const size_t VALUES_MAX = 1 << 21;
 
 void buffer_append(buffer *buffer, const void *bytes, size_t count) {
     if (count > buffer->capacity - buffer->count) {
@@ -221,6 +223,11 @@ static void write_table(lua_State *lua, buffer *output, int depth) {
 void write_reply(lua_State *lua, int depth) {
     static const char too_deep[] = "ERR reached lua stack limit";
     buffer *output = &state_of(lua)->output;
+    if (++state_of(lua)->value_count > VALUES_MAX) output->is_short = 1;
+    if (output->is_short) {
+        lua_pop(lua, 1);
+        return;
+    }
     if (depth > DEPTH_MAX) {
         write_error(output, too_deep, sizeof too_deep - 1);
         lua_pop(lua, 1);

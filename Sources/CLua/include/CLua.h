@@ -21,7 +21,7 @@ typedef struct {
     void *context;
     // Runs a command. The reply goes to `tribe_lua_answer`.
     void (*call)(void *context, const tribe_lua_word *words, size_t count);
-    // Asked every few thousand instructions. Not 0: the script has to end.
+    // Asked again and again while a script runs. Not 0: the script has to end.
     int (*interrupt)(void *context);
     // Writes 40 hexadecimal digits.
     void (*sha1)(void *context, tribe_lua_word text, uint8_t *digits);
