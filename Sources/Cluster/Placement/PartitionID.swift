@@ -30,9 +30,13 @@ package struct PartitionID: Hashable, Comparable, Sendable {
     package static var all: some Sequence<PartitionID> { (0..<UInt16(count)).lazy.map(PartitionID.init(rawValue:)) }
 
     /// The partition of `key`: `XXH3(key, seed) % 1024`, where a non-empty `{tag}` in the key stands for the whole of
-    /// it, so that keys which share a tag live together.
+    /// it, so that keys which share a tag live together. In databases other than 0 the name counts, or the group.
     package init(of key: Span<UInt8>, seed: PlacementSeed) {
-        self.init(placementHash: XXH3.hash(Self.hashTag(of: key), seed: seed.rawValue))
+        if let group = DatabaseID(of: key).partition {
+            self = group
+        } else {
+            self.init(placementHash: XXH3.hash(Self.hashTag(of: DatabaseID.name(of: key)), seed: seed.rawValue))
+        }
     }
 
     /// The partition of keys whose hash tag has this hash.

@@ -1,3 +1,4 @@
+import Cluster
 import Reactor
 import Services
 
@@ -13,8 +14,8 @@ final class LoopParts {
     let registry = LoopRegistry()
     /// Nil: this node has no replicas.
     let replicas: ReplicaHost?
-    /// Nil: nobody has asked for them.
-    var partitionSizes: PartitionSizes?
+    /// Of the databases that RANDOMKEY was called in.
+    var partitionSizes: [DatabaseID: PartitionSizes] = [:]
     /// On the first loop: the node's part in the cluster.
     private var firstCluster: NodeCluster?
     private var hostNames: HostNames { didSet { publishHostNames() } }

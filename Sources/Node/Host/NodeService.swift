@@ -105,7 +105,7 @@ struct ServiceStart: Sendable {
 struct NodeServices: Sendable {
     static let types: [any NodeService.Type] = [
         CacheService.self, JobService.self, WorkerService.self, BreakerService.self, MetricsService.self,
-        AlertService.self,
+        AlertService.self, ScriptService.self,
     ]
 
     let all: [any NodeService]

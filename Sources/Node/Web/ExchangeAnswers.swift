@@ -1,3 +1,4 @@
+import Cluster
 import Reactor
 import Services
 
@@ -11,6 +12,7 @@ extension HTTPExchange {
         let raw = head.path.extracting(match.parameters[0])
         guard raw.contains(UInt8(ascii: "%")) else {
             guard raw.count <= Self.keyMax else { return refuseKey(length: raw.count) }
+            guard !DatabaseID.isReserved(raw) else { return refuseReservedKey() }
             return body(raw)
         }
         var decoded: [UInt8] = []
@@ -21,7 +23,13 @@ extension HTTPExchange {
             return nil
         }
         guard decoded.count <= Self.keyMax else { return refuseKey(length: decoded.count) }
+        guard !DatabaseID.isReserved(decoded.span) else { return refuseReservedKey() }
         return body(decoded.span)
+    }
+
+    private func refuseReservedKey<Result>() -> Result? {
+        respond(.invalidKey, "The first 8 bytes of this key are reserved for databases.")
+        return nil
     }
 
     /// Whether the path has a key, and it is so.

@@ -83,6 +83,10 @@ package final class LuaState {
 private final class LuaCallbacks {
     private unowned let host: any LuaHost
     var state: OpaquePointer?
+    /// Reused from call to call, unless they have grown beyond `bufferKeptMax`.
+    private var words = ArgumentList()
+    private var answer: [UInt8] = []
+    private static let bufferKeptMax = 64 << 10
 
     init(_ host: any LuaHost) { self.host = host }
 
@@ -110,15 +114,19 @@ private final class LuaCallbacks {
     }
 
     private func call(_ found: UnsafeBufferPointer<tribe_lua_word>) {
-        var words = ArgumentList()
+        var (words, answer) = (ArgumentList(), [UInt8]())
+        swap(&words, &self.words)
+        swap(&answer, &self.answer)
+        words.removeAll()
+        answer.removeAll(keepingCapacity: true)
         for index in 0..<found.count {
             let (start, count) = unsafe (found[index].start!, found[index].count)
             let bytes = unsafe Span(_unsafeStart: start, count: count)
             words.append(bytes)
         }
-        var answer: [UInt8] = []
         LuaValueCodec.append(host.call(words.arguments), to: &answer)
         unsafe answer.span.withWord { unsafe tribe_lua_answer(state, $0) }
+        if words.footprint + answer.capacity <= Self.bufferKeptMax { (self.words, self.answer) = (words, answer) }
     }
 }
 

@@ -86,6 +86,13 @@ package struct ArgumentList: Sendable {
         blobs.append(blob)
     }
 
+    /// Appends a word of another command; a blob is kept by reference.
+    package mutating func append(word index: Int, of arguments: Arguments) {
+        if let blob = arguments.blob(index) { append(blob) } else { append(arguments[index]) }
+    }
+
+    package mutating func append(bytes word: [UInt8]) { append(word.span) }
+
     /// Forgets the words; their memory serves the next.
     package mutating func removeAll() {
         bytes.removeAll(keepingCapacity: true)

@@ -3,10 +3,18 @@ package import Reactor
 
 /// A key with what the table needs of it, made once per request.
 package struct CacheKey: ~Escapable {
+    /// Of a name. The prefix of its database comes on top.
     package static let lengthMax = 32 << 10
+    package static var storedLengthMax: Int { lengthMax + DatabaseID.prefixBytes }
+
+    @inline(__always)
+    package static func fits(_ key: Span<UInt8>) -> Bool {
+        key.count <= lengthMax || DatabaseID.name(of: key).count <= lengthMax
+    }
 
     package let bytes: Span<UInt8>
     package let partition: PartitionID
+    let database: DatabaseID
     /// Under the secret of the table: nobody outside can make two keys share it.
     let hash: UInt64
     /// XXH3 of the hash tag, or of the whole key if it has none, under `seed`.
@@ -14,23 +22,27 @@ package struct CacheKey: ~Escapable {
     private let hasTag: Bool
     private let seed: UInt64
 
-    /// `bytes`: 0 to `lengthMax`, which the gateway has checked. `seed`: the cluster's, for placement.
+    /// `bytes`: a key that `fits`, which the gateway has checked. `seed`: the cluster's, for placement.
     @_lifetime(copy bytes)
     package init(_ bytes: Span<UInt8>, seed: UInt64, secret: HashSecret) {
-        precondition(bytes.count <= Self.lengthMax, "a key of \(bytes.count) bytes")
+        precondition(bytes.count <= Self.storedLengthMax, "a key of \(bytes.count) bytes")
         self.bytes = bytes
         self.seed = seed
-        let tag = PartitionID.hashTag(of: bytes)
+        database = DatabaseID(of: bytes)
+        let tag = PartitionID.hashTag(of: DatabaseID.name(of: bytes))
         hasTag = tag.count != bytes.count
         placementHash = XXH3.hash(tag, seed: seed)
-        partition = PartitionID(placementHash: placementHash)
+        partition = database.partition ?? PartitionID(placementHash: placementHash)
         hash = secret.hash(bytes)
     }
 
-    /// XXH3 of the key under the cluster's seed, the same on every node: for digests and changes. Never zero, which
-    /// stands for all keys of a partition (`ReplicaEntry.clear`).
+    /// XXH3 of the key under the cluster's seed, the same on every node: for digests and changes.
     @inline(__always)
-    var sharedHash: UInt64 { max(hasTag ? XXH3.hash(bytes, seed: seed) : placementHash, 1) }
+    var sharedHash: UInt64 { Self.unreserved(hasTag ? XXH3.hash(bytes, seed: seed) : placementHash) }
+
+    /// The lowest hashes stand for all keys of a partition (`ReplicaEntry.clear`) or of a database in it.
+    @inline(__always)
+    static func unreserved(_ hash: UInt64) -> UInt64 { hash < DatabaseID.flushHashEnd ? 1 : hash }
 
     /// What the partition's index sorts by.
     @inline(__always)

@@ -12,6 +12,22 @@ struct CachePartition: ~Copyable {
     var latestGone: UInt64 = 0
     /// Marks of entries that ended, which are in the digest too: only a replicated table has any.
     var marks = 0
+    /// Entries by database, except that the first number is the sum of the others. Empty while only database 0 is used.
+    private var tallies: [Int32] = []
+
+    init(latestGone: UInt64 = 0) { self.latestGone = latestGone }
+
+    func entries(of database: DatabaseID) -> Int {
+        let tally = tallies.isEmpty ? 0 : Int(tallies[database.index])
+        return database == .zero ? index.count - tally : tally
+    }
+
+    /// Counts an entry that is added to (1) or removed from (-1) a database other than 0.
+    mutating func tally(_ database: DatabaseID, _ change: Int) {
+        if tallies.isEmpty { tallies = Array(repeating: 0, count: DatabaseID.count) }
+        tallies[database.index] += Int32(change)
+        tallies[0] += Int32(change)
+    }
 
     /// An entry that expires at `new` takes the place of one that did at `old`; 0: never, or none.
     @inline(__always)

@@ -9,39 +9,52 @@ extension CacheShard {
     private static let stepEntries = 512
     /// Partitions of which a step of a removal may find nothing to remove.
     private static let stepPartitions = 256
+    /// Passing over so many entries counts as one such partition.
+    private static let entriesPerVisit = 16
 
     /// Removes every entry that is there now and calls `completion`, on this loop, when their memory is free. From this
     /// call on nobody sees them, nor can bring them back by changing one. Entries written meanwhile stay.
-    package func removeAll(completion: @escaping @Sendable () -> Void) {
-        voidLeases(prefix: [])
+    ///
+    /// - Parameter database: nil for all of them.
+    package func removeAll(of database: DatabaseID? = nil, completion: @escaping @Sendable () -> Void) {
+        // Only database 0 has refresh leases.
+        if database ?? .zero == .zero { voidLeases(prefix: []) }
         let version = stamp()
-        box.contents.table.voidAll(before: version)
-        clear(before: version, partition: loop.index, from: .start, completion: completion)
+        box.contents.table.voidAll(of: database, before: version)
+        clear(database, before: version, partition: loop.index, from: .start, completion: completion)
     }
 
     /// Removes all that a partition holds, which no copy may bring back, and says how many entries that were. Its
-    /// caller sees to it that others are told.
-    package func clear(_ partition: PartitionID) -> Int {
-        voidLeases(of: partition)
+    /// caller sees to it that others are told. With `database` the others stay, but still count.
+    package func clear(_ partition: PartitionID, of database: DatabaseID? = nil) -> Int {
+        if database ?? .zero == .zero { voidLeases(of: partition) }
         let count = box.contents.table.entries(in: partition)
-        _ = box.contents.table.clear(partition, before: stamp(), visits: .max)
+        _ = box.contents.table.clear(partition, of: database, before: stamp(), visits: .max)
         return count
     }
 
     /// Goes on with a removal, partition by partition.
     private func clear(
-        before version: Version, partition: Int, from cursor: ScanCursor, completion: @escaping @Sendable () -> Void
+        _ database: DatabaseID?, before version: Version, partition: Int, from cursor: ScanCursor,
+        completion: @escaping @Sendable () -> Void
     ) {
         var (partition, cursor, partitionsLeft) = (partition, cursor, Self.stepPartitions)
         let enough = box.contents.table.entries - Self.stepEntries
         while partition < PartitionID.count {
             guard partitionsLeft > 0, box.contents.table.entries > enough else {
                 let (partition, cursor) = (partition, cursor)
-                return goOn { $0.clear(before: version, partition: partition, from: cursor, completion: completion) }
+                return goOn {
+                    $0.clear(database, before: version, partition: partition, from: cursor, completion: completion)
+                }
             }
             partitionsLeft -= 1
             let id = PartitionID(rawValue: UInt16(partition))
-            let next = box.contents.table.clear(id, before: version, from: cursor, visits: Self.stepEntries)
+            let next = box.contents.table.clear(
+                id, of: database, before: version, from: cursor, visits: Self.stepEntries)
+            // Entries of other databases take time to pass over, though nothing is removed.
+            if database != nil {
+                partitionsLeft -= min(box.contents.table.collected.count, Self.stepEntries) / Self.entriesPerVisit
+            }
             settleUpkeep()
             if next == nil { partition += partitionStride }
             cursor = next ?? .start
@@ -49,8 +62,8 @@ extension CacheShard {
         completion()
     }
 
-    /// Removes every entry whose key begins with `prefix` and calls `completion`, on this loop. One that is written
-    /// meanwhile may go or stay.
+    /// Removes every entry of database 0 whose key begins with `prefix` and calls `completion`, on this loop. One that
+    /// is written meanwhile may go or stay.
     package func removeAll(prefix: [UInt8], completion: @escaping @Sendable () -> Void) {
         voidLeases(prefix: prefix)
         remove(prefix: prefix, from: .start, completion: completion)

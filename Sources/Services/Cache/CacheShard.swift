@@ -93,24 +93,32 @@ extension CacheShard {
 
     /// Shows entries in the order of a scan; see `CacheTable.scan`.
     package func scan(
-        from cursor: ScanCursor, limits: ScanLimits, _ show: (borrowing CacheEntry) -> Void
+        from cursor: ScanCursor, of database: DatabaseID = .zero, limits: ScanLimits,
+        _ show: (borrowing CacheEntry) -> Void
     ) -> ScanCursor? {
-        box.contents.scan(from: cursor, limits: limits, now: loop.now, show)
+        box.contents.scan(from: cursor, of: database, limits: limits, now: loop.now, show)
     }
 
-    /// A key drawn at random, without a trace; see `CacheTable.sample`. Nil: none was found, which may be bad luck if
+    /// A name drawn at random, without a trace; see `CacheTable.sample`. Nil: none was found, which may be bad luck if
     /// most entries have expired.
-    package func randomKey(using generator: inout some RandomNumberGenerator) -> [UInt8]? {
+    package func randomKey(in database: DatabaseID = .zero, using generator: inout some RandomNumberGenerator)
+        -> [UInt8]?
+    {
         var key: [UInt8]?
-        _ = box.contents.sample(now: loop.now, using: &generator) { key = [UInt8](span: $0.key) }
+        _ = box.contents.sample(in: database, now: loop.now, using: &generator) {
+            key = [UInt8](span: DatabaseID.name(of: $0.key))
+        }
         return key
     }
 
-    /// How long (ms) entries that expire have left, on average; see `CacheTable.meanTimeLeft`.
-    package var meanTimeLeft: UInt64 {
+    package func statistics(of database: DatabaseID) -> DatabaseStatistics {
         var generator = SystemRandomNumberGenerator()
-        return box.contents.table.meanTimeLeft(now: loop.now, using: &generator)
+        let state = box.contents.table.databases[database.index]
+        let timeLeft = box.contents.table.meanTimeLeft(of: database, now: loop.now, using: &generator)
+        return DatabaseStatistics(entries: state.entries, expiring: state.expiring, meanTimeLeft: timeLeft)
     }
+
+    package func entries(of database: DatabaseID) -> Int { box.contents.table.entries(of: database) }
 }
 
 // MARK: - Writing

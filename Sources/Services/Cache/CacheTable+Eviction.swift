@@ -27,7 +27,7 @@ extension CacheTable {
         guard !hasReservedRoom else { return false }
         let isOwn = account.used + blobBytes + pageCost(for: sizeClass) > account.budget
         var units = isOwn ? Self.roomUnits : Self.wantedUnits
-        while units > 0, account.mustShed(held: use.total, extra: blobBytes + pageCost(for: sizeClass)) {
+        while units > 0, mustShed(extra: blobBytes + pageCost(for: sizeClass)) {
             let spent = shed(units: units, now: now)
             guard spent > 0 else { break }
             units -= spent
@@ -58,7 +58,7 @@ extension CacheTable {
     /// Evicts one entry. Returns how many it looked at. Those of other nodes' partitions go round without end: after
     /// `units` of them it gives up.
     private mutating func evict(units: Int, now: UInt64) -> Int {
-        guard queues.count > foreignCount else { return 0 }
+        guard queues.evictableCount > foreignCount else { return 0 }
         var (kept, foreign) = (0, 0)
         while foreign < units {
             switch evictNext(now: now, mustGo: kept + 1 >= Self.visitsMax) {
@@ -74,10 +74,10 @@ extension CacheTable {
     /// is room or not: a copy elsewhere is short of it (Cache rule 22). It looks at so many each. Returns how many
     /// went.
     mutating func evict(upTo count: Int, of wanted: Set<PartitionID>, now: UInt64) -> Int {
-        guard queues.count > foreignCount, policy == .evict else { return 0 }
+        guard queues.evictableCount > foreignCount, policy == .evict else { return 0 }
         var gone = 0
         var visits = 0
-        while gone < count, visits < count * Self.visitsMax, queues.count > 0 {
+        while gone < count, visits < count * Self.visitsMax, queues.evictableCount > 0 {
             visits += 1
             if evictNext(now: now, mustGo: false, of: wanted) == .gone { gone += 1 }
         }
@@ -130,7 +130,7 @@ extension CacheTable {
     }
 
     private mutating func leaveGhost(of key: borrowing CacheKey) {
-        ghosts.fit(queues.count)
+        ghosts.fit(queues.evictableCount)
         ghosts.insert(key.hash)
         settleGhosts()
     }

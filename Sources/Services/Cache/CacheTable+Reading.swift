@@ -1,4 +1,4 @@
-import Cluster
+package import Cluster
 
 extension CacheTable {
     /// The entry with this key, fresh, or stale if that is allowed. Counts as an access, and as a hit or a miss unless
@@ -56,36 +56,37 @@ extension CacheTable {
         _ record: CacheRecord, allowStale: Bool, now: UInt64, tags: borrowing Tags
     ) -> Bool {
         guard allowStale ? !record.isGone(now) : !record.isExpired(now) else { return false }
-        return !record.isInvalid(tags) && record.version >= clearedAt
+        return !record.isInvalid(tags) && !isVoid(record)
     }
 
     /// Shows entries from `cursor` on, in the order of their partitions and hashes, and says where to go on; nil: that
     /// was all. An entry that is there from the first step of a scan to its last is shown exactly once, whatever else
     /// happens in between. Keys of one hash are shown together, so a step may exceed its limits by a few.
     package mutating func scan<Tags: TagLookup & ~Copyable>(
-        from cursor: ScanCursor, _ scope: ScanScope = .all, limits: ScanLimits, allowStale: Bool = false,
-        now: UInt64, tags: borrowing Tags, _ show: (borrowing CacheEntry) -> Void
+        from cursor: ScanCursor, _ scope: ScanScope = .all, of database: DatabaseID = .zero, limits: ScanLimits,
+        allowStale: Bool = false, now: UInt64, tags: borrowing Tags, _ show: (borrowing CacheEntry) -> Void
     ) -> ScanCursor? {
         var visits = limits.visits
         var shown = 0
-        var next = step(from: cursor, scope, entriesMax: limits.entries, visits: &visits)
+        var next = step(from: cursor, scope, of: database, entriesMax: limits.entries, visits: &visits)
         while true {
             for ref in collected {
                 let record = arena.record(ref)
                 guard isShown(record, allowStale: allowStale, now: now, tags: tags) else { continue }
+                guard record.database == database else { continue }
                 guard scope.bucket == nil || keyHash(record) >> 56 == UInt64(scope.bucket ?? 0) else { continue }
                 show(CacheEntry(record, isStale: record.isExpired(now)))
                 shown += 1
             }
             guard let from = next, visits > 0, shown < limits.entries else { return next }
-            next = step(from: from, scope, entriesMax: limits.entries - shown, visits: &visits)
+            next = step(from: from, scope, of: database, entriesMax: limits.entries - shown, visits: &visits)
         }
     }
 
     /// Collects refs from the first partition of the scope, at or behind the cursor, that has any. An empty partition
-    /// is a visit.
+    /// is a visit. Partitions without entries of `database` are skipped.
     mutating func step(
-        from cursor: ScanCursor, _ scope: ScanScope, entriesMax: Int, visits: inout Int
+        from cursor: ScanCursor, _ scope: ScanScope, of database: DatabaseID? = nil, entriesMax: Int, visits: inout Int
     ) -> ScanCursor? {
         collected.removeAll(keepingCapacity: true)
         let first = max(cursor.partition, scope.first)
@@ -98,6 +99,10 @@ extension CacheTable {
             }
             guard visits > 0 else { return ScanCursor(partition: id, hash: UInt32(hash)) }
             visits -= 1
+            if let database, partitions[place].entries(of: database) == 0 {
+                place += 1
+                continue
+            }
             let next = partitions[place].index.collect(
                 from: hash, into: &collected, entriesMax: entriesMax, visits: &visits)
             if next < PartitionIndex.hashEnd { return ScanCursor(partition: id, hash: UInt32(next)) }

@@ -1,3 +1,4 @@
+import Cluster
 package import Reactor
 
 /// What entries may cost that are yet to be stored, at most: added up before the first is.
@@ -39,8 +40,19 @@ extension CacheTable {
     /// there is no room for all of them.
     mutating func reserveRoom(forPairsOf words: Arguments, now: UInt64) throws(CacheFault) -> Int {
         let need = try roomNeed(forPairsOf: words)
+        try checkRoomToKeep(keptGrowth(forPairsOf: words))
         if account.reserveRoom(need, most: nil) { return need }
         return try shedForRoom(forPairsOf: words, now: now)
+    }
+
+    private func keptGrowth(forPairsOf words: Arguments) -> Int {
+        var growth = 0
+        for index in stride(from: 1, to: words.count, by: 2) where DatabaseID(of: words[index]).isGroup {
+            let length = words[index + 1].count
+            let shape = RecordShape(keyLength: words[index].count, valueLength: length, metadata: CacheMetadata())
+            growth += max(0, keptGrowth(shape, valueLength: length, over: locate(key(words[index]))))
+        }
+        return growth
     }
 
     private func roomNeed(forPairsOf words: Arguments) throws(CacheFault) -> Int {
@@ -76,7 +88,7 @@ extension CacheTable {
     private mutating func shedForRoom(forPairsOf words: Arguments, now: UInt64) throws(CacheFault) -> Int {
         var units = Self.roomUnits * (words.count / 2)
         var need = exactNeed(forPairsOf: words)
-        while units > 0, account.mustShed(held: use.total, extra: need) {
+        while units > 0, mustShed(extra: need) {
             let spent = shed(units: units, now: now)
             guard spent > 0 else { break }
             units -= spent

@@ -17,16 +17,16 @@ extension CacheTable {
     ///
     /// - Parameter partition: to be drawn from; nil: any.
     package mutating func sample<Tags: TagLookup & ~Copyable>(
-        of partition: PartitionID? = nil, now: UInt64, tags: borrowing Tags,
+        of partition: PartitionID? = nil, in database: DatabaseID = .zero, now: UInt64, tags: borrowing Tags,
         using generator: inout some RandomNumberGenerator,
         _ show: (borrowing CacheEntry) -> Void
     ) -> Bool {
-        for _ in 0..<Self.samplesMax where queues.count > 0 {
-            let place = partition.map { partitions.place(of: $0) } ?? drawPartition(using: &generator)
+        for _ in 0..<Self.samplesMax where entries(of: database) > 0 {
+            let place = partition.map { partitions.place(of: $0) } ?? drawPartition(of: database, using: &generator)
             collectSample(at: place, using: &generator)
             var shown: [UInt32] = []
             for ref in collected where isShown(arena.record(ref), allowStale: false, now: now, tags: tags) {
-                shown.append(ref)
+                if arena.record(ref).database == database { shown.append(ref) }
             }
             guard let ref = shown.randomElement(using: &generator) else { continue }
             show(CacheEntry(arena.record(ref), isStale: false))
@@ -36,29 +36,31 @@ extension CacheTable {
     }
 
     /// How long (ms) entries that expire have left, on average of some hundred; 0: there are none.
-    package mutating func meanTimeLeft(now: UInt64, using generator: inout some RandomNumberGenerator) -> UInt64 {
-        guard partitions.count > 0 else { return 0 }
+    package mutating func meanTimeLeft(
+        of database: DatabaseID, now: UInt64, using generator: inout some RandomNumberGenerator
+    ) -> UInt64 {
+        guard databases[database.index].expiring > 0 else { return 0 }
         let first = Int.random(in: 0..<partitions.count, using: &generator)
         var (sum, count, samples) = (UInt64(0), UInt64(0), 0)
         for step in 0..<partitions.count where samples < Self.samplesMax {
             let place = (first + step) % partitions.count
-            guard partitions[place].deadlines > 0 else { continue }
+            guard partitions[place].deadlines > 0, partitions[place].entries(of: database) > 0 else { continue }
             samples += 1
             collectSample(at: place, using: &generator)
             for ref in collected {
                 let deadline = arena.record(ref).expiresAt
-                guard deadline > now else { continue }
+                guard deadline > now, arena.record(ref).database == database else { continue }
                 (sum, count) = (sum + deadline - now, count + 1)
             }
         }
         return count == 0 ? 0 : sum / count
     }
 
-    private func drawPartition(using generator: inout some RandomNumberGenerator) -> Int {
-        var rest = Int.random(in: 0..<queues.count, using: &generator)
+    private func drawPartition(of database: DatabaseID, using generator: inout some RandomNumberGenerator) -> Int {
+        var rest = Int.random(in: 0..<entries(of: database), using: &generator)
         var place = 0
-        while rest >= partitions[place].index.count {
-            rest -= partitions[place].index.count
+        while rest >= partitions[place].entries(of: database) {
+            rest -= partitions[place].entries(of: database)
             place += 1
         }
         return place

@@ -14,6 +14,7 @@ extension CacheTable {
             blobBytes = bytes.count + Blob.overhead
         }
         guard hasReservedRoom || fits(shape, value) else { throw .tooLarge }
+        if key.database.isGroup { try checkRoomToKeep(keptGrowth(shape, valueLength: value.count, over: ref)) }
         var ref = ref
         let isInPlace = ref != 0 && arena.sizeClass(of: ref) == sizeClass
         if try makeRoom(for: isInPlace ? nil : sizeClass, blobBytes: blobBytes, now: now) {
@@ -73,6 +74,7 @@ extension CacheTable {
         guard let ref = arena.allocate(sizeClass) else { throw .full }
         settlePages()
         fill(ref, key, value, metadata, shape, version, flags: .live)
+        arena.record(ref).flags.isKept = key.database.isGroup
         let keyHash = key.sharedHash
         let place = partitions.place(of: key.partition)
         let hash = key.indexHash
@@ -84,6 +86,8 @@ extension CacheTable {
         }
         if isReplicated { enlist(ref, keyHash, at: place) }
         queues.append(ref, isMain: ghosts.take(key.hash) || !isOwn(place), bytes: footprint(ref), arena)
+        tally(arena.record(ref), 1, at: place)
+        settleKept()
         log(put: keyHash, version, key.partition)
     }
 
@@ -101,6 +105,7 @@ extension CacheTable {
         }
         fill(ref, key, value, metadata, shape, version, flags: record.flags)
         queues.resize(ref, growth: footprint(ref) - before, arena)
+        settleKept()
     }
 
     /// Into a new block, which takes the old one's place everywhere.
@@ -174,6 +179,9 @@ extension CacheTable {
             partition.digest.replace(keyHash, record.version, with: version)
             partition.noteDeadline(deadlines.expiresAt, instead: record.expiresAt)
         }
+        if (deadlines.expiresAt == 0) != (record.expiresAt == 0) {
+            databases[key.database.index].expiring += deadlines.expiresAt == 0 ? -1 : 1
+        }
         record.version = version
         record.expiresAt = deadlines.expiresAt
         log(put: keyHash, version, key.partition)
@@ -187,6 +195,6 @@ extension CacheTable {
 
     /// The same on every node, for digests and changes.
     func keyHash(_ record: CacheRecord) -> UInt64 {
-        max(XXH3.hash(record.key, seed: settings.seed), 1)
+        CacheKey.unreserved(XXH3.hash(record.key, seed: settings.seed))
     }
 }

@@ -42,7 +42,12 @@ extension CacheTable {
     }
 
     /// Voids every entry that was written before `version`; `clear` gives their memory back, partition by partition.
-    package mutating func voidAll(before version: Version) {
+    ///
+    /// - Parameter database: nil for all of them.
+    package mutating func voidAll(of database: DatabaseID? = nil, before version: Version) {
+        for index in databases.indices where database == nil || database?.index == index {
+            databases[index].clearedAt = max(databases[index].clearedAt, version)
+        }
         clearedAt = max(clearedAt, version)
     }
 
@@ -50,10 +55,15 @@ extension CacheTable {
     /// on; nil: that was all. Entries written meanwhile are newer and stay. A replicated partition is cleared at once,
     /// and remembers that.
     package mutating func clear(
-        _ partition: PartitionID, before version: Version, from cursor: ScanCursor = .start, visits: Int
+        _ partition: PartitionID, of database: DatabaseID? = nil, before version: Version,
+        from cursor: ScanCursor = .start, visits: Int
     ) -> ScanCursor? {
         let place = partitions.place(of: partition)
         guard isOwn(place) else { return nil }
+        if isReplicated, let database {
+            flush(database, in: partition, version: version)
+            return nil
+        }
         guard !isReplicated else {
             changes.append(
                 CacheChange(
@@ -64,8 +74,9 @@ extension CacheTable {
         }
         var left = visits
         let scope = ScanScope.partitions(first: partition, last: partition)
-        let next = step(from: cursor, scope, entriesMax: visits, visits: &left)
+        let next = step(from: cursor, scope, of: database, entriesMax: visits, visits: &left)
         for ref in collected where arena.record(ref).version < version {
+            guard database == nil || arena.record(ref).database == database else { continue }
             drop(ref, key(arena.record(ref).key), .deleted, version)
         }
         return next
@@ -85,7 +96,7 @@ extension CacheTable {
         settleGhosts()
         account.forgetWanted(now: now)
         var units = Self.upkeepUnits
-        while units > 0, account.mustShed(held: use.total, extra: 0) {
+        while units > 0, mustShed(extra: 0) {
             let spent = shed(units: units, now: now)
             guard spent > 0 else { break }
             units -= spent

@@ -57,21 +57,29 @@ extension CacheShard {
 
     package func entries(in partition: PartitionID) -> Int { box.contents.table.entries(in: partition) }
 
-    /// A key of the partition drawn at random; see `CacheTable.sample`.
-    package func randomKey(of partition: PartitionID, using generator: inout some RandomNumberGenerator) -> [UInt8]? {
+    package func entries(of database: DatabaseID, in partition: PartitionID) -> Int {
+        box.contents.table.entries(of: database, in: partition)
+    }
+
+    /// A name in the partition drawn at random; see `CacheTable.sample`.
+    package func randomKey(
+        of partition: PartitionID, in database: DatabaseID = .zero, using generator: inout some RandomNumberGenerator
+    ) -> [UInt8]? {
         var key: [UInt8]?
-        _ = box.contents.sample(of: partition, now: loop.now, using: &generator) { key = [UInt8](span: $0.key) }
+        _ = box.contents.sample(of: partition, in: database, now: loop.now, using: &generator) {
+            key = [UInt8](span: DatabaseID.name(of: $0.key))
+        }
         return key
     }
 
-    /// Removes entries of the partition whose keys begin with `prefix`, from `hash` on.
+    /// Removes entries of database 0 in the partition whose keys begin with `prefix`, from `hash` on.
     package func remove(prefix: [UInt8], of partition: PartitionID, from hash: UInt32, limits: ScanLimits) -> WalkedPart
     {
         if hash == 0 { voidLeases(of: partition, prefix: prefix) }
         var (keys, count): ([[UInt8]], Int) = ([], 0)
         let next = walk(partition, from: hash, limits: limits) { entry, _ in
             count += 1
-            if entry.key.hasPrefix(prefix) { keys.append([UInt8](span: entry.key)) }
+            if entry.key.hasPrefix(prefix), DatabaseID(of: entry.key) == .zero { keys.append([UInt8](span: entry.key)) }
             return true
         }
         for key in keys { _ = remove(key.span) }

@@ -21,6 +21,7 @@ package import Reactor
 ///     CacheTable+Reserving    making room for several entries
 ///     CacheTable+Evacuation   moving records out of a page
 ///     CacheTable+Upkeep       expiry, clearing, maintenance
+///     CacheTable+Databases    counting, limiting and flushing by database
 ///     CacheTable+Copies       what a replicated table does besides
 package struct CacheTable: ~Copyable {
     package struct Settings: Sendable {
@@ -65,7 +66,7 @@ package struct CacheTable: ~Copyable {
     /// Where each partition of a replicated table has what copies need; none in any other.
     let copies: PartitionCopies
     let isReplicated: Bool
-    /// Entries of partitions that another node reigns over: not for this one to evict or expire.
+    /// Evictable entries of partitions that another node reigns over: not for this one to evict or expire.
     var foreignCount = 0
     /// Places of partitions that could not take in what a copy has to.
     var overfull: Set<Int> = []
@@ -81,8 +82,12 @@ package struct CacheTable: ~Copyable {
     var collected: [UInt32] = []
     /// Where in the page being evacuated the next record to move is looked for.
     var evacuationPlace = 0
-    /// Entries before this version are void: all was removed then, and what is left of them goes in steps.
+    /// By database number.
+    var databases = [DatabaseState](repeating: DatabaseState(), count: DatabaseID.count)
+    /// The latest `clearedAt` of any database, so that newer entries need only one comparison.
     var clearedAt = Version.zero
+    /// The bytes of `queues.kept` that the account knows about.
+    var keptReported = 0
     /// Where `expireSome` goes on.
     var expiryCursor = ScanCursor.start
     /// The place of the partition that `maintain` looks at next.
@@ -101,7 +106,7 @@ package struct CacheTable: ~Copyable {
     }
 
     deinit {
-        for queue in [queues.small, queues.main] where use.blobs > 0 {
+        for queue in [queues.small, queues.main, queues.kept] where use.blobs > 0 {
             var ref = queue.oldest
             while ref != 0 {
                 let record = arena.record(ref)
@@ -113,6 +118,7 @@ package struct CacheTable: ~Copyable {
         }
         account.charge(use.blobs - use.total)
         account.hold(-use.blobs)
+        account.keep(-keptReported)
     }
 
     package var statistics: CacheStatistics {
@@ -185,7 +191,7 @@ package struct CacheTable: ~Copyable {
             end(ref, key, .invalidated, record.version, isRead: isRead)
             return 0
         }
-        if record.version < clearedAt {
+        if isVoid(record) {
             end(ref, key, .deleted, clearedAt, isRead: isRead)
             return 0
         }
@@ -220,6 +226,7 @@ package struct CacheTable: ~Copyable {
     /// `drop` without a word about it.
     mutating func takeOut(_ ref: UInt32, _ hash: UInt32, _ keyHash: UInt64, _ place: Int) {
         let record = arena.record(ref)
+        tally(record, -1, at: place)
         changePartition(place) { partition in
             partition.digest.toggle(keyHash, record.version)
             partition.deadlines -= record.expiresAt == 0 ? 0 : 1
@@ -240,6 +247,7 @@ package struct CacheTable: ~Copyable {
         }
         arena.free(ref)
         settlePages()
+        settleKept()
     }
 
     /// Changes a partition, and charges what its tables have grown by.

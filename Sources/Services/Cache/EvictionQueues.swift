@@ -68,8 +68,12 @@ struct EvictionQueues {
 
     var small = RecordQueue()
     var main = RecordQueue()
+    /// Entries of groups, which are never evicted.
+    var kept = RecordQueue()
 
-    var count: Int { small.count + main.count }
+    var count: Int { evictableCount + kept.count }
+    var evictableCount: Int { small.count + main.count }
+    /// Of the entries that can be evicted.
     var bytes: Int { small.bytes + main.bytes }
 
     /// Whether the next to go is the oldest of the small queue.
@@ -81,7 +85,10 @@ struct EvictionQueues {
     mutating func append(_ ref: UInt32, isMain: Bool, bytes: Int, _ arena: borrowing CacheArena) {
         let record = arena.record(ref)
         record.flags.isMain = isMain
-        if isMain {
+        if record.flags.isKept {
+            kept.append(ref, arena)
+            kept.bytes += bytes
+        } else if isMain {
             main.append(ref, arena)
             main.bytes += bytes
         } else {
@@ -91,7 +98,10 @@ struct EvictionQueues {
     }
 
     mutating func remove(_ ref: UInt32, bytes: Int, _ arena: borrowing CacheArena) {
-        if arena.record(ref).flags.isMain {
+        if arena.record(ref).flags.isKept {
+            kept.remove(ref, arena)
+            kept.bytes -= bytes
+        } else if arena.record(ref).flags.isMain {
             main.remove(ref, arena)
             main.bytes -= bytes
         } else {
@@ -102,7 +112,9 @@ struct EvictionQueues {
 
     /// `new` is the same entry in another block, and `growth` bytes larger. Its flags are set.
     mutating func replace(_ ref: UInt32, with new: UInt32, growth: Int, _ arena: borrowing CacheArena) {
-        if arena.record(new).flags.isMain {
+        if arena.record(new).flags.isKept {
+            kept.replace(ref, with: new, arena)
+        } else if arena.record(new).flags.isMain {
             main.replace(ref, with: new, arena)
         } else {
             small.replace(ref, with: new, arena)
@@ -111,7 +123,9 @@ struct EvictionQueues {
     }
 
     mutating func resize(_ ref: UInt32, growth: Int, _ arena: borrowing CacheArena) {
-        if arena.record(ref).flags.isMain {
+        if arena.record(ref).flags.isKept {
+            kept.bytes += growth
+        } else if arena.record(ref).flags.isMain {
             main.bytes += growth
         } else {
             small.bytes += growth

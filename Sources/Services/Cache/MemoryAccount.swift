@@ -15,6 +15,8 @@ package final class MemoryAccount: MemoryBudget {
 
     /// What clients are still sending pushes entries out only up to this part of the budget.
     static let arrivingFraction = 4
+    /// Groups may keep this much of the budget, so that the rest can still work as a cache.
+    private static let keptPercentMax = 75
     /// An arrival that was refused is made room for up to this multiple of what it has: the rest of what it expects is
     /// a claim, and no entry goes for that.
     private static let wantedFactor = 8
@@ -24,6 +26,8 @@ package final class MemoryAccount: MemoryBudget {
     private let usedBytes = Atomic<Int>(0)
     /// The part of `usedBytes` that is in tables. The rest is bodies on their way in or out.
     private let heldBytes = Atomic<Int>(0)
+    /// The part of `heldBytes` that groups keep, which is never evicted.
+    private let keptBytes = Atomic<Int>(0)
     /// The part of `usedBytes` that clients are still sending.
     private let arrivingBytes = Atomic<Int>(0)
     /// The most that was refused of late; shards make room for it, so that a retry finds it.
@@ -151,6 +155,15 @@ package final class MemoryAccount: MemoryBudget {
         heldBytes.wrappingAdd(bytes, ordering: .relaxed)
     }
 
+    /// Groups keep so much more, or less.
+    func keep(_ bytes: Int) {
+        keptBytes.wrappingAdd(bytes, ordering: .relaxed)
+    }
+
+    package func hasRoomToKeep(_ growth: Int) -> Bool {
+        growth <= 0 || keptBytes.load(ordering: .relaxed) + growth <= budget / 100 * Self.keptPercentMax
+    }
+
     /// Whether `extra` more would exceed the budget, or take room that is kept for somebody.
     @inline(__always)
     func isShort(of extra: Int) -> Bool {
@@ -158,13 +171,14 @@ package final class MemoryAccount: MemoryBudget {
     }
 
     /// Whether a shard that holds `held` must make room before it takes `extra` more: the budget would be exceeded, and
-    /// either this shard has more than its share of what bodies leave, or the overdraft is used up too.
+    /// either this shard has more than its share of what bodies and groups leave, or the overdraft is used up too.
     func mustShed(held: Int, extra: Int) -> Bool {
         guard isShort(of: extra) else { return false }
         let used = used
         let wanted = wantedBytes.load(ordering: .relaxed)
         let bodies = used - heldBytes.load(ordering: .relaxed)
-        return (held + extra) * shards > budget - bodies - wanted || used + extra + wanted > limit
+        let shared = budget - bodies - wanted - keptBytes.load(ordering: .relaxed)
+        return (held + extra) * shards > shared || used + extra + wanted > limit
     }
 }
 

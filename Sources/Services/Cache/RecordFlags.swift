@@ -39,6 +39,12 @@ struct RecordFlags: BitwiseCopyable {
         set { set(1 << 12, newValue) }
     }
 
+    /// It belongs to a group, so it is in the queue that eviction never visits.
+    var isKept: Bool {
+        get { rawValue & 1 << 13 != 0 }
+        set { set(1 << 13, newValue) }
+    }
+
     /// There is more to it than header, key and value.
     @inline(__always)
     var isSpecial: Bool { rawValue & (1 << 11 | 1 << 12) != 0 }

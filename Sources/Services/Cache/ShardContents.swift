@@ -42,9 +42,10 @@ struct ShardContents: ~Copyable {
     }
 
     mutating func scan(
-        from cursor: ScanCursor, limits: ScanLimits, now: UInt64, _ show: (borrowing CacheEntry) -> Void
+        from cursor: ScanCursor, of database: DatabaseID, limits: ScanLimits, now: UInt64,
+        _ show: (borrowing CacheEntry) -> Void
     ) -> ScanCursor? {
-        table.scan(from: cursor, limits: limits, now: now, tags: tags, show)
+        table.scan(from: cursor, of: database, limits: limits, now: now, tags: tags, show)
     }
 
     mutating func walk(
@@ -55,10 +56,11 @@ struct ShardContents: ~Copyable {
     }
 
     mutating func sample(
-        of partition: PartitionID? = nil, now: UInt64, using generator: inout some RandomNumberGenerator,
+        of partition: PartitionID? = nil, in database: DatabaseID, now: UInt64,
+        using generator: inout some RandomNumberGenerator,
         _ show: (borrowing CacheEntry) -> Void
     ) -> Bool {
-        table.sample(of: partition, now: now, tags: tags, using: &generator, show)
+        table.sample(of: partition, in: database, now: now, tags: tags, using: &generator, show)
     }
 
     mutating func facts(of key: Span<UInt8>, now: UInt64) -> EntryFacts? {

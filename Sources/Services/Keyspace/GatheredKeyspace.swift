@@ -1,3 +1,4 @@
+import Cluster
 package import Reactor
 
 /// Copies of the entries of a few keys that live on several loops, and what commands did to them. The keys' partitions
@@ -23,6 +24,7 @@ package final class GatheredKeyspace: Keyspace {
     private let account: MemoryAccount
     private var slots: [[UInt8]: Slot] = [:]
     private var charged = 0
+    private var keptBytesAtStart = 0
     /// What was looked up so far.
     package private(set) var hits = 0
     package private(set) var misses = 0
@@ -33,6 +35,7 @@ package final class GatheredKeyspace: Keyspace {
         valueMax = cache.account.valueMax
         account = cache.account
         for (key, entry) in entries { slots[key] = Slot(entry: entry) }
+        keptBytesAtStart = keptBytes
     }
 
     deinit {
@@ -52,6 +55,17 @@ package final class GatheredKeyspace: Keyspace {
             }
         }
         return need.bytes(tables: tables)
+    }
+
+    /// Roughly how many bytes the changes add to groups, which cannot evict to make room.
+    package var keptGrowth: Int { keptBytes - keptBytesAtStart }
+
+    private var keptBytes: Int {
+        var bytes = 0
+        for (key, slot) in slots where DatabaseID(of: key.span).isGroup {
+            if let entry = slot.entry { bytes += CacheRecord.headerBytes + key.count + entry.length }
+        }
+        return bytes
     }
 
     /// Nothing is to be done to any key.
@@ -137,6 +151,10 @@ extension GatheredKeyspace {
     package func store(_ key: Span<UInt8>, _ entry: StoredEntry) throws(CacheFault) {
         if case .bytes(let bytes) = entry.value { try charge(bytes.count) }
         set(key, entry)
+    }
+
+    package func restore(_ key: Span<UInt8>, _ entry: StoredEntry?) {
+        if let entry { set(key, entry) } else { _ = remove(key) }
     }
 
     package func remove(_ key: Span<UInt8>) -> Bool {

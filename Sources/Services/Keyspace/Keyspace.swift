@@ -47,6 +47,9 @@ package protocol Keyspace: AnyObject {
     /// Stores the pairs of keys and plain values behind the name in `words`: all of them, or none if there is no room.
     func putPairs(of words: Arguments) throws(CacheFault)
 
+    /// Undoes a change: stores what `key` held a moment ago, even if memory is short. Nil removes the key.
+    func restore(_ key: Span<UInt8>, _ entry: StoredEntry?)
+
     /// Stores an entry with all that it has.
     func store(_ key: Span<UInt8>, _ entry: StoredEntry) throws(CacheFault)
 
@@ -151,6 +154,19 @@ package struct StoredEntry: Sendable {
         frequency = entry.frequency
     }
 
+    /// Reads what `encoded` returned.
+    package init(decoding bytes: Span<UInt8>) throws(WireFault) {
+        let parts = try EntryCodec.Parts(bytes)
+        value = .bytes([UInt8](span: parts.value))
+        kind = parts.kind
+        deadlines = parts.deadlines
+        contentType = [UInt8](span: parts.contentType)
+        contentEncoding = [UInt8](span: parts.contentEncoding)
+        tags = parts.tags
+        version = .zero
+        frequency = 0
+    }
+
     /// A plain value.
     init(_ value: Value, _ deadlines: Deadlines) {
         self.value = value
@@ -164,6 +180,15 @@ package struct StoredEntry: Sendable {
     }
 
     package var length: Int { value.length }
+
+    /// The value and its metadata, to be stored under a key on another node. Never empty.
+    package var encoded: [UInt8] {
+        var bytes: [UInt8] = []
+        withBytes { value in
+            withParts { _, metadata in bytes = EntryCodec.encode(key: Span(), value, metadata) }
+        }
+        return bytes
+    }
 
     package func withBytes(_ body: (Span<UInt8>) -> Void) { value.withBytes(body) }
 

@@ -127,6 +127,13 @@ package final class ShardKeyspace: Keyspace {
         }
     }
 
+    package func restore(_ key: Span<UInt8>, _ entry: StoredEntry?) {
+        withReservedRoom {
+            if let entry, (try? store(key, entry)) != nil { return }
+            _ = remove(key)
+        }
+    }
+
     package func remove(_ key: Span<UInt8>) -> Bool {
         let outcome = box.contents.remove(key, condition: .always, now: loop.now)
         if box.hasLeases { shard.assumeIsolated { $0.voidLease(of: key) } }

@@ -21,6 +21,9 @@ extension CacheTable {
         guard key.partition == partitions.id(at: place), key.sharedHash == entry.keyHash,
             isNewer(entry, bytes, at: place)
         else { return false }
+        // Comparisons see only hashes, not databases: without a mark of its own, a flushed key is offered for ever.
+        let flushed = flushedThrough(key.database, at: place)
+        guard entry.version > flushed else { return leaveMark(entry.keyHash, flushed, at: place) }
         shedForCopy(bytes.count, now: now)
         hasReservedRoom = true
         defer { hasReservedRoom = false }
@@ -54,7 +57,7 @@ extension CacheTable {
     /// that upkeep works off, and at worst the node gives up a copy (Cache rule 22).
     private mutating func shedForCopy(_ bytes: Int, now: UInt64) {
         var units = Self.wantedUnits
-        while units > 0, account.mustShed(held: use.total, extra: bytes) {
+        while units > 0, mustShed(extra: bytes) {
             let spent = shed(units: units, now: now)
             guard spent > 0 else { return }
             units -= spent

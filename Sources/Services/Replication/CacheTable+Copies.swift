@@ -28,7 +28,7 @@ extension CacheTable {
     mutating func setReign(at place: Int, isPrimary: Bool, leavesMarks: Bool) {
         precondition(isReplicated, "a reign over what is not replicated")
         if copies[place].isPrimary != isPrimary {
-            foreignCount += isPrimary ? -partitions[place].index.count : partitions[place].index.count
+            foreignCount += isPrimary ? -evictableEntries(at: place) : evictableEntries(at: place)
         }
         copies.change(place) {
             $0.isPrimary = isPrimary
@@ -51,13 +51,13 @@ extension CacheTable {
         _ = takeOut(keyHash, through: Version(time: .max, node: .max), at: place)
         changeCopy(place) { $0.byKeyHash.insert(PartitionCopy.indexHash(keyHash), ref) }
         removeMark(keyHash, at: place)
-        if !copies[place].isPrimary { foreignCount += 1 }
+        if !copies[place].isPrimary, !arena.record(ref).flags.isKept { foreignCount += 1 }
     }
 
     /// An entry is about to leave it.
     mutating func delist(_ ref: UInt32, _ keyHash: UInt64, at place: Int) {
         changeCopy(place) { $0.byKeyHash.remove(PartitionCopy.indexHash(keyHash), ref) }
-        if !copies[place].isPrimary { foreignCount -= 1 }
+        if !copies[place].isPrimary, !arena.record(ref).flags.isKept { foreignCount -= 1 }
     }
 
     /// A key was deleted that is not here: another copy may hold it. Where another key has its hash nothing is done, or
@@ -86,6 +86,7 @@ extension CacheTable {
     mutating func leaveMark(_ keyHash: UInt64, _ version: Version, at place: Int) -> Bool {
         guard version > copies[place].clearedThrough else { return false }
         if let known = copies[place].marks.version(of: keyHash), known >= version { return false }
+        if let database = DatabaseID(flushHash: keyHash) { takeOutAll(of: database, through: version, at: place) }
         // What is not taken out is newer.
         guard takeOut(keyHash, through: version, at: place) || ref(of: keyHash, at: place) == 0 else { return false }
         let old = changeCopy(place) { $0.marks.set(keyHash, version) }

@@ -84,7 +84,7 @@ enum EntryCodec {
             guard presence.isSubset(of: .all) else { throw .invalid }
             kind = try reader.word()
             let keyLength = Int(try reader.number(UInt16.self))
-            guard keyLength <= CacheKey.lengthMax else { throw .tooLong }
+            guard keyLength <= CacheKey.storedLengthMax else { throw .tooLong }
             deadlines = try Self.deadlines(&reader, presence)
             contentType =
                 presence.contains(.contentType)
@@ -94,6 +94,7 @@ enum EntryCodec {
                 ? try Self.text(&reader, max: CacheMetadata.contentEncodingMax) : Span()
             tags = presence.contains(.tags) ? try Self.tags(&reader) : []
             key = try reader.span(keyLength)
+            guard CacheKey.fits(key) else { throw .tooLong }
             guard reader.remaining <= UInt32.max else { throw .tooLong }
             value = try reader.span(reader.remaining)
         }

@@ -36,7 +36,7 @@ package struct PartitionStore: ReplicaStore {
     /// Whoever loads a value under a lease for this key has come too late. Who waits for it may ask the replica that is
     /// applying this.
     private func endLease(_ entry: ReplicaEntry) {
-        if case .clear = entry.content {
+        if entry.keyHash == CacheTable.clearedHash || entry.keyHash == DatabaseID.zero.flushHash {
             return shard.assumeIsolated { $0.voidLeases(of: partition, answersLater: true) }
         }
         guard case .put(let bytes) = entry.content, let parts = try? EntryCodec.Parts(bytes.span) else { return }

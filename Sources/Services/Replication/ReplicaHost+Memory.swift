@@ -41,7 +41,9 @@ extension ReplicaHost {
         let counts = replicas.indices.map { shard.store(of: partition(at: $0)).entryCount }
         var excess = counts.reduce(0, +) * (pressure - 100) / pressure / 2
         let copies = replicas.indices.filter { counts[$0] > 0 && !ask($0) { $0.isPrimary } }
-        for place in copies.sorted(by: { counts[$0] > counts[$1] }) {
+        // Groups go last: their keys cannot be loaded again.
+        let ranks = replicas.indices.map { partition(at: $0).group == nil ? counts[$0] : 0 }
+        for place in copies.sorted(by: { ranks[$0] > ranks[$1] }) {
             step(place) { $0.surrender(&$1, at: $2) }
             excess -= counts[place]
             if excess <= 0 { return }

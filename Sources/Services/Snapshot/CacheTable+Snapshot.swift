@@ -80,8 +80,9 @@ extension CacheTable {
             return .expired
         }
         if isReplicated {
+            let flushed = flushedThrough(key.database, at: place)
             let mark = copies[place].marks.version(of: key.sharedHash) ?? .zero
-            guard version > max(mark, copies[place].clearedThrough) else { return .outdone }
+            guard version > max(mark, flushed, copies[place].clearedThrough) else { return .outdone }
         }
         let ref = locate(key)
         guard ref == 0 || arena.record(ref).version < version else { return .outdone }

@@ -80,7 +80,7 @@ import Testing
         #expect(Self.fault([0, 0, 2, 0, 1]) == .truncated)
         #expect(Self.fault([32, 0, 0, 0]) == .invalid)
         #expect(Self.fault([0, 9, 0, 0]) == .invalid)
-        #expect(Self.fault([0, 0, 1, 128]) == .tooLong)
+        #expect(Self.fault([0, 0, 9, 128]) == .tooLong)
         #expect(Self.fault([1, 0, 0, 0] + zeros) == .invalid)
         #expect(Self.fault([1, 0, 0, 0] + [UInt8](repeating: 255, count: 8)) == .invalid)
         #expect(Self.fault([2, 0, 0, 0, 1] + zeros) == .invalid)

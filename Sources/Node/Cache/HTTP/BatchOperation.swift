@@ -69,7 +69,7 @@ struct BatchOperation: Sendable {
             "key64",
             .text("\(phrase) in base64") { text in
                 guard let key = try? Base64.decode(text.utf8.span) else { return nil }
-                return (1...HTTPExchange.keyMax).contains(key.count) ? key : nil
+                return (1...HTTPExchange.keyMax).contains(key.count) && !DatabaseID.isReserved(key.span) ? key : nil
             })
         if text == nil, binary == nil { _ = fields.required("key", .string) }
         if text != nil, binary != nil { fields.fault("key64", "Not together with key.") }

@@ -19,11 +19,11 @@ extension CacheHandlers {
         case (let tag?, nil, false): return service.invalidate(tag, exchange)
         case (nil, let prefix?, false) where !prefix.isEmpty && isReplicated:
             return sweep(.prefix(prefix), service, exchange)
-        case (nil, nil, true) where isReplicated: return sweep(.all, service, exchange)
+        case (nil, nil, true) where isReplicated: return sweep(.database(.zero), service, exchange)
         case (nil, let prefix?, false) where !prefix.isEmpty:
             work = { shard, done in shard.removeAll(prefix: prefix, completion: done) }
         case (nil, nil, true):
-            work = { shard, done in shard.removeAll(completion: done) }
+            work = { shard, done in shard.removeAll(of: .zero, completion: done) }
         default:
             return exchange.respond(
                 invalid: [Problem.Fault(parameter: "tag", "Exactly one of tag, prefix (not empty) and all=true.")])

@@ -14,6 +14,7 @@ final class ClusterWalk: EntryWalk, @unchecked Sendable {
     private let node: NodeContext
     private let home: EventLoop
     private let isReserved: Bool
+    private let database: DatabaseID
     private var plan: WalkPlan
     /// Of the entries that the last step looked at, the part that the filter let through.
     private var yield = 1.0
@@ -25,13 +26,16 @@ final class ClusterWalk: EntryWalk, @unchecked Sendable {
     ///   - isOrdered: it may end before all was looked at, to go on later.
     ///   - isReserved: see `PartitionQuestions.ask`.
     init(
-        _ node: NodeContext, home: EventLoop, from position: KeyspacePosition = .start, isOrdered: Bool,
+        _ node: NodeContext, home: EventLoop, in database: DatabaseID, from position: KeyspacePosition = .start,
+        isOrdered: Bool,
         isReserved: Bool = false
     ) {
         self.node = node
         self.home = home
         self.isReserved = isReserved
-        plan = WalkPlan(from: position.cursor, isOrdered: isOrdered, entries: node.entriesAbout(asSeenFrom: home))
+        self.database = database
+        plan = WalkPlan(
+            from: position.cursor, in: database, isOrdered: isOrdered, entries: node.entriesAbout(asSeenFrom: home))
     }
 
     var position: KeyspacePosition? { plan.position.map { KeyspacePosition(loop: 0, cursor: $0) } }
@@ -46,7 +50,7 @@ final class ClusterWalk: EntryWalk, @unchecked Sendable {
         let works = plan.step(wanted: wanted).map { place in
             WalkWork(
                 partition: PartitionID(rawValue: UInt16(place.partition)),
-                task: .show(filter, from: place.hash, entriesMax: wanted))
+                task: .show(filter, from: place.hash, entriesMax: wanted), database: database)
         }
         let ask: @Sendable () -> Void = { [self] in
             PartitionQuestions.ask(works, node, home: home, isReserved: isReserved) { [self] result in

@@ -1,3 +1,4 @@
+import Cluster
 import Reactor
 import Services
 
@@ -44,12 +45,13 @@ extension KeyFilter {
         of entry: borrowing CacheEntry, _ hash: UInt32, work: inout Int
     ) -> WalkRow? {
         if let kinds, !kinds.contains(entry.kind) { return nil }
-        guard entry.key.hasPrefix(prefix) else { return nil }
+        let name = DatabaseID.name(of: entry.key)
+        guard name.hasPrefix(prefix) else { return nil }
         var attempt = GlobPattern.Attempt()
-        let isMatch = matches(entry.key, &attempt, work: &work)
+        let isMatch = matches(name, &attempt, work: &work)
         guard isMatch ?? true else { return nil }
         let facts = WalkRow.Facts(size: entry.valueLength, version: entry.version, deadlines: entry.deadlines)
         return WalkRow(
-            key: [UInt8](span: entry.key), hash: hash, isDecided: isMatch != nil, facts: wantsFacts ? facts : nil)
+            key: [UInt8](span: name), hash: hash, isDecided: isMatch != nil, facts: wantsFacts ? facts : nil)
     }
 }

@@ -25,6 +25,7 @@ final class KeyspaceWalk: EntryWalk, @unchecked Sendable {
     private let shards: [CacheShard]
     private let home: EventLoop
     private let entriesMax: Int
+    private let database: DatabaseID
 
     /// Slots of indexes and empty partitions that a step looks at: some ten microseconds.
     private static let stepVisits = 4_096
@@ -32,9 +33,13 @@ final class KeyspaceWalk: EntryWalk, @unchecked Sendable {
     static let compareMax = 100_000
 
     /// `entriesMax`: shown in one step; 128 keys at their longest are 4 MiB to copy.
-    init(_ node: NodeContext, home: EventLoop, from position: KeyspacePosition = .start, entriesMax: Int = 128) {
+    init(
+        _ node: NodeContext, home: EventLoop, in database: DatabaseID, from position: KeyspacePosition = .start,
+        entriesMax: Int = 128
+    ) {
         shards = node.cache.shards
         self.home = home
+        self.database = database
         self.position = position
         self.entriesMax = entriesMax
     }
@@ -47,14 +52,7 @@ final class KeyspaceWalk: EntryWalk, @unchecked Sendable {
         let shard = shards[position.loop]
         let limits = ScanLimits(entries: min(limits.rows, limits.entries, entriesMax), visits: Self.stepVisits)
         let call: @Sendable () -> Void = { [self] in
-            var (findings, work) = (WalkFindings(), Self.compareMax)
-            let next = shard.assumeIsolated { shard in
-                shard.scan(from: position.cursor, limits: limits) { entry in
-                    findings.shown += 1
-                    if let row = filter.row(of: entry, 0, work: &work) { findings.rows.append(row) }
-                }
-            }
-            let found = findings
+            let (found, next) = shard.assumeIsolated { Self.scan($0, database, filter, from: position.cursor, limits) }
             home.executeHereOrThere { [self] in
                 advance(to: next)
                 received(.success(found))
@@ -63,6 +61,19 @@ final class KeyspaceWalk: EntryWalk, @unchecked Sendable {
         stepCount += 1
         // The first at once; the others in turn with whatever else the loop has to do.
         if stepCount == 1 { shard.loop.executeHereOrThere(call) } else { shard.loop.execute(call) }
+    }
+
+    /// The part of a step that runs on the loop of the entries.
+    static func scan(
+        _ shard: isolated CacheShard, _ database: DatabaseID, _ filter: KeyFilter, from cursor: ScanCursor,
+        _ limits: ScanLimits
+    ) -> (findings: WalkFindings, next: ScanCursor?) {
+        var (findings, work) = (WalkFindings(), compareMax)
+        let next = shard.scan(from: cursor, of: database, limits: limits) { entry in
+            findings.shown += 1
+            if let row = filter.row(of: entry, 0, work: &work) { findings.rows.append(row) }
+        }
+        return (findings, next)
     }
 
     private func advance(to next: ScanCursor?) {

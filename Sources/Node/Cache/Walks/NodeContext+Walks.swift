@@ -12,6 +12,9 @@ extension NodeContext {
         LoopParts.of(home).executor.coordinator.map { !$0.replicas.isAlone } ?? false
     }
 
+    /// Whether every linked node knows about databases other than 0. Older ones would misplace their keys.
+    func hasDatabases(home: EventLoop) -> Bool { LoopParts.of(home).cluster.protocolMin >= 2 }
+
     /// Keys the check in the cursors of listings, so that a text that is none is refused. Those of a cluster are good
     /// at each of its nodes, and after a restart: their secret is made from the cluster's seed. It protects nothing:
     /// who makes up a cursor sees what he sees without one.
@@ -23,27 +26,31 @@ extension NodeContext {
     ///   - isOrdered: it may end early, to be continued at any node from where it stopped.
     ///   - isReserved: for a transaction, which a node that has others refuses.
     func walk(
-        home: EventLoop, from position: KeyspacePosition = .start, isOrdered: Bool, isReserved: Bool = false,
-        entriesMax: Int = 128
+        home: EventLoop, in database: DatabaseID = .zero, from position: KeyspacePosition = .start, isOrdered: Bool,
+        isReserved: Bool = false, entriesMax: Int = 128
     ) -> any EntryWalk {
         guard hasOthers(home: home) || isOrdered && isReplicated(home: home) else {
-            return KeyspaceWalk(self, home: home, from: position, entriesMax: entriesMax)
+            return KeyspaceWalk(self, home: home, in: database, from: position, entriesMax: entriesMax)
         }
-        return ClusterWalk(self, home: home, from: position, isOrdered: isOrdered, isReserved: isReserved)
+        return ClusterWalk(self, home: home, in: database, from: position, isOrdered: isOrdered, isReserved: isReserved)
     }
 
-    /// Brings the number of entries in each part: by partition if there are other nodes, else by loop. Those that have
-    /// expired and are not removed yet are among them.
-    func countEntries(home: EventLoop, completion: @escaping @Sendable (Result<[Int], WalkFault>) -> Void) {
+    /// Brings the number of entries in each part: by partition of the database if there are other nodes, else by loop.
+    /// Those that have expired and are not removed yet are among them.
+    func countEntries(
+        of database: DatabaseID, home: EventLoop, completion: @escaping @Sendable (Result<[Int], WalkFault>) -> Void
+    ) {
         guard hasOthers(home: home) else {
             let shards = cache.shards
             return group.gather(on: home) { loop in
-                shards[loop.index].assumeIsolated { $0.entryCount }
+                shards[loop.index].assumeIsolated { $0.entries(of: database) }
             } completion: { counts in
                 completion(.success(counts))
             }
         }
-        let works = PartitionID.all.map { WalkWork(partition: $0, task: .count) }
+        let works = database.partitions.map {
+            WalkWork(partition: PartitionID(rawValue: UInt16($0)), task: .count, database: database)
+        }
         PartitionQuestions.ask(works, self, home: home) { result in
             completion(result.map { $0.map(\.count) })
         }

@@ -8,9 +8,15 @@ final class PartitionSweep: @unchecked Sendable {
     // Only the home loop touches it; other loops carry the reference back.
 
     enum Aim: Sendable {
+        /// In database 0.
         case prefix([UInt8])
+        case database(DatabaseID)
         /// Each partition at a moment of its own.
         case all
+
+        fileprivate var database: DatabaseID {
+            if case .database(let database) = self { database } else { .zero }
+        }
     }
 
     private let node: NodeContext
@@ -27,13 +33,15 @@ final class PartitionSweep: @unchecked Sendable {
         self.node = node
         self.home = home
         self.completion = completion
-        plan = WalkPlan(isOrdered: false, entries: node.entriesAbout(asSeenFrom: home))
+        plan = WalkPlan(in: aim.database, isOrdered: false, entries: node.entriesAbout(asSeenFrom: home))
     }
 
     /// Calls the completion at home, later, once. After a fault the rest is left as it is.
     func run() {
         let works = plan.step(wanted: Self.stepEntries).map { place in
-            WalkWork(partition: PartitionID(rawValue: UInt16(place.partition)), task: task(from: place.hash))
+            WalkWork(
+                partition: PartitionID(rawValue: UInt16(place.partition)), task: task(from: place.hash),
+                database: aim.database)
         }
         guard !works.isEmpty else { return completion(nil) }
         PartitionQuestions.ask(works, node, home: home) { [self] result in
@@ -49,6 +57,9 @@ final class PartitionSweep: @unchecked Sendable {
     private func task(from hash: UInt32) -> WalkWork.Task {
         switch aim {
         case .prefix(let prefix): .remove(prefix: prefix, from: hash)
+        // Older nodes cannot flush a database, but can remove its keys one by one.
+        case .database(.zero) where !node.hasDatabases(home: home): .remove(prefix: [], from: hash)
+        case .database: .flush
         case .all: .clear
         }
     }

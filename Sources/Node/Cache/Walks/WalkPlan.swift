@@ -11,6 +11,7 @@ struct WalkPlan {
     /// Partitions that were begun, ascending: where each goes on.
     private var open: [ScanCursor] = []
     private var nextPartition: Int
+    private let partitionEnd: Int
     /// Entries in a partition, about.
     private var density: Double
     /// In an ordered walk whose partitions end early, as long keys fill an answer, all answers behind the first are for
@@ -21,25 +22,26 @@ struct WalkPlan {
     private static let densityMin = 1e-3
 
     /// - Parameter entries: that all partitions have together, about.
-    init(from start: ScanCursor = .start, isOrdered: Bool, entries: Int) {
+    init(from start: ScanCursor = .start, in database: DatabaseID = .zero, isOrdered: Bool, entries: Int) {
+        partitionEnd = database.partitions.upperBound
         self.isOrdered = isOrdered
         density = Double(entries) / Double(PartitionID.count)
-        nextPartition = start.partition
-        guard start.hash > 0 else { return }
+        nextPartition = max(start.partition, database.partitions.lowerBound)
+        guard start.hash > 0, database.partitions.contains(start.partition) else { return }
         open = [start]
         nextPartition += 1
     }
 
     /// Where the walk goes on; nil: all was looked at.
     var position: ScanCursor? {
-        open.first ?? (nextPartition < PartitionID.count ? ScanCursor(partition: nextPartition, hash: 0) : nil)
+        open.first ?? (nextPartition < partitionEnd ? ScanCursor(partition: nextPartition, hash: 0) : nil)
     }
 
     /// The partitions to be asked now, ascending, for `wanted` entries in all.
     mutating func step(wanted: Int) -> [ScanCursor] {
         let share = min(max(density, Self.densityMin), Double(WalkWork.entriesMax))
         let count = Int(min(Double(askedMax), max(1, (Double(wanted) / share).rounded(.up))))
-        while open.count < count, nextPartition < PartitionID.count {
+        while open.count < count, nextPartition < partitionEnd {
             open.append(ScanCursor(partition: nextPartition, hash: 0))
             nextPartition += 1
         }

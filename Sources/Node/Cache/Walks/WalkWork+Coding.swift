@@ -11,10 +11,17 @@ extension WalkWork {
         case draw = 2
         case remove = 3
         case clear = 4
+        case flush = 5
+        /// Followed by a database number and the task. Left out for database 0.
+        case database = 6
     }
 
     var forwarded: ForwardedWork {
         var writer = WireWriter(capacity: byteCount + 16)
+        if database != .zero {
+            writer.append(Tag.database.rawValue)
+            writer.append(database.number)
+        }
         switch task {
         case .show(let filter, let hash, let entriesMax):
             writer.append(Tag.show.rawValue)
@@ -28,17 +35,24 @@ extension WalkWork {
             writer.append(hash)
             writer.append(key: prefix)
         case .clear: writer.append(Tag.clear.rawValue)
+        case .flush: writer.append(Tag.flush.rawValue)
         }
         return ForwardedWork(kind: .walk, bytes: writer.bytes)
     }
 
     init(_ reader: inout WireReader, of partition: PartitionID) throws(WireFault) {
-        let task = try Self.task(&reader)
-        self.init(partition: partition, task: task)
+        var tag = try reader.word(Tag.self)
+        var database = DatabaseID.zero
+        if tag == .database {
+            database = try DatabaseID(&reader)
+            tag = try reader.word()
+        }
+        let task = try Self.task(tag, &reader)
+        self.init(partition: partition, task: task, database: database)
     }
 
-    private static func task(_ reader: inout WireReader) throws(WireFault) -> Task {
-        switch try reader.word(Tag.self) {
+    private static func task(_ tag: Tag, _ reader: inout WireReader) throws(WireFault) -> Task {
+        switch tag {
         case .show:
             let hash = try reader.number(UInt32.self)
             let entriesMax = Int(try reader.number(UInt32.self))
@@ -49,6 +63,8 @@ extension WalkWork {
             let hash = try reader.number(UInt32.self)
             return .remove(prefix: try reader.key(), from: hash)
         case .clear: return .clear
+        case .flush: return .flush
+        case .database: throw .invalid
         }
     }
 }

@@ -13,12 +13,15 @@ struct WalkWork: CoordinatedWork {
         case draw
         /// Those whose keys begin so, from that hash on.
         case remove(prefix: [UInt8], from: UInt32)
-        /// Everything (Cache rule 24).
+        /// Everything, in all databases (Cache rule 24).
         case clear
+        /// Everything in the database.
+        case flush
     }
 
     let partition: PartitionID
     let task: Task
+    var database = DatabaseID.zero
 
     /// Entries looked at in one step, slots of indexes, and bytes of keys: some hundred microseconds.
     static let entriesMax = 512
@@ -32,7 +35,7 @@ struct WalkWork: CoordinatedWork {
     var isChange: Bool {
         switch task {
         case .show, .count, .draw: false
-        case .remove, .clear: true
+        case .remove, .clear, .flush: true
         }
     }
 
@@ -40,7 +43,7 @@ struct WalkWork: CoordinatedWork {
         switch task {
         case .show(let filter, _, _): filter.byteCount
         case .remove(let prefix, _): prefix.count
-        case .count, .draw, .clear: 8
+        case .count, .draw, .clear, .flush: 8
         }
     }
 
@@ -56,28 +59,33 @@ struct WalkWork: CoordinatedWork {
     func answer(of shard: isolated CacheShard) -> WalkAnswer {
         switch task {
         case .show(let filter, let hash, let entriesMax):
-            return Self.show(partition, filter, from: hash, entriesMax: min(entriesMax, Self.entriesMax), on: shard)
-        case .count: return WalkAnswer(count: shard.entries(in: partition))
+            guard shard.entries(of: database, in: partition) > 0 else { return WalkAnswer() }
+            return Self.show(
+                partition, database, filter, from: hash, entriesMax: min(entriesMax, Self.entriesMax), on: shard)
+        case .count: return WalkAnswer(count: shard.entries(of: database, in: partition))
         case .draw:
             var random = LoopRandom()
-            let key = shard.randomKey(of: partition, using: &random)
+            let key = shard.randomKey(of: partition, in: database, using: &random)
             return WalkAnswer(rows: key.map { [WalkRow(key: $0, hash: 0, isDecided: true)] } ?? [])
         case .remove(let prefix, let hash):
             let limits = ScanLimits(entries: Self.entriesMax, visits: Self.visits)
             let part = shard.remove(prefix: prefix, of: partition, from: hash, limits: limits)
             return WalkAnswer(count: part.count, next: part.next)
         case .clear: return WalkAnswer(count: shard.clear(partition))
+        case .flush: return WalkAnswer(count: shard.clear(partition, of: database))
         }
     }
 
     private static func show(
-        _ partition: PartitionID, _ filter: KeyFilter, from hash: UInt32, entriesMax: Int, on shard: isolated CacheShard
+        _ partition: PartitionID, _ database: DatabaseID, _ filter: KeyFilter, from hash: UInt32, entriesMax: Int,
+        on shard: isolated CacheShard
     ) -> WalkAnswer {
         var answer = WalkAnswer()
         var (work, bytes) = (compareMax, 0)
         let limits = ScanLimits(entries: max(entriesMax, 1), visits: visits)
         answer.next = shard.walk(partition, from: hash, limits: limits) { entry, hash in
             answer.count += 1
+            guard DatabaseID(of: entry.key) == database else { return true }
             if bytes < answerMax, let row = filter.row(of: entry, hash, work: &work) {
                 bytes += row.key.count + WalkRow.overhead
                 answer.rows.append(row)

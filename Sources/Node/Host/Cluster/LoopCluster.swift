@@ -6,6 +6,8 @@ import Reactor
 final class LoopCluster {
     private(set) var view: ClusterView
     let events: EventStreams
+    /// The oldest version of the peer protocol that a linked node speaks.
+    private(set) var protocolMin = Hello.versionsSpoken.upperBound
 
     init(_ view: ClusterView, loop: EventLoop) {
         self.view = view
@@ -15,6 +17,7 @@ final class LoopCluster {
     /// Takes over what is published: how the cluster is now, and what has happened since the last time.
     func adopt(_ view: ClusterView, _ events: [ClusterEventLog.Entry]) {
         self.view = view
+        protocolMin = view.snapshot.protocols.values.min() ?? protocolMin
         for event in events { self.events.send(event) }
     }
 }

@@ -220,7 +220,7 @@ final class NodeCluster: @unchecked Sendable {
         case .drain: completion([drain(true).rawValue])
         case .undrain: completion([drain(false).rawValue])
         case .registry: completion(registry.answer(Array(payload.dropFirst())))
-        case .breakers, .metrics, .jobs, .workers, nil: completion([])
+        case .breakers, .metrics, .jobs, .workers, .scripts, nil: completion([])
         }
     }
 

@@ -20,6 +20,8 @@ enum PeerQuestion: UInt8, CaseIterable {
     case jobs = 9
     /// "Who has asked you for jobs?"
     case workers = 10
+    /// About Lua scripts: see `ScriptQuestion`.
+    case scripts = 11
 
     var payload: [UInt8] { [rawValue] }
 

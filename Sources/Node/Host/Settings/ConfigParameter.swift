@@ -1,3 +1,4 @@
+import Cluster
 import Reactor
 import Services
 
@@ -95,7 +96,7 @@ struct ConfigParameter: Sendable {
             "client-output-buffer-limit", .fixed, { "normal 0 0 0 slave 0 0 0 pubsub \($0.live.outputMax) 0 0" }),
         ConfigParameter("client-query-buffer-limit", .fixed, { _ in "\(RESPLimits().commandBytesMax)" }),
         ConfigParameter("cluster-enabled", .immutable, { _ in "no" }),
-        ConfigParameter("databases", .immutable, { _ in "1" }),
+        ConfigParameter("databases", .immutable, { _ in "\(DatabaseID.count)" }),
         ConfigParameter("io-threads", .immutable, { "\($0.settings.loops)" }),
         ConfigParameter("notify-keyspace-events", .fixed, { _ in "" }),
         ConfigParameter("port", .fixed, { String($0.respAddress.split(separator: ":").last ?? "") }),

@@ -1,3 +1,4 @@
+import Cluster
 import Reactor
 import Services
 
@@ -21,13 +22,14 @@ extension Arguments {
         return number
     }
 
-    /// The word is to name a database, of which there is one: 0.
-    func checkDatabase(_ index: Int) throws(CommandError) {
+    /// The database that the word at `index` names.
+    func database(_ index: Int) throws(CommandError) -> DatabaseID {
         let number = try integer(index)
         guard Int32(exactly: number) != nil else {
             throw CommandError("ERR value is out of range, value must between \(Int32.min) and \(Int32.max)")
         }
-        guard number == 0 else { throw CommandError("ERR DB index is out of range") }
+        guard let database = DatabaseID(exactly: number) else { throw .noSuchDatabase }
+        return database
     }
 
     func text(_ index: Int) -> String { String(copying: self[index]) }

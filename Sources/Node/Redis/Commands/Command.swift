@@ -1,3 +1,4 @@
+import Cluster
 import Reactor
 import Services
 
@@ -103,6 +104,8 @@ struct CommandFlags: OptionSet, Sendable {
     static let allowBusy = CommandFlags(rawValue: 1 << 19)
     /// Only `tribe dev` has it.
     static let devOnly = CommandFlags(rawValue: 1 << 17)
+    /// One of its words can name a second database.
+    static let crossesDatabases = CommandFlags(rawValue: 1 << 20)
 }
 
 extension CommandFlags {
@@ -191,6 +194,7 @@ struct CommandContext: Sendable {
     /// Nil for a front that has no connections of its own.
     let client: ClientSession?
     let caller: Caller
+    var database = DatabaseID.zero
     /// It is part of a transaction, for which all that its commands touch is reserved.
     var isInTransaction = false
 }

@@ -40,7 +40,7 @@ extension Command {
     }
 
     /// Besides what administrators do.
-    private static let dangerous: Set<String> = ["flushall", "flushdb", "info", "keys"]
+    private static let dangerous: Set<String> = ["flushall", "flushdb", "info", "keys", "swapdb"]
 }
 
 extension KeyPositions {
@@ -62,7 +62,7 @@ struct KeyUse {
         "incrbyfloat": ["RW", "access", "update"], "setbit": ["RW", "access", "update"],
         "bitfield": ["RW", "access", "update", "variable_flags"], "del": ["RM", "delete"], "unlink": ["RM", "delete"],
         "exists": ["RO"], "touch": ["RO"], "type": ["RO"], "watch": ["RO"], "object|refcount": ["RO"],
-        "eval": ["RW", "access", "update"], "evalsha": ["RW", "access", "update"],
+        "eval": ["RW", "access", "update"], "evalsha": ["RW", "access", "update"], "move": ["RW", "access", "update"],
         "object|encoding": ["RO"], "object|freq": ["RO"], "object|idletime": ["RO"], "memory|usage": ["RO"],
     ]
 

@@ -14,7 +14,7 @@ final class CommandExecutor: @unchecked Sendable {
     let statistics: CommandStatistics
     let slowLog = SlowLog()
     let latencyLog = LatencyLog()
-    private(set) lazy var scripts = ScriptRunner(node: node, loop: loop)
+    private(set) lazy var scripts = ScriptRunner(executor: self)
     /// One loop owns all keys.
     let isAlone: Bool
     /// Nil: this node has no replicas. Set before the first command.
@@ -44,7 +44,7 @@ final class CommandExecutor: @unchecked Sendable {
         // Every key is looked at, also when it is known that there are several loops: none may be too long.
         for index in keys {
             let key = arguments[index]
-            guard key.count <= CacheKey.lengthMax else { throw .keyTooLong }
+            guard CacheKey.fits(key) else { throw .keyTooLong }
             guard !isAlone else { continue }
             let loop = node.cache.loopIndex(of: key)
             if let owner, owner != loop { isSpread = true }
@@ -58,6 +58,8 @@ final class CommandExecutor: @unchecked Sendable {
         _ command: Command, _ list: ArgumentList, _ requester: Requester,
         completion: @escaping @Sendable (Reply) -> Void
     ) {
+        let bound = bind(QueuedCommand(command: command, list: list, database: requester.database), requester.caller)
+        let (command, list) = (bound.command, bound.list)
         switch command.handler {
         case .keyed, .get, .set:
             runKeyed(command, list, completion: completion)
@@ -70,8 +72,11 @@ final class CommandExecutor: @unchecked Sendable {
         }
     }
 
-    func context(_ requester: Requester) -> CommandContext {
-        CommandContext(node: node, loop: loop, client: requester.client, caller: requester.caller)
+    /// `database`: of a queued command, which may differ from the one that its transaction started in.
+    func context(_ requester: Requester, in database: DatabaseID? = nil) -> CommandContext {
+        CommandContext(
+            node: node, loop: loop, client: requester.client, caller: requester.caller,
+            database: database ?? requester.database)
     }
 
     static func reply(_ body: () throws(CommandError) -> Reply) -> Reply {
@@ -82,7 +87,8 @@ final class CommandExecutor: @unchecked Sendable {
         }
     }
 
-    private func runKeyed(_ command: Command, _ list: ArgumentList, completion: @escaping @Sendable (Reply) -> Void) {
+    /// Runs a command that is bound to its database already.
+    func runKeyed(_ command: Command, _ list: ArgumentList, completion: @escaping @Sendable (Reply) -> Void) {
         guard coordinator != nil else { return runOverLoops(command, list, completion: completion) }
         let isRead = command.flags.contains(.readonly)
         runAtPrimaries(command, list, isRead: isRead, completion: completion)
@@ -133,15 +139,18 @@ struct Requester: Sendable {
     /// Nil for a front that has no connections of its own.
     let client: ClientSession?
     let caller: Caller
+    let database: DatabaseID
 
     init(_ client: ClientSession) {
         self.client = client
         caller = client.caller
+        database = client.database
     }
 
     init(caller: Caller) {
         client = nil
         self.caller = caller
+        database = .zero
     }
 }
 
@@ -149,4 +158,5 @@ struct Requester: Sendable {
 struct QueuedCommand: Sendable {
     let command: Command
     let list: ArgumentList
+    var database = DatabaseID.zero
 }

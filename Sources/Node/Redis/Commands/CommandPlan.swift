@@ -38,7 +38,7 @@ struct CommandPlan: BitwiseCopyable {
 
     /// Exactly one word is a key, the first behind the name.
     @inline(__always)
-    var hasOneKey: Bool { keyFirst == 1 && keyLast == 1 }
+    var hasOneKey: Bool { keyFirst == 1 && keyLast == 1 && !has(.crossesDatabases) }
 
     @inline(__always)
     func has(_ flag: CommandFlags) -> Bool { flags & flag.rawValue != 0 }

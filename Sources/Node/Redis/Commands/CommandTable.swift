@@ -10,7 +10,7 @@ final class CommandTable: Sendable {
         stringCommands + bitmapCommands + keyCommands + expiryCommands + inspectionCommands + keyspaceCommands
             + connectionCommands + clientCommands + accessCommands + configCommands + introspectionCommands
             + diagnosticCommands + pubsubCommands + transactionCommands + scriptCommands + functionCommands
-            + clusterCommands)
+            + clusterCommands + databaseCommands)
 
     let commands: [Command]
     /// The commands, and behind them their subcommands: what is counted.

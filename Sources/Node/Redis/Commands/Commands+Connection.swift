@@ -20,7 +20,7 @@ extension CommandTable {
         Command(
             "select", arity: 2, [.loading, .stale, .fast, .connection], roles: .authenticated, .connection,
             since: "1.0.0",
-            "Chooses a database, of which there is one: 0.", .local(ConnectionCommands.select)),
+            "Chooses a database, 0 to 15.", .local(ConnectionCommands.select)),
         Command(
             "quit", arity: -1,
             [.noScript, .loading, .stale, .fast, .noAuth, .allowBusy, .connection, .whileSubscribed], .connection,

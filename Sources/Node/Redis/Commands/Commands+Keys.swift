@@ -1,3 +1,4 @@
+import Cluster
 import Reactor
 import Services
 
@@ -34,7 +35,7 @@ extension CommandTable {
                 .flag(try KeyCommands.rename(keys, arguments, overwrites: false))
             }),
         Command(
-            "copy", arity: -3, [.write, .denyOOM], keys: .two, .generic, since: "6.2.0",
+            "copy", arity: -3, [.write, .denyOOM, .crossesDatabases], keys: .two, .generic, since: "6.2.0",
             "Copies an entry to another key, with all that it has.", .keyed(KeyCommands.copy)),
     ]
 }
@@ -77,10 +78,8 @@ enum KeyCommands {
 
     static let copy: KeyedHandler = { keys, arguments throws(CommandError) in
         let (source, destination) = (arguments[1], arguments[2])
-        let overwrites = try copyOverwrites(arguments)
-        guard !isSame(source, destination) else {
-            throw CommandError("ERR source and destination objects are the same")
-        }
+        let overwrites = try copyOptions(arguments).overwrites
+        guard !isSame(source, destination) else { throw .sameObjects }
         guard let entry = keys.copy(of: source), overwrites || keys.facts(of: destination) == nil else {
             return .integer(0)
         }
@@ -88,21 +87,22 @@ enum KeyCommands {
         return .integer(1)
     }
 
-    private static func copyOverwrites(_ arguments: Arguments) throws(CommandError) -> Bool {
+    static func copyOptions(_ arguments: Arguments) throws(CommandError) -> (overwrites: Bool, database: DatabaseID?) {
         var overwrites = false
+        var database: DatabaseID?
         var index = 3
         while index < arguments.count {
             if arguments.has("replace", at: index) {
                 overwrites = true
             } else if arguments.has("db", at: index), index + 1 < arguments.count {
                 index += 1
-                try arguments.checkDatabase(index)
+                database = try arguments.database(index)
             } else {
                 throw .syntax
             }
             index += 1
         }
-        return overwrites
+        return (overwrites, database)
     }
 
     private static func isSame(_ one: Span<UInt8>, _ other: Span<UInt8>) -> Bool {
@@ -112,7 +112,7 @@ enum KeyCommands {
 
 extension Keyspace {
     /// Stores an entry with all that it has.
-    fileprivate func storeWhole(_ key: Span<UInt8>, _ entry: StoredEntry) throws(CommandError) {
+    func storeWhole(_ key: Span<UInt8>, _ entry: StoredEntry) throws(CommandError) {
         do throws(CacheFault) {
             try store(key, entry)
         } catch {

@@ -22,10 +22,11 @@ extension CommandTable {
             "How many keys there are.", .node(KeyspaceCommands.size)),
         Command(
             "flushall", arity: -1, [.write, .keyspace], roles: .admin, .server, since: "1.0.0", complexity: "O(N)",
-            "Removes every key.", .node(KeyspaceCommands.flush)),
+            "Removes every key.", .node { KeyspaceCommands.flush(nil, $0, $1, completion: $2) }),
         Command(
             "flushdb", arity: -1, [.write, .keyspace], roles: .admin, .server, since: "1.0.0", complexity: "O(N)",
-            "Removes every key: there is one database.", .node(KeyspaceCommands.flush)),
+            "Removes every key of the database.",
+            .node { KeyspaceCommands.flush($0.database, $0, $1, completion: $2) }),
     ]
 }
 
@@ -43,7 +44,8 @@ enum KeyspaceCommands {
         filter.setPattern(list.arguments[1])
         // One byte more tells what fits from what does not.
         let limits = KeySearch.Limits(bytes: keysBytesMax + 1)
-        let walk = context.node.walk(home: context.loop, isOrdered: false, isReserved: context.isInTransaction)
+        let walk = context.node.walk(
+            home: context.loop, in: context.database, isOrdered: false, isReserved: context.isInTransaction)
         let search = KeySearch(context, walk, filter, limits) { result in
             completion(
                 Reply(result) { $0.byteCount > keysBytesMax ? .error(tooManyKeys) : .array($0.keys) })
@@ -51,7 +53,7 @@ enum KeyspaceCommands {
         search.run()
     }
 
-    private static let tooManyKeys = CommandError(
+    static let tooManyKeys = CommandError(
         "ERR the matching keys take more than \(keysBytesMax) bytes: use SCAN")
 
     static let scan: NodeHandler = { context, list, completion in
@@ -63,7 +65,8 @@ enum KeyspaceCommands {
             let limits = KeySearch.Limits(
                 entries: request.count, steps: request.stepsMax(loops: loops), bytes: scanBytesMax)
             let walk = context.node.walk(
-                home: context.loop, from: request.position, isOrdered: true, isReserved: context.isInTransaction)
+                home: context.loop, in: context.database, from: request.position, isOrdered: true,
+                isReserved: context.isInTransaction)
             let search = KeySearch(context, walk, request.filter, limits) { result in
                 completion(
                     Reply(result) { search in
@@ -82,21 +85,29 @@ enum KeyspaceCommands {
 
     /// Entries that have expired and are not removed yet count, as in Redis.
     static let size: NodeHandler = { context, _, completion in
-        context.node.countEntries(home: context.loop) { result in
+        context.node.countEntries(of: context.database, home: context.loop) { result in
             completion(Reply(result) { .integer(Int64($0.reduce(0, +))) })
         }
     }
 
     /// ASYNC and SYNC come to the same: memory is given back in steps, and the answer comes when all is. Of several
     /// nodes each partition is cleared at a moment of its own.
-    static let flush: NodeHandler = { context, list, completion in
+    ///
+    /// - Parameter database: nil for all of them.
+    static func flush(
+        _ database: DatabaseID?, _ context: CommandContext, _ list: ArgumentList,
+        completion: @escaping @Sendable (Reply) -> Void
+    ) {
         let arguments = list.arguments
         let isPlain = arguments.count == 1
         guard isPlain || arguments.count == 2 && (arguments.has("async", at: 1) || arguments.has("sync", at: 1)) else {
             return completion(.error(.syntax))
         }
-        guard context.node.isReplicated(home: context.loop) else { return Flush(context) { completion(.ok) }.run() }
-        PartitionSweep(.all, context.node, home: context.loop) { fault in
+        // A sweep would wait for the partitions that its own transaction has reserved.
+        guard context.node.isReplicated(home: context.loop), !context.isInTransaction else {
+            return Flush(database, context) { completion(.ok) }.run()
+        }
+        PartitionSweep(database.map { .database($0) } ?? .all, context.node, home: context.loop) { fault in
             completion(fault.map { .error(CommandError($0)) } ?? .ok)
         }.run()
     }

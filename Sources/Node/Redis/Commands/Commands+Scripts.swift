@@ -1,3 +1,4 @@
+import Cluster
 import Reactor
 import Services
 
@@ -9,25 +10,25 @@ extension CommandTable {
             "eval", arity: -3, [.noScript, .stale], keys: .counted, roles: .scripts, .scripting, since: "2.6.0",
             complexity: cost, "Runs a script in Lua.",
             .keyed { keys, arguments throws(CommandError) in
-                try ScriptRunner.current.evaluate(arguments, on: keys)
+                try ScriptRunner.current.evaluate(arguments, ScriptScope(), on: keys)
             }),
         Command(
             "evalsha", arity: -3, [.noScript, .stale], keys: .counted, roles: .scripts, .scripting, since: "2.6.0",
             complexity: cost, "Runs a script that the node knows, by the SHA-1 digest of its text.",
             .keyed { keys, arguments throws(CommandError) in
-                try ScriptRunner.current.evaluate(arguments, isByName: true, on: keys)
+                try ScriptRunner.current.evaluate(arguments, ScriptScope(isByName: true), on: keys)
             }),
         Command(
             "eval_ro", arity: -3, [.noScript, .readonly, .stale], keys: .counted, roles: .scripts, .scripting,
             since: "7.0.0", complexity: cost, "Runs a script that changes nothing.",
             .keyed { keys, arguments throws(CommandError) in
-                try ScriptRunner.current.evaluate(arguments, isReadOnly: true, on: keys)
+                try ScriptRunner.current.evaluate(arguments, ScriptScope(isReadOnly: true), on: keys)
             }),
         Command(
             "evalsha_ro", arity: -3, [.noScript, .readonly, .stale], keys: .counted, roles: .scripts, .scripting,
             since: "7.0.0", complexity: cost, "Runs a script that changes nothing, by the SHA-1 digest of its text.",
             .keyed { keys, arguments throws(CommandError) in
-                try ScriptRunner.current.evaluate(arguments, isByName: true, isReadOnly: true, on: keys)
+                try ScriptRunner.current.evaluate(arguments, ScriptScope(isByName: true, isReadOnly: true), on: keys)
             }),
         Command(
             "script", arity: -2, [], roles: .authenticated, .scripting, since: "2.6.0",
@@ -54,11 +55,7 @@ extension CommandTable {
             since: "2.6.0", complexity: "O(N)", "Forgets all scripts.", .node(ScriptCommands.flush)),
         Command(
             "script|kill", arity: 2, [.noScript, .allowBusy], roles: .scripts, .scripting, since: "2.6.0",
-            "Ends the scripts of this node that take long, and undoes what they have written.",
-            .local { context, _ throws(CommandError) in
-                guard context.node.scripts.kill() else { throw .notBusy }
-                return .ok
-            }),
+            "Ends long-running scripts and undoes their writes.", .node(ScriptCommands.kill)),
         Command(
             "script|help", arity: 2, [.loading, .stale], roles: .authenticated, .scripting, since: "5.0.0",
             "The subcommands in short.", .local(CommandHelp.handler)),
@@ -77,11 +74,7 @@ enum ScriptCommands {
         } catch {
             return completion(.error(error))
         }
-        onEveryLoop(context) {
-            $0.load(script)
-        } completion: {
-            completion(.bytes(script.digits))
-        }
+        onService(context, completion) { service, done in service.load(script) { done(.bytes(script.digits)) } }
     }
 
     static let flush: NodeHandler = { context, list, completion in
@@ -90,22 +83,23 @@ enum ScriptCommands {
         guard arguments.count == 2 || isUnderstood else {
             return completion(.error(CommandError("ERR SCRIPT FLUSH only support SYNC|ASYNC option")))
         }
-        onEveryLoop(context) {
-            $0.forgetAll()
-        } completion: {
-            completion(.ok)
-        }
+        onService(context, completion) { service, done in service.flush { done(.ok) } }
     }
 
-    private static func onEveryLoop(
-        _ context: CommandContext, _ work: @escaping @Sendable (ScriptRunner) -> Void,
-        completion: @escaping @Sendable () -> Void
+    /// This node comes first: the script may be blocking the loop that talks to the others.
+    static let kill: NodeHandler = { context, _, completion in
+        if context.node.scripts.kill() { return completion(.ok) }
+        guard context.node.hasOthers(home: context.loop) else { return completion(.error(.notBusy)) }
+        onService(context, completion) { service, done in service.killOnPeers { done($0 ? .ok : .error(.notBusy)) } }
+    }
+
+    /// Does `work` on the first loop and brings its reply back.
+    private static func onService(
+        _ context: CommandContext, _ completion: @escaping @Sendable (Reply) -> Void,
+        _ work: @escaping @Sendable (ScriptService, _ done: @escaping @Sendable (Reply) -> Void) -> Void
     ) {
-        context.node.onEveryShard(from: context.loop) { shard, done in
-            work(ScriptRunner.of(shard.loop))
-            done()
-        } completion: {
-            completion()
+        context.node.group.loops[0].executeHereOrThere {
+            work(ScriptService.of(context.node)) { reply in context.loop.executeHereOrThere { completion(reply) } }
         }
     }
 }

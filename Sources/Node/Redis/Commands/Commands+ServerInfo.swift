@@ -1,3 +1,4 @@
+import Cluster
 import Reactor
 import Services
 
@@ -10,7 +11,8 @@ enum ServerCommands {
         node.group.gather(on: context.loop) { loop in
             ServerReading(of: loop)
         } completion: { readings in
-            completion(.verbatim(InfoPage(node: node, readings: readings).text(of: sections)))
+            completion(
+                .verbatim(InfoPage(node: node, readings: readings, database: context.database).text(of: sections)))
         }
     }
 }
@@ -55,8 +57,8 @@ struct ServerReading: Sendable {
     let totals: ServerTotals
     let usedPeak: Int
     let cache: CacheStatistics
-    /// Of entries that expire, in milliseconds.
-    let meanTimeLeft: UInt64
+    /// By database number.
+    let databases: [DatabaseStatistics]
 
     init(of loop: EventLoop) {
         let parts = LoopParts.of(loop)
@@ -68,6 +70,8 @@ struct ServerReading: Sendable {
         commandsPerSecond = resp.rate.perSecond
         totals = resp.totals.since(resp.base)
         usedPeak = resp.usedPeak
-        (cache, meanTimeLeft) = parts.executor.shard.assumeIsolated { ($0.statistics, $0.meanTimeLeft) }
+        let shard = parts.executor.shard
+        cache = shard.assumeIsolated { $0.statistics }
+        databases = DatabaseID.all.map { database in shard.assumeIsolated { $0.statistics(of: database) } }
     }
 }

@@ -2,7 +2,7 @@ import Cluster
 import Reactor
 import Services
 
-/// FLUSHALL: removes all that is there at one moment.
+/// FLUSHALL and FLUSHDB: removes all that is there at one moment.
 ///
 /// All partitions are reserved, loop by loop in ascending order as a transaction does it; then every loop voids what it
 /// has and lets its partitions go. So each command over several keys is done wholly before or wholly after. That takes
@@ -11,12 +11,15 @@ import Services
 final class Flush: @unchecked Sendable {
     // Handed from loop to loop through their inboxes, whose mutex orders the accesses.
 
+    /// Nil: all of them.
+    private let database: DatabaseID?
     private let context: CommandContext
     private let completion: @Sendable () -> Void
     /// By loop.
     private var tickets: [PartitionReservations.Ticket?]
 
-    init(_ context: CommandContext, completion: @escaping @Sendable () -> Void) {
+    init(_ database: DatabaseID?, _ context: CommandContext, completion: @escaping @Sendable () -> Void) {
+        self.database = database
         self.context = context
         self.completion = completion
         tickets = Array(repeating: nil, count: context.node.cache.shards.count)
@@ -46,9 +49,9 @@ final class Flush: @unchecked Sendable {
     }
 
     private func removeAll() {
-        let tickets = tickets
+        let (tickets, database) = (tickets, database)
         context.node.onEveryShard(from: context.loop) { shard, done in
-            shard.removeAll(completion: done)
+            shard.removeAll(of: database, completion: done)
             if let ticket = tickets[shard.loop.index] { shard.release(ticket) }
         } completion: { [self] in
             completion()

@@ -24,7 +24,9 @@ final class RandomKey: @unchecked Sendable {
 
     /// Calls the completion at home, now or later, once.
     func run() {
-        if hasOthers, let sizes = LoopParts.of(context.loop).partitionSizes, sizes.isRecent(at: context.loop.now) {
+        if hasOthers, let sizes = LoopParts.of(context.loop).partitionSizes[context.database],
+            sizes.isRecent(at: context.loop.now)
+        {
             isByRecentSizes = true
             return draw(sizes.counts)
         }
@@ -34,10 +36,13 @@ final class RandomKey: @unchecked Sendable {
     private func count() {
         isByRecentSizes = false
         let (loop, askedAt) = (context.loop, context.loop.now)
-        context.node.countEntries(home: loop) { [self] result in
+        context.node.countEntries(of: context.database, home: loop) { [self] result in
             switch result {
             case .success(let counts):
-                if hasOthers { LoopParts.of(loop).partitionSizes = PartitionSizes(counts: counts, askedAt: askedAt) }
+                if hasOthers {
+                    LoopParts.of(loop).partitionSizes[context.database] = PartitionSizes(
+                        counts: counts, askedAt: askedAt)
+                }
                 draw(counts)
             case .failure(let fault): completion(.failure(fault))
             }
@@ -54,11 +59,12 @@ final class RandomKey: @unchecked Sendable {
             rest -= counts[part]
             part += 1
         }
-        if hasOthers { draw(partition: PartitionID(rawValue: UInt16(part))) } else { draw(loop: part) }
+        guard hasOthers else { return draw(loop: part) }
+        draw(partition: context.database.partition ?? PartitionID(rawValue: UInt16(part)))
     }
 
     private func draw(partition: PartitionID) {
-        let work = WalkWork(partition: partition, task: .draw)
+        let work = WalkWork(partition: partition, task: .draw, database: context.database)
         PartitionQuestions.ask([work], context.node, home: context.loop) { [self] result in
             take(result.map { $0[0].rows.first?.key })
         }
@@ -68,7 +74,7 @@ final class RandomKey: @unchecked Sendable {
         let (shard, home) = (context.node.cache.shards[loop], context.loop)
         shard.loop.executeHereOrThere { [self] in
             var random = LoopRandom()
-            let key = shard.assumeIsolated { $0.randomKey(using: &random) }
+            let key = shard.assumeIsolated { $0.randomKey(in: context.database, using: &random) }
             home.executeHereOrThere { [self] in take(.success(key)) }
         }
     }
@@ -76,7 +82,7 @@ final class RandomKey: @unchecked Sendable {
     private func take(_ result: Result<[UInt8]?, WalkFault>) {
         guard case .success(nil) = result else { return completion(result) }
         guard !isByRecentSizes else { return count() }
-        takeFirst(context.node.walk(home: context.loop, isOrdered: false))
+        takeFirst(context.node.walk(home: context.loop, in: context.database, isOrdered: false))
     }
 
     private func takeFirst(_ walk: any EntryWalk) {

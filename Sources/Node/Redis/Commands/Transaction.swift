@@ -221,7 +221,7 @@ extension Transaction {
     ) {
         let account = executor.node.cache.account
         let room = executor.node.live.eviction == .refuse ? keys.roomNeed(tables: stops.count) : 0
-        let isDone = room == 0 || account.reserveRoom(room)
+        let isDone = account.hasRoomToKeep(keys.keptGrowth) && (room == 0 || account.reserveRoom(room))
         if !isDone { keys.forgetChanges() }
         let countdown = Countdown(from: stops.count) { [self] in
             if isDone { account.release(room) }
@@ -258,7 +258,7 @@ extension Transaction {
         let queued = commands[replies.count]
         switch queued.command.handler {
         case .node(let handler):
-            var context = executor.context(requester)
+            var context = executor.context(requester, in: queued.database)
             context.isInTransaction = true
             let startedAt = startTime(of: queued.command)
             handler(context, queued.list) { [self] reply in
@@ -332,7 +332,9 @@ extension ShardKeyspace {
         case .none: break
         case .remove: _ = remove(key.span)
         case .store(let entry):
-            if (try? store(key.span, entry)) == nil { _ = remove(key.span) }
+            guard (try? store(key.span, entry)) == nil else { return }
+            // Groups never lose an entry, and their limit was checked before.
+            restore(key.span, DatabaseID(of: key.span).isGroup ? entry : nil)
         }
     }
 }

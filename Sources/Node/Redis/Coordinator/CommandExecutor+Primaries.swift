@@ -82,6 +82,7 @@ extension CommandExecutor {
         _ commands: [QueuedCommand], _ watched: [WatchedKey], _ requester: Requester,
         completion: @escaping PartedTransaction.Completion
     ) {
+        let commands = commands.map { bind($0, requester.caller) }
         let isAboutKeys = !watched.isEmpty || commands.contains { $0.command.isKeyed || $0.command.asksEveryNode }
         guard isAboutKeys, hasOthers else {
             let work = Transaction(commands, watched: watched, requester, executor: self)
@@ -95,13 +96,14 @@ extension CommandExecutor {
         }
     }
 
-    private var hasOthers: Bool { coordinator.map { !$0.replicas.isAlone } ?? false }
+    var hasOthers: Bool { coordinator.map { !$0.replicas.isAlone } ?? false }
 
     /// Refuses a command that EXEC could not do, when it is queued. `watched`: any of the watched keys.
-    func checkQueueing(
-        _ command: Command, _ arguments: Arguments, watched: WatchedKey?
-    ) throws(CommandError) {
+    func checkQueueing(_ bound: @autoclosure () -> QueuedCommand, watched: WatchedKey?) throws(CommandError) {
         guard hasOthers else { return }
+        let bound = bound()
+        let (command, list) = (bound.command, bound.list)
+        let arguments = list.arguments
         let partitions = command.partitions(of: arguments) { shard.partition(of: $0) }
         guard partitions.count <= 1 || CommandSplit.joining(of: command) != nil else { throw command.crossSlot }
         guard let watched else { return }

@@ -98,12 +98,6 @@ struct CommandSplit {
     }
 }
 
-extension ArgumentList {
-    fileprivate mutating func append(word index: Int, of arguments: Arguments) {
-        if let blob = arguments.blob(index) { append(blob) } else { append(arguments[index]) }
-    }
-}
-
 /// Collects the replies to the parts of a command. Used on one loop.
 final class SplitReplies: @unchecked Sendable {
     // Only the loop that waits touches it.

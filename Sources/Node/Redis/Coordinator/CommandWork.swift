@@ -142,10 +142,12 @@ extension CommandWork {
     }
 
     private static func command(_ list: ArgumentList) throws(WireFault) -> Command {
-        let (table, arguments) = (CommandTable.shared, list.arguments)
-        guard arguments.count > 0, let place = table.place(of: arguments[0]),
-            let command = try? CommandTable.resolve(table.commands[place], arguments), command.isKeyed,
-            command.keys.places(in: arguments).allSatisfy({ arguments[$0].count <= CacheKey.lengthMax })
+        let arguments = list.arguments
+        guard arguments.count > 0,
+            let found = CommandTable.shared.command(named: arguments[0])
+                ?? CommandTable.hidden.command(named: arguments[0]),
+            let command = try? CommandTable.resolve(found, arguments), command.isKeyed,
+            command.keys.places(in: arguments).allSatisfy({ CacheKey.fits(arguments[$0]) })
         else { throw .invalid }
         return command
     }
@@ -233,7 +235,9 @@ extension WireReader {
     }
 
     mutating func key() throws(WireFault) -> [UInt8] {
-        try raw(try count(max: CacheKey.lengthMax))
+        let key = try raw(try count(max: CacheKey.storedLengthMax))
+        guard CacheKey.fits(key.span) else { throw .tooLong }
+        return key
     }
 
     mutating func optionalVersion() throws(WireFault) -> Version? {

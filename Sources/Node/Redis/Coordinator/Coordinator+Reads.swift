@@ -157,7 +157,7 @@ extension Coordinator {
         let arguments = words.arguments
         guard arguments.count > 1, let place = table.place(of: arguments[0]), table.plans[place].has(.readonly),
             table.plans[place].hasOneKey, table.plans[place].takes(arguments.count),
-            arguments[1].count <= CacheKey.lengthMax
+            CacheKey.fits(arguments[1])
         else { return nil }
         return (place, version)
     }

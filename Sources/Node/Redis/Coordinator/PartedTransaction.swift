@@ -97,7 +97,7 @@ final class PartedTransaction: @unchecked Sendable {
             preconditionFailure("'\(queued.command.name)' asks nobody")
         }
         hasBegun = true
-        handler(executor.context(requester), queued.list) { [self] reply in
+        handler(executor.context(requester, in: queued.database), queued.list) { [self] reply in
             replies[number] = charge.keep(reply)
             if case .error(let error) = reply, error.mayBeTriedAgain { faults.append(error) }
             // Not at once: replies that come at once would pile up calls.

@@ -1,3 +1,4 @@
+import Cluster
 import Reactor
 
 /// A command as MONITOR shows it, in Redis' form: `1339518083.107412 [0 127.0.0.1:60866] "keys" "*"`.
@@ -6,10 +7,12 @@ enum MonitorLine {
     static let shownMax = 1 << 20
 
     /// `microseconds`: since 1970.
-    static func text(of arguments: Arguments, from address: String, microseconds: UInt64) -> [UInt8] {
+    static func text(
+        of arguments: Arguments, from address: String, in database: DatabaseID = .zero, microseconds: UInt64
+    ) -> [UInt8] {
         let fraction = String(microseconds % 1_000_000)
         let zeros = String(repeating: "0", count: 6 - fraction.count)
-        var line = Array("\(microseconds / 1_000_000).\(zeros)\(fraction) [0 \(address)]".utf8)
+        var line = Array("\(microseconds / 1_000_000).\(zeros)\(fraction) [\(database.number) \(address)]".utf8)
         let secrets = secretPlaces(in: arguments)
         for index in 0..<arguments.count {
             guard line.count < shownMax else {

@@ -1,3 +1,4 @@
+import Cluster
 import Reactor
 import Services
 
@@ -19,9 +20,11 @@ extension PubSubHub {
     }
 
     /// Shows a command of this loop, unless it is one that is never shown. `command` is nil for one that always is.
-    func showToMonitors(_ command: Command?, _ arguments: Arguments, from address: String) {
+    func showToMonitors(
+        _ command: Command?, _ arguments: Arguments, from address: String, in database: DatabaseID = .zero
+    ) {
         guard node.pubsub.hasMonitors, command?.isShownToMonitors ?? true else { return }
-        let line = MonitorLine.text(of: arguments, from: address, microseconds: WallClock.microseconds)
+        let line = MonitorLine.text(of: arguments, from: address, in: database, microseconds: WallClock.microseconds)
         show([line])
         guard !node.pubsub.monitoredLoops(besides: loop.index).isEmpty else { return }
         if linesToSend.isEmpty { loop.execute { [self] in sendLines() } }

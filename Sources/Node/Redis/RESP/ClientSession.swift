@@ -1,3 +1,4 @@
+import Cluster
 import Reactor
 
 /// What a connection of the Redis protocol has said about itself, and what it is in the middle of. Used on its loop.
@@ -21,6 +22,7 @@ final class ClientSession: @unchecked Sendable {
     var leavesNoTrace = false
     /// READONLY: any copy that this node has will do.
     var readsCopies = false
+    var database = DatabaseID.zero
     /// Why its last SELECT was refused. Clients that do not look at the answer believe to be in another database, and
     /// what they do is not meant for this one: nothing is done for them until a SELECT succeeds.
     var databaseFault: CommandError?
@@ -32,6 +34,9 @@ final class ClientSession: @unchecked Sendable {
     var patternCount = 0
     /// It is shown every command (MONITOR).
     var isMonitor = false
+
+    /// The database of the next command, which differs from `database` after a queued SELECT.
+    var nextDatabase: DatabaseID { transaction?.database ?? database }
 
     /// In RESP2, where a message looks like a reply, one who has subscribed may do little else.
     var isConfinedToSubscriptions: Bool { version == .two && channelCount + patternCount > 0 }
@@ -76,6 +81,7 @@ final class ClientSession: @unchecked Sendable {
         isExemptFromEviction = false
         leavesNoTrace = false
         readsCopies = false
+        database = .zero
         databaseFault = nil
     }
 }
@@ -89,6 +95,8 @@ struct OpenTransaction: Sendable {
     let memory: ArrivingMemory
     /// A command could not be queued: EXEC will refuse.
     var isBroken = false
+    /// What a queued SELECT has chosen for the commands after it.
+    var database: DatabaseID?
 
     /// More than this is not queued: every command of it stands in memory.
     static let bytesMax = 256 << 20

@@ -18,6 +18,10 @@ extension RESPConnection {
         }
         guard !hasPaid, !command.roles.contains(.open) else { return true }
         if let wait = session.caller.take(now: EventLoop.nanoseconds) {
+            if command.name == "select" {
+                session.databaseFault = .selectRateLimited
+                updatePlainness()
+            }
             reject(.rateLimited(wait), row)
             return false
         }

@@ -1,3 +1,4 @@
+import Cluster
 import Reactor
 
 // HELLO, RESET and CLIENT REPLY: how this client is spoken to.
@@ -65,7 +66,13 @@ extension RESPConnection {
     func select(_ arguments: Arguments) throws(CommandError) {
         defer { updatePlainness() }
         do throws(CommandError) {
-            try arguments.checkDatabase(1)
+            let database = try arguments.database(1)
+            try executor.checkAvailable(database)
+            if session.transaction == nil {
+                session.database = database
+            } else {
+                session.transaction?.database = database
+            }
             session.databaseFault = nil
         } catch {
             session.databaseFault = error

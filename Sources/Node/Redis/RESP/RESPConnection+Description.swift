@@ -1,3 +1,4 @@
+import Cluster
 import Reactor
 
 extension ClientSession {
@@ -17,7 +18,8 @@ extension RESPConnection {
             ("id", "\(session.id)"), ("addr", session.address), ("laddr", session.localAddress),
             ("fd", "\(connection.descriptor)"), ("name", Self.text(session.name)),
             ("age", "\((loop.now - min(loop.now, session.connectedAt)) / 1_000)"),
-            ("idle", "\((loop.monotonicNow - session.latestAt) / 1_000)"), ("flags", flagsText), ("db", "0"),
+            ("idle", "\((loop.monotonicNow - session.latestAt) / 1_000)"), ("flags", flagsText),
+            ("db", "\(session.database.number)"),
             ("sub", "\(session.channelCount)"), ("psub", "\(session.patternCount)"), ("ssub", "0"), ("multi", queued),
             ("qbuf", "\(inputCount)"), ("qbuf-free", "0"), ("argv-mem", "0"),
             ("multi-mem", "\(session.transaction?.byteCount ?? 0)"), ("rbs", "0"), ("rbp", "0"), ("obl", "\(backlog)"),

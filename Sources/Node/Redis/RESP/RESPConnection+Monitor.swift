@@ -1,3 +1,4 @@
+import Cluster
 import Reactor
 
 extension RESPConnection: CommandMonitor {
@@ -30,7 +31,7 @@ extension RESPConnection: CommandMonitor {
     /// Shows a command that was begun to all who monitor. EXEC is shown when it is done, behind what it did.
     func showToMonitors(_ command: Command, _ arguments: Arguments) {
         if case .control(.exec) = command.handler { return }
-        PubSubHub.of(connection.loop).showToMonitors(command, arguments, from: session.address)
+        PubSubHub.of(connection.loop).showToMonitors(command, arguments, from: session.address, in: session.database)
     }
 
     /// `exec`: nil if nobody monitored when the transaction began.
@@ -38,8 +39,8 @@ extension RESPConnection: CommandMonitor {
         guard let exec else { return }
         let hub = PubSubHub.of(connection.loop)
         for queued in isDone ? transaction : [] {
-            hub.showToMonitors(queued.command, queued.list.arguments, from: session.address)
+            hub.showToMonitors(queued.command, queued.list.arguments, from: session.address, in: queued.database)
         }
-        hub.showToMonitors(nil, exec.arguments, from: session.address)
+        hub.showToMonitors(nil, exec.arguments, from: session.address, in: session.database)
     }
 }

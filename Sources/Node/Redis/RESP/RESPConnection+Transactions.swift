@@ -23,7 +23,7 @@ extension RESPConnection {
     }
 
     func queue(_ command: Command, _ row: Int, _ arguments: Arguments) -> Bool {
-        let list = ArgumentList(arguments)
+        let queued = QueuedCommand(command: command, list: ArgumentList(arguments), database: session.nextDatabase)
         do throws(CommandError) {
             // Who the client is must not change among its commands: AUTH is one that could be queued, with tokens.
             let mayChangeCaller = command.flags.contains(.noAuth) && !server.access.isUnguarded
@@ -31,9 +31,9 @@ extension RESPConnection {
                 throw CommandError("ERR Command not allowed inside a transaction")
             }
             _ = try executor.place(of: command.keys.places(in: arguments), in: arguments)
-            try executor.checkQueueing(command, arguments, watched: session.watched.keys.first)
+            try executor.checkQueueing(executor.bind(queued, session.caller), watched: session.watched.keys.first)
             if command.name == "select" { try select(arguments) }
-            try session.transaction?.append(QueuedCommand(command: command, list: list))
+            try session.transaction?.append(queued)
             replyInTurn { $0.simple("QUEUED") }
         } catch {
             reject(error, row)
@@ -73,6 +73,7 @@ extension RESPConnection {
             session.transaction == nil && !session.isConfinedToSubscriptions && !session.isMonitor
             && session.replyMode == .on && session.databaseFault == nil
         version = session.version
+        database = session.database
     }
 
     private func begin() throws(CommandError) {
@@ -124,8 +125,8 @@ extension RESPConnection {
     /// Notes the versions that the keys have now, each on its loop.
     private func watch(_ arguments: Arguments) throws(CommandError) {
         guard session.transaction == nil else { throw CommandError("ERR WATCH inside MULTI is not allowed") }
-        let keys = (1..<arguments.count).map { arguments.bytes($0) }
-        guard keys.allSatisfy({ $0.count <= CacheKey.lengthMax }) else { throw .keyTooLong }
+        let keys = (1..<arguments.count).map { session.database.key(for: arguments[$0]) }
+        guard keys.allSatisfy({ CacheKey.fits($0.span) }) else { throw .keyTooLong }
         wait { connection in
             connection.executor.watch(keys, watched: connection.session.watched.keys.first) { found in
                 let outcome = found.flatMap { keys in

@@ -55,11 +55,13 @@ final class RESPConnection: ConnectionHandler, @unchecked Sendable {
     var isLimitedAsStranger = false
     /// Of the session; read for each reply.
     var version = RESPVersion.two
+    /// Of the session; read for each command.
+    var database = DatabaseID.zero
     /// Calls of the command at `countedPlace` that the statistics do not know of yet.
     private var countedPlace = 0
     private var countedCalls: UInt64 = 0
     /// The row of the latest command in the table; below zero: there was none.
-    private(set) var latestRow = -1
+    var latestRow = -1
     /// CLIENT PAUSE holds its next command back.
     var isHeld = false
     /// Against commands that trickle.
@@ -277,8 +279,25 @@ extension RESPConnection {
             reject(.keyTooLong, place)
             return true
         }
+        guard database == .zero, !DatabaseID.isReserved(key) else { return runInDatabase(plan, place, arguments) }
         latestRow = place
         guard runOnKey(plan, place, key, arguments) else { return false }
+        count(place)
+        return true
+    }
+
+    /// The same outside database 0, where the key differs from the name that the client sent.
+    @inline(never)
+    private func runInDatabase(_ plan: CommandPlan, _ place: Int, _ arguments: Arguments) -> Bool {
+        let command = table.commands[place]
+        if let refusal = executor.refusal(of: command, arguments, in: database) {
+            reject(refusal, place)
+            return true
+        }
+        let list = command.words(arguments, in: database)
+        let bound = list.arguments
+        latestRow = place
+        guard runOnKey(plan, place, bound[1], bound) else { return false }
         count(place)
         return true
     }
@@ -380,98 +399,9 @@ extension RESPConnection {
     }
 }
 
-// MARK: - Commands that are not about one key, or not just run
+// MARK: - Commands that others wait for
 
 extension RESPConnection {
-    private func runFully(_ found: Command, _ arguments: Arguments) -> Bool {
-        let command: Command
-        do throws(CommandError) {
-            command = try CommandTable.resolve(found, arguments)
-        } catch {
-            refuse(found, error)
-            return true
-        }
-        let row = server.executor.table.row(of: command)
-        if command !== found, let refusal = session.caller.refusal(of: command, arguments) {
-            reject(refusal, row)
-            return true
-        }
-        if let refusal = refusal(of: command) {
-            reject(refusal, row)
-            return true
-        }
-        if server.holds(command, session) {
-            server.hold(self)
-            return false
-        }
-        switch command.handler {
-        case .local, .keyed, .get, .set, .node:
-            if session.transaction != nil { return queue(command, row, arguments) }
-        case .control, .container:
-            break
-        }
-        latestRow = row
-        guard start(begin(command, row), arguments) else { return false }
-        server.count(row)
-        if server.node.pubsub.hasMonitors { showToMonitors(command, arguments) }
-        return true
-    }
-
-    private func start(_ call: CommandCall, _ arguments: Arguments) -> Bool {
-        switch call.command.handler {
-        case .local(let handler):
-            let context = executor.context(Requester(session))
-            let reply = CommandExecutor.reply { () throws(CommandError) in try handler(context, arguments) }
-            note(call, reply, arguments)
-            replyInTurn { $0.write(reply) }
-            return true
-        case .keyed, .get, .set, .node:
-            return runAlone(call, arguments)
-        case .control(let control):
-            guard !hasOrder else { return false }
-            run(control, call, arguments)
-            return true
-        case .container:
-            preconditionFailure("a container was resolved")
-        }
-    }
-
-    /// Runs a command by itself: when all before it are answered, and before all behind it. False: not yet.
-    func runAlone(_ call: CommandCall, _ arguments: Arguments) -> Bool {
-        guard !hasOrder else { return false }
-        let command = call.command
-        do throws(CommandError) {
-            let keys = command.keys.places(in: arguments)
-            let place = try executor.place(of: keys, in: arguments)
-            if coordinator == nil, command.isKeyed, place == .loop(executor.loop.index), !isReserved(keys, arguments) {
-                let (handler, keyspace) = (command.keyedHandler, executor.keyspace)
-                let found = CommandExecutor.reply { () throws(CommandError) in try handler(keyspace, arguments) }
-                let reply = charged(found)
-                note(call, reply, arguments)
-                replyInTurn { $0.write(reply) }
-                return true
-            }
-        } catch {
-            server.statistics.countFailure(error, of: call.row)
-            replyInTurn { $0.error(error.text) }
-            return true
-        }
-        wait { connection in
-            let list = ArgumentList(arguments)
-            connection.executor.run(command, list, Requester(connection.session)) { found in
-                let reply = connection.charged(found)
-                connection.note(call, reply, list.arguments)
-                connection.answerAwaited { $0.write(reply) }
-            }
-        }
-        return true
-    }
-
-    private func isReserved(_ keys: StrideThrough<Int>, _ arguments: Arguments) -> Bool {
-        guard executor.shard.hasReservations else { return false }
-        return keys.contains { executor.shard.isReserved(arguments[$0]) }
-    }
-
     /// Begins something that the commands behind this one wait for, until `answerAwaited`.
     func wait(_ begin: (RESPConnection) -> Void) {
         isWaiting = true

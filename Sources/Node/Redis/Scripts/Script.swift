@@ -16,6 +16,7 @@ final class Script: Sendable {
 
         static let hasHeader = Flags(rawValue: 1 << 0)
         static let noWrites = Flags(rawValue: 1 << 1)
+        static let declaresAllKeys = Flags(rawValue: 1 << 2)
     }
 
     /// Texts are kept whole, by every loop that knows them.
@@ -50,8 +51,10 @@ final class Script: Sendable {
             for name in part.dropFirst("flags=".count).split(separator: ",") {
                 switch name {
                 case "no-writes": flags.insert(.noWrites)
-                // What they allow or promise is so anyway. The last is Upstash's.
-                case "allow-oom", "allow-stale", "no-cluster", "allow-cross-slot-keys", "allow-key-locking": break
+                // Upstash's flag.
+                case "allow-key-locking": flags.insert(.declaresAllKeys)
+                // These make no difference here.
+                case "allow-oom", "allow-stale", "no-cluster", "allow-cross-slot-keys": break
                 default: throw CommandError("ERR Unexpected flag in script shebang: \(name)")
                 }
             }

@@ -47,9 +47,14 @@ extension CommandError {
     static let writeInReadOnlyScript = CommandError("ERR Write commands are not allowed from read-only scripts.")
     static let scriptMayWrite = CommandError("ERR Can not execute a script with write flag using *_ro command.")
     static let keyNotDeclared = CommandError(
-        "ERR Script attempted to access a key that is not among its KEYS: declare every key")
+        "ERR Script attempted to access a key that is not among its KEYS: declare it, give it the {hash tag} of a "
+            + "declared key, or use one of the databases 8 to 15")
     static let scriptCrossSlot = CommandError(
-        "CROSSSLOT Keys of a script don't hash to the same slot: give them the same {hash tag}")
+        "CROSSSLOT Keys of a script don't hash to the same slot: give them the same {hash tag}, or use one of "
+            + "the databases 8 to 15")
+    static let searchInScript = CommandError("ERR scripts can call KEYS and SCAN only in the databases 8 to 15")
+    static let scriptHoldsTooMuch = CommandError(
+        "ERR a script can overwrite and publish at most \(ScriptRun.heldBytesMax >> 20) MiB")
     static let scriptKilled = CommandError(
         "ERR Script killed by user with SCRIPT KILL... What it had written was undone")
     static let scriptTooLong = CommandError(

@@ -1,12 +1,12 @@
+import Cluster
 import Logging
 import Reactor
 import Services
 
 /// Runs the scripts of one loop.
 ///
-/// A script runs in place, like one command, wherever its keys are. It may touch the keys that it declares and no
-/// others: by those its node and its caller's rights were looked at. What it changes is replicated as if commands had
-/// changed it; other nodes never run it.
+/// A script runs in place, like one command, wherever its keys are. `ScriptRun` decides what it may touch. What it
+/// changes is replicated as if commands had changed it; other nodes never run it.
 ///
 /// While it runs the loop does nothing else. So it has two seconds: a node that says nothing for longer is taken for
 /// dead. When it is ended from outside, the entries that it has changed get back what they held before its first write.
@@ -16,10 +16,12 @@ final class ScriptRunner {
     private var texts = ScriptTexts()
     /// Nil: no script has run yet, or the last one left something behind.
     private var lua: LuaState?
-    private var run: Run?
+    private let run: ScriptRun
     /// Since when Lua takes long, and what `ScriptControl` said then; nil: it does not.
     private var watch: (start: UInt64, kills: Int)?
     private var isKilled = false
+    /// `mustEnd` has been true.
+    private var isOverdue = false
     private let logger = Logger(label: "tribe")
 
     /// Nanoseconds.
@@ -27,18 +29,10 @@ final class ScriptRunner {
     /// Of all that scripts have in memory on one loop.
     static let bytesMax = 64 << 20
 
-    /// A script that is being run.
-    private struct Run {
-        let keyspace: any Keyspace
-        let keys: [[UInt8]]
-        let isReadOnly: Bool
-        /// What the entries held that it has written to.
-        var replaced: [(key: [UInt8], entry: StoredEntry?)] = []
-    }
-
-    init(node: NodeContext, loop: EventLoop) {
-        self.node = node
-        self.loop = loop
+    init(executor: CommandExecutor) {
+        node = executor.node
+        loop = executor.loop
+        run = ScriptRun(executor: executor)
     }
 
     static func of(_ loop: EventLoop) -> ScriptRunner { LoopParts.of(loop).executor.scripts }
@@ -55,25 +49,24 @@ final class ScriptRunner {
 extension ScriptRunner {
     /// Does what EVAL or one of its kin asks for.
     func evaluate(
-        _ arguments: Arguments, isByName: Bool = false, isReadOnly: Bool = false, on keyspace: any Keyspace
+        _ arguments: Arguments, _ scope: ScriptScope, on keyspace: any Keyspace
     ) throws(CommandError) -> Reply {
-        guard !isByName || arguments[1].count == 2 * SHA1Digest.count else { throw .noScript }
+        guard !scope.isByName || arguments[1].count == 2 * SHA1Digest.count else { throw .noScript }
         let places = try Self.keyPlaces(arguments)
-        let script = try isByName ? known(arguments[1]) : see(arguments[1])
-        guard !isReadOnly || script.flags != .hasHeader else { throw .scriptMayWrite }
+        let script = try scope.isByName ? known(arguments[1]) : see(arguments[1])
+        let declaresWrites = script.flags.contains(.hasHeader) && !script.flags.contains(.noWrites)
+        guard !scope.isReadOnly || !declaresWrites else { throw .scriptMayWrite }
         let lua = try state()
-        run = Run(
-            keyspace: keyspace, keys: places.map { arguments.bytes($0) },
-            isReadOnly: isReadOnly || script.flags.contains(.noWrites))
+        run.begin(script.flags, scope, names: places, of: arguments, on: keyspace)
         let (text, digits) = (script.text, script.digits)
         let ending = lua.run(
             text.span.extracting(script.headerCount...), name: digits.span, arguments, from: places.lowerBound,
             keyCount: places.count)
-        defer { run = nil }
+        defer { run.end() }
         do throws(CommandError) {
             return Reply(try result(of: ending))
         } catch {
-            undo()
+            run.undo()
             throw error
         }
     }
@@ -82,9 +75,11 @@ extension ScriptRunner {
     private func result(of ending: LuaState.Ending) throws(CommandError) -> LuaValue {
         defer {
             if watch != nil { node.scripts.end() }
-            (watch, isKilled) = (nil, false)
+            (watch, isKilled, isOverdue) = (nil, false, false)
         }
-        if lua?.isStained == true || ending == .outOfMemory { lua = nil }
+        // A script that ran out of time inside a command may have finished before Lua looked again.
+        let ending = isOverdue ? .interrupted : ending
+        if lua?.isStained == true || ending == .outOfMemory || ending == .interrupted { lua = nil }
         switch ending {
         case .value(let value): return value
         case .interrupted: throw isKilled ? CommandError.scriptKilled : .scriptTooLong
@@ -92,7 +87,7 @@ extension ScriptRunner {
         }
     }
 
-    private static func keyPlaces(_ arguments: Arguments) throws(CommandError) -> Range<Int> {
+    static func keyPlaces(_ arguments: Arguments) throws(CommandError) -> Range<Int> {
         let count = try arguments.integer(2)
         guard count >= 0 else { throw CommandError("ERR Number of keys can't be negative") }
         guard count <= arguments.count - 3 else {
@@ -108,14 +103,6 @@ extension ScriptRunner {
         return made
     }
 
-    /// An entry that there is no room for any more goes the way of an evicted one.
-    private func undo() {
-        guard let run else { return }
-        for (key, entry) in run.replaced {
-            if let entry, (try? run.keyspace.store(key.span, entry)) != nil { continue }
-            run.keyspace.remove(key.span)
-        }
-    }
 }
 
 extension ScriptRunner: LuaHost {
@@ -125,7 +112,8 @@ extension ScriptRunner: LuaHost {
             return false
         }
         isKilled = node.scripts.isKilled(since: watch.kills)
-        return isKilled || EventLoop.nanoseconds - watch.start > Self.timeMax
+        isOverdue = isKilled || EventLoop.nanoseconds - watch.start > Self.timeMax
+        return isOverdue
     }
 
     func log(level: Int, _ text: String) {
@@ -135,53 +123,12 @@ extension ScriptRunner: LuaHost {
 
     func call(_ words: Arguments) -> LuaValue {
         do throws(CommandError) {
-            return LuaValue(try reply(to: words))
+            return LuaValue(try run.reply(to: words))
         } catch {
             return .error(Array(error.text.utf8))
         }
     }
 
-    private func reply(to words: Arguments) throws(CommandError) -> Reply {
-        let command = try Self.command(words)
-        guard !command.flags.contains(.noScript) else { throw .notInScripts }
-        switch command.handler {
-        case .keyed, .get, .set:
-            try prepare(command, words)
-            guard let keyspace = run?.keyspace else { preconditionFailure("a script calls that nobody runs") }
-            return try command.keyedHandler(keyspace, words)
-        case .local(let handler):
-            guard Self.localNames.contains(command.name) else { throw .notInScripts }
-            let executor = LoopParts.of(loop).executor
-            return try handler(executor.context(Requester(caller: .anybody)), words)
-        case .node, .control, .container: throw .notInScripts
-        }
-    }
-
-    /// Commands that are not about keys, and show or change nothing that rights are about.
-    private static let localNames: Set<String> = ["time", "echo", "ping"]
-
-    private static func command(_ words: Arguments) throws(CommandError) -> Command {
-        guard let found = CommandTable.shared.command(named: words[0]) else { throw .unknownToScripts }
-        do throws(CommandError) {
-            return try CommandTable.resolve(found, words)
-        } catch {
-            throw error.text.hasPrefix("ERR unknown subcommand") ? CommandError.unknownToScripts : .wrongCountInScript
-        }
-    }
-
-    /// Checks the keys of a command, and remembers what they hold if it may change them.
-    private func prepare(_ command: Command, _ words: Arguments) throws(CommandError) {
-        guard let declared = run?.keys else { return }
-        let mayWrite = command.flags.contains(.write)
-        guard !mayWrite || run?.isReadOnly == false else { throw .writeInReadOnlyScript }
-        for place in command.keys.places(in: words) {
-            let key = words[place]
-            guard let index = declared.firstIndex(where: { $0.span.isEqual(to: key) }) else { throw .keyNotDeclared }
-            guard mayWrite, run?.replaced.contains(where: { $0.key.span.isEqual(to: key) }) == false else { continue }
-            let entry = run?.keyspace.copy(of: key)
-            run?.replaced.append((declared[index], entry))
-        }
-    }
 }
 
 // MARK: - Texts
@@ -189,7 +136,7 @@ extension ScriptRunner: LuaHost {
 extension ScriptRunner {
     func knows(_ digits: Span<UInt8>) -> Bool { ScriptName(digits).flatMap { texts[$0] } != nil }
 
-    private func known(_ digits: Span<UInt8>) throws(CommandError) -> Script {
+    func known(_ digits: Span<UInt8>) throws(CommandError) -> Script {
         guard let name = ScriptName(digits), let script = texts[name] else { throw .noScript }
         return script
     }
@@ -223,6 +170,8 @@ extension ScriptRunner {
 
     func hasRoom(for script: Script) -> Bool { texts.hasRoom(for: script) }
 
+    var allLoaded: [Script] { texts.allLoaded }
+
     func load(_ script: Script) { texts.load(script) }
 
     func forgetAll() {
@@ -230,20 +179,22 @@ extension ScriptRunner {
         lua = nil
     }
 
+    /// For each command that names a script, the one that takes its text.
+    private static let commandsWithText = [
+        "evalsha": "eval", "evalsha_ro": "eval_ro", "scoped-evalsha": "scoped-eval",
+        "scoped-evalsha_ro": "scoped-eval_ro",
+    ]
+
     /// The words of EVAL or its kin for a node that may not know the script: with the text, if this one does.
     func wordsForPeer(_ list: ArgumentList) -> ArgumentList {
         let arguments = list.arguments
-        guard let name = ScriptName(arguments[1]), let script = texts[name] else {
-            if arguments.has("eval", at: 0) || arguments.has("eval_ro", at: 0) { _ = try? see(arguments[1]) }
+        guard let command = Self.commandsWithText[arguments.text(0).lowercased()] else {
+            _ = try? see(arguments[1])
             return list
         }
-        let (command, text) = (arguments.has("evalsha_ro", at: 0) ? "eval_ro" : "eval", script.text)
-        var words = ArgumentList()
-        words.append(command.utf8.span)
-        words.append(text.span)
-        for index in 2..<arguments.count {
-            if let blob = arguments.blob(index) { words.append(blob) } else { words.append(arguments[index]) }
-        }
+        guard let script = try? known(arguments[1]) else { return list }
+        var words = ArgumentList([Array(command.utf8), script.text])
+        for index in 2..<arguments.count { words.append(word: index, of: arguments) }
         return words
     }
 }
@@ -258,7 +209,9 @@ extension Command {
     var mayWrite: Bool { flags.contains(.write) || keys.isCounted && !flags.contains(.readonly) }
 
     /// Libraries name an empty key for what they do not use.
-    func isBlank(_ key: Span<UInt8>) -> Bool { keys.isCounted && key.isEmpty }
+    func isBlank(_ key: Span<UInt8>) -> Bool {
+        keys.isCounted && DatabaseID.name(of: key).isEmpty && !DatabaseID(of: key).isGroup
+    }
 
     /// Why it cannot be done if its keys are in several partitions.
     var crossSlot: CommandError { keys.isCounted ? .scriptCrossSlot : .crossSlot }

@@ -6,24 +6,30 @@ struct ScriptTexts {
     private var loadedBytes = 0
     /// Those that nobody has loaded, the latest last.
     private var seen: [ScriptName] = []
+    private var seenBytes = 0
 
     /// Programs that write values into their scripts make new ones without end.
     static let seenMax = 500
+    static let seenBytesMax = 16 << 20
     static let loadedBytesMax = 64 << 20
 
     subscript(name: ScriptName) -> Script? { scripts[name] }
+
+    var allLoaded: [Script] { loaded.compactMap { scripts[$0] } }
 
     /// False: it is known already.
     mutating func see(_ script: Script) -> Bool {
         guard scripts[script.name] == nil else { return false }
         scripts[script.name] = script
         seen.append(script.name)
-        if seen.count > Self.seenMax { forgetOldest() }
+        seenBytes += script.text.count
+        while seen.count > Self.seenMax || seenBytes > Self.seenBytesMax { forgetOldest() }
         return true
     }
 
     private mutating func forgetOldest() {
         let name = seen.removeFirst()
+        seenBytes -= scripts[name]?.text.count ?? 0
         if !loaded.contains(name) { scripts[name] = nil }
     }
 

@@ -1,3 +1,4 @@
+import Cluster
 import Reactor
 import Services
 
@@ -6,6 +7,8 @@ import Services
 struct InfoPage {
     let node: NodeContext
     let readings: [ServerReading]
+    /// The one that the client has selected.
+    let database: DatabaseID
 
     func text(of sections: [InfoSection]) -> String {
         sections.map { section in
@@ -93,7 +96,7 @@ extension InfoPage {
             ("total_system_memory", "\(HostProcess.memoryLimit)"),
             ("total_system_memory_human", NumberText.bytes(HostProcess.memoryLimit)),
             ("maxmemory", "\(account.budget)"), ("maxmemory_human", NumberText.bytes(account.budget)),
-            ("maxmemory_policy", node.live.eviction.redisName),
+            ("maxmemory_policy", (database.isGroup ? .refuse : node.live.eviction).redisName),
             ("mem_fragmentation_ratio", NumberText.fixed(Double(resident) / Double(max(used, 1)), 2)),
             ("mem_fragmentation_bytes", "\(resident - used)"), ("mem_allocator", "tribe"),
             ("active_defrag_running", "0"), ("lazyfree_pending_objects", "0"),
@@ -169,10 +172,14 @@ extension InfoPage {
     }
 
     private var keyspace: [Line] {
-        let entries = sum { $0.cache.entries }
-        guard entries > 0 else { return [] }
-        let expiring = sum { $0.cache.expiring }
-        let left = sum { Double($0.meanTimeLeft) * Double($0.cache.expiring) } / Double(max(expiring, 1))
-        return [("db0", "keys=\(entries),expires=\(expiring),avg_ttl=\(Int(left))")]
+        (0..<DatabaseID.count).compactMap { number -> Line? in
+            let entries = sum { $0.databases[number].entries }
+            guard entries > 0 else { return nil }
+            let expiring = sum { $0.databases[number].expiring }
+            let left = sum { Double($0.databases[number].meanTimeLeft) * Double($0.databases[number].expiring) }
+            return (
+                "db\(number)", "keys=\(entries),expires=\(expiring),avg_ttl=\(Int(left / Double(max(expiring, 1))))"
+            )
+        }
     }
 }

@@ -1,3 +1,4 @@
+import Cluster
 import DequeModule
 import Reactor
 
@@ -40,7 +41,8 @@ struct SlowLogEntry: Sendable {
         let kept = arguments.count > wordsMax ? wordsMax - 1 : arguments.count
         var words: [[UInt8]] = []
         for index in 0..<kept {
-            words.append(secrets.contains(index) ? Array("(redacted)".utf8) : shortened(arguments[index]))
+            let word = shortened(DatabaseID.name(of: arguments[index]))
+            words.append(secrets.contains(index) ? Array("(redacted)".utf8) : word)
         }
         if kept < arguments.count { words.append(Array("... (\(arguments.count - kept) more arguments)".utf8)) }
         return words

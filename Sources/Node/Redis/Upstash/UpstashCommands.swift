@@ -1,3 +1,4 @@
+import Cluster
 import Reactor
 import Services
 
@@ -27,6 +28,7 @@ extension UpstashFront {
             case .keyed, .get, .set:
                 let keys = command.keys.places(in: arguments)
                 let place = try executor.place(of: keys, in: arguments)
+                guard !command.needsBinding(in: .zero, caller) else { return .later(command) }
                 guard !isBehindWrites, place == .loop(executor.loop.index), !isReserved(keys, arguments),
                     executor.mayRunHere(command, keys, arguments)
                 else { return .later(command) }
@@ -59,7 +61,9 @@ extension UpstashFront {
 
     /// Whether this loop may read `key` now.
     func isHere(_ key: Span<UInt8>) -> Bool {
-        guard key.count <= CacheKey.lengthMax, !executor.shard.isReserved(key) else { return false }
+        guard key.count <= CacheKey.lengthMax, !DatabaseID.isReserved(key), !executor.shard.isReserved(key) else {
+            return false
+        }
         guard executor.isAlone || node.cache.loopIndex(of: key) == executor.loop.index else { return false }
         return executor.coordinator?.mayRead(executor.shard.partition(of: key)) ?? true
     }
@@ -76,6 +80,8 @@ extension UpstashFront {
         if arguments.byteCount > wordMax, (0..<arguments.count).contains(where: { arguments[$0].count > wordMax }) {
             throw .stringTooLong
         }
+        guard command.target(of: arguments) ?? .zero == .zero else { throw .noSuchDatabase }
+        if let refusal = executor.refusal(of: command, arguments, in: .zero) { throw refusal }
         return command
     }
 
@@ -90,8 +96,9 @@ extension UpstashFront {
 
     /// Whatever their rows say.
     private static let refusedNames: Set<String> = [
-        "auth", "client", "discard", "exec", "hello", "monitor", "multi", "psubscribe", "punsubscribe", "quit", "reset",
-        "select", "subscribe", "unsubscribe", "unwatch", "watch",
+        "auth", "client", "discard", "exec", "hello", "monitor", "move", "multi", "psubscribe", "punsubscribe", "quit",
+        "reset",
+        "select", "subscribe", "swapdb", "unsubscribe", "unwatch", "watch",
     ]
 
     /// A write makes the sync tokens from now on new ones.

@@ -11,7 +11,7 @@ struct Roles: OptionSet, Hashable, Sendable, BitwiseCopyable {
     static let write = Roles(rawValue: 1 << 3)
     static let jobs = Roles(rawValue: 1 << 4)
     static let admin = Roles(rawValue: 1 << 5)
-    /// Scripts may do with their keys what they like.
+    /// To run scripts. The commands that they call need their own roles too.
     static let scripts = Roles(rawValue: 1 << 6)
 
     /// Of those without a tokens file, when everybody may do everything.

@@ -1,0 +1,90 @@
+import Reactor
+
+/// One of the 16 databases of the Redis protocol.
+///
+/// Clients use *names*; tables, snapshots and peers use *keys*. In database 0 they are the same. Elsewhere the key is
+/// a fixed marker, the database number and the name. The marker is long and is not valid UTF-8, so no real name starts
+/// with it, and the fronts reject names that do. A one-byte marker would need escaping in database 0, which would
+/// change binary keys that snapshots and older nodes already hold.
+///
+/// Databases 0 to 7 are spread: a name has the same partition in all of them. Each of 8 to 15 is a *group*: all its
+/// keys share one partition and are never evicted.
+package struct DatabaseID: Hashable, Sendable {
+    package static let count = 16
+    package static var zero: DatabaseID { DatabaseID(number: 0) }
+    package static var all: [DatabaseID] { (0..<UInt8(count)).map(DatabaseID.init(number:)) }
+    /// Bytes that a key has before its name, except in database 0.
+    package static let prefixBytes = 8
+
+    private static let firstGroup: UInt8 = 8
+    /// The prefix as a big-endian number, with zero in place of the database number.
+    private static let marker: UInt64 = 0xF9C1_9DF5_C0B7_FB00
+
+    package let number: UInt8
+
+    private init(number: UInt8) { self.number = number }
+
+    package init?(exactly number: Int64) {
+        guard number >= 0, number < Self.count else { return nil }
+        self.number = UInt8(number)
+    }
+
+    /// The database that `key` belongs to.
+    @inline(__always)
+    package init(of key: Span<UInt8>) {
+        let mayHavePrefix = key.count >= Self.prefixBytes && key[0] == UInt8(Self.marker >> 56)
+        number = mayHavePrefix ? Self.number(inPrefixOf: key) : 0
+    }
+
+    package init(_ reader: inout WireReader) throws(WireFault) {
+        number = try reader.number()
+        guard number < Self.count else { throw .invalid }
+    }
+
+    package var index: Int { Int(number) }
+
+    package var isGroup: Bool { number >= Self.firstGroup }
+
+    /// The partition of a group; nil if the database is spread. Consecutive partitions are on different loops.
+    package var partition: PartitionID? { isGroup ? PartitionID(rawValue: UInt16(number)) : nil }
+
+    /// The numbers of the partitions that can hold its keys.
+    package var partitions: Range<Int> { isGroup ? index..<index + 1 : 0..<PartitionID.count }
+
+    /// The key in this database for a name, or for the name in a key of any database.
+    package func key(for name: Span<UInt8>) -> [UInt8] {
+        var key: [UInt8] = []
+        key.reserveCapacity(Self.prefixBytes + name.count)
+        if number != 0 {
+            let prefix = Self.marker | UInt64(number)
+            for place in (0..<Self.prefixBytes).reversed() {
+                key.append(UInt8(truncatingIfNeeded: prefix >> (8 * place)))
+            }
+        }
+        key.append(span: Self.name(of: name))
+        return key
+    }
+
+    @_lifetime(copy key)
+    @inline(__always)
+    package static func name(of key: Span<UInt8>) -> Span<UInt8> {
+        guard isReserved(key) else { return key }
+        return key.extracting(prefixBytes..<key.count)
+    }
+
+    /// Whether a client's name could be mistaken for a key of another database.
+    @inline(__always)
+    package static func isReserved(_ name: Span<UInt8>) -> Bool { DatabaseID(of: name).number != 0 }
+
+    private static func number(inPrefixOf key: Span<UInt8>) -> UInt8 {
+        var prefix: UInt64 = 0
+        for index in 0..<prefixBytes { prefix = prefix << 8 | UInt64(key[index]) }
+        let number = prefix ^ marker
+        return number < count ? UInt8(number) : 0
+    }
+}
+
+extension PartitionID {
+    /// The group that lives in this partition, beside keys of spread databases.
+    package var group: DatabaseID? { DatabaseID(exactly: Int64(rawValue)).flatMap { $0.isGroup ? $0 : nil } }
+}
