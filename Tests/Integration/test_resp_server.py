@@ -120,10 +120,10 @@ def test_nothing_is_done_after_a_refused_select(node, redis, key):
     refused = Error(b"ERR DB index is out of range")
     assert redis.call("SET", key, "x") == OK
     with RESPConnection(node.resp_port) as client:
-        for words in (["SELECT", 1], ["FLUSHDB"], ["GET", key], ["MULTI"], ["CLIENT", "REPLY", "OFF"], ["SELECT", 2]):
+        for words in (["SELECT", 16], ["FLUSHDB"], ["GET", key], ["MULTI"], ["CLIENT", "REPLY", "OFF"], ["SELECT", -1]):
             assert client.call(*words) == refused, words
         assert client.call("SELECT", 0) == OK
-        assert [client.call(*words) for words in (["MULTI"], ["SELECT", 1], ["FLUSHALL"])] == [OK, refused, refused]
+        assert [client.call(*words) for words in (["MULTI"], ["SELECT", 16], ["FLUSHALL"])] == [OK, refused, refused]
         assert client.call("EXEC").code == "EXECABORT"
         assert client.call("DBSIZE") == refused
         assert client.call("RESET") == Status(b"RESET")

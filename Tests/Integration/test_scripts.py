@@ -7,12 +7,14 @@ import pytest
 import redis
 import upstash_redis
 from redis.lock import Lock
+from resp_client import OK, RESPConnection, encode
 from upstash import command, error, run
 from upstash_ratelimit import FixedWindow, Ratelimit, SlidingWindow
 from waiting import wait_until
 
 pytestmark = pytest.mark.clustered
 
+DECLARED_ONLY = "#!lua flags=allow-key-locking\n"
 ENDLESS = "redis.call('SET', KEYS[1], 'half') while true do end"
 
 
@@ -68,7 +70,6 @@ def test_upstash_ratelimit_limits(node, key, algorithm):
 
 
 def test_a_script_is_known_by_its_digest(db, key):
-    # Of this test alone: SCRIPT FLUSH is for one node.
     text = f"return redis.call('INCRBY', KEYS[1], ARGV[1]) -- {key}"
     with pytest.raises(redis.exceptions.NoScriptError):
         db.evalsha(digest(text), 1, key, 2)
@@ -97,9 +98,38 @@ def test_an_error_leaves_what_was_written_before(db, key):
     assert db.get(key) == b"a"
 
 
-def test_only_declared_keys_may_be_touched(db, key):
+def test_an_undeclared_key_needs_the_hash_tag_of_a_declared_one(node, db, key):
+    text, tagged = "return redis.call('INCR', ARGV[1])", f"{{{key}}}"
+    assert db.eval(text, 1, tagged, tagged + ":other") == 1
     with pytest.raises(redis.exceptions.ResponseError, match="not among its KEYS"):
-        db.eval("return redis.call('GET', ARGV[1])", 1, key, key + ":other")
+        db.eval(DECLARED_ONLY + text, 1, tagged, tagged + ":other")
+    if getattr(node, "loops", None) == 1:
+        assert db.eval(text, 0, key) == 1
+    else:
+        with pytest.raises(redis.exceptions.ResponseError, match="hash tag.*databases 8 to 15"):
+            db.eval(text, 1, key, key + ":other")
+
+
+@pytest.mark.parametrize("number", [1, 8])
+def test_a_script_runs_in_the_database_of_its_connection(node, db, key, number):
+    with redis.Redis(port=node.resp_port, db=number) as selected:
+        script = selected.register_script("redis.call('SET', KEYS[1], ARGV[1]) return {KEYS, ARGV}")
+        assert script([key, ""], ["a"]) == [[key.encode(), b""], [b"a"]]
+        assert (selected.get(key), db.get(key)) == (b"a", None)
+
+
+def test_in_a_group_a_script_may_use_any_key(node):
+    with redis.Redis(port=node.resp_port, db=9) as group:
+        assert group.eval("return redis.call('MSET', KEYS[1], 1, KEYS[2], 2, 'c', 3)", 2, "a", "b") == b"OK"
+        text = "local names = redis.call('SCAN', 0)[2] table.sort(names) return redis.call('MGET', unpack(names))"
+        assert group.eval(text, 0) == [b"1", b"2", b"3"]
+
+
+def test_a_script_publishes(node, db, key):
+    with RESPConnection(node.resp_port) as subscriber:
+        subscriber.call("SUBSCRIBE", key)
+        db.eval("redis.call('PUBLISH', KEYS[1], 'done')", 1, key)
+        assert subscriber.read() == [b"message", key.encode(), b"done"]
 
 
 def test_a_script_that_only_reads_cannot_write(db, key):
@@ -114,7 +144,7 @@ def test_a_script_that_only_reads_cannot_write(db, key):
 
 def test_by_http(client, key):
     text = "return {redis.call('INCR', KEYS[1]), ARGV[1], redis.call('GET', 'x' .. KEYS[1])}"
-    assert "not among its KEYS" in error(command(client, "EVAL", text, 1, key, "a"))
+    assert "not among its KEYS" in error(command(client, "EVAL", DECLARED_ONLY + text, 1, key, "a"))
     assert run(client, "EVAL", "return {redis.call('INCR', KEYS[1]), ARGV[1]}", 1, key, "a") == [2, "a"]
     loaded = run(client, "SCRIPT", "LOAD", "return KEYS[1]")
     assert run(client, "EVALSHA", loaded, 1, key) == key
@@ -124,7 +154,7 @@ def test_keys_of_several_partitions_need_a_hash_tag(node, db, key):
     keys = [f"{key}:{number}" for number in range(20)]
     text = "return redis.call('MSET', KEYS[1], 1, KEYS[2], 2)"
     if hasattr(node, "cluster"):
-        with pytest.raises(redis.exceptions.ResponseError, match="hash tag"):
+        with pytest.raises(redis.exceptions.ResponseError, match="hash tag.*databases 8 to 15"):
             for other in keys:
                 db.eval(text, 2, key, other)
     else:
@@ -181,3 +211,31 @@ def test_script_kill_ends_a_script_on_another_loop(start_node):
     assert "undone" in ended[0]
     with redis.Redis(port=node.resp_port) as db:
         assert not db.exists("key")
+
+
+def test_a_script_whose_node_dies_leaves_nothing_and_texts_reach_every_node(start_cluster):
+    cluster = start_cluster(3, settings={"loops": 2})
+    cluster.wait_until_copied()
+    # Database 9 is partition 9.
+    doomed = cluster[cluster["n1"].get("/v1/cluster/partitions")["partitions"][9]["primary"]]
+    # Long enough to travel in several parts.
+    add = "return {redis.call('INCR', 'a'), redis.call('INCR', 'b')} --" + "x" * 100_000
+    half = "redis.call('INCR', 'a') redis.log(redis.LOG_WARNING, 'half') while true do end"
+    with RESPConnection(doomed.resp_port) as first, RESPConnection(cluster.others(doomed)[0].resp_port) as second:
+        # An empty name does not count for routing, so it may belong to another loop or node.
+        for number in range(8):
+            assert b"not among" in first.call("EVAL", "return redis.call('GET', KEYS[2])", 2, number, "").text
+        assert first.call("SELECT", 9) == second.call("SELECT", 9) == OK
+        name = first.call("SCRIPT", "LOAD", add)
+        assert second.call("EVALSHA", name, 0) == [1, 1]
+        first.send(encode("EVAL", half, 0))
+        wait_until(lambda: doomed.has_logged("a script says: half"), "the script has written")
+        doomed.kill()
+        wait_until(lambda: second.call("SET", "c", 1) == OK, "another node has taken over", 60)
+        assert second.call("EVALSHA", name, 0) == [2, 2]
+        doomed.start()
+        with RESPConnection(doomed.resp_port) as restarted:
+            wait_until(lambda: restarted.call("SCRIPT", "EXISTS", name) == [1], "the text is back", 60)
+            cluster.wait_until_well(60)
+            assert second.call("SCRIPT", "FLUSH") == OK
+            wait_until(lambda: restarted.call("SCRIPT", "EXISTS", name) == [0], "the text is gone", 60)

@@ -1,4 +1,4 @@
-"""The Redis protocol on one core: tribe beside Redis 7, GET and SET, one at a time and 32 at once.
+"""The Redis protocol on one core: tribe beside Redis 7, GET, SET and EVALSHA, one at a time and 32 at once.
 
 The server has core 0, redis-benchmark core 1. Both servers run the whole time and one is loaded at a time, in rounds
 that visit both, so that a slow minute of the machine hits both alike.
@@ -8,6 +8,7 @@ rate is that of the client, and says less than the processor time per command, w
 """
 import argparse
 import csv
+import hashlib
 import io
 import subprocess
 import sys
@@ -27,6 +28,8 @@ DEPTH = 32
 FIRST_REQUESTS = {1: 20_000, DEPTH: 200_000}
 # A server that is busy for less than this share of a run was not the limit.
 BUSY_MIN = 0.9
+# Reads, decides and writes, as locks and rate limiters do.
+SCRIPT = "if redis.call('GET', KEYS[1]) then return redis.call('SET', KEYS[1], ARGV[1]) end"
 
 
 @dataclass
@@ -53,7 +56,7 @@ def measure(arguments: argparse.Namespace) -> tuple[str, list[Target]]:
         servers = [tribe, redis]
         for server in servers:
             fill(server)
-        kinds = [(command, depth) for depth in (1, DEPTH) for command in ("GET", "SET")]
+        kinds = [(command, depth) for depth in (1, DEPTH) for command in ("GET", "SET", "EVALSHA")]
         requests = {(server.name, *kind): requests_for(server, *kind, arguments.seconds)
                     for server in servers for kind in kinds}
         for index in range(arguments.runs):
@@ -76,17 +79,25 @@ def targets(loads: dict[tuple[str, str, int], list[Load]]) -> list[Target]:
         ours, theirs = (median([load.rate for load in loads[name, command, depth]]) for name in ("tribe", "redis"))
         return ours / theirs
 
+    def script_cost(depth: int) -> Target:
+        ours, theirs = (median([load.cpu_microseconds for load in loads[name, "EVALSHA", depth]])
+                        for name in ("tribe", "redis"))
+        return Target(f"EVALSHA, depth {depth}, CPU of tribe / redis", ours / theirs, 1.3, is_max=True)
+
     return [
         Target("GET, depth 1, tribe / redis", ratio("GET", 1), 0.97),
         Target("SET, depth 1, tribe / redis", ratio("SET", 1), 0.97),
         Target(f"GET, depth {DEPTH}, tribe / redis", ratio("GET", DEPTH), 1.15),
         Target(f"SET, depth {DEPTH}, tribe / redis", ratio("SET", DEPTH), 1.3),
+        script_cost(1),
+        script_cost(DEPTH),
     ]
 
 
 def fill(server: Server):
     """The keys that redis-benchmark asks for: 12 digits in place of __rand_int__."""
     with RESPConnection(server.resp_port) as connection:
+        connection.call("SCRIPT", "LOAD", SCRIPT)
         for start in range(0, KEYS_COUNT, 1_000):
             connection.pipeline(["SET", f"key:{index:012}", "x" * VALUE_BYTES]
                                 for index in range(start, start + 1_000))
@@ -107,12 +118,19 @@ def requests_for(server: Server, command: str, depth: int, seconds: float) -> in
     return max(FIRST_REQUESTS[depth], int(first.rate * seconds))
 
 
+def workload(command: str) -> list[str]:
+    """The last arguments of redis-benchmark."""
+    if command != "EVALSHA":
+        return ["-t", command.lower()]
+    return [command, hashlib.sha1(SCRIPT.encode()).hexdigest(), "1", "key:__rand_int__", "x" * VALUE_BYTES]
+
+
 def run(server: Server, command: str, depth: int, requests: int) -> Load:
     busy_before = server.cpu_seconds()
     result = subprocess.run(
         ["taskset", "--cpu-list", CLIENT_CORE, "redis-benchmark", "-h", "127.0.0.1", "-p", str(server.resp_port),
-         "-t", command.lower(), "-c", str(CONNECTIONS), "-n", str(requests), "-P", str(depth), "-d", str(VALUE_BYTES),
-         "-r", str(KEYS_COUNT), "-e", "--csv"],
+         "-c", str(CONNECTIONS), "-n", str(requests), "-P", str(depth), "-d", str(VALUE_BYTES),
+         "-r", str(KEYS_COUNT), "-e", "--csv", *workload(command)],
         capture_output=True, text=True, timeout=600)
     busy = server.cpu_seconds() - busy_before
     if result.returncode != 0 or "ERR" in result.stdout + result.stderr:

@@ -1,4 +1,4 @@
-"""Calls put together into blocks, after each of which every connection is as it was before."""
+"""Calls put together into blocks, after each of which every connection is as it was before, except for its database."""
 import random
 from dataclasses import dataclass, field
 

@@ -51,6 +51,9 @@ RANDOMKEY
 RENAME key key
 RENAMENX key key
 COPY key key {[DB database] [REPLACE]}
+MOVE key database
+SELECT (0|5|10|15)
+SWAPDB database database
 EXPIRE key seconds [NX|XX|GT|LT]
 PEXPIRE key milliseconds [NX|XX|GT|LT]
 EXPIREAT key time [NX|XX|GT|LT]
@@ -145,7 +148,6 @@ IN_BLOCKS = {"multi", "exec", "discard", "watch", "unwatch", "hello", "reset", "
              "psubscribe", "punsubscribe", "client|reply"}
 
 LEFT_OUT = {
-    "select": "after a refused one Tribe does nothing more; test_resp_server.py has it",
     "monitor": "what it shows has times and addresses; test_pubsub.py and transcripts have it",
     "debug": "Tribe has one subcommand for developers; Redis' are about its inside",
     "client|pause": "it would stop both servers for a time; transcripts have it",
@@ -161,8 +163,8 @@ LEFT_OUT = {
 RARE = {"flushall": 0.02, "flushdb": 0.02, "exec": 0.1, "discard": 0.1, "command|list": 0.1, "client|list": 0.3,
         "info": 0.2, "command|docs": 0.2}
 
-# A spoilt call might hit a client of this run.
-NEVER_SPOILT = {"client|kill"}
+# A spoilt call might hit a client of this run; after a refused SELECT Tribe does nothing more.
+NEVER_SPOILT = {"client|kill", "select"}
 
 FORMS: list[Form] = [parse_form(line, CONTAINERS) for line in GRAMMAR.split("\n") if line.strip()]
 KNOWN_NAMES = {form.name for form in FORMS} | IN_BLOCKS | LEFT_OUT.keys() | CONTAINERS

@@ -16,7 +16,7 @@ SCAN_CALLS_MAX = 100
 # Both servers with the same small longest value (words.VALUE_MAX), and with an eviction policy whose OBJECT subcommands
 # answer as Tribe's do.
 TRIBE_SETTINGS = {"TRIBE_CACHE_VALUEMAX": "1MiB"}
-REDIS_SETTINGS = {"maxmemory-policy": "allkeys-lfu", "proto-max-bulk-len": "1mb", "databases": "1"}
+REDIS_SETTINGS = {"maxmemory-policy": "allkeys-lfu", "proto-max-bulk-len": "1mb"}
 
 
 def reference_server() -> Redis:

@@ -24,6 +24,8 @@ VALUES = ["ARGV[1]", "ARGV[2]", "'text'", "''", "'a\\0b'", "KEYS[1]", "nil", "tr
 # Redis 7.0.15 crashes if an error is a table without text.
 STATEMENTS = ["redis.call({call})", "redis.pcall({call})", "local a = {value}", "if {value} then return {value} end",
               "for i = 1, 3 do redis.call({call}) end", "error('text')", "error({{err = 'CODE text'}})",
+              "local t = {{3, 1, 2}} table.sort(t) table.insert(t, 2, {value}) table.remove(t, 1) do return t end",
+              "do return {{xpcall(function() return {value} end, type)}} end",
               "global = {value}", "local = 1",
               "\nlocal t = {{}} t.x = {value} t[1] = t.x"]
 # So many of the values have no others within.
