@@ -67,7 +67,7 @@ package struct HotKeys: Sendable {
     @inline(never)
     private mutating func sample(_ key: Span<UInt8>, hash: UInt64, now: UInt64) {
         advance(to: now / 60_000)
-        if key.count <= Self.keyMax {
+        if key.count <= Self.keyMax, !DatabaseID.isReserved(key) {
             let index = claimSlot(for: key, hash: hash)
             slots[index].rank &+= gap
             slots[index].reads &+= gap
