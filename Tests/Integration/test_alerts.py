@@ -10,6 +10,7 @@ import tokens
 from cluster import Cluster
 from http_client import Connection
 from job_client import enqueue, lease, new_queue, settle
+from job_groups import wait_until_settled
 from waiting import wait_until
 
 ALERTS = "/api/admin/alerts"
@@ -73,7 +74,8 @@ def cluster(recorder):
         "webhooks": [{"url": recorder.url(f"/hook?{tokens.MARKER}")}], "heartbeatURL": recorder.url("/heartbeat")}})
     for node in cluster.nodes:
         node.settings["TRIBE_SLACK_WEBHOOK_URL"] = recorder.url(f"/slack?{tokens.MARKER}")
-    yield cluster.start()
+    wait_until_settled(cluster.start().nodes)
+    yield cluster
     for node in cluster.nodes:
         assert tokens.MARKER not in node.output(), "the URL of a webhook is in the log"
     cluster.end()
@@ -163,6 +165,18 @@ def test_alerts_about_applications_jobs_and_breakers_survive_the_node_that_sends
         return [[line.startswith("✅") for line in recorder.lines() if summary in line] for summary in summaries]
 
     wait_until(lambda: ends_in_slack() == [[False, True]] * 6, "Slack has each alert once, then its end", 30)
+
+
+def test_alerts_tell_when_jobs_lose_a_copy_and_then_their_majority(cluster, recorder):
+    rules = {"jobs-quorum-at-risk": "n1", "jobs-no-quorum": "n2"}
+    for rule, victim in rules.items():
+        put_rule(cluster["n3"], rule, **{"for": "0s"})
+        assert rule not in told(recorder, "firing")
+        cluster[victim].kill()
+        wait_until(lambda rule=rule: rule in told(recorder, "firing"), rule, 60)
+    for victim in rules.values():
+        cluster[victim].start()
+    wait_until(lambda: told(recorder, "resolved").keys() >= rules.keys(), "both end", 60)
 
 
 def test_a_target_that_refuses_gets_the_message_when_it_said(cluster, recorder):

@@ -77,6 +77,7 @@ def test_what_was_acknowledged_survives_a_killed_leader_and_what_was_settled_sta
     assert {first.get(f"/v1/jobs/{job}")["state"] for job in done} == {"completed"}
     table = tribe("partitions", "--url", first.url).stdout
     assert table.count("at-risk") == 16 and "n1,n2,n3" in table and "n2: it can't be reached" in table
+    assert "16 job partitions have too few sound copies" in first.get("/v1/cluster/status")["issues"]
     assert any(copy["behind"] for group in groups(first) for copy in group["copies"] if copy["node"] == victim.id)
 
 

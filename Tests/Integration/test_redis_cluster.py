@@ -1,4 +1,6 @@
 """CLUSTER, and redis-py's client of clusters, unmodified: it needs no redirect, whichever node it starts from."""
+import subprocess
+
 import pytest
 import redis
 from redis.cluster import ClusterNode, LoadBalancingStrategy, RedisCluster
@@ -29,6 +31,12 @@ def test_a_client_of_clusters_finds_all_slots_at_the_node_that_it_asks(cluster, 
                 assert client.get(f"key:{number}") == str(number).encode()
             assert client.mset_nonatomic({"{a}1": 1, "{b}2": 2}) == [True, True]
             client.flushall()
+
+
+def test_redis_cli_agrees_that_this_is_a_cluster(cluster):
+    check = subprocess.run(["redis-cli", "--cluster", "check", f"{HOST}:{cluster.nodes[0].entry['resp']}"],
+                           capture_output=True, text=True, timeout=30)
+    assert "All 16384 slots covered" in check.stdout, check
 
 
 def test_a_client_of_clusters_reads_from_replicas_too(cluster):

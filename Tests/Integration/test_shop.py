@@ -10,6 +10,7 @@ import pytest
 from cluster import Cluster, ClusterMember
 from expectations import is_served
 from servers import REPOSITORY, Server
+from job_groups import wait_until_settled
 from waiting import wait_until
 
 ROUTES = ["/api/health", "/api/admin/metrics", "/api/admin/circuit-breakers"]
@@ -144,6 +145,7 @@ def test_no_page_fails_and_no_mail_is_lost_when_a_node_is_killed(cluster, shop):
     visitor.start()
     try:
         for node in cluster.nodes:
+            wait_until_settled(cluster.nodes)
             for _ in range(10):
                 shop.book(booked)
                 booked += 1

@@ -37,6 +37,16 @@ groups:
         for: 0s
         labels: {severity: warning}
         annotations: {summary: "The circuit breaker {{ $labels.name }} is open"}
+      - alert: TribeJobsNoQuorum
+        expr: "max(tribe_jobs_partitions_without_quorum) > 0"
+        for: 10s
+        labels: {severity: critical}
+        annotations: {summary: "{{ $value }} job partitions have lost their majority"}
+      - alert: TribeJobsQuorumAtRisk
+        expr: "max(tribe_jobs_partitions_at_risk) > 0"
+        for: 1m
+        labels: {severity: warning}
+        annotations: {summary: "{{ $value }} job partitions have too few sound copies"}
       - alert: TribeJobsLate
         expr: "max by (queue) (tribe_jobs_oldest_ready_seconds) > 300"
         for: 0s

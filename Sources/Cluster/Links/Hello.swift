@@ -26,7 +26,7 @@ package struct Hello: Hashable, Sendable {
         self.roster = roster
     }
 
-    /// Those that this program speaks. Version 3 has frames of the type `jobs`; those of 2 were never released.
+    /// Those that this program speaks. Version 3 has frames of the type `jobs`, and databases; 2 was never released.
     package static let versionsSpoken: ClosedRange<UInt16> = 1...3
 
     /// Nobody could dial for long beyond this.

@@ -28,6 +28,9 @@ protocol NodeService: AnyObject, Sendable {
     /// Its partitions that still need this node, which is leaving.
     var needing: Int { get }
 
+    /// What keeps it from being well in the whole cluster, for `tribe status`.
+    var issues: [String] { get }
+
     /// Members, links or the roster have changed.
     func clusterChanged(_ view: ClusterView)
 
@@ -69,6 +72,7 @@ extension NodeService {
 
     func adopt(_ settings: NodeSettings) {}
     var needing: Int { 0 }
+    var issues: [String] { [] }
     func clusterChanged(_ view: ClusterView) {}
     func registryChanged(_ view: RegistryView) {}
 

@@ -14,8 +14,10 @@ extension JobService {
 
     func gather(on home: EventLoop, completion: @escaping @Sendable ([MetricFamily]) -> Void) {
         loop.execute { [self] in
+            // At the same moment as the queues, so that readers can tell whether all partitions are among them.
+            let storage = storage
             collectFigures { [self] queues in
-                let families = self.families(of: queues)
+                let families = self.families(of: queues) + storage
                 home.executeHereOrThere { completion(families) }
             }
         }
@@ -40,7 +42,7 @@ extension JobService {
         let (named, others) = (ranked.prefix(Self.queuesMax), ranked.dropFirst(Self.queuesMax))
         var rows = named.map { Row(name: $0.name, queues: [$0]) }
         if !others.isEmpty { rows.append(Row(name: "(others)", queues: Array(others))) }
-        return Self.sizes(rows, now: loop.now) + Self.totals(rows) + [waiting(Set(named.map(\.name)))] + storage
+        return Self.sizes(rows, now: loop.now) + Self.totals(rows) + [waiting(Set(named.map(\.name)))]
     }
 
     private static func sizes(_ rows: [Row], now: UInt64) -> [MetricFamily] {
@@ -113,6 +115,16 @@ extension JobService {
         var family = MetricFamily(name, .gauge, help, merging: .highest)
         family.add(parts?.held.groups.count { $0.state == state } ?? 0)
         return family
+    }
+
+    var issues: [String] {
+        let groups = parts?.held.groups ?? []
+        let counts = [
+            (groups.count { $0.state == .noQuorum }, "have lost their majority"),
+            (groups.count { $0.state == .atRisk }, "have too few sound copies"),
+            (groups.count { $0.state == .ok && $0.isMoving }, "are not yet where they belong"),
+        ]
+        return counts.filter { $0.0 > 0 }.map { "\($0) job partitions \($1)" }
     }
 
     /// For `/v1/cluster/partitions`, which asks on the first loop.

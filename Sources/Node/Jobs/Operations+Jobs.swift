@@ -11,15 +11,15 @@ extension Operation {
         body: .json(.component(.newJob), "The job. Only its type is required."),
         answers: [
             Answer(202, "The job is on disk.", [.json(.component(.enqueued))]),
-            Answer(200, "Its unique key is held: the job that holds it.", [.json(.component(.enqueued))]),
+            Answer(200, "A job with this unique key exists already.", [.json(.component(.enqueued))]),
         ],
         problems: [.idempotencyKeyReused, .storageFull] + jobProblems)
 
     static let enqueueJobs = Operation(
         "enqueueJobs", "Enqueue several jobs",
         detail: """
-            The jobs of one queue are enqueued together or not at all. If the node that keeps one of several queues \
-            cannot be reached, only the jobs of that queue fail.
+            The jobs of one queue are enqueued together or not at all. If one of several queues is unavailable, \
+            only its jobs fail.
             """,
         tag: .jobs, role: .jobs, parameters: repetition,
         body: .json(
@@ -35,17 +35,17 @@ extension Operation {
             gets it.
             """,
         tag: .jobs, role: .jobs, parameters: [queue],
-        body: .json(.object(leaseMembers), "What to lease; one job of any type unless given.", isRequired: false),
-        answers: [Answer(200, "The jobs; none if there was none in time.", [.json(.component(.leasedJobs))])],
+        body: .json(.object(leaseMembers), "What to lease. Default: one job of any type.", isRequired: false),
+        answers: [Answer(200, "The jobs; empty if none arrived in time.", [.json(.component(.leasedJobs))])],
         problems: [.invalidKey] + jobProblems)
 
     static let leaseJobsOfQueues = Operation(
         "leaseJobsOfQueues", "Lease jobs of the first queue that has any",
         tag: .jobs, role: .jobs,
         body: .json(
-            .object([.required("queues", .array(.string), "In the order in which they are looked at.")] + leaseMembers),
+            .object([.required("queues", .array(.string), "Queues to try, in order.")] + leaseMembers),
             "What to lease."),
-        answers: [Answer(200, "The jobs; none if there was none in time.", [.json(.component(.leasedJobs))])],
+        answers: [Answer(200, "The jobs; empty if none arrived in time.", [.json(.component(.leasedJobs))])],
         problems: jobProblems)
 
     static let settleJobs = Operation(
@@ -68,15 +68,15 @@ extension Operation {
 
     static let releaseJob = settling(
         "releaseJob", "Return a job", detail: "Another worker gets it, and no attempt is counted.",
-        [.optional("retryIn", .component(.duration), "How long nobody gets it; not at all unless given.")])
+        [.optional("retryIn", .component(.duration), "Delay before it is ready again. Default: none.")])
 
     private static func settling(
         _ id: String, _ summary: String, detail: String = "", _ members: [Schema.Member]
     ) -> Operation {
         Operation(
             id, summary, detail: detail, tag: .jobs, role: .jobs, parameters: [job],
-            body: .json(.object([OpenAPIComponent.leaseToken] + members), "The lease, and how it went."),
-            answers: [Answer(200, "It counts.", [.json(.component(.settled))])],
+            body: .json(.object([OpenAPIComponent.leaseToken] + members), "The lease and its outcome."),
+            answers: [Answer(200, "The outcome is recorded.", [.json(.component(.settled))])],
             problems: [.notFound, .leaseLost, .jobCancelled] + jobProblems)
     }
 
@@ -85,7 +85,7 @@ extension Operation {
         tag: .jobs, role: [.read, .jobs],
         parameters: [
             job,
-            .query("wait", .component(.duration), "Answer only when the job has ended, or after so long; at most 60s."),
+            .query("wait", .component(.duration), "How long to wait for the job to end; at most 60s."),
         ],
         answers: [Answer(200, "The job with its last ten attempts.", [.json(.component(.job))])],
         problems: [.notFound] + jobProblems)
@@ -114,15 +114,15 @@ extension Operation {
     private static let repetition: [Parameter] = [
         .header(
             "Idempotency-Key", .string,
-            "The same key with the same body gets the first answer again and enqueues nothing; known for each queue."),
-        .query("keyFor", .component(.duration), "How long the key is known: 24h unless given, at most 7d."),
+            "Repeating a key with the same body returns the first answer and enqueues nothing. Keys are per queue."),
+        .query("keyFor", .component(.duration), "How long the key is remembered: 24h by default, at most 7d."),
     ]
 
     private static let leaseMembers: [Schema.Member] = [
-        .optional("worker", .string, "What the worker calls itself."),
-        .optional("max", .integerWithin(1...JobLimits.jobsPerEntryMax), "Most jobs to get; 1 unless given."),
+        .optional("worker", .string, "The worker's name."),
+        .optional("max", .integerWithin(1...JobLimits.jobsPerEntryMax), "Maximum number of jobs. Default: 1."),
         .optional("types", .array(.string), "Only jobs of these types."),
-        .optional("lease", .component(.duration), "How long the caller has them: each job's own timeout unless given."),
+        .optional("lease", .component(.duration), "Length of the lease. Default: each job's timeout."),
         .optional("wait", .component(.duration), "How long to wait for a job if there is none; at most 60s."),
     ]
 }

@@ -12,12 +12,12 @@ extension Operation {
             """,
         tag: .jobs, role: [.read, .jobs],
         parameters: [
-            .query("queue", .string, "Only of this queue."),
-            .query("state", .words(JobState.allCases.map(\.word)), "Only in this state."),
-            .query("type", .string, "Only of this type."),
-            .query("tag", .string, "Only with this tag."),
-            .query("from", .formatted("date-time"), "Only enqueued at or after this time."),
-            .query("to", .formatted("date-time"), "Only enqueued at or before this time."),
+            .query("queue", .string, "Only jobs of this queue."),
+            .query("state", .words(JobState.allCases.map(\.word)), "Only jobs in this state."),
+            .query("type", .string, "Only jobs of this type."),
+            .query("tag", .string, "Only jobs with this tag."),
+            .query("from", .formatted("date-time"), "Only jobs enqueued at or after this time."),
+            .query("to", .formatted("date-time"), "Only jobs enqueued at or before this time."),
         ] + page,
         answers: [
             Answer(200, "A page; with filters it may be short before the end.", [.json(.component(.jobPage))])
@@ -42,7 +42,7 @@ extension Operation {
         tag: .jobs, role: .admin, parameters: [queue],
         body: .json(
             .object([
-                .optional("retention", .object(OpenAPIComponent.retentionMembers), "How long jobs are kept that ended.")
+                .optional("retention", .object(OpenAPIComponent.retentionMembers), "How long finished jobs are kept.")
             ]), "The settings."),
         answers: [Answer(200, "The queue as it is now.", [.json(.component(.queue))])],
         problems: [.invalidKey, .conflict] + jobProblems)
@@ -68,8 +68,8 @@ extension Operation {
             .object([
                 .optional(
                     "states", .array(.words(JobState.allCases.filter { $0 != .leased }.map(\.word))),
-                    "In which states; scheduled, ready, held and retrying unless given.")
-            ]), "Which of them.", isRequired: false),
+                    "States to delete. Default: scheduled, ready, held and retrying.")
+            ]), "Which jobs.", isRequired: false),
         answers: [Answer(200, "How many were deleted.", [.json(.component(.queueSweep))])],
         problems: [.invalidKey, .notFound] + jobProblems)
 
@@ -79,10 +79,10 @@ extension Operation {
         tag: .jobs, role: [.jobs, .admin], parameters: [queue],
         body: .json(
             .object([
-                .optional("filter", .object([.optional("type", .string, "Only of this type.")]), "Which of them."),
-                .optional("max", .integer, "How many at most; all unless given."),
+                .optional("filter", .object([.optional("type", .string, "Only jobs of this type.")]), "Which jobs."),
+                .optional("max", .integer, "Maximum number of jobs. Default: all."),
                 .optional("dryRun", .boolean, "true: only count them."),
-            ]), "Which of them.", isRequired: false),
+            ]), "Which jobs.", isRequired: false),
         answers: [Answer(200, "How many are ready again.", [.json(.component(.queueSweep))])],
         problems: [.invalidKey, .notFound] + jobProblems)
 
@@ -90,10 +90,10 @@ extension Operation {
         "listWorkers", "List workers",
         detail: "Workers that asked any node for jobs within the last minute.",
         tag: .jobs, role: [.read, .jobs],
-        answers: [Answer(200, "The last seen of each node first.", [.json(.component(.workerPage))])])
+        answers: [Answer(200, "Workers by node, most recently seen first.", [.json(.component(.workerPage))])])
 
     private static let page: [Parameter] = [
-        .query("limit", .integerWithin(1...1_000), "Most items to a page."),
+        .query("limit", .integerWithin(1...1_000), "Maximum number of items per page."),
         .query("cursor", .string, "The value of next from the previous page."),
     ]
 }

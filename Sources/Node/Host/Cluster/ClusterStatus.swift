@@ -7,6 +7,7 @@ struct ClusterStatus {
     let view: ClusterView
     /// Of those that answered.
     let figures: [NodeID: NodeFigures]
+    var serviceIssues: [String] = []
 
     var missing: [NodeID] { view.snapshot.members.map(\.id).filter { figures[$0] == nil } }
 
@@ -29,7 +30,7 @@ struct ClusterStatus {
             }
         }
         if moving > 0 { issues.append("\(moving) partitions are not yet where they belong") }
-        return issues + snapshot.conditions.map(\.1)
+        return issues + serviceIssues + snapshot.conditions.map(\.1)
     }
 
     func write(to json: inout JSONWriter) {

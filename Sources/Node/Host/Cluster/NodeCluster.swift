@@ -174,7 +174,8 @@ final class NodeCluster: @unchecked Sendable {
     func gatherFigures(completion: @escaping @Sendable (ClusterStatus) -> Void) {
         let members = view.snapshot.members
         let answers = Answers(from: members.count) { [self] figures in
-            completion(ClusterStatus(view: view, figures: figures))
+            completion(
+                ClusterStatus(view: view, figures: figures, serviceIssues: node.services.all.flatMap { $0.issues }))
         }
         for member in members {
             if member.id == view.snapshot.own.id {

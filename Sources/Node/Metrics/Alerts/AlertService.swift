@@ -129,10 +129,13 @@ final class AlertService: NodeService, @unchecked Sendable {
     private func judge(_ answers: ClusterFigures, _ node: NodeContext, _ cluster: NodeCluster) {
         let (now, view) = (Moment(monotonic: loop.monotonicNow, wall: loop.now), cluster.registry.view)
         var random = SystemRandom()
+        // During an election nobody reports the partition's queues.
+        let led = answers.families.first { $0.name == "tribe_jobs_partitions_led" }?.samples.first?.value.number ?? 0
+        let hasAllQueues = led == 0 || led >= Double(node.settings.jobPartitions)
         let input = AlertBook.Input(
             rules: AlertDocument.rules(in: view).map(\.rule),
             figures: AlertFigures.read(answers.families, cluster.view.snapshot.members),
-            isComplete: answers.missing.isEmpty && now.monotonic >= present.since + Self.settlingTime,
+            isComplete: answers.missing.isEmpty && hasAllQueues && now.monotonic >= present.since + Self.settlingTime,
             silences: AlertDocument.silences(in: view),
             targets: targets.map(\.name), repeatInterval: settings.repeatInterval,
             message: UUIDText.v4(using: &random).text, own: node.identity.peer.id, now: now)

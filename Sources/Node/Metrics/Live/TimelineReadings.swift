@@ -15,6 +15,8 @@ struct TimelineReadings {
     /// Counters since the nodes started, and the nodes that they cover.
     private struct Totals {
         let nodes: [NodeID]
+        /// Job partitions with a leader.
+        let led: Double
         /// Monotonic milliseconds.
         let time: UInt64
         let enqueued: Double
@@ -79,16 +81,19 @@ struct TimelineReadings {
         }
     }
 
-    /// Per minute. When a node joins or leaves, totals jump by what it had counted, so that second is skipped.
+    /// Per minute. Totals jump when a node or a leader comes or goes, so that second is skipped.
     private mutating func jobRates(_ figures: ClusterFigures, at monotonic: UInt64) -> [Timeline.Reading] {
         func total(_ name: String) -> Double {
             figures.families.first { $0.name == name }?.samples.reduce(0) { $0 + $1.value.number } ?? 0
         }
         let totals = Totals(
-            nodes: figures.nodes.keys.sorted(), time: monotonic, enqueued: total("tribe_jobs_enqueued_total"),
+            nodes: figures.nodes.keys.sorted(), led: total("tribe_jobs_partitions_led"), time: monotonic,
+            enqueued: total("tribe_jobs_enqueued_total"),
             completed: total("tribe_jobs_completed_total"), failed: total("tribe_jobs_failed_total"))
         defer { former = totals }
-        guard let former, former.nodes == totals.nodes, totals.time > former.time else { return [] }
+        guard let former, former.nodes == totals.nodes, former.led == totals.led, totals.time > former.time else {
+            return []
+        }
         let minutes = Double(totals.time - former.time) / 60_000
         return [
             Timeline.Reading("jobsEnqueued", max(0, totals.enqueued - former.enqueued) / minutes),

@@ -11,8 +11,9 @@ enum ServerCommands {
         node.group.gather(on: context.loop) { loop in
             ServerReading(of: loop)
         } completion: { readings in
-            completion(
-                .verbatim(InfoPage(node: node, readings: readings, database: context.database).text(of: sections)))
+            let hasPeers = LoopParts.of(context.loop).cluster.view.snapshot.members.count > 1
+            let page = InfoPage(node: node, readings: readings, database: context.database, hasPeers: hasPeers)
+            completion(.verbatim(page.text(of: sections)))
         }
     }
 }

@@ -9,6 +9,7 @@ struct InfoPage {
     let readings: [ServerReading]
     /// The one that the client has selected.
     let database: DatabaseID
+    let hasPeers: Bool
 
     func text(of sections: [InfoSection]) -> String {
         sections.map { section in
@@ -31,7 +32,7 @@ struct InfoPage {
         case .modules: []
         case .commandstats: commands
         case .errorstats: errors
-        case .cluster: [("cluster_enabled", "0")]
+        case .cluster: [("cluster_enabled", hasPeers ? "1" : "0")]
         case .keyspace: keyspace
         }
     }

@@ -5,7 +5,7 @@ import { get, post, segment } from '../api.js'
 import { bytes, count, exact, milliseconds, percent, plural, span } from '../format.js'
 import { live, line, Resource } from '../live.js'
 import { plot, tableSwitch } from '../plot.js'
-import { ask, attempt, button, empty, figure, meter, problem, section, shape, state } from '../parts.js'
+import { ask, attempt, button, empty, figure, meter, problem, section, shape, state, table } from '../parts.js'
 
 let status = null
 let partitions = null
@@ -19,7 +19,7 @@ export const cluster = {
     // The list of partitions is long, so it is reloaded early only when their numbers change.
     status = new Resource(async (signal) => {
       const found = await get('/v1/cluster/status', signal)
-      const latest = JSON.stringify([found.moving, found.nodes.map((node) => [node.state, node.partitions])])
+      const latest = JSON.stringify([found.issues, found.nodes.map((node) => [node.state, node.partitions])])
       if (placement && placement !== latest) partitions.refresh()
       placement = latest
       return found
@@ -35,7 +35,7 @@ export const cluster = {
       h.h1({ class: 'unseen' }, 'Cluster'),
       problem(status.problem),
       found
-        ? [issues(found), h.div({ class: 'nodes' }, found.nodes.map(node)), map(found)]
+        ? [issues(found), h.div({ class: 'nodes' }, found.nodes.map(node)), map(found), jobs(found)]
         : !status.problem && empty('Loading…')
     ]
   }
@@ -173,4 +173,26 @@ function map({ nodes, moving }) {
       legend.map(([tone, word]) => h.span({ key: tone }, shape(tone), `${exact(groups[tone].length)} ${word}`))
     )
   )
+}
+
+const groupStates = { ok: ['good', 'Healthy'], 'at-risk': ['warn', 'At risk'], 'no-quorum': ['bad', 'No majority'] }
+
+/** One row for all job partitions that have the same state, leader and copies. */
+function jobs({ nodes }) {
+  const rows = new Map()
+  for (const group of nodes.length > 1 ? (partitions.data?.jobs ?? []) : []) {
+    const copies = group.copies
+      .map(({ node: id, voter, trouble }) => (trouble ? `${id} (${trouble})` : voter ? id : `${id} (learner)`))
+      .join(', ')
+    const key = [group.leader, group.state, copies].join()
+    rows.set(key, { ...group, key, copies, ids: [...(rows.get(key)?.ids ?? []), group.id] })
+  }
+  const columns = [
+    { name: 'Leader', cell: (row) => row.leader ?? '–' },
+    { name: 'State', cell: (row) => state(...groupStates[row.state]) },
+    { name: 'Copies', cell: (row) => row.copies },
+    { name: 'Partitions', class: 'more', cell: (row) => row.ids.join(', ') }
+  ]
+  const sorted = [...rows.values()].sort((one, other) => one.key.localeCompare(other.key))
+  return rows.size > 0 && section('Job partitions', {}, table('Copies of jobs', columns, sorted, (row) => row.key))
 }
