@@ -23,6 +23,7 @@ private final class MachineUnderTest {
         try machine.begin()
         _ = try machine.advance(to: time, leasesMayEnd: leasesMayEnd)
         try machine.dropOld(at: time)
+        try machine.forgetExpired()
         try machine.commit()
     }
 

@@ -57,6 +57,7 @@ final class HeldPartitions {
         var store = JobStoreSettings()
         (store.retention, store.diskReserve) = (JobRetention(settings.jobs), settings.jobs.diskReserve)
         store.cacheBytes = settings.jobs.memory / max(1, all.count { $0.store != nil })
+        store.trustsClock = !view.snapshot.isAstray
         return store
     }
 

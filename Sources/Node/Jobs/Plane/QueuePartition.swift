@@ -34,11 +34,14 @@ final class QueuePartition {
     private var shortage: String?
     /// Since the last transaction that worked.
     private var failures: UInt64 = 0
+    private var openedAt: UInt64 = 0
     private var whenStopped: (() -> Void)?
 
     /// Milliseconds until a file is opened again, for each failure in a row.
     private static let retryTime: UInt64 = 1_000
     private static let retryTimeMax: UInt64 = 5_000
+    /// A file that had failed counts as sound after a write, or after so long without one.
+    private static let probation: UInt64 = 5_000
 
     init(_ id: JobPartitionID, _ host: HeldPartitions) {
         (self.id, self.host, file) = (id, host, host.folder.file(of: id))
@@ -163,7 +166,7 @@ extension QueuePartition {
     }
 
     private func start(_ store: JobStore) {
-        (state, isSuspect) = (.open(store), false)
+        (state, isSuspect, openedAt) = (.open(store), false, host.loop.monotonicNow)
         store.start { [self] event in
             switch event {
             case .send(let message, let member): host.send(message, of: id, to: member)
@@ -186,7 +189,9 @@ extension QueuePartition {
     func fail(_ fault: JobStoreFault) {
         shortage = nil
         switch fault {
-        case .missing: (state, failures) = (.absent, 0)
+        case .missing:
+            (state, failures) = (.absent, 0)
+            if host.isAlone { complain("\(fault)", "restore a backup, or go on without its jobs: tribe jobs recover") }
         case .givenUp(let path):
             (state, failures) = (.absent, 0)
             log(.warning, "jobs that were given up are still on this disk; they are not used", ["file": "\(path)"])
@@ -214,7 +219,8 @@ extension QueuePartition {
     }
 
     private func noteHealth(_ statistics: JobStoreStatistics) {
-        if trouble != nil, !isSuspect, failures == 0 || statistics.commits > 0 {
+        let isProven = statistics.commits > 0 || host.loop.monotonicNow >= openedAt + Self.probation
+        if trouble != nil, !isSuspect, failures == 0 || isProven {
             (trouble, failures) = (nil, 0)
             log(.info, "jobs can be kept again")
         }

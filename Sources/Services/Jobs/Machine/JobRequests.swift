@@ -23,6 +23,12 @@ final class JobRequests {
     /// Whose outcomes were looked at last by `forget`.
     private var sender: UInt64?
     private var noted = 0
+    /// Milliseconds by which outcomes have not aged. A new leader's clock may be hours ahead, and that is just when
+    /// requests are sent again.
+    var skipped: UInt64 = 0
+
+    /// The most that outcomes age from one entry to the next.
+    static let stepMax: UInt64 = 10_000
 
     init(_ database: Database) throws(DatabaseFault) {
         select = try database.prepare("SELECT time, answer FROM requests WHERE high = ? AND low = ?")
@@ -34,7 +40,7 @@ final class JobRequests {
 
     func outcome(of id: WriteID, at time: UInt64) throws(DatabaseFault) -> Outcome? {
         let found = try select.bind(id.high).bind(id.low).first { ($0.uint(0), $0.blob(1)) }
-        guard let (noted, bytes) = found, noted + JobLimits.requestMemory > time else { return nil }
+        guard let (noted, bytes) = found, noted + JobLimits.requestMemory > ownTime(time) else { return nil }
         guard let outcome = try? Self.read(bytes.span) else {
             throw DatabaseFault(.corrupt, "the outcome of a request can't be read")
         }
@@ -43,7 +49,7 @@ final class JobRequests {
 
     func note(_ id: WriteID, _ outcome: Outcome, at time: UInt64) throws(DatabaseFault) {
         noted += 1
-        try insert.bind(id.high).bind(id.low).bind(time).run(blob: Self.bytes(of: outcome))
+        try insert.bind(id.high).bind(id.low).bind(ownTime(time)).run(blob: Self.bytes(of: outcome))
     }
 
     /// Deletes outcomes of one sender that are too old, of another one each time: up to `max`, or twice as many as were
@@ -54,10 +60,12 @@ final class JobRequests {
         guard max > 0, let next = try nextSender() else { return }
         sender = next
         let old = try selectOldest.bind(next).bind(max).prefix { row in
-            row.uint(0) + JobLimits.requestMemory <= time ? row.uint(1) : nil
+            row.uint(0) + JobLimits.requestMemory <= ownTime(time) ? row.uint(1) : nil
         }
         if let last = old.last { try delete.bind(next).bind(last).run() }
     }
+
+    private func ownTime(_ time: UInt64) -> UInt64 { time - min(time, skipped) }
 
     /// Numbers from 2^63 on are negative for SQLite, so that is the lowest.
     private func nextSender() throws(DatabaseFault) -> UInt64? {

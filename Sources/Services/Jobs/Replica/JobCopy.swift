@@ -38,6 +38,7 @@ package final class JobCopy {
 
     private func adoptState() {
         machine.defaultRetention = log.state.retention
+        machine.requests.skipped = log.state.skippedTime
         machine.tables.hasOtherCopies = log.state.members.members.all.count > 1
     }
 
@@ -169,7 +170,6 @@ extension JobCopy {
         }
     }
 
-    /// A new leader's clock may be behind the last one's. The machine's time never goes back (Job rule 19).
     private func apply(_ bytes: [UInt8], _ admission: Admission) throws(DatabaseFault) -> JobAnswer {
         guard bytes.count > 2, bytes[0] == JobEntry.format, bytes[1] <= JobTick.kind else {
             throw DatabaseFault(.other, "a later release of Tribe wrote an entry of the log: upgrade this node")
@@ -177,13 +177,22 @@ extension JobCopy {
         guard admission != .nothing else { return .refused(.storageFull) }
         if bytes[1] == JobTick.kind, let tick = try? JobTick(reading: bytes.span) {
             (log.state.retention, machine.defaultRetention) = (tick.retention, tick.retention)
-            let hasMore = try machine.advance(to: max(tick.time, machine.time), leasesMayEnd: tick.leasesMayEnd)
+            let hasMore = try machine.advance(to: step(to: tick.time), leasesMayEnd: tick.leasesMayEnd)
             if let place = tick.oldPlace { try machine.dropOld(from: place, at: machine.time) }
             return .changed(count: 0, hasMore: hasMore)
         }
         // All copies refuse it alike. If they stopped instead, one bad command would end the partition.
         guard let entry = try? JobEntry(reading: bytes.span) else { return .refused(.conflict) }
         if admission == .noNewJobs, case .enqueue = entry.command { return .refused(.storageFull) }
-        return try machine.apply(entry.command, id: entry.id, at: max(entry.time, machine.time))
+        return try machine.apply(entry.command, id: entry.id, at: step(to: entry.time))
+    }
+
+    /// The time of the next entry. It never goes back, though a new leader's clock may be behind (Job rule 19).
+    private func step(to time: UInt64) -> UInt64 {
+        if time > machine.time + JobRequests.stepMax {
+            log.state.skippedTime += time - machine.time - JobRequests.stepMax
+            adoptState()
+        }
+        return max(time, machine.time)
     }
 }

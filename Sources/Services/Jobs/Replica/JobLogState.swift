@@ -13,6 +13,8 @@ struct JobLogState: Hashable, Sendable {
     var members = RaftMembersRecord(.none, since: .zero)
     /// As the last `JobTick` set it.
     var retention = JobRetention()
+    /// See `JobRequests.skipped`.
+    var skippedTime: UInt64 = 0
 
     var bytes: [UInt8] {
         var writer = WireWriter(capacity: 200)
@@ -24,6 +26,7 @@ struct JobLogState: Hashable, Sendable {
         writer.append(members.members)
         writer.append(members.since.rawValue)
         retention.write(to: &writer)
+        writer.append(skippedTime)
         return writer.bytes
     }
 }
@@ -45,6 +48,7 @@ extension JobLogState {
         (base, applied) = (try reader.logPosition(), try reader.logPosition())
         members = RaftMembersRecord(try reader.raftMembers(), since: try reader.logIndex())
         retention = try JobRetention(reading: &reader)
+        skippedTime = try reader.number()
         try reader.finish()
     }
 }

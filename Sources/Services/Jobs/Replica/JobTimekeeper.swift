@@ -21,7 +21,8 @@ struct JobTimekeeper: Sendable {
 
     init(_ term: Term, _ status: JobCopyStatus, _ settings: JobStoreSettings, at moment: Moment) {
         self.term = term
-        clock = JobClock(wall: moment.wall * 1_000, monotonic: moment.monotonic * 1_000, last: status.time)
+        let wall = settings.trustsClock || status.time == 0 ? moment.wall : 0
+        clock = JobClock(wall: wall * 1_000, monotonic: moment.monotonic * 1_000, last: status.time)
         leasesFrom = moment.monotonic + settings.leaseGrace
     }
 
