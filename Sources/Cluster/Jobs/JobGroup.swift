@@ -159,7 +159,10 @@ extension JobGroup {
 
     /// The entries that a member lacks. Nil: no leader knows.
     package func behind(_ member: RaftMember) -> UInt64? {
-        zip(members.all, leader.flatMap { copies[$0] }?.behind ?? []).first { $0.0 == member }?.1
+        guard let lead = leader.flatMap({ copies[$0] }) else { return nil }
+        let count = zip(members.all, lead.behind).first { $0.0 == member }?.1
+        // A leader that has never heard from a member counts the whole log.
+        return count == lead.last.index.rawValue && !isOpen(member) ? nil : count
     }
 
     /// Why a member is of no use at the moment, or soon won't be.

@@ -13,7 +13,7 @@ extension NodeContext {
     }
 
     /// Whether every linked node knows about databases other than 0. Older ones would misplace their keys.
-    func hasDatabases(home: EventLoop) -> Bool { LoopParts.of(home).cluster.protocolMin >= 2 }
+    func hasDatabases(home: EventLoop) -> Bool { LoopParts.of(home).cluster.protocolMin >= 3 }
 
     /// Keys the check in the cursors of listings, so that a text that is none is refused. Those of a cluster are good
     /// at each of its nodes, and after a restart: their secret is made from the cluster's seed. It protects nothing:

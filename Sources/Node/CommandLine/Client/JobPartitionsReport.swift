@@ -28,7 +28,8 @@ struct JobPartitionsReport {
         while let copy = copies.next() {
             let node = copy.member("node")?.string ?? "?"
             if copy.member("voter")?.boolean == true { voters.append(node) } else { learners.append(node) }
-            if let count = copy.member("behind")?.integer(as: Int.self), count > 0 { behind.append("\(node):\(count)") }
+            let count = copy.member("behind")?.integer(as: Int.self)
+            if count != 0 { behind.append("\(node):\(count.map(String.init) ?? "?")") }
             if let trouble = copy.member("trouble")?.string, !troubles.contains("\(node): \(trouble)\n") {
                 troubles.append("\(node): \(trouble)\n")
             }

@@ -20,6 +20,8 @@ final class PartitionWatch: @unchecked Sendable {
     private let replication: NodeReplication
     private let tell: (News) -> Void
     private(set) var summary = PartitionSummary(isFilled: false)
+    /// It has left the cluster, so its services no longer see who has their data.
+    var hasDeparted = false
     private var gate: FillingGate
     private var progress = MigrationProgress()
     private var revisionSeen: UInt64?
@@ -112,7 +114,9 @@ final class PartitionWatch: @unchecked Sendable {
             if case .givesUp(let lacking) = look { unfilled = lacking }
             summary.isFilled = gate.isOpen
         }
-        if summary.isLeaving, round == self.round { summary.needing = holdings.needing + services.needing }
+        if summary.isLeaving, round == self.round {
+            summary.needing = holdings.needing + (hasDeparted ? 0 : services.needing)
+        }
         if summary != before { tell(News(summary: summary, progress: nil, unfilled: unfilled)) }
         guard summary.needing == 0 else { return }
         let waiters = waiters

@@ -40,7 +40,7 @@ extension OpenAPIComponent {
     private static let jobCopy = Schema.object([
         .required("node", .string, "Its id."),
         .required("voter", .boolean, "false: a learner, which does not count towards a majority."),
-        .required("behind", .nullable(.integer), "Log entries that it lacks; null without a leader."),
+        .required("behind", .nullable(.integer), "Log entries that it lacks; null if unknown."),
         .optional("trouble", .string, "What is wrong with it."),
     ])
 
