@@ -39,11 +39,11 @@ def report_requests(client: Connection, count: int = 300, failing: float = 0.08)
         for number in range(calls):
             outcome = "failure" if number < failed else "success"
             events.append({"kind": "operation", "name": name, "outcome": outcome, "duration": "180ms"})
-    for count, kind, route, message in (
+    for times, kind, route, message in (
             (14, "CardError", "/checkout", "Your card was declined by stripe: try_again_later"),
             (3, "TypeError", "/products/{id}", "Cannot read properties of undefined (reading 'price')"),
             (1, MARKUP, "/search", f"Unexpected token {MARKUP}")):
-        events += [{"kind": "error", "class": kind, "route": route, "message": message}] * count
+        events += [{"kind": "error", "class": kind, "route": route, "message": message}] * times
     for start in range(0, len(events), 1_000):
         post(client, "/v1/metrics/events", {"events": events[start:start + 1_000]})
 

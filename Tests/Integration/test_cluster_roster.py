@@ -135,7 +135,7 @@ def test_status_asks_all_and_names_those_that_do_not_answer(cluster):
 
     def names_the_missing() -> bool:
         result = tribe("status", "--url", cluster["n1"].url)
-        return result.returncode == 1 and "n3" in result.stdout.splitlines()[-1]
+        return result.returncode == 1 and "n3" in result.stdout.partition(", generation ")[2]
 
     wait_until(names_the_missing, "the paused node is missed")
     cluster["n3"].resume()
@@ -151,7 +151,9 @@ def test_partitions_are_counted(cluster):
     wait_until(lambda: moving() == "every partition is where it belongs\n", "nothing moves", 30)
     result = tribe("partitions", "--url", cluster["n1"].url)
     assert result.returncode == 0, result.stderr
-    rows = [line.split() for line in result.stdout.splitlines()[1:]]
+    cache, jobs = result.stdout.split("\n\n")
+    assert [line.split()[1] for line in jobs.splitlines()[1:]] == ["ok"] * 16
+    rows = [line.split() for line in cache.splitlines()[1:]]
     assert [row[0] for row in rows] == ["n1", "n2", "n3"]
     assert sum(int(row[1]) for row in rows) == sum(int(row[2]) for row in rows) == 1024
     assert all(row[3] == "0" for row in rows)

@@ -60,14 +60,9 @@ class Demo:
 def free_range(count: int) -> int:
     """The first of so many ports that nobody listens on."""
     while True:
-        first = free_port()
-        try:
-            for port in range(first, first + count):
-                with socket.socket() as probe:
-                    probe.bind(("127.0.0.1", port))
-            return first
-        except (OSError, OverflowError):
-            continue
+        ports = [free_port() for _ in range(count)]
+        if ports[-1] - ports[0] == count - 1:
+            return ports[0]
 
 
 def is_gone(pid: int) -> bool:

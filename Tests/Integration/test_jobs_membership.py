@@ -69,7 +69,7 @@ def test_a_cluster_grows_from_one_node_to_four_and_shrinks_again_while_it_serves
             wait_until(lambda: sum(len(files(node)) for node in cluster.nodes) == 3 * 16, "moved files are removed")
             set_roster(cluster, [first])
             for node in added:
-                wait_until(lambda node=node: "others have all of its data" in node.output(), "it may go", 60)
+                wait_until(lambda node=node: "all data has been handed over" in node.output(), "it may go", 60)
                 node.kill()
             wait_until_settled([first])
     finally:

@@ -33,7 +33,7 @@ wait_until(lambda: ssl.get_server_certificate(address) != before, "the new certi
 def has_namespaces() -> bool:
     """Whether this machine allows networks of one's own, with a firewall."""
     firewall = ["unshare", "--mount", "--net", "nft", "list", "ruleset"]
-    return subprocess.run(firewall, capture_output=True).returncode == 0
+    return subprocess.run(firewall, check=False, capture_output=True).returncode == 0
 
 
 def steps() -> list[str]:
@@ -57,6 +57,6 @@ def test_the_page_sets_up_a_cluster_that_survives_a_node_and_renews_its_certific
     result = subprocess.run(
         ["unshare", "--mount", "--net", "--pid", "--fork", "--kill-child", "--mount-proc", "bash", "-ec", script],
         env=os.environ | {"WORLD": str(tmp_path), "PROGRAM": str(TRIBE), "PYTHONPATH": str(REPOSITORY / "scripts/lib")},
-        capture_output=True, text=True, timeout=150)
+        check=False, capture_output=True, text=True, timeout=150)
     assert result.returncode == 0, result.stdout + result.stderr
     assert "all is well" in result.stdout

@@ -17,7 +17,7 @@ def test_the_files_are_made_from_the_table():
 
 def test_prometheus_takes_the_rules():
     check = subprocess.run(["promtool", "check", "rules", prometheus_files.FOLDER / "alerts.yml"],
-                           capture_output=True, text=True, timeout=20)
+                           check=False, capture_output=True, text=True, timeout=20)
     assert check.returncode == 0, check.stdout + check.stderr
 
 

@@ -159,7 +159,7 @@ def test_keys_of_several_partitions_need_a_hash_tag(node, db, key):
                 db.eval(text, 2, key, other)
     else:
         assert all(db.eval(text, 2, key, other) == b"OK" for other in keys)
-    assert db.eval(text, 2, "{%s}1" % key, "{%s}2" % key) == b"OK"
+    assert db.eval(text, 2, f"{{{key}}}1", f"{{{key}}}2") == b"OK"
 
 
 @pytest.mark.parametrize("text, reason", [
@@ -185,9 +185,8 @@ def test_a_script_without_end_is_ended_and_undone(db, key, text, reason):
 def test_script_kill_ends_a_script_on_another_loop(start_node):
     """Of four loops three go on; which one has the key is not known, so one connection on each asks."""
     node = start_node(loops=4)
-    with redis.Redis(port=node.resp_port) as db:
-        with pytest.raises(redis.exceptions.ResponseError, match="No scripts in execution"):
-            db.script_kill()
+    with redis.Redis(port=node.resp_port) as db, pytest.raises(redis.ResponseError, match="No scripts in execution"):
+        db.script_kill()
     ended = []
 
     def run_endless():

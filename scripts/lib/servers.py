@@ -1,7 +1,9 @@
 """The servers that are measured: each a process of its own, on a free port, pinned to cores, with a clean end."""
 import getpass
+import itertools
 import json
 import os
+import random
 import resource
 import shutil
 import signal
@@ -32,18 +34,19 @@ given_ports: set[int] = set()
 # Tests may run in several processes at once, which must not give out the same ports: each has its share.
 PROCESS = int(os.environ.get("PYTEST_XDIST_WORKER", "gw0").removeprefix("gw"))
 PROCESSES = int(os.environ.get("PYTEST_XDIST_WORKER_COUNT", "1"))
+# Below the ports that Linux gives to outgoing connections, one of which could take a port before its node starts.
+PORTS = range(12_000 + 20_000 * PROCESS // PROCESSES, 12_000 + 20_000 * (PROCESS + 1) // PROCESSES)
+next_ports = itertools.islice(itertools.cycle(PORTS), random.randrange(len(PORTS)), None)
 
 
 def free_port() -> int:
     """One that nobody listens on, another each time: a settings file names several before any is listened on."""
-    while True:
-        with socket.socket() as probe:
-            probe.bind(("127.0.0.1", 0))
-            port = probe.getsockname()[1]
-        # Linux picks odd ports, so the lowest bit cannot tell the shares apart.
-        if port // 2 % PROCESSES == PROCESS and port not in given_ports:
-            given_ports.add(port)
+    for port in itertools.islice(next_ports, 2 * len(PORTS)):
+        if take_port(port):
             return port
+        # It may be free by the next round.
+        given_ports.discard(port)
+    raise OSError(f"no free port in {PORTS}")
 
 
 def take_port(port: int) -> bool:

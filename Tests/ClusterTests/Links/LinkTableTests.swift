@@ -26,7 +26,7 @@ struct LinkTableTests {
     }
 
     /// Both ends dial in the same instant, and write from the moment at which the link is up.
-    @Test(arguments: 0..<50) func dialsThatCrossLeaveOneLinkAndLoseNothing(seed: UInt64) {
+    @Test(arguments: Seeds.upTo(50)) func dialsThatCrossLeaveOneLinkAndLoseNothing(seed: UInt64) {
         var settings = LinkSettings()
         settings.yieldTime = 0
         var network = LinkNetwork(["a", "b"], seed: seed, delays: 1...30, settings: settings)
@@ -52,14 +52,14 @@ struct LinkTableTests {
             roster: roster.mark)
         _ = table.step(.accepted(connection, claimed: nil), at: moment, using: &random)
         _ = table.step(.received(connection, hello.frame), at: moment, using: &random)
-        #expect(table.version(of: b) == min(versions.upperBound, 2))
+        #expect(table.version(of: b) == min(versions.upperBound, 3))
         #expect(table.write(Frame(type: .exchange), to: b, .control, .request, at: moment) != nil)
         let jobs = table.write(Frame(type: .jobs), to: b, .control, .request, at: moment)
-        #expect((jobs != nil) == (versions.upperBound >= 2))
+        #expect((jobs != nil) == (versions.upperBound >= 3))
     }
 
     /// The secret of a link goes, at one end or at both at once.
-    @Test(arguments: 0..<25) func aLinkWhoseSecretHasGoneIsMadeAgainWithoutLoss(seed: UInt64) {
+    @Test(arguments: Seeds.upTo(25)) func aLinkWhoseSecretHasGoneIsMadeAgainWithoutLoss(seed: UInt64) {
         var network = LinkNetwork(["a", "b"], seed: seed, delays: 1...30)
         network.start()
         var sent = writeOverAndOver(&network, 500)
@@ -190,7 +190,7 @@ struct LinkTableTests {
         arguments: [
             ("x", "test", 1...1, LinkKind.control, nil, GoodbyeReason.notInRoster),
             ("a", "other", 1...1, .control, nil, .wrongCluster),
-            ("a", "test", 3...4, .control, nil, .version),
+            ("a", "test", 4...5, .control, nil, .version),
             ("a", "test", 1...1, .bulk, nil, .noControl),
             ("a", "test", 1...1, .control, "c", .wrongIdentity),
             ("b", "test", 1...1, .control, nil, .wrongIdentity),

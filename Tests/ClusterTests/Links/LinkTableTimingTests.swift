@@ -171,7 +171,7 @@ struct LinkTableTimingTests {
     }
 
     /// Cuts, kills, restarts and black holes at random; then all is well for a while.
-    @Test(arguments: 0..<25) func linksComeBackAfterAnyTrouble(seed: UInt64) {
+    @Test(arguments: Seeds.upTo(25)) func linksComeBackAfterAnyTrouble(seed: UInt64) {
         var random = SeededRandom(seed: seed)
         let ids = ["a", "b", "c", "d"].map { NodeID($0)! }
         var network = LinkNetwork(ids.map(\.text), seed: seed, delays: 1...40)
