@@ -8,7 +8,7 @@ import { startService } from './services.js'
 import { serve } from './serve.js'
 import * as shop from './shop.js'
 
-process.env.TRIBE_URL ??= 'http://localhost:8080'
+process.env.TRIBE_URL ??= 'http://localhost:8080,http://localhost:8081,http://localhost:8082'
 const port = Number(process.env.PORT ?? 3000)
 const portAfter = number => port && port + number
 
