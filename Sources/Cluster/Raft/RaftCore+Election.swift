@@ -17,10 +17,13 @@ extension RaftCore {
 
     mutating func waitForLeader() { electionAt = now + draw(settings.silenceMin...settings.silenceMax) }
 
-    /// Longer with each attempt, so that slow disks and links get their chance.
+    /// Longer with each election, so that slow disks and links get their chance. Not with PreVotes, whose late
+    /// grants still count: a member that was cut off has to ask again soon, as it may be the only one that can win.
     mutating func waitForVotes() {
-        electionAt = now + draw(settings.candidacyMin...settings.candidacyMax) << UInt64(min(attempts, 5))
+        let wait = draw(settings.candidacyMin...settings.candidacyMax)
+        guard role != .preCandidate else { return electionAt = now + wait }
         attempts += 1
+        electionAt = now + wait << UInt64(min(attempts, 4))
     }
 
     mutating func ask(_ voter: RaftMember, _ purpose: RaftAsk.Purpose) {

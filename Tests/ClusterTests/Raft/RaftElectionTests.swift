@@ -36,6 +36,17 @@ struct RaftElectionTests {
         #expect(bench.now - start <= 100)
     }
 
+    @Test func theOnlyMemberThatCanWinDoesSoPromptlyAfterALongOutage() {
+        var bench = RaftBench.led(by: "n1")
+        for name in ["n2", "n3"] { bench.crash(name) }
+        _ = bench.propose("x", to: "n1")
+        bench.run(20_000)
+        #expect(bench.leaders.isEmpty)
+        bench.start("n2")
+        bench.run(500)
+        #expect(bench.leaders == ["n1"])
+    }
+
     @Test func silenceBringsANewLeaderWithinASecond() {
         var bench = RaftBench.led(by: "n1")
         bench.run(1_000)

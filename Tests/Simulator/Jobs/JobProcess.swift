@@ -8,7 +8,7 @@ struct JobProcess: SimulatedProcess {
     typealias Configuration = RaftProcess.Configuration
 
     enum News {
-        case leads
+        case leads(Term)
         case applied(LogPosition, JobAnswer)
         case reached(LogIndex, time: UInt64, digest: UInt64)
         case answered(UInt64, JobAnswer?)
@@ -243,7 +243,7 @@ struct JobProcess: SimulatedProcess {
         guard replica!.raft.role == .leader else { return }
         if led?.term != replica!.raft.promise.term {
             led = (replica!.raft.promise.term, now)
-            news.append(.leads)
+            news.append(.leads(replica!.raft.promise.term))
         }
         for case .write(let write) in work.tasks {
             for case .command(let bytes) in write.entries.map(\.content) {

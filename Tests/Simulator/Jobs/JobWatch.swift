@@ -20,7 +20,7 @@ final class JobWatch {
     }
 
     private var random: SeededRandom
-    private var leader = 0
+    private var leader = (machine: 0, term: Term.zero)
     private var requests: [UInt64: Request] = [:]
     /// The request of each attempt.
     private var tickets: [UInt64] = []
@@ -84,7 +84,7 @@ final class JobWatch {
         let anywhere = Int.random(in: 0..<world.machines.count, using: &random)
         let bytes = UInt64(tickets.count).littleEndianBytes + (request.entry?.bytes ?? [])
         tickets.append(number)
-        _ = world.ask(random.happens(permille: 200) ? anywhere : leader, bytes)
+        _ = world.ask(random.happens(permille: 200) ? anywhere : leader.machine, bytes)
         world.schedule(at: world.now.after(milliseconds: 500)) { self.send(number, $0) }
     }
 
@@ -118,9 +118,9 @@ final class JobWatch {
         let name = "n\(machine.index + 1)"
         for news in all {
             switch news {
-            case .leads:
+            case .leads(let term):
                 world.trace.note(.news, machine: machine.index, at: world.now, "leads the jobs")
-                leader = machine.index
+                if term >= leader.term { leader = (machine.index, term) }
                 onElection?(machine.index, world)
             case .applied(let position, let answer): applied(position, answer, name, world)
             case .reached(let index, let time, let digest):

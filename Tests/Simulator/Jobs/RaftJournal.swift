@@ -33,12 +33,12 @@ enum RaftRecord {
 }
 
 extension RaftStore {
-    /// Nil: the journal is empty.
-    init?(replaying journal: [UInt8]) {
+    /// Nil: the journal is empty. `applied`: the machine after each entry that a write applies.
+    init?(replaying journal: [UInt8], applied: inout [RaftMachine]) {
         guard !journal.isEmpty else { return nil }
         self.init()
         do {
-            for record in try Self.records(of: journal) { try replay(record) }
+            for record in try Self.records(of: journal) { try replay(record, &applied) }
         } catch {
             preconditionFailure("a journal that \(error)")
         }
@@ -54,13 +54,13 @@ extension RaftStore {
         return records
     }
 
-    private mutating func replay(_ record: [UInt8]) throws(WireFault) {
+    private mutating func replay(_ record: [UInt8], _ applied: inout [RaftMachine]) throws(WireFault) {
         var reader = WireReader(record.span)
         switch try reader.number(UInt8.self) {
         case 0:
             let promise = try reader.promise()
             self = RaftStore(try RaftMachine(reading: &reader), promise: promise)
-        case 1: _ = perform(try reader.write())
+        case 1: applied += perform(try reader.write())
         case 2: _ = apply(through: LogIndex(rawValue: try reader.number()))
         case 3: compact(through: LogIndex(rawValue: try reader.number()))
         default: throw .invalid

@@ -91,7 +91,10 @@ package struct RaftProcess: SimulatedProcess {
         own = RaftMember(id: id, uid: life!)
         links = RaftLinks(machine: start.machine, of: configuration.machines, own: own, at: start.moment.monotonic)
         journal = start.files["log"]?[0] ?? 0
-        if var found = RaftStore(replaying: start.files["journal-\(journal)"] ?? []) {
+        var applied: [RaftMachine] = []
+        if var found = RaftStore(replaying: start.files["journal-\(journal)"] ?? [], applied: &applied) {
+            // The last write may have reached the disk just before the crash, and nobody has heard of it.
+            news = applied.map { .applied($0) }
             if mutant == .forgetVote { found.forgetVote() }
             if mutant == .cutLogEarly { found.cut() }
             store = found
@@ -259,7 +262,8 @@ package struct RaftProcess: SimulatedProcess {
             for fault in work.faults { news.append(.fault(fault)) }
             for fetch in work.fetches { core!.fetched(store.read(fetch), for: fetch.member, at: now) }
             for member in work.snapshots {
-                guard links.peers.contains(member) else {
+                // A sole voter's machine is ahead of its disk during a write; real snapshots come from the disk.
+                guard links.peers.contains(member), store.machine.last.index <= core!.committed else {
                     core!.snapshotEnded(for: member, at: nil, at: now)
                     continue
                 }

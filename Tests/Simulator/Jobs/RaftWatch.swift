@@ -12,7 +12,7 @@ package final class RaftWatch {
     /// The machine after each entry, the first one after none.
     private var history: [RaftMachine] = []
     private var leaders: [Term: Int] = [:]
-    /// The machine whose process last said that it leads.
+    /// The machine that leads the highest term.
     private(set) var leader: Int?
     /// The highest entry that a client was told of.
     private var acknowledged = LogPosition.zero
@@ -56,7 +56,7 @@ package final class RaftWatch {
             if let other = leaders.updateValue(machine, forKey: term), other != machine {
                 fail(.oneLeader, world, "\(name) leads term \(term), and n\(other + 1) did")
             }
-            leader = machine
+            if term == leaders.keys.max() { leader = machine }
             onTurningPoint?(machine, world)
         case .changes: onTurningPoint?(machine, world)
         case .acknowledged(_, let position):
