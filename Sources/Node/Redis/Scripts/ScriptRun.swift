@@ -14,7 +14,8 @@ final class ScriptRun {
     private var keyspace: (any Keyspace)?
     private var declared = ArgumentList()
     private var mayUseUndeclared = false
-    /// What each key held before the script first wrote to it.
+    /// What each key held before the script first wrote to it. Most write one key, which needs no hashing.
+    private var firstReplaced: (key: [UInt8], entry: StoredEntry?)?
     private var replaced: [[UInt8]: StoredEntry?] = [:]
     /// Calls of PUBLISH, which wait until the script is over.
     private var messages: [ArgumentList] = []
@@ -48,6 +49,7 @@ final class ScriptRun {
     }
 
     func undo() {
+        if let (key, entry) = firstReplaced { keyspace?.restore(key.span, entry) }
         for (key, entry) in replaced { keyspace?.restore(key.span, entry) }
         messages = []
     }
@@ -60,7 +62,7 @@ final class ScriptRun {
         }
         if declared.count > Self.reusedMax { declared = ArgumentList() } else { declared.removeAll() }
         if !replaced.isEmpty { replaced.removeAll(keepingCapacity: replaced.count <= Self.reusedMax) }
-        (keyspace, heldBytes) = (nil, 0)
+        (keyspace, firstReplaced, heldBytes) = (nil, nil, 0)
     }
 
     func reply(to words: Arguments) throws(CommandError) -> Reply {
@@ -121,12 +123,12 @@ final class ScriptRun {
         guard let keyspace else { preconditionFailure("no script is running") }
         for place in command.keys.places(in: words) where command.flags.contains(.write) {
             let key = words.bytes(place)
-            guard replaced.index(forKey: key) == nil else { continue }
+            guard firstReplaced?.key != key, replaced.index(forKey: key) == nil else { continue }
             let entry = keyspace.copy(of: words[place], isCounted: false)
             // Blobs are not copied, and stay charged to the cache.
             let copied = if case .bytes(let bytes)? = entry?.value { bytes.count } else { 0 }
             try hold(key.count + copied)
-            replaced.updateValue(entry, forKey: key)
+            if firstReplaced == nil { firstReplaced = (key, entry) } else { replaced.updateValue(entry, forKey: key) }
         }
         let reply = try command.keyedHandler(keyspace, words)
         guard reply.weight <= ScriptRunner.bytesMax else { throw .replyTooLarge }

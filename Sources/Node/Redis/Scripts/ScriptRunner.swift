@@ -13,7 +13,9 @@ import Services
 final class ScriptRunner {
     private let node: NodeContext
     private let loop: EventLoop
-    private var texts = ScriptTexts()
+    private var texts = ScriptTexts() { didSet { latest = nil } }
+    /// The last one that was found by name. Comparing digits is cheaper than parsing and hashing them.
+    private var latest: Script?
     /// Nil: no script has run yet, or the last one left something behind.
     private var lua: LuaState?
     private let run: ScriptRun
@@ -102,7 +104,6 @@ extension ScriptRunner {
         lua = made
         return made
     }
-
 }
 
 extension ScriptRunner: LuaHost {
@@ -128,7 +129,6 @@ extension ScriptRunner: LuaHost {
             return .error(Array(error.text.utf8))
         }
     }
-
 }
 
 // MARK: - Texts
@@ -137,7 +137,12 @@ extension ScriptRunner {
     func knows(_ digits: Span<UInt8>) -> Bool { ScriptName(digits).flatMap { texts[$0] } != nil }
 
     func known(_ digits: Span<UInt8>) throws(CommandError) -> Script {
+        if let latest {
+            let known = latest.digits
+            if known.span.isEqual(to: digits) { return latest }
+        }
         guard let name = ScriptName(digits), let script = texts[name] else { throw .noScript }
+        latest = script
         return script
     }
 
