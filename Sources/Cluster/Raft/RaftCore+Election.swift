@@ -21,7 +21,10 @@ extension RaftCore {
     /// grants still count: a member that was cut off has to ask again soon, as it may be the only one that can win.
     mutating func waitForVotes() {
         let wait = draw(settings.candidacyMin...settings.candidacyMax)
-        guard role != .preCandidate else { return electionAt = now + wait }
+        guard role != .preCandidate else {
+            electionAt = now + wait
+            return
+        }
         attempts += 1
         electionAt = now + wait << UInt64(min(attempts, 4))
     }
