@@ -15,6 +15,17 @@ SUMMARY = "/api/admin/metrics"
 JSON = {"Content-Type": "application/json"}
 
 
+@pytest.fixture
+def start_cluster(start_cluster):
+    """Figures wait only a moment for other nodes, and those are busy placing partitions just after a start."""
+    def start(*arguments, **options):
+        cluster = start_cluster(*arguments, **options)
+        wait_until_at_rest(cluster.nodes)
+        return cluster
+
+    return start
+
+
 def report(port: int, *events: dict):
     with Connection(port) as client:
         response = client.request("POST", EVENTS, JSON, json.dumps({"events": events}).encode())
@@ -53,7 +64,6 @@ def test_any_node_shows_exactly_what_all_were_told(start_cluster):
 def test_a_node_that_is_killed_or_hangs_is_named_within_400_milliseconds(start_cluster, fault):
     def is_named_in_time() -> bool:
         cluster = start_cluster()
-        wait_until_at_rest(cluster.nodes)
         for node in cluster.nodes:
             report(node.port, request("/"))
         getattr(cluster["n3"], fault)()
@@ -202,7 +212,6 @@ def test_every_node_finds_the_same_health_and_never_waits_for_others(start_clust
         with Connection(node.port) as client:
             return client.request("GET", "/api/health").json()["score"]
 
-    wait_until_at_rest(cluster.nodes)
     wait_until(lambda: all(score(node) == 100 for node in cluster.nodes), "all is well")
     cluster["n3"].pause()
     try:

@@ -98,6 +98,9 @@ class Cluster:
         for node in self.nodes:
             node.start()
         self.wait_until_well()
+        # A member may be known to be alive from gossip, before there is a link to it.
+        wait_until(lambda: not any(node.get("/v1/cluster/status")["missing"] for node in self.nodes),
+                   "all nodes answer each other", 15)
         return self
 
     def running(self) -> list[ClusterMember]:
