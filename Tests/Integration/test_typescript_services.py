@@ -58,9 +58,11 @@ def test_a_job_is_done_once_whichever_nodes_are_asked(applications):
 
 
 def test_when_a_service_fails_all_processes_leave_it_alone(applications):
-    fail = "return tribe.breaker('rates').call(() => { throw new Error('down') }, 'old')"
+    is_called = """
+        let isCalled = false
+        await tribe.breaker('rates').call(() => { isCalled = true; throw new Error('down') }, 'old')
+        return isCalled"""
     call = "return tribe.breaker('rates').call(() => 'new', 'old')"
-    for _ in range(10):
-        assert [application.run(fail) for application in applications] == ["old"] * 3
-    wait_until(lambda: [application.run(call) for application in applications] == ["old"] * 3, "the breaker is open")
+    # No call succeeds before the breaker is open: successes would lower the failure rate.
+    wait_until(lambda: not any([application.run(is_called) for application in applications]), "the breaker is open")
     wait_until(lambda: [application.run(call) for application in applications] == ["new"] * 3, "it has closed", 30)
