@@ -3,6 +3,7 @@ import json
 import re
 
 from http_client import BrokenAnswer, Connection, Response
+from waiting import wait_until
 
 METRIC = re.compile(r"^([a-zA-Z_:][a-zA-Z0-9_:]*)(?:\{(.*)\})? ([0-9.eE+-]+|NaN|[+-]Inf)$")
 
@@ -80,3 +81,8 @@ def is_served(port: int) -> bool:
             return client.request("GET", "/readyz").status == 200
     except (OSError, BrokenAnswer):
         return False
+
+
+def gathered(node, path: str, missing=()) -> dict:
+    """An answer of the whole cluster but for `missing`. Nodes leave out a slow peer, so this may ask again."""
+    return wait_until(lambda: (answer := node.get(path))["missing"] == list(missing) and answer, "all answer in time")

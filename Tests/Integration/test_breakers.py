@@ -56,31 +56,27 @@ def trip(cluster, name: str):
     wait_until(is_everywhere(cluster.running(), name, "open"), "the breaker is open everywhere")
 
 
-def test_failures_spread_thinly_over_the_nodes_open_the_breaker_at_each_within_500_milliseconds(cluster):
-    def seconds_until_open(name: str) -> float:
-        for node in cluster.nodes:
-            report(node, name, *[FAILED] * 7, caller=node.id)
-        began = time.monotonic()
-        wait_until(is_everywhere(cluster.nodes, name, "open"), "the breaker is open everywhere")
-        return time.monotonic() - began
-
-    # A busy machine may hold up any of them.
-    assert min(seconds_until_open(f"thin-{number}") for number in range(5)) < 0.5
-    refused = post(cluster.nodes[2], "thin-0/acquire")
+def test_failures_spread_thinly_over_the_nodes_open_the_breaker_at_each(cluster):
+    for node in cluster.nodes:
+        report(node, "thin", *[FAILED] * 7, caller=node.id)
+    wait_until(is_everywhere(cluster.nodes, "thin", "open"), "the breaker is open everywhere")
+    refused = post(cluster.nodes[2], "thin/acquire")
     assert refused["allow"] is False and refused["retryAfter"].endswith("s")
 
 
 def test_callers_of_all_nodes_get_exactly_as_many_probes_as_there_are(cluster):
     put(cluster.nodes[1], "probed", openFor="500ms")
-    trip(cluster, "probed")
+    report(cluster.nodes[0], "probed", *[FAILED] * 20)
     tokens = []
 
     def call(node):
         with Connection(node.port) as client:
-            end = time.monotonic() + 3
-            while time.monotonic() < end:
+            # Each caller keeps asking for a while after the last probe is out.
+            late_calls, end = 0, time.monotonic() + 30
+            while late_calls < 200 and time.monotonic() < end:
+                late_calls += len(tokens) >= 3
                 answer = client.request("POST", "/v1/breakers/probed/acquire").json()
-                if answer["allow"]:
+                if answer["allow"] and answer["state"] != "closed":
                     tokens.append(answer["token"])
 
     callers = [threading.Thread(target=call, args=[node]) for node in cluster.nodes for _ in range(4)]

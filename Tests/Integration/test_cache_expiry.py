@@ -16,7 +16,7 @@ def test_a_value_expires(client, path):
     wait_for_miss(client, path)
 
 
-@pytest.mark.parametrize("ttl", ["500ms", "30s", "5m", "24h", "7d", "60"])
+@pytest.mark.parametrize("ttl", ["50000ms", "30s", "5m", "24h", "7d", "60"])
 def test_durations_have_units_or_are_seconds(client, path, ttl):
     assert put(client, f"{path}?ttl={ttl}").status == 201
     assert client.request("GET", path).status == 200

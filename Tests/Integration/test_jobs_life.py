@@ -63,6 +63,7 @@ def test_a_discarded_job_is_dead_at_once(client, queue):
     assert state(client, job_id) == "dead"
 
 
+@pytest.mark.parametrize("node", [4], indirect=True)
 def test_a_lost_lease_is_409_and_another_worker_has_the_job(client, queue):
     enqueue(client, queue)
     [job] = lease(client, queue, lease="100ms")

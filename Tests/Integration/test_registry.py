@@ -3,6 +3,7 @@ import json
 
 import pytest
 from cluster import Cluster
+from expectations import gathered
 from http_client import Connection
 from waiting import wait_until
 
@@ -51,16 +52,11 @@ def test_a_restart_of_all_nodes_keeps_everything(cluster):
         node.start()
     assert [threshold(node) for node in cluster.nodes] == [100] * 3
     cluster.wait_until_well()
-    page = wait_until(lambda: audit(cluster["n2"]), "all members tell their changes")
+    page = gathered(cluster["n2"], "/v1/audit")
     assert [(item["action"], item["key"], item["node"]) for item in page["items"]] == [
         ("deleted", "alerts/rules/mine", "n3"), ("changed", "alerts/rules/mine", "n2"),
         ("changed", "alerts/rules/jobs-late", "n1")]
     assert page["items"][2]["reason"] == "they are slow today"
-
-
-def audit(node) -> dict | None:
-    page = ask(node, "GET", "/v1/audit")
-    return page if page["missing"] == [] else None
 
 
 def test_the_audit_comes_in_pages_and_a_forged_cursor_is_refused(cluster):
@@ -69,7 +65,7 @@ def test_the_audit_comes_in_pages_and_a_forged_cursor_is_refused(cluster):
         ask(cluster.nodes[number % 3], "PUT", f"{RULES}/jobs-late", {"threshold": number + 100})
     thresholds, cursor = [], ""
     while cursor is not None:
-        page = ask(node, "GET", f"/v1/audit?limit=2{cursor}")
+        page = gathered(node, f"/v1/audit?limit=2{cursor}")
         thresholds += [item["value"]["threshold"] for item in page["items"]]
         cursor = page["next"] and f"&cursor={page['next']}"
     assert thresholds == [104, 103, 102, 101, 100]

@@ -1,6 +1,7 @@
 """What connections of the Redis protocol are told about each other and themselves, over one loop and over four."""
 import re
 import socket
+import subprocess
 import time
 
 import pytest
@@ -249,3 +250,8 @@ def test_a_node_with_paused_clients_drains(start_node):
         other.send(encode("PING"))
         assert is_silent(other)
         assert node.stop() == 0
+
+
+def test_an_idle_connection_is_probed_as_redis_does(node, redis):
+    sockets = ["ss", "-tnoH", "sport", f":{node.resp_port}", "dport", f":{redis.socket.getsockname()[1]}"]
+    wait_until(lambda: re.search(r"keepalive,[45]min", subprocess.check_output(sockets, text=True)), "the timer runs")

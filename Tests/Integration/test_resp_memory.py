@@ -2,6 +2,7 @@
 import contextlib
 import os
 import re
+from pathlib import Path
 
 import pytest
 
@@ -76,6 +77,21 @@ def test_many_copies_of_short_values_are_an_error(roomy):
         assert client.call("MGET", *["k"] * 1_000) == [SHORT] * 1_000
         reply = client.call("MGET", *["k"] * FITTING)
         assert len(reply) == FITTING and set(reply) == {SHORT}
+
+
+@pytest.mark.memory
+@pytest.mark.parametrize("command", ["EXISTS", "TOUCH"])
+def test_counting_keys_of_several_loops_copies_no_values(start_node, command):
+    node, keys = start_node(memory="256MiB", loops=2), range(4_000)
+
+    def peak() -> int:
+        return int(re.search(r"VmHWM:\s*(\d+)", Path(f"/proc/{node.process.pid}/status").read_text())[1]) << 10
+
+    with RESPConnection(node.resp_port) as client:
+        assert all(client.call("SET", key, SHORT) == OK for key in keys)
+        before = peak()
+        assert client.call(command, *keys) == len(keys)
+    assert peak() - before < len(keys) * len(SHORT) / 4
 
 
 def test_a_thing_is_not_named_as_often_as_a_client_likes(roomy):

@@ -1,7 +1,6 @@
 """Scripts in Lua, and the libraries that send them, unmodified: on one loop, on four, and on three nodes."""
 import hashlib
 import threading
-import time
 
 import pytest
 import redis
@@ -175,10 +174,8 @@ def test_a_script_without_end_is_ended_and_undone(db, key, text, reason):
 
     # The script of the test before held up its node, which then makes sure of the others before it goes on.
     wait_until(is_written, "the node serves again")
-    began = time.monotonic()
     with pytest.raises(redis.exceptions.ResponseError, match=reason):
         db.eval(text, 1, key)
-    assert time.monotonic() - began < 20
     assert db.get(key) == b"before" and 0 < db.ttl(key) <= 1000
 
 

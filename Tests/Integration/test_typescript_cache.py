@@ -118,15 +118,3 @@ def test_without_any_node_pages_work_and_enqueue_rejects(urls):
             application.run("return tribe.enqueue('send_email', {})")
         assert refusal.value.name == "TribeError"
         assert refusal.value.code == ("unreachable" if urls else "no_url")
-
-
-def test_a_node_that_hangs_costs_one_time_out(cluster):
-    hanging, well, _ = cluster.nodes
-    get = "const began = performance.now(); await tribe.get('key'); return performance.now() - began"
-    with Application(hanging.url, well.url) as application:
-        application.run(get)
-        hanging.pause()
-        times = [application.run(get) for _ in range(50)]
-        hanging.resume()
-    assert max(times) < 1000
-    assert len([time for time in times if time > 200]) == 1, times

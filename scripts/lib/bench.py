@@ -9,6 +9,7 @@ import bench_jobs
 import bench_memory
 import bench_page
 import bench_resp
+import bench_services
 import bench_snapshot
 import bench_tls
 import bench_upstash
@@ -17,7 +18,7 @@ from servers import raise_descriptor_limit
 
 BENCHES = {"http": bench_http, "resp": bench_resp, "upstash": bench_upstash, "memory": bench_memory,
            "connections": bench_connections, "tls": bench_tls, "cluster": bench_cluster, "jobs": bench_jobs,
-           "snapshot": bench_snapshot, "page": bench_page}
+           "snapshot": bench_snapshot, "page": bench_page, "services": bench_services}
 
 
 def parse_arguments() -> argparse.Namespace:

@@ -13,6 +13,7 @@ from browser import Browser
 from cluster import Cluster, ClusterMember
 from event_stream import EventStream
 from http_client import Connection
+from job_groups import wait_until_at_rest
 from report import Target
 
 VIEWS = ["overview", "jobs", "cache", "breakers", "alerts", "cluster"]
@@ -29,6 +30,7 @@ def measure(arguments: argparse.Namespace) -> tuple[str, list[Target]]:
     cluster = Cluster(3)
     try:
         node = cluster.start().nodes[0]
+        wait_until_at_rest(cluster.nodes)
         fill(node)
         views = record(node, arguments.seconds)
         idle = replay(node, [], arguments.seconds)

@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 import report
+from bench_cluster import BenchmarkError
 from bench_http import CLIENT_CORE
 from report import median
 from servers import Server, pinned
@@ -15,10 +16,6 @@ from servers import Server, pinned
 CLIENTS = 64
 PAYLOAD_BYTES = 1_024
 SOURCES = sorted((Path(__file__).parent / "job_load").glob("*.c"))
-
-
-class BenchmarkError(Exception):
-    """A server or the load generator did not do what it should: its figures mean nothing."""
 
 
 @dataclass

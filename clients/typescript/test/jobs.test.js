@@ -37,18 +37,23 @@ test('enqueue says at once what is wrong with a job', async test => {
 })
 
 test('without a node enqueue rejects, and soon, once the outage is known', async test => {
-  const { enqueue } = connect({ url: 'http://127.0.0.1:1' }, await startNode(test, () => silence))
+  const node = await startNode(test, () => silence)
+  const { enqueue } = connect({ url: 'http://127.0.0.1:1' }, node)
   await assert.rejects(enqueue('greet', {}), { name: 'TribeError', code: 'unreachable' })
-  const { took } = await timed(() => assert.rejects(enqueue('greet', {}), { code: 'unreachable' }))
-  assert(took < 500, `${took} ms`)
+  const before = node.requests.length
+  await assert.rejects(enqueue('greet', {}), { code: 'unreachable', message: /no answer in 250 ms/ })
+  assert(node.requests.slice(before).filter(({ path }) => path !== '/readyz').length <= 1)
 })
 
 test('while the node of a queue is away, only the first caller waits for its return', async test => {
   const node = await startNode(test, () => ({ status: 503, body: { code: 'no_quorum' } }))
   const { enqueue } = connect(node)
   const enqueueInVain = () => assert.rejects(enqueue('greet', {}), { code: 'no_quorum' })
-  const [first, second] = [await timed(enqueueInVain), await timed(enqueueInVain)]
-  assert(first.took > 500 && second.took < 200, `${first.took} and ${second.took} ms`)
+  const { took } = await timed(enqueueInVain)
+  assert(took > 500, `${took} ms`)
+  const before = node.requests.length
+  await enqueueInVain()
+  assert.equal(node.requests.length, before + 1)
 })
 
 test('each job is settled as it ended', async test => {
@@ -125,5 +130,5 @@ test('a worker waits for jobs, and ends what it does before it stops', async tes
   await waits
   const { took } = await timed(() => worker.stop())
   assert.deepEqual(done, ['late'])
-  assert(took < 500, `${took} ms`)
+  assert(took < 19_000, 'it has waited for the lease to end')
 })

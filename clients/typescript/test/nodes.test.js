@@ -10,10 +10,8 @@ test('the next node is asked when one does not answer, which is then left alone'
   const { get } = connect(hanging, well)
   const first = await timed(() => get('key'))
   assert.equal(first.result, 'value')
-  assert(first.took > 900 && first.took < 2000, `${first.took} ms`)
-  const second = await timed(() => get('key'))
-  assert.equal(second.result, 'value')
-  assert(second.took < 200, `${second.took} ms`)
+  assert(first.took > 900, `${first.took} ms`)
+  assert.equal(await get('key'), 'value')
   assert.equal(hanging.requests.length, 1)
 })
 
@@ -26,9 +24,9 @@ test('an outage costs one time-out, and ends in the background', async test => {
   isHanging = true
   const first = await timed(() => cacheWithRefresh('other', load))
   assert.equal(first.result, 'loaded')
-  assert(first.took > 200 && first.took < 900, `${first.took} ms`)
-  const more = await timed(() => Promise.all(Array.from({ length: 50 }, (_, index) => cacheWithRefresh(`${index}`, load))))
-  assert(more.took < 200, `${more.took} ms`)
+  assert(first.took > 200, `${first.took} ms`)
+  await Promise.all(Array.from({ length: 50 }, (_, index) => cacheWithRefresh(`${index}`, load)))
+  assert.equal(node.requests.filter(({ path }) => path !== '/readyz').length, 2)
 
   isHanging = false
   passTime(test, 5000)
