@@ -362,5 +362,5 @@ def test_redis_cli_learns_the_commands_when_it_is_interactive(node):
             client.wait()
         thread.join(20)
         os.close(controller)
-    assert b"Notes which library the client is made with, and its version." in output
+    assert b"Records the client library's name or version." in output
     assert b'1) "save"' in output

@@ -311,7 +311,7 @@ import Testing
         #expect(try local.ask("GETSET", key, String(repeating: "y", count: 5_000)) == "$1")
         #expect(try local.line() == "4")
         cluster.board.state.withLock { $0.ends = [.refused(.reignLost)] }
-        #expect(try local.ask("GETSET", key, "z").hasPrefix("-ERR the request was tried several times"))
+        #expect(try local.ask("GETSET", key, "z").hasPrefix("-ERR the request was retried"))
         #expect(try local.ask("GET", key) == "$1")
         #expect(try local.line() == "z")
     }

@@ -118,7 +118,7 @@ import Testing
         }
         let client = try RESPLineClient(cluster.nodes[0])
         for words in [["KEYS", "*"], ["DBSIZE"], ["RANDOMKEY"], ["FLUSHALL"], ["SCAN", "0", "COUNT", "10000"]] {
-            #expect(try client.ask(words) == "-CLUSTERDOWN No node could answer for a part of the keys in time")
+            #expect(try client.ask(words) == "-CLUSTERDOWN No node could answer for some of the keys in time")
         }
         let answer = try http(0, "GET", "/v1/cache")
         #expect(answer.status == 503 && answer.body.contains("\"deadline\""))

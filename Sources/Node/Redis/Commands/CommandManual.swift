@@ -6,8 +6,8 @@ struct CommandManual {
         var lines = [
             "# Commands",
             "",
-            "Made from the command table (Sources/Node/Redis/Commands):",
-            "`TRIBE_WRITE_MANUAL=1 swift test --filter CommandManual` writes it anew. They are the commands of",
+            "Generated from the command table (Sources/Node/Redis/Commands):",
+            "`TRIBE_WRITE_MANUAL=1 swift test --filter CommandManual` updates it. They match the commands of",
             "Redis 7.0 by the same names; where an answer differs, [redis.md](redis.md) says so.",
             "*HTTP* marks those that the Upstash front offers too; *role* is what a token needs, *any* that a token",
             "is enough, *open* that none is needed.",

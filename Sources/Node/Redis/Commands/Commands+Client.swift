@@ -5,7 +5,7 @@ extension CommandTable {
         Command(
             "client", arity: -2, [], roles: .authenticated, .connection, since: "2.4.0",
             complexity: "Depends on subcommand.",
-            "About connections of this protocol.",
+            "Manages client connections.",
             subcommands: clientReadingSubcommands + clientSettingSubcommands + clientAdminSubcommands, .container)
     ]
 
@@ -15,24 +15,24 @@ extension CommandTable {
     private static let clientReadingSubcommands: [Command] = [
         Command(
             "client|id", arity: 2, plain, roles: .authenticated, .connection, since: "5.0.0",
-            "The number of this connection; no other ever has it.", .local(ClientCommands.id)),
+            "Returns this connection's unique id.", .local(ClientCommands.id)),
         Command(
             "client|info", arity: 2, plain, roles: .authenticated, .connection, since: "6.2.0",
-            "The line of CLIENT LIST about this connection.", .local(ClientCommands.info)),
+            "Describes this connection.", .local(ClientCommands.info)),
         Command(
             "client|getname", arity: 2, plain, roles: .authenticated, .connection, since: "2.6.9",
-            "The name that this connection gave itself.", .local(ClientCommands.name)),
+            "Returns this connection's name.", .local(ClientCommands.name)),
         Command(
             "client|getredir", arity: 2, plain, roles: .authenticated, .connection, since: "6.0.0",
-            "Where invalidations go: nowhere, as tracking is off.",
+            "Always -1: tracking is off.",
             .local { _, _ in .integer(-1) }),
         Command(
             "client|list", arity: -2, usage: "[TYPE <type> | ID <number> ...]", administrative, .connection,
             since: "2.4.0", complexity: "O(N), N connections",
-            "One line for each connection of all loops.", .node(ClientCommands.list)),
+            "Lists the node's connections.", .node(ClientCommands.list)),
         Command(
             "client|help", arity: 2, [.loading, .stale], roles: .authenticated, .connection, since: "5.0.0",
-            "The subcommands in short.", .local(CommandHelp.handler)),
+            "Lists the subcommands.", .local(CommandHelp.handler)),
     ]
 
     private static let clientSettingSubcommands: [Command] = [
@@ -43,16 +43,16 @@ extension CommandTable {
             "client|setinfo", arity: 4, usage: "LIB-NAME <name> | LIB-VER <version>", plain, roles: .authenticated,
             .connection,
             since: "7.2.0",
-            "Notes which library the client is made with, and its version.", .local(ClientCommands.setInfo)),
+            "Records the client library's name or version.", .local(ClientCommands.setInfo)),
         Command(
             "client|reply", arity: 3, usage: "ON|OFF|SKIP", plain, roles: .authenticated, .connection, since: "3.2.0",
             "Switches replies on or off, or drops the next one.", .control(.clientReply)),
         Command(
             "client|tracking", arity: -3, usage: "OFF", plain, roles: .authenticated, .connection, since: "6.0.0",
-            "OFF is accepted; tracking itself is not offered.", .local(ClientCommands.track)),
+            "Only OFF is supported.", .local(ClientCommands.track)),
         Command(
             "client|no-evict", arity: 3, usage: "ON|OFF", administrative, .connection, since: "7.0.0",
-            "Accepted and shown; output limits hold all the same.", .local(ClientCommands.setEvictionMode)),
+            "Accepted, but output limits still apply.", .local(ClientCommands.setEvictionMode)),
         Command(
             "client|no-touch", arity: 3, usage: "ON|OFF", plain, roles: .authenticated, .connection, since: "7.2.0",
             "Accepted and shown.",
@@ -63,10 +63,10 @@ extension CommandTable {
         Command(
             "client|kill", arity: -3, usage: "<ip:port> | (ID|ADDR|LADDR|TYPE|USER|SKIPME <value>) ...", administrative,
             .connection, since: "2.4.0", complexity: "O(N), N connections",
-            "Ends connections by address, number, kind or name of user.", .node(ClientCommands.kill)),
+            "Closes connections by address, id, type or user.", .node(ClientCommands.kill)),
         Command(
             "client|pause", arity: -3, usage: "<milliseconds> [WRITE|ALL]", administrative, .connection, since: "3.0.0",
-            "Holds back commands of all clients, or only their writes, for some milliseconds.",
+            "Pauses all commands, or only writes, for a time in milliseconds.",
             .node(ClientCommands.pause)),
         Command(
             "client|unpause", arity: 2, administrative, .connection, since: "6.2.0", complexity: "O(N), N held clients",

@@ -9,11 +9,11 @@ extension CommandTable {
     static let clusterCommands: [Command] = [
         Command(
             "cluster", arity: -2, [], roles: .authenticated, .cluster, since: "3.0.0",
-            complexity: "Depends on subcommand.", "The cluster, as clients of clusters know it.",
+            complexity: "Depends on subcommand.", "For Redis Cluster clients.",
             subcommands: clusterSubcommands, .container),
         Command(
             "readonly", arity: 1, [.loading, .stale, .fast], roles: .authenticated, .cluster, since: "3.0.0",
-            "Has the node answer reads from its own copies, without asking primaries.", .local(setReadsCopies(true))),
+            "Allows reads from this node's replicas.", .local(setReadsCopies(true))),
         Command(
             "readwrite", arity: 1, [.loading, .stale, .fast], roles: .authenticated, .cluster, since: "3.0.0",
             "Ends READONLY.", .local(setReadsCopies(false))),
@@ -29,26 +29,26 @@ extension CommandTable {
     private static let clusterSubcommands: [Command] = [
         Command(
             "cluster|info", arity: 2, [.loading, .stale], roles: .authenticated, .cluster, since: "3.0.0",
-            "How the cluster is, as lines of names and values.", .local(ClusterCommands.information)),
+            "Reports the cluster's state.", .local(ClusterCommands.information)),
         Command(
             "cluster|keyslot", arity: 3, usage: "<key>", [.stale], roles: .authenticated, .cluster, since: "3.0.0",
-            complexity: "O(N), N bytes of the key", "The slot that Redis Cluster would have the key in.",
+            complexity: "O(N), N bytes of the key", "Returns a key's Redis Cluster slot.",
             .local(ClusterCommands.keySlot)),
         Command(
             "cluster|myid", arity: 2, [.stale], roles: .authenticated, .cluster, since: "3.0.0",
             "The node's id.", .local(ClusterCommands.ownID)),
         Command(
             "cluster|nodes", arity: 2, [.stale], roles: .authenticated, .cluster, since: "3.0.0",
-            complexity: "O(N), N nodes", "All nodes, a line each.", .local(ClusterCommands.nodes)),
+            complexity: "O(N), N nodes", "Lists the nodes.", .local(ClusterCommands.nodes)),
         Command(
             "cluster|shards", arity: 2, [.loading, .stale], roles: .authenticated, .cluster, since: "7.0.0",
-            "The slots, all of them this node's, and where it is.", .local(ClusterCommands.shards)),
+            "Maps all slots to this node.", .local(ClusterCommands.shards)),
         Command(
             "cluster|slots", arity: 2, [.loading, .stale], roles: .authenticated, .cluster, since: "3.0.0",
-            "The same, as older clients ask.", .local(ClusterCommands.slots)),
+            "CLUSTER SHARDS for older clients.", .local(ClusterCommands.slots)),
         Command(
             "cluster|help", arity: 2, [.loading, .stale], roles: .authenticated, .cluster, since: "5.0.0",
-            "The subcommands in short.", .local(CommandHelp.handler)),
+            "Lists the subcommands.", .local(CommandHelp.handler)),
     ]
 }
 

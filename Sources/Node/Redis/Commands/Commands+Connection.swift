@@ -4,19 +4,19 @@ extension CommandTable {
     static let connectionCommands: [Command] = [
         Command(
             "ping", arity: -1, [.fast, .whileSubscribed], roles: .authenticated, .connection, since: "1.0.0",
-            "PONG, or the word that came with it: the connection lives.", .local(ConnectionCommands.ping)),
+            "Returns PONG, or its argument.", .local(ConnectionCommands.ping)),
         Command(
             "echo", arity: 2, [.loading, .stale, .fast], roles: .authenticated, .connection, since: "1.0.0",
-            "The word that came with it.",
+            "Returns its argument.",
             .local { _, arguments throws(CommandError) in .bytes(arguments[1]) }),
         Command(
             "auth", arity: -2, [.noScript, .loading, .stale, .fast, .noAuth, .allowBusy, .connection], .connection,
             since: "1.0.0", complexity: "O(N), N passwords of the user",
-            "Says who the client is, by a token. Without a tokens file everybody is let in.",
+            "Authenticates with a token. Always succeeds without a tokens file.",
             .local(ConnectionCommands.auth)),
         Command(
             "hello", arity: -1, [.noScript, .loading, .stale, .fast, .noAuth, .allowBusy, .connection], .connection,
-            since: "6.0.0", "Chooses RESP2 or RESP3, and answers who speaks.", .control(.hello)),
+            since: "6.0.0", "Selects RESP2 or RESP3 and describes the server.", .control(.hello)),
         Command(
             "select", arity: 2, [.loading, .stale, .fast, .connection], roles: .authenticated, .connection,
             since: "1.0.0",
@@ -24,11 +24,11 @@ extension CommandTable {
         Command(
             "quit", arity: -1,
             [.noScript, .loading, .stale, .fast, .noAuth, .allowBusy, .connection, .whileSubscribed], .connection,
-            since: "1.0.0", "OK, then the end of the connection.", .control(.quit)),
+            since: "1.0.0", "Replies OK and disconnects.", .control(.quit)),
         Command(
             "reset", arity: 1,
             [.noScript, .loading, .stale, .fast, .noAuth, .allowBusy, .connection, .whileSubscribed], .connection,
-            since: "6.2.0", "Makes the connection as it was when it was opened.", .control(.reset)),
+            since: "6.2.0", "Restores the connection's defaults.", .control(.reset)),
     ]
 }
 

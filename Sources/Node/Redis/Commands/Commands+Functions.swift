@@ -6,7 +6,7 @@ extension CommandTable {
     static let functionCommands: [Command] = [
         Command(
             "function", arity: -2, [], roles: .authenticated, .scripting, since: "7.0.0",
-            complexity: "Depends on subcommand.", "About functions, of which there are none.",
+            complexity: "Depends on subcommand.", "Functions are not supported.",
             subcommands: [
                 Command(
                     "function|flush", arity: -2, usage: "[ASYNC|SYNC]", [.write, .noScript], .scripting, since: "7.0.0",
@@ -19,7 +19,7 @@ extension CommandTable {
                     }),
                 Command(
                     "function|help", arity: 2, [.loading, .stale], roles: .authenticated, .scripting, since: "7.0.0",
-                    "The subcommands in short.", .local(CommandHelp.handler)),
+                    "Lists the subcommands.", .local(CommandHelp.handler)),
             ], .container)
     ]
 }

@@ -5,23 +5,23 @@ extension CommandTable {
         Command(
             "command", arity: -1, [.loading, .stale], roles: .authenticated, .connection, since: "2.8.13",
             complexity: "O(N), N commands",
-            "Everything known of each command: words, flags, keys.", subcommands: introspectionSubcommands,
+            "Describes each command: arity, flags, keys.", subcommands: introspectionSubcommands,
             .local { context, _ in .array(IntrospectionCommands.offered(context).map(\.description)) })
     ]
 
     private static let introspectionSubcommands: [Command] = [
         Command(
             "command|count", arity: 2, [.loading, .stale], roles: .authenticated, .connection, since: "2.8.13",
-            "How many commands there are.",
+            "Counts the commands.",
             .local { context, _ in .integer(IntrospectionCommands.offered(context).count) }),
         Command(
             "command|list", arity: -2, usage: "[FILTERBY (MODULE|ACLCAT|PATTERN) <word>]", [.loading, .stale],
             roles: .authenticated, .connection, since: "7.0.0", complexity: "O(N), N commands",
-            "Their names, all or by a pattern or category.", .local(IntrospectionCommands.list)),
+            "Lists command names, optionally filtered.", .local(IntrospectionCommands.list)),
         Command(
             "command|info", arity: -2, usage: "[<name> ...]", [.loading, .stale], roles: .authenticated, .connection,
             since: "2.8.13",
-            complexity: "O(N), N commands", "What is known of the named commands.",
+            complexity: "O(N), N commands", "Describes the given commands.",
             .local(IntrospectionCommands.info)),
         Command(
             "command|docs", arity: -2, usage: "[<name> ...]", [.loading, .stale], roles: .authenticated, .connection,
@@ -33,17 +33,17 @@ extension CommandTable {
             "command|getkeys", arity: -4, usage: "<command> [<word> ...]", [.loading, .stale], roles: .authenticated,
             .connection,
             since: "2.8.13",
-            complexity: "O(N), N words", "Which words of a command line are keys.",
+            complexity: "O(N), N words", "Lists a command's keys.",
             .local(IntrospectionCommands.keys)),
         Command(
             "command|getkeysandflags", arity: -4, usage: "<command> [<word> ...]", [.loading, .stale],
             roles: .authenticated, .connection,
             since: "7.0.0",
-            complexity: "O(N), N words", "Which words of a command line are keys, and what is done to each.",
+            complexity: "O(N), N words", "Lists a command's keys and how it uses them.",
             .local(IntrospectionCommands.keysAndFlags)),
         Command(
             "command|help", arity: 2, [.loading, .stale], roles: .authenticated, .connection, since: "5.0.0",
-            "The subcommands in short.", .local(CommandHelp.handler)),
+            "Lists the subcommands.", .local(CommandHelp.handler)),
     ]
 }
 

@@ -6,11 +6,11 @@ extension CommandTable {
         Command(
             "object", arity: -2, [], roles: .authenticated, .generic, since: "2.2.3",
             complexity: "Depends on subcommand.",
-            "About how values are kept.", subcommands: objectCommands, .container),
+            "Inspects how values are stored.", subcommands: objectCommands, .container),
         Command(
             "memory", arity: -2, [], roles: .authenticated, .server, since: "4.0.0",
             complexity: "Depends on subcommand.",
-            "About what entries occupy.", subcommands: memoryCommands, .container),
+            "Inspects memory use.", subcommands: memoryCommands, .container),
     ]
 
     private static let objectCommands: [Command] = [
@@ -19,14 +19,14 @@ extension CommandTable {
             "Returns how Redis would represent the value of a key.", .keyed(InspectionCommands.encoding)),
         Command(
             "object|freq", arity: 3, usage: "<key>", [.readonly], keys: .second, .generic, since: "4.0.0",
-            "Returns how often a key was used of late, from 0 to 3.", .keyed(InspectionCommands.frequency)),
+            "Returns how often a key was used recently, from 0 to 3.", .keyed(InspectionCommands.frequency)),
         Command(
             "object|help", arity: 2, [.loading, .stale], roles: .authenticated, .generic, since: "6.2.0",
-            "The subcommands in short.",
+            "Lists the subcommands.",
             .local(CommandHelp.handler)),
         Command(
             "object|idletime", arity: 3, usage: "<key>", [.readonly], keys: .second, .generic, since: "2.2.3",
-            "Refuses as Redis does under an LFU policy: the time of the last use is not kept.",
+            "Fails, as in Redis with an LFU policy: access times are not tracked.",
             .keyed(InspectionCommands.idleTime)),
         Command(
             "object|refcount", arity: 3, usage: "<key>", [.readonly], keys: .second, .generic, since: "2.2.3",
@@ -39,12 +39,12 @@ extension CommandTable {
     private static let memoryCommands: [Command] = [
         Command(
             "memory|help", arity: 2, [.loading, .stale], roles: .authenticated, .server, since: "4.0.0",
-            "The subcommands in short.",
+            "Lists the subcommands.",
             .local(CommandHelp.handler)),
         Command(
             "memory|usage", arity: -3, usage: "<key> [SAMPLES <count>]", [.readonly], keys: .second, .server,
             since: "4.0.0",
-            "Returns how many bytes a key and its value occupy, their share of the index included.",
+            "Returns an entry's size in bytes, including overhead.",
             .keyed(InspectionCommands.memoryUsage)),
     ]
 }

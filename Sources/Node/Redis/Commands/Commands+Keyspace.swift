@@ -9,17 +9,17 @@ extension CommandTable {
     static let keyspaceCommands: [Command] = [
         Command(
             "keys", arity: 2, [.readonly, .keyspace], reach: .permitted, .generic, since: "1.0.0", complexity: "O(N)",
-            "All keys that match a pattern, gathered in steps.", .node(KeyspaceCommands.keys)),
+            "Lists matching keys without blocking.", .node(KeyspaceCommands.keys)),
         Command(
             "scan", arity: -2, [.readonly, .keyspace], reach: .permitted, .generic, since: "2.8.0",
             complexity: "O(1) for every call. O(N) for a complete iteration.",
-            "A few keys and a cursor to go on with, until that is 0.", .node(KeyspaceCommands.scan)),
+            "Returns some keys and the next cursor, which is 0 at the end.", .node(KeyspaceCommands.scan)),
         Command(
             "randomkey", arity: 1, [.readonly, .keyspace], .generic, since: "1.0.0",
-            "One key by chance.", .node(KeyspaceCommands.randomKey)),
+            "Picks a random key.", .node(KeyspaceCommands.randomKey)),
         Command(
             "dbsize", arity: 1, [.readonly, .fast, .keyspace], reach: .keys, .server, since: "1.0.0",
-            "How many keys there are.", .node(KeyspaceCommands.size)),
+            "Counts the keys.", .node(KeyspaceCommands.size)),
         Command(
             "flushall", arity: -1, [.write, .keyspace], roles: .admin, .server, since: "1.0.0", complexity: "O(N)",
             "Removes every key.", .node { KeyspaceCommands.flush(nil, $0, $1, completion: $2) }),

@@ -7,56 +7,56 @@ extension CommandTable {
             "publish", arity: 3, [.pubsub, .loading, .stale, .fast, .mayReplicate], roles: .write,
             reach: .channels(.one), .pubsub, since: "2.0.0",
             complexity: "O(N+M), N subscribers of the channel and M patterns",
-            "Sends a message to all who subscribe its channel, and answers how many.",
+            "Sends a message and returns the number of receivers.",
             .node(PubSubCommands.publish)),
         Command(
             "subscribe", arity: -2, [.pubsub, .noScript, .loading, .stale, .connection, .whileSubscribed], roles: .read,
             reach: .channels(.all), .pubsub,
-            since: "2.0.0", complexity: "O(N), N channels", "From now on messages of these channels arrive.",
+            since: "2.0.0", complexity: "O(N), N channels", "Subscribes to channels.",
             .control(.subscribe)),
         Command(
             "psubscribe", arity: -2, [.pubsub, .noScript, .loading, .stale, .connection, .whileSubscribed],
             roles: .read, reach: .channelPatterns(.all), .pubsub,
             since: "2.0.0", complexity: "O(N), N patterns",
-            "From now on messages of channels that match these patterns arrive.", .control(.psubscribe)),
+            "Subscribes to channel patterns.", .control(.psubscribe)),
         Command(
             "unsubscribe", arity: -1, [.pubsub, .noScript, .loading, .stale, .connection, .whileSubscribed],
             roles: .authenticated, .pubsub,
-            since: "2.0.0", complexity: "O(N), N channels", "No more messages of these channels, or of any.",
+            since: "2.0.0", complexity: "O(N), N channels", "Unsubscribes from some or all channels.",
             .control(.unsubscribe)),
         Command(
             "punsubscribe", arity: -1, [.pubsub, .noScript, .loading, .stale, .connection, .whileSubscribed],
             roles: .authenticated, .pubsub,
             since: "2.0.0", complexity: "O(N), N patterns",
-            "No more messages by these patterns, or by any.", .control(.punsubscribe)),
+            "Unsubscribes from some or all patterns.", .control(.punsubscribe)),
         Command(
             "pubsub", arity: -2, [], roles: .authenticated, .pubsub, since: "2.8.0",
             complexity: "Depends on subcommand.",
-            "About channels and who subscribes them.", subcommands: pubsubSubcommands, .container),
+            "Inspects channels and subscribers.", subcommands: pubsubSubcommands, .container),
         Command(
             "monitor", arity: 1, [.admin, .noScript, .loading, .stale, .connection], reach: .everything, .server,
             since: "1.0.0",
-            "From now on every command of every client arrives as a line.", .control(.monitor)),
+            "Streams the commands of all clients.", .control(.monitor)),
     ]
 
     private static let pubsubSubcommands: [Command] = [
         Command(
             "pubsub|channels", arity: -2, usage: "[<pattern>]", [.pubsub, .loading, .stale], roles: .read,
             reach: .permitted, .pubsub, since: "2.8.0",
-            complexity: "O(N), N active channels", "Channels that somebody subscribes.",
+            complexity: "O(N), N active channels", "Lists channels with subscribers.",
             .node(PubSubCommands.channels)),
         Command(
             "pubsub|numsub", arity: -2, usage: "[<channel> ...]", [.pubsub, .loading, .stale], roles: .read,
             reach: .channels(.fromSecond), .pubsub, since: "2.8.0",
-            complexity: "O(N), N requested channels", "How many subscribe each of these channels.",
+            complexity: "O(N), N requested channels", "Counts each channel's subscribers.",
             .node(PubSubCommands.subscriberCounts)),
         Command(
             "pubsub|numpat", arity: 2, [.pubsub, .loading, .stale], roles: .read, .pubsub, since: "2.8.0",
-            complexity: "O(N), N patterns", "How many patterns are subscribed.",
+            complexity: "O(N), N patterns", "Counts subscribed patterns.",
             .node(PubSubCommands.patternCount)),
         Command(
             "pubsub|help", arity: 2, [.loading, .stale], roles: .authenticated, .pubsub, since: "6.2.0",
-            "The subcommands in short.", .local(CommandHelp.handler)),
+            "Lists the subcommands.", .local(CommandHelp.handler)),
     ]
 }
 

@@ -8,13 +8,13 @@ extension CommandTable {
     static let scriptCommands: [Command] = [
         Command(
             "eval", arity: -3, [.noScript, .stale], keys: .counted, roles: .scripts, .scripting, since: "2.6.0",
-            complexity: cost, "Runs a script in Lua.",
+            complexity: cost, "Runs a Lua script.",
             .keyed { keys, arguments throws(CommandError) in
                 try ScriptRunner.current.evaluate(arguments, ScriptScope(), on: keys)
             }),
         Command(
             "evalsha", arity: -3, [.noScript, .stale], keys: .counted, roles: .scripts, .scripting, since: "2.6.0",
-            complexity: cost, "Runs a script that the node knows, by the SHA-1 digest of its text.",
+            complexity: cost, "Runs a cached script by its SHA-1 digest.",
             .keyed { keys, arguments throws(CommandError) in
                 try ScriptRunner.current.evaluate(arguments, ScriptScope(isByName: true), on: keys)
             }),
@@ -32,7 +32,7 @@ extension CommandTable {
             }),
         Command(
             "script", arity: -2, [], roles: .authenticated, .scripting, since: "2.6.0",
-            complexity: "Depends on subcommand.", "About the scripts that the node knows.",
+            complexity: "Depends on subcommand.", "Manages cached scripts.",
             subcommands: subcommands, .container),
     ]
 
@@ -41,11 +41,11 @@ extension CommandTable {
     private static let subcommands: [Command] = [
         Command(
             "script|load", arity: 3, usage: "<script>", [.noScript, .stale], roles: .scripts, .scripting,
-            since: "2.6.0", complexity: "O(N)", "Keeps a script for EVALSHA and returns its digest.",
+            since: "2.6.0", complexity: "O(N)", "Caches a script for EVALSHA and returns its digest.",
             .node(ScriptCommands.load)),
         Command(
             "script|exists", arity: -3, usage: "<sha1> [<sha1> ...]", [.noScript], roles: .scripts, .scripting,
-            since: "2.6.0", complexity: "O(N)", "Which of these scripts the node knows.",
+            since: "2.6.0", complexity: "O(N)", "Checks which scripts are cached.",
             .local { context, arguments throws(CommandError) in
                 let scripts = ScriptRunner.of(context.loop)
                 return .array((2..<arguments.count).map { .flag(scripts.knows(arguments[$0])) })
@@ -58,7 +58,7 @@ extension CommandTable {
             "Ends long-running scripts and undoes their writes.", .node(ScriptCommands.kill)),
         Command(
             "script|help", arity: 2, [.loading, .stale], roles: .authenticated, .scripting, since: "5.0.0",
-            "The subcommands in short.", .local(CommandHelp.handler)),
+            "Lists the subcommands.", .local(CommandHelp.handler)),
     ]
 }
 

@@ -6,7 +6,7 @@ extension CommandTable {
         Command(
             "config", arity: -2, [], roles: .authenticated, .server, since: "2.0.0",
             complexity: "Depends on subcommand.",
-            "About settings of the node.", subcommands: configSubcommands, .container)
+            "Manages the node's settings.", subcommands: configSubcommands, .container)
     ]
 
     private static let administrative: CommandFlags = [.admin, .noScript, .loading, .stale]
@@ -15,23 +15,23 @@ extension CommandTable {
         Command(
             "config|get", arity: -3, usage: "<pattern> ...", administrative, .server, since: "2.0.0",
             complexity: "O(N), N parameters",
-            "Settings by name or pattern.", .local(ConfigCommands.get)),
+            "Reads settings by name or pattern.", .local(ConfigCommands.get)),
         Command(
             "config|set", arity: -4, usage: "<name> <value> ...", administrative, .server, since: "2.0.0",
             complexity: "O(N), N parameters",
-            "Changes settings that may change while the node runs.", .node(ConfigCommands.set)),
+            "Changes settings at run time.", .node(ConfigCommands.set)),
         Command(
             "config|resetstat", arity: 2, administrative, .server, since: "2.0.0",
-            "Begins the counts of INFO anew.", .node(ConfigCommands.resetStatistics)),
+            "Resets the INFO counters.", .node(ConfigCommands.resetStatistics)),
         Command(
             "config|rewrite", arity: 2, administrative, .server, since: "2.8.0",
-            "An error: there is no file of settings to write.",
+            "Always fails: edit cluster.json instead.",
             .local { _, _ throws(CommandError) in
                 throw CommandError("ERR The server is running without a config file")
             }),
         Command(
             "config|help", arity: 2, [.loading, .stale], roles: .authenticated, .server, since: "5.0.0",
-            "The subcommands in short.", .local(CommandHelp.handler)),
+            "Lists the subcommands.", .local(CommandHelp.handler)),
     ]
 }
 

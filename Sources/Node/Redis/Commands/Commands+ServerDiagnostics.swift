@@ -4,21 +4,21 @@ extension CommandTable {
     static let diagnosticCommands: [Command] = [
         Command(
             "info", arity: -1, [.loading, .stale], roles: .read, .server, since: "1.0.0",
-            "The state of the node, as lines of names and values by section.", .node(ServerCommands.information)),
+            "Reports the node's state and statistics.", .node(ServerCommands.information)),
         Command(
             "time", arity: 1, [.loading, .stale, .fast], roles: .authenticated, .server, since: "2.6.0",
             "The node's time: seconds since 1970 and microseconds.", .local(ServerCommands.time)),
         Command(
             "debug", arity: -2, [.admin, .noScript, .loading, .stale, .devOnly], .server, since: "1.0.0",
-            complexity: "Depends on subcommand.", "For tests of clients; `tribe dev` only.", .node(DebugCommands.run)),
+            complexity: "Depends on subcommand.", "For testing clients; `tribe dev` only.", .node(DebugCommands.run)),
         Command(
             "latency", arity: -2, [], roles: .authenticated, .server, since: "2.8.13",
             complexity: "Depends on subcommand.",
-            "About stalls of the loops.", subcommands: latencySubcommands, .container),
+            "Inspects event loop stalls.", subcommands: latencySubcommands, .container),
         Command(
             "slowlog", arity: -2, [], roles: .authenticated, .server, since: "2.2.12",
             complexity: "Depends on subcommand.",
-            "About commands that took long.", subcommands: slowLogSubcommands, .container),
+            "Inspects slow commands.", subcommands: slowLogSubcommands, .container),
     ]
 
     private static let administrative: CommandFlags = [.admin, .noScript, .loading, .stale]
@@ -29,29 +29,29 @@ extension CommandTable {
             "The last and the worst stall.", .node(LatencyCommands.latest)),
         Command(
             "latency|history", arity: 3, usage: "<event>", administrative, .server, since: "2.8.13",
-            "The stalls of late, with their times.", .node(LatencyCommands.history)),
+            "Lists recent stalls.", .node(LatencyCommands.history)),
         Command(
             "latency|reset", arity: -2, usage: "[<event> ...]", administrative, .server, since: "2.8.13",
             "Forgets stalls.", .node(LatencyCommands.reset)),
         Command(
             "latency|help", arity: 2, [.loading, .stale], roles: .authenticated, .server, since: "2.8.13",
-            "The subcommands in short.", .local(CommandHelp.handler)),
+            "Lists the subcommands.", .local(CommandHelp.handler)),
     ]
 
     private static let slowLogSubcommands: [Command] = [
         Command(
             "slowlog|get", arity: -2, usage: "[<count>]", [.admin, .loading, .stale], reach: .everything, .server,
             since: "2.2.12",
-            complexity: "O(N), N entries", "The latest commands that took long.", .node(SlowLogCommands.get)),
+            complexity: "O(N), N entries", "Lists recent slow commands.", .node(SlowLogCommands.get)),
         Command(
             "slowlog|len", arity: 2, [.admin, .loading, .stale], .server, since: "2.2.12",
-            "How many of them are kept.", .node(SlowLogCommands.length)),
+            "Counts the slow log's entries.", .node(SlowLogCommands.length)),
         Command(
             "slowlog|reset", arity: 2, [.admin, .loading, .stale], .server, since: "2.2.12",
             complexity: "O(N), N entries", "Forgets them.", .node(SlowLogCommands.reset)),
         Command(
             "slowlog|help", arity: 2, [.loading, .stale], roles: .authenticated, .server, since: "6.2.0",
-            "The subcommands in short.", .local(CommandHelp.handler)),
+            "Lists the subcommands.", .local(CommandHelp.handler)),
     ]
 }
 
@@ -198,8 +198,8 @@ enum DebugCommands {
     private static let help: [StaticString] = [
         "DEBUG <subcommand> [<arg> [value] [opt] ...]. Subcommands are:",
         "HELP",
-        "    The subcommands in short.",
+        "    Lists the subcommands.",
         "SLEEP <seconds>",
-        "    An answer after so many seconds, decimals allowed, while others are served.",
+        "    Replies after that many seconds (decimals allowed) without blocking other clients.",
     ]
 }

@@ -5,24 +5,24 @@ import Cluster
 extension CommandError {
     static let crossSlot = CommandError("CROSSSLOT Keys in request don't hash to the same slot")
     static let noPrimary = CommandError("CLUSTERDOWN No node could answer for this key in time. Nothing was done")
-    static let stoodStill = CommandError("CLUSTERDOWN This node stood still for a while. Nothing was done")
+    static let stoodStill = CommandError("CLUSTERDOWN This node was stalled. Nothing was done")
     static let outside = CommandError(
-        "CLUSTERDOWN The other nodes do not count this one among them: ask another. Nothing was done")
+        "CLUSTERDOWN The other nodes have refused this node: try another. Nothing was done")
     static let tooBusy = CommandError("TRYAGAIN Too many requests for this key are under way. Nothing was done")
     static let outcomeUnknown = CommandError(
-        "ERR the request was not answered in time. It may still have had its effect")
+        "ERR the request timed out, but may have taken effect")
     static let outcomeForgotten = CommandError(
-        "ERR the request was tried several times. It may have had its effect; what came of it is not known any more")
+        "ERR the request was retried and its result is no longer known. It may have taken effect")
     static let notEnoughCopies = CommandError(
-        "NOREPLICAS Fewer nodes than asked for have confirmed the write, which may stand")
+        "NOREPLICAS Too few nodes confirmed the write, but it may have taken effect")
     static let tooLongForPeers = CommandError(
-        "ERR another node has this key, and the request is longer than what goes from node to node")
+        "ERR the request is too large to forward to the node that owns this key")
     static let peerUnreadable = CommandError(
         "ERR the node that has this key runs another version and did not understand the request")
 
     /// Of a command over keys of several partitions.
     static func doneInPart(_ error: CommandError) -> CommandError {
-        CommandError("ERR the command was done for some of the keys only. For others: \(error.text)")
+        CommandError("ERR the command succeeded for only some keys. For the others: \(error.text)")
     }
 }
 
@@ -61,7 +61,7 @@ extension CommandError {
         switch fault.ending {
         // That nothing was done is true of one partition: others may have been emptied.
         case .unanswered, .answered(.reroute), .answered(.refused(.late)), .full, .stale:
-            self.init("CLUSTERDOWN No node could answer for a part of the keys in time")
+            self.init("CLUSTERDOWN No node could answer for some of the keys in time")
         case .answered, .outside:
             guard case .error(let error) = Reply(fault.ending) else {
                 self = .peerUnreadable

@@ -154,7 +154,7 @@ extension PartedTransaction {
 }
 
 extension CommandError {
-    static let notBegun = CommandError("ERR a command before this one could not be done, so this one was not begun")
+    static let notBegun = CommandError("ERR skipped because an earlier command failed")
 
     /// Why nothing of several parts was done; nil: there were no errors. One that leaves open whether something was
     /// speaks for all.
@@ -169,6 +169,6 @@ extension CommandError {
     /// all may be sent again.
     fileprivate var amongOthersDone: CommandError {
         guard mayBeTriedAgain else { return self }
-        return CommandError("ERR this command was not done, others of its transaction were: \(text)")
+        return CommandError("ERR this command failed, but others in its transaction ran: \(text)")
     }
 }

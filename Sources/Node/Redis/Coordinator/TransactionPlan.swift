@@ -128,5 +128,5 @@ extension Command {
 
 extension CommandError {
     static let watchedApart = CommandError(
-        "CROSSSLOT After WATCH a transaction has all its keys in one slot: give them the same {hash tag}")
+        "CROSSSLOT After WATCH all keys of a transaction must share a slot: give them the same {hash tag}")
 }

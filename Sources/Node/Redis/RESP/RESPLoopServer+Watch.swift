@@ -66,7 +66,7 @@ extension RESPLoopServer {
     func sleep(_ seconds: Double, _ completion: @escaping @Sendable (Reply) -> Void) {
         guard seconds > 0 else { return completion(.ok) }
         guard sleeperCount < DebugCommands.sleepersMax else {
-            return completion(.error(CommandError("ERR too many clients sleep")))
+            return completion(.error(CommandError("ERR too many sleeping clients")))
         }
         sleeperCount += 1
         var timer: LoopTimer?

@@ -8,7 +8,7 @@ extension Operation {
             then comes after the words of the path and before those of the query.
             """,
         tag: .commands, role: .authenticated, parameters: formats,
-        body: .json(words, "A command and its words; numbers count as they are written."),
+        body: .json(words, "A command and its arguments. Numbers are passed on exactly as written."),
         answers: [Answer(200, "What it answered.", [.json(result), raw], headers: [syncToken])] + errors,
         hasProblems: false)
 
@@ -19,10 +19,10 @@ extension Operation {
             the rest.
             """,
         tag: .commands, role: .authenticated, parameters: formats,
-        body: .json(.array(words), "Commands with their words."),
+        body: .json(.array(words), "Commands with their arguments."),
         answers: [
             Answer(
-                200, "What each answered, in order.", [.json(.array(.oneOf([result, fault]))), raw],
+                200, "The replies, in order.", [.json(.array(.oneOf([result, fault]))), raw],
                 headers: [syncToken])
         ] + errors,
         hasProblems: false)
@@ -31,10 +31,10 @@ extension Operation {
         "runTransaction", "Run Redis commands as a transaction",
         detail: "Either every command is accepted or none is. The answer is always JSON.",
         tag: .commands, role: .authenticated, parameters: [formats[0], formats[2]],
-        body: .json(.array(words), "Commands with their words."),
+        body: .json(.array(words), "Commands with their arguments."),
         answers: [
             Answer(
-                200, "What each answered, in order.", [.json(.array(.oneOf([result, fault])))],
+                200, "The replies, in order.", [.json(.array(.oneOf([result, fault])))],
                 headers: [syncToken])
         ] + errors,
         hasProblems: false)
@@ -43,27 +43,27 @@ extension Operation {
     private static let result = Schema.object([
         .required(
             "result", .component(.commandResult),
-            "In the shapes of RESP2: floating-point numbers are strings, maps arrays.")
+            "As in RESP2: floating-point numbers are strings, and maps are arrays.")
     ])
-    private static let fault = Schema.object([.required("error", .string, "As Redis words it.")])
+    private static let fault = Schema.object([.required("error", .string, "The Redis error message.")])
     private static let raw = Content(type: "application/octet-stream", schema: .bytes)
-    private static let syncToken = Header("Upstash-Sync-Token", "Another one after each write.")
+    private static let syncToken = Header("Upstash-Sync-Token", "Changes with each write.")
 
     private static let formats: [Parameter] = [
-        .header("Upstash-Encoding", .words(["base64"]), "Strings come back as the base64 of their bytes."),
+        .header("Upstash-Encoding", .words(["base64"]), "Strings are returned in base64."),
         .header(
-            "Upstash-Response-Format", .words(["json", "resp2"]), "resp2: as a client of the Redis protocol gets it."),
-        .header("Upstash-Sync-Token", .string, "The latest that was received: its state is seen."),
+            "Upstash-Response-Format", .words(["json", "resp2"]), "resp2: the raw Redis protocol reply."),
+        .header("Upstash-Sync-Token", .string, "The last token received. Reads include the writes before it."),
     ]
 
     private static let errors: [Answer] = [
         Answer(400, "The command cannot be run, or failed.", [.json(fault)], headers: [syncToken]),
         Answer(401, "No token, or a wrong one.", [.json(fault)]),
-        Answer(403, "Asked by a page of another origin.", [.json(fault)]),
-        Answer(408, "The body came too slowly.", [.json(fault)]),
+        Answer(403, "A cross-origin request.", [.json(fault)]),
+        Answer(408, "The body arrived too slowly.", [.json(fault)]),
         Answer(422, "A field cannot be read.", [.json(fault)]),
         Answer(
-            503, "There is no memory, or no time is left.", [.json(fault)],
+            503, "Out of memory, or timed out.", [.json(fault)],
             headers: [Header("Retry-After", "Seconds to wait before another attempt.", .integer)]),
     ]
 }

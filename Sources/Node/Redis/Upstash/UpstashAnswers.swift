@@ -95,7 +95,7 @@ extension UpstashFront {
     /// Charges the answer for as long as the client takes to read it.
     private func answerLarge(_ exchange: HTTPExchange, _ text: Span<UInt8>) {
         guard let blob = Blob.reserving(capacity: text.count, from: node.cache.account) else {
-            return answerError(exchange, HTTPStatus(503), "ERR there is no memory for the answer now") {
+            return answerError(exchange, HTTPStatus(503), "ERR not enough memory for the reply") {
                 $0.headers("Retry-After: 1\r\n")
             }
         }

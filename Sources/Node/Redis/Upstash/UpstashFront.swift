@@ -223,7 +223,7 @@ extension UpstashFront {
 extension UpstashFront {
     func expire(_ exchange: HTTPExchange) {
         answerError(
-            exchange, HTTPStatus(503), "ERR the request was not answered in time. It may still have had its effect"
+            exchange, HTTPStatus(503), "ERR the request timed out, but may have taken effect"
         ) { $0.headers("Retry-After: 1\r\n") }
     }
 
