@@ -81,11 +81,16 @@ extension ScriptRunner {
         }
         // A script that ran out of time inside a command may have finished before Lua looked again.
         let ending = isOverdue ? .interrupted : ending
-        if lua?.isStained == true || ending == .outOfMemory || ending == .interrupted { lua = nil }
         switch ending {
-        case .value(let value): return value
-        case .interrupted: throw isKilled ? CommandError.scriptKilled : .scriptTooLong
-        case .outOfMemory: throw .scriptTooLarge
+        case .value(let value):
+            if lua?.isStained == true { lua = nil }
+            return value
+        case .interrupted:
+            lua = nil
+            throw isKilled ? CommandError.scriptKilled : .scriptTooLong
+        case .outOfMemory:
+            lua = nil
+            throw .scriptTooLarge
         }
     }
 
