@@ -55,10 +55,11 @@ let package = Package(
         .systemLibrary(name: "CSQLite", pkgConfig: "sqlite3", providers: [.apt(["libsqlite3-dev"])]),
         // Debian's liblua5.1-0-dev, and the C between it and Swift.
         .target(name: "CLua", linkerSettings: [.linkedLibrary("lua5.1")]),
+        .target(name: "CAssets"),
         .target(
             name: "Reactor",
             dependencies: [
-                "CLibuv", "CHTTPParser", "CXXHash", "COpenSSL", "CCURL", "CSQLite", "CLua",
+                "CLibuv", "CHTTPParser", "CXXHash", "COpenSSL", "CCURL", "CSQLite", "CLua", "CAssets",
                 .product(name: "DequeModule", package: "swift-collections"),
             ],
             swiftSettings: strict),
@@ -86,12 +87,8 @@ let package = Package(
                 .product(name: "Logging", package: "swift-log"),
                 .product(name: "Histogram", package: "hdrhistogram-swift"),
             ],
-            // Nodes serve the client for web applications, and the page of the cluster.
-            resources: [
-                .embedInCode("Web/Page"),
-                .embedInCode("../../clients/typescript/src/tribe.ts"),
-                .embedInCode("../../clients/typescript/dist/tribe-client.tgz"),
-            ],
+            // Embedded by CAssets.
+            exclude: ["Web/Page"],
             swiftSettings: strict),
         .executableTarget(name: "Tribe", dependencies: ["Node"], swiftSettings: strict, linkerSettings: standalone),
         .target(name: "TestSupport", path: "Tests/TestSupport", swiftSettings: strict),

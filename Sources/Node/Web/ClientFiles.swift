@@ -14,8 +14,8 @@ enum ClientFiles {
     ]
 
     // Not video/mp2t, which `.ts` stands for in the registry of media types.
-    private static let source = EmbeddedFile(PackageResources.tribe_ts, contentType: "text/plain; charset=utf-8")
-    private static let package = EmbeddedFile(PackageResources.tribe_client_tgz, contentType: "application/gzip")
+    private static let source = EmbeddedFile("tribe.ts", contentType: "text/plain; charset=utf-8")
+    private static let package = EmbeddedFile("tribe-client.tgz", contentType: "application/gzip")
 }
 
 extension Operation {

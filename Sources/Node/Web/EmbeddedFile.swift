@@ -2,7 +2,7 @@ import Cluster
 import Reactor
 import Services
 
-/// A file that Package.swift embeds in the program, served over HTTP.
+/// One of the `Assets`, served over HTTP.
 struct EmbeddedFile: Sendable {
     private let bytes: Blob
     private let contentType: StaticString
@@ -11,7 +11,8 @@ struct EmbeddedFile: Sendable {
     /// A hash of the bytes, used as the ETag.
     private let version: Version
 
-    init(_ bytes: [UInt8], contentType: StaticString, headers: StaticString = "") {
+    init(_ name: String, contentType: StaticString, headers: StaticString = "") {
+        let bytes = Assets.bytes(of: name)
         self.bytes = Blob(copying: bytes.span)
         self.contentType = contentType
         self.headers = headers

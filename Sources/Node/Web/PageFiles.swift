@@ -11,38 +11,27 @@ enum PageFiles {
     /// The policy allows only scripts from this node, and `trusted-types` blocks turning text into markup. So names,
     /// keys and payloads can never run code.
     static let index = EmbeddedFile(
-        PackageResources.index_html, contentType: "text/html; charset=utf-8",
+        "index.html", contentType: "text/html; charset=utf-8",
         headers: """
             Content-Security-Policy: default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; \
             connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'; \
             require-trusted-types-for 'script'; trusted-types 'none'\r\nReferrer-Policy: no-referrer\r\n
             """)
 
-    private static let files: [String: EmbeddedFile] = [
-        "page.css": EmbeddedFile(PackageResources.page_css, contentType: "text/css; charset=utf-8"),
-        "icon.svg": EmbeddedFile(PackageResources.icon_svg, contentType: "image/svg+xml"),
-        "main.js": script(PackageResources.main_js),
-        "api.js": script(PackageResources.api_js),
-        "dom.js": script(PackageResources.dom_js),
-        "format.js": script(PackageResources.format_js),
-        "live.js": script(PackageResources.live_js),
-        "parts.js": script(PackageResources.parts_js),
-        "plot.js": script(PackageResources.plot_js),
-        "value.js": script(PackageResources.value_js),
-    ]
+    private static let files: [String: EmbeddedFile] = {
+        var files = scripts(["main", "api", "dom", "format", "live", "parts", "plot", "value"], in: "")
+        files["page.css"] = EmbeddedFile("page.css", contentType: "text/css; charset=utf-8")
+        files["icon.svg"] = EmbeddedFile("icon.svg", contentType: "image/svg+xml")
+        return files
+    }()
 
-    private static let views: [String: EmbeddedFile] = [
-        "overview.js": script(PackageResources.overview_js),
-        "jobs.js": script(PackageResources.jobs_js),
-        "job.js": script(PackageResources.job_js),
-        "cache.js": script(PackageResources.cache_js),
-        "breakers.js": script(PackageResources.breakers_js),
-        "alerts.js": script(PackageResources.alerts_js),
-        "cluster.js": script(PackageResources.cluster_js),
-    ]
+    private static let views = scripts(
+        ["overview", "jobs", "job", "cache", "breakers", "alerts", "cluster"], in: "views/")
 
-    private static func script(_ bytes: [UInt8]) -> EmbeddedFile {
-        EmbeddedFile(bytes, contentType: "text/javascript; charset=utf-8")
+    private static func scripts(_ names: [String], in folder: String) -> [String: EmbeddedFile] {
+        names.reduce(into: [:]) { files, name in
+            files["\(name).js"] = EmbeddedFile("\(folder)\(name).js", contentType: "text/javascript; charset=utf-8")
+        }
     }
 
     private static func handler(of files: [String: EmbeddedFile]) -> SystemHandlers.Handler {

@@ -1,0 +1,100 @@
+// The dashboard and the TypeScript client, which every node serves. SwiftPM's `embedInCode` would turn them into Swift
+// array literals, which take half a minute to compile.
+#include "CAssets.h"
+
+#include <string.h>
+
+#pragma clang diagnostic ignored "-Wc23-extensions"
+
+static const uint8_t api_js[] = {
+#embed "../Node/Web/Page/api.js"
+};
+static const uint8_t dom_js[] = {
+#embed "../Node/Web/Page/dom.js"
+};
+static const uint8_t format_js[] = {
+#embed "../Node/Web/Page/format.js"
+};
+static const uint8_t icon_svg[] = {
+#embed "../Node/Web/Page/icon.svg"
+};
+static const uint8_t index_html[] = {
+#embed "../Node/Web/Page/index.html"
+};
+static const uint8_t live_js[] = {
+#embed "../Node/Web/Page/live.js"
+};
+static const uint8_t main_js[] = {
+#embed "../Node/Web/Page/main.js"
+};
+static const uint8_t page_css[] = {
+#embed "../Node/Web/Page/page.css"
+};
+static const uint8_t parts_js[] = {
+#embed "../Node/Web/Page/parts.js"
+};
+static const uint8_t plot_js[] = {
+#embed "../Node/Web/Page/plot.js"
+};
+static const uint8_t value_js[] = {
+#embed "../Node/Web/Page/value.js"
+};
+static const uint8_t views_alerts_js[] = {
+#embed "../Node/Web/Page/views/alerts.js"
+};
+static const uint8_t views_breakers_js[] = {
+#embed "../Node/Web/Page/views/breakers.js"
+};
+static const uint8_t views_cache_js[] = {
+#embed "../Node/Web/Page/views/cache.js"
+};
+static const uint8_t views_cluster_js[] = {
+#embed "../Node/Web/Page/views/cluster.js"
+};
+static const uint8_t views_job_js[] = {
+#embed "../Node/Web/Page/views/job.js"
+};
+static const uint8_t views_jobs_js[] = {
+#embed "../Node/Web/Page/views/jobs.js"
+};
+static const uint8_t views_overview_js[] = {
+#embed "../Node/Web/Page/views/overview.js"
+};
+static const uint8_t tribe_ts[] = {
+#embed "../../clients/typescript/src/tribe.ts"
+};
+static const uint8_t tribe_client_tgz[] = {
+#embed "../../clients/typescript/dist/tribe-client.tgz"
+};
+
+#define ASSET(name, bytes) {name, bytes, sizeof bytes}
+
+static const tribe_asset assets[] = {
+    ASSET("api.js", api_js),
+    ASSET("dom.js", dom_js),
+    ASSET("format.js", format_js),
+    ASSET("icon.svg", icon_svg),
+    ASSET("index.html", index_html),
+    ASSET("live.js", live_js),
+    ASSET("main.js", main_js),
+    ASSET("page.css", page_css),
+    ASSET("parts.js", parts_js),
+    ASSET("plot.js", plot_js),
+    ASSET("value.js", value_js),
+    ASSET("views/alerts.js", views_alerts_js),
+    ASSET("views/breakers.js", views_breakers_js),
+    ASSET("views/cache.js", views_cache_js),
+    ASSET("views/cluster.js", views_cluster_js),
+    ASSET("views/job.js", views_job_js),
+    ASSET("views/jobs.js", views_jobs_js),
+    ASSET("views/overview.js", views_overview_js),
+    ASSET("tribe.ts", tribe_ts),
+    ASSET("tribe-client.tgz", tribe_client_tgz),
+};
+
+const tribe_asset *tribe_asset_named(const char *name) {
+    for (size_t index = 0; index < sizeof assets / sizeof assets[0]; index++) {
+        if (strcmp(assets[index].name, name) == 0) return &assets[index];
+    }
+    return NULL;
+}
