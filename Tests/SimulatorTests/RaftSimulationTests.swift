@@ -11,6 +11,10 @@ struct RaftSimulationTests {
         #expect(simulation.run().hash == outcome.hash)
     }
 
+    @Test func aSnapshotThatArrivesWhileANewNodeWritesItsIdentityIsSentAgain() {
+        #expect(ClusterSimulation(seed: 1_543, plane: .jobs).run().violation == nil)
+    }
+
     @Test func entriesThatWereCutTooEarlyAreMissed() {
         let outcomes = (1...10).lazy.map { ClusterSimulation(seed: $0, plane: .jobs, mutant: .cutLogEarly).run() }
         #expect(outcomes.contains { $0.violation?.invariant == .keptCommands })

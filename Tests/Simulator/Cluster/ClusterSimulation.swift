@@ -84,10 +84,15 @@ package struct ClusterSimulation {
         let run = RaftRun(seed: seed, nodes: nodes, schedule: schedule, mutant: mutant, keeping: keeping)
         let (world, watch) = run.run()
         let (jobWorld, jobWatch) = run.runJobs()
-        let trace = watch.violation == nil && jobWatch.violation != nil ? jobWorld.trace : world.trace
+        let genesis = run.runGenesis()
+        let endings = [
+            (watch.violation, world.trace), (jobWatch.violation, jobWorld.trace),
+            (genesis.violation, genesis.world.trace),
+        ]
+        let (violation, trace) = endings.first { $0.0 != nil } ?? endings[0]
         return Outcome(
-            seed: seed, nodes: nodes, schedule: schedule, hash: world.trace.hash ^ jobWorld.trace.hash,
-            violation: watch.violation ?? jobWatch.violation, events: world.eventCount + jobWorld.eventCount,
+            seed: seed, nodes: nodes, schedule: schedule, hash: endings.reduce(0) { $0 ^ $1.1.hash },
+            violation: violation, events: world.eventCount + jobWorld.eventCount,
             seconds: (world.now.milliseconds + jobWorld.now.milliseconds) / 1_000,
             convergence: watch.recoveredAt.map { $0.milliseconds - FaultSchedule.healing }, falseSuspicions: 0,
             operations: (watch.counts.asked + jobWatch.counts.asked, watch.counts.done + jobWatch.counts.done),

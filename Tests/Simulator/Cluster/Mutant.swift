@@ -107,6 +107,12 @@ package enum Mutant: String, CaseIterable, Sendable {
     /// A start forgets the time of the last entry.
     case letTimeGoBack = "let-time-go-back"
     case endLeasesAtOnce = "end-leases-at-once"
+    /// One entry replaces a voter.
+    case twoChangesAtOnce = "two-changes-at-once"
+    /// A leader that steps down says nothing to its waiting workers.
+    case dropParkedLeases = "drop-parked-leases"
+    /// Jobs begin without nodes that are absent for five seconds.
+    case genesisWithoutAll = "genesis-without-all"
 
     /// Where it can be found.
     package var plane: ClusterSimulation.Plane {
@@ -121,7 +127,8 @@ package enum Mutant: String, CaseIterable, Sendable {
             .trustAfterStall, .compareNothing, .keepForeign, .claimEquality, .forgetMissed, .letChangesPass:
             .cache
         case .answerBeforeSync, .forgetVote, .countOldTerms, .refuseAsLearner, .keepIdentity, .readAtOnce, .cutLogEarly,
-            .forgetRequestIDs, .snapshotWithoutKeys, .takeOldToken, .letTimeGoBack, .endLeasesAtOnce:
+            .forgetRequestIDs, .snapshotWithoutKeys, .takeOldToken, .letTimeGoBack, .endLeasesAtOnce, .twoChangesAtOnce,
+            .dropParkedLeases, .genesisWithoutAll:
             .jobs
         }
     }

@@ -65,6 +65,8 @@ package enum Invariant: String, CaseIterable, Sendable {
     case soundDisks = "no log contradicts what is committed"
     case progress = "a healed group goes on"
     case rightMembers = "a healed group has the members that it should"
+    case singleChanges = "voters change one at a time"
+    case oneGenesis = "jobs begin once"
     case keptJobs = "every acknowledged job is delivered"
     case settledStays = "no settled job is delivered"
     case oneLease = "only the latest lease settles a job"

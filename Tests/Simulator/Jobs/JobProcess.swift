@@ -8,6 +8,8 @@ struct JobProcess: SimulatedProcess {
     typealias Configuration = RaftProcess.Configuration
 
     enum News {
+        /// The process has started or replaced its file, and the connections of its clients are gone.
+        case reset
         case leads(Term)
         case applied(LogPosition, JobAnswer)
         case reached(LogIndex, time: UInt64, digest: UInt64)
@@ -20,7 +22,7 @@ struct JobProcess: SimulatedProcess {
     let own: RaftMember
     /// Nil: it has no file, or is replacing it.
     private(set) var replica: JobReplica?
-    var news: [News] = []
+    var news: [News] = [.reset]
     private var configuration: Configuration
     private var links: RaftLinks
     private var random: SeededRandom
@@ -33,6 +35,9 @@ struct JobProcess: SimulatedProcess {
     /// What the disk is at. It does one thing at a time.
     private var wait: Wait?
     private var led: (term: Term, since: UInt64)?
+    private var desk = LeaseDesk()
+    /// The lease of the worker that waits for jobs. `isLooking`: the replica has it.
+    private var parked: (ticket: UInt64, entry: JobEntry, isLooking: Bool)?
 
     private enum Wait {
         case identity
@@ -68,16 +73,10 @@ struct JobProcess: SimulatedProcess {
         throws
     {
         let now = moment.monotonic
-        var heard: [RaftLinks.News] = []
+        let heard = links.handle(event, at: now, calls: &calls)
         switch event {
         case .started: try start(at: now, calls: &calls)
-        case .timer:
-            heard = links.wake(at: now, calls: &calls)
-            if replica?.raft.deadline ?? .max <= now { replica?.raft.tick(at: now) }
-        case .accepted(let socket), .connected(let socket): links.opened(socket, at: now, calls: &calls)
-        case .dialFailed(let socket, _): heard = links.ended(socket, isReset: false, at: now)
-        case .received(let socket, let bytes): heard = links.received(bytes, from: socket, at: now)
-        case .closed(let socket, _): heard = links.ended(socket, isReset: true, at: now)
+        case .timer: if replica?.raft.deadline ?? .max <= now { replica?.raft.tick(at: now) }
         case .persisted: try persisted(at: moment, calls: &calls)
         case .reload(let configuration):
             self.configuration = configuration
@@ -86,7 +85,7 @@ struct JobProcess: SimulatedProcess {
             replica = nil
             calls.append(.exit)
         case .asked(let bytes): try ask(UInt64(littleEndian: bytes), Array(bytes[8...]), at: moment)
-        case .congested, .drained: break
+        default: break
         }
         for news in heard { try note(news, at: now, calls: &calls) }
     }
@@ -181,8 +180,10 @@ struct JobProcess: SimulatedProcess {
             (file, copy) = (part.transfer, try files.open(part.transfer))
             try copy!.adoptSnapshot(promise: part.promise(from: peer, replica?.raft))
             (replica, tasks, snapshots) = (nil, [], [])
+            unpark()
+            self.news.append(.reset)
             sync(.install(from: peer), calls: &calls)
-        case .message(.snapshot, _), .message(.installed, _): preconditionFailure("a message of another kind of run")
+        case .message: preconditionFailure("a message of another kind of run")
         }
     }
 
@@ -211,7 +212,41 @@ struct JobProcess: SimulatedProcess {
             all[0].token = JobToken(rawValue: try select.first { $0.uint(0) } ?? 0)
             entry.command = .settle(all)
         }
+        if case .lease(let request) = entry.command, request.queues == [JobWatch.awaitedQueue] {
+            unpark()
+            desk.enter(ticket, LeaseDesk.Waiter(queues: request.queues, max: request.max, since: moment.monotonic))
+            parked = (ticket, entry, true)
+        }
         replica!.submit(ticket, entry.command, id: entry.id, at: moment)
+    }
+
+    private mutating func unpark() {
+        if let lease = parked.take() { desk.leave(lease.ticket) }
+    }
+
+    /// Passes answers on, but a waiting worker is never told that there are no jobs. True: there is new work.
+    private mutating func answer(_ work: JobReplica.Work, at moment: Moment) -> Bool {
+        var isWoken = false
+        for (ticket, answer) in work.answers {
+            if ticket == parked?.ticket, answer == .leased([]) {
+                parked?.isLooking = false
+                isWoken = desk.wait(ticket)
+            } else {
+                if ticket == parked?.ticket { unpark() }
+                news.append(.answered(ticket, answer))
+            }
+        }
+        guard let (ticket, entry, isLooking) = parked else { return false }
+        if !desk.wake(work.ready).isEmpty || isWoken {
+            parked?.isLooking = true
+            replica!.submit(ticket, entry.command, id: entry.id, at: moment)
+            return true
+        }
+        if !isLooking, replica!.raft.role != .leader {
+            unpark()
+            if mutant != .dropParkedLeases { news.append(.answered(ticket, nil)) }
+        }
+        return false
     }
 
     // MARK: Work
@@ -222,6 +257,7 @@ struct JobProcess: SimulatedProcess {
             for envelope in work.messages { links.send(.raft(envelope.message), to: envelope.to, calls: &calls) }
             tasks += work.tasks
             snapshots += work.snapshots
+            if answer(work, at: moment) { continue }
             guard wait == nil else { return }
             while let member = snapshots.popLast() { try sendSnapshot(to: member, at: moment.monotonic, calls: &calls) }
             guard !tasks.isEmpty else { return }
@@ -239,7 +275,7 @@ struct JobProcess: SimulatedProcess {
     }
 
     private mutating func watch(_ work: JobReplica.Work, at now: UInt64) {
-        news += work.answers.map { .answered($0.ticket, $0.answer) } + work.faults.map { .fault($0) }
+        news += work.faults.map { .fault($0) }
         guard replica!.raft.role == .leader else { return }
         if led?.term != replica!.raft.promise.term {
             led = (replica!.raft.promise.term, now)

@@ -11,6 +11,9 @@ final class JobWatch {
     private(set) var counts = (asked: 0, done: 0)
     var onElection: ((Int, JobWorld) -> Void)?
 
+    /// Its only worker never polls: it asks again only when it gets an answer or loses its connection.
+    static let awaitedQueue = "awaited"
+
     private struct Request {
         /// Nil: a read.
         let entry: JobEntry?
@@ -25,6 +28,8 @@ final class JobWatch {
     /// The request of each attempt.
     private var tickets: [UInt64] = []
     private var serial: UInt64 = 0
+    /// Where the worker of `awaitedQueue` waits.
+    private var waiter: (machine: Int, ticket: UInt64)?
     private var lastAnswerAt = SimulatedTime.zero
 
     // The first copy that applies an entry makes history; all others have to agree with it.
@@ -50,13 +55,32 @@ final class JobWatch {
     func goOn(_ world: JobWorld) {
         switch Int.random(in: 0..<10, using: &random) {
         case 0..<4 where world.now.milliseconds < FaultSchedule.healing: enqueue(world)
-        case 0..<8:
-            var lease = LeaseRequest(queues: ["q"])
-            (lease.max, lease.time) = (10, 2_000)
-            begin(.lease(lease), world)
+        case 0..<8: begin(Self.lease(of: "q"), world)
         default: begin(nil, world)
         }
         world.schedule(at: world.now.after(milliseconds: .random(in: 0...800, using: &random))) { self.goOn($0) }
+    }
+
+    func waitForJobs(_ world: JobWorld) {
+        serial += 1
+        let entry = JobEntry(Self.lease(of: Self.awaitedQueue), id: WriteID(high: 1, low: serial))
+        let ticket = UInt64(tickets.count)
+        tickets.append(serial)
+        counts.asked += 1
+        requests[serial] = Request(entry: entry, known: 0, end: world.now)
+        waiter = (leader.machine, ticket)
+        if !world.ask(leader.machine, ticket.littleEndianBytes + entry.bytes) { waitAgain(world) }
+    }
+
+    private func waitAgain(_ world: JobWorld) {
+        waiter = nil
+        world.schedule(at: world.now.after(milliseconds: 300)) { self.waitForJobs($0) }
+    }
+
+    private static func lease(of queue: String) -> JobCommand {
+        var lease = LeaseRequest(queues: [queue])
+        (lease.max, lease.time) = (10, 2_000)
+        return .lease(lease)
     }
 
     private func enqueue(_ world: JobWorld) {
@@ -64,7 +88,8 @@ final class JobWatch {
         if random.happens(permille: 200) { job.start = .after(.random(in: 1...3_000, using: &random)) }
         // Clocks jump by hours in some runs, and a key must outlast that.
         let key = random.happens(permille: 200) ? IdempotencyKey(key: "\(serial)", body: 1, keptFor: .max) : nil
-        let command = JobCommand.enqueue(EnqueueRequest(queue: "q", jobs: [job], idempotency: key))
+        let queue = random.happens(permille: 200) ? Self.awaitedQueue : "q"
+        let command = JobCommand.enqueue(EnqueueRequest(queue: queue, jobs: [job], idempotency: key))
         begin(command, world)
         if key != nil { world.schedule(at: world.now.after(milliseconds: 20_000)) { self.begin(command, $0) } }
     }
@@ -104,7 +129,7 @@ final class JobWatch {
             check(tokens[all[0].id] == all[0].token, .oneLease, world, "an old token has settled job \(all[0].id)")
             completed.insert(all[0].id)
         case (_, .queues(let queues)):
-            let count = queues.first?.enqueued ?? 0
+            let count = queues.map(\.enqueued).reduce(0, +)
             check(count >= request.known, .freshAnswers, world, "a read finds \(count) of \(request.known) jobs")
         default: break
         }
@@ -118,6 +143,7 @@ final class JobWatch {
         let name = "n\(machine.index + 1)"
         for news in all {
             switch news {
+            case .reset: if waiter?.machine == machine.index { waitAgain(world) }
             case .leads(let term):
                 world.trace.note(.news, machine: machine.index, at: world.now, "leads the jobs")
                 if term >= leader.term { leader = (machine.index, term) }
@@ -129,6 +155,7 @@ final class JobWatch {
                 let known = states.updateValue((time, digest), forKey: index)?.digest ?? digest
                 check(known == digest, .oneHistory, world, "\(name) has other tables at entry \(index)")
             case .answered(let ticket, let answer):
+                if ticket == waiter?.ticket { waitAgain(world) }
                 guard let answer, let request = requests.removeValue(forKey: tickets[Int(ticket)]) else { continue }
                 answered(request, answer, world)
             case .endsLeases(let time): check(time >= 10_000, .leaseGrace, world, "\(name) does after \(time) ms")

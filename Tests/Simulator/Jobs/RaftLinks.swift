@@ -8,9 +8,13 @@ struct RaftLinks {
         case raft(RaftMessage)
         /// The machine of a leader, in one message.
         case snapshot(RaftMachine)
-        case installed(LogIndex)
+        /// Nil: the snapshot was declined.
+        case installed(LogIndex?)
         /// Of a `JobProcess`.
         case copy(CopyMessage)
+        /// Of a `GenesisProcess`.
+        case question(JobPlaneQuestion)
+        case answer(JobPlaneQuestion, JobPlaneAnswer)
     }
 
     enum News {
@@ -51,7 +55,22 @@ struct RaftLinks {
         min(dialAt.values.min() ?? .max, links.values.map { $0.heardAt + Self.silenceMax }.min() ?? .max)
     }
 
-    mutating func wake(at now: UInt64, calls: inout [SystemCall]) -> [News] {
+    /// Takes the events that concern links, and ignores the rest.
+    mutating func handle(
+        _ event: ProcessEvent<RaftProcess.Configuration>, at now: UInt64, calls: inout [SystemCall]
+    ) -> [News] {
+        switch event {
+        case .timer: return wake(at: now, calls: &calls)
+        case .accepted(let socket), .connected(let socket): opened(socket, at: now, calls: &calls)
+        case .dialFailed(let socket, _): return ended(socket, isReset: false, at: now)
+        case .received(let socket, let bytes): return received(bytes, from: socket, at: now)
+        case .closed(let socket, _): return ended(socket, isReset: true, at: now)
+        default: break
+        }
+        return []
+    }
+
+    private mutating func wake(at now: UInt64, calls: inout [SystemCall]) -> [News] {
         for other in dialAt.keys.sorted() where dialAt[other]! <= now {
             dialAt[other] = nil
             lastSocket += 2
@@ -66,14 +85,14 @@ struct RaftLinks {
         return silent.flatMap { ended($0, isReset: false, at: now) }
     }
 
-    mutating func opened(_ socket: SocketID, at now: UInt64, calls: inout [SystemCall]) {
+    private mutating func opened(_ socket: SocketID, at now: UInt64, calls: inout [SystemCall]) {
         if links[socket] == nil { links[socket] = Link(machine: nil, heardAt: now) }
         var hello = WireWriter()
         hello.append { $0.append(own) }
         calls.append(.write(socket, hello.bytes))
     }
 
-    mutating func ended(_ socket: SocketID, isReset: Bool, at now: UInt64) -> [News] {
+    private mutating func ended(_ socket: SocketID, isReset: Bool, at now: UInt64) -> [News] {
         guard let link = links.removeValue(forKey: socket) else { return [] }
         if let machine = link.machine { dialAt[machine] = now + Self.redialTime }
         guard let peer = link.peer else { return [] }
@@ -81,7 +100,7 @@ struct RaftLinks {
         return [.down(peer, isReset: isReset && !links.values.contains { $0.peer == peer })]
     }
 
-    mutating func received(_ bytes: [UInt8], from socket: SocketID, at now: UInt64) -> [News] {
+    private mutating func received(_ bytes: [UInt8], from socket: SocketID, at now: UInt64) -> [News] {
         guard var link = links[socket] else { return [] }
         link.heardAt = now
         link.bytes += bytes
@@ -131,10 +150,17 @@ struct RaftLinks {
                 writer.append(raw: machine.bytes)
             case .installed(let index):
                 writer.append(UInt8(2))
-                writer.append(index.rawValue)
+                writer.append(index?.rawValue ?? .max)
             case .copy(let message):
                 writer.append(UInt8(3))
                 message.write(JobFiles.partition, to: &writer)
+            case .question(let question):
+                writer.append(UInt8(4))
+                writer.append(raw: question.bytes)
+            case .answer(let question, let answer):
+                writer.append(UInt8(5))
+                writer.append { $0.append(raw: question.bytes) }
+                writer.append(raw: answer.bytes)
             }
         }
         calls.append(.write(socket, writer.bytes))
@@ -145,8 +171,15 @@ struct RaftLinks {
         switch try reader.number(UInt8.self) {
         case 0: return .raft(try RaftMessage(reading: try reader.span(reader.remaining)))
         case 1: return .snapshot(try RaftMachine(reading: &reader))
-        case 2: return .installed(LogIndex(rawValue: try reader.number()))
+        case 2:
+            let index: UInt64 = try reader.number()
+            return .installed(index == .max ? nil : LogIndex(rawValue: index))
         case 3: return .copy(try CopyMessage.all(in: try reader.span(reader.remaining))[0].1)
+        case 4: return .question(try JobPlaneQuestion(reading: try reader.span(reader.remaining)))
+        case 5:
+            let length = Int(try reader.number(UInt32.self))
+            let question = try JobPlaneQuestion(reading: try reader.span(length))
+            return .answer(question, try JobPlaneAnswer(reading: try reader.span(reader.remaining)))
         default: throw .invalid
         }
     }

@@ -105,25 +105,20 @@ package struct RaftProcess: SimulatedProcess {
         _ event: ProcessEvent<Configuration>, at moment: Moment, calls: inout [SystemCall]
     ) {
         let now = moment.monotonic
+        note(links.handle(event, at: now, calls: &calls), at: now, calls: &calls)
         switch event {
         case .started: start(at: now, calls: &calls)
-        case .timer:
-            note(links.wake(at: now, calls: &calls), at: now, calls: &calls)
-            if let core, core.deadline <= now { self.core!.tick(at: now) }
-        case .accepted(let socket), .connected(let socket): links.opened(socket, at: now, calls: &calls)
-        case .dialFailed(let socket, _): note(links.ended(socket, isReset: false, at: now), at: now, calls: &calls)
-        case .received(let socket, let bytes):
-            note(links.received(bytes, from: socket, at: now), at: now, calls: &calls)
-        case .closed(let socket, _): note(links.ended(socket, isReset: true, at: now), at: now, calls: &calls)
+        case .timer: if let core, core.deadline <= now { self.core!.tick(at: now) }
         case .persisted(let token): persisted(token, at: now, calls: &calls)
         case .reload(let configuration):
             self.configuration = configuration
+            if configuration.mutant == .twoChangesAtOnce { jumpToTarget(at: now) }
             adoptTarget(at: now)
         case .terminate:
             isLeaving = true
             _ = core?.handOver(at: now)
         case .asked(let bytes): ask(bytes, at: now)
-        case .congested, .drained: break
+        default: break
         }
         work(at: now, calls: &calls)
         if isLeaving, core?.role != .leader { calls.append(.exit) }
@@ -171,7 +166,7 @@ package struct RaftProcess: SimulatedProcess {
                 if !isDeaf(to: message) { core?.receive(message, from: peer, at: now) }
             case .message(.snapshot(let machine), let peer): take(machine, from: peer, at: now, calls: &calls)
             case .message(.installed(let index), let peer): core?.snapshotEnded(for: peer, at: index, at: now)
-            case .message(.copy, _): preconditionFailure("a message of another kind of run")
+            case .message: preconditionFailure("a message of another kind of run")
             }
         }
     }
@@ -186,7 +181,8 @@ package struct RaftProcess: SimulatedProcess {
     /// The copy gets a journal of its own, with this node's promise; then the file `log` names it (Job rule 38).
     private mutating func take(_ machine: RaftMachine, from peer: RaftMember, at now: UInt64, calls: inout [SystemCall])
     {
-        guard let core else { return }
+        // The leader waits for an answer, also from a node that is busy with its disk.
+        guard let core else { return links.send(.installed(nil), to: peer, calls: &calls) }
         guard core.needs(snapshotAt: machine.last) else {
             return links.send(.installed(core.committed), to: peer, calls: &calls)
         }
@@ -338,6 +334,20 @@ package struct RaftProcess: SimulatedProcess {
         store.compact(through: index)
         core!.compacted(through: store.base.index, at: now)
         queue.bytes += RaftRecord.compact(index).bytes
+    }
+
+    /// The core can't be talked into this bug, so the entry is put into its log, and it starts over from there.
+    private mutating func jumpToTarget(at now: UInt64) {
+        guard let core, core.role == .leader, !isWriting else { return }
+        let nodes = configuration.target(linked: []).nodes
+        let voters = Set(links.peers + [own]).filter { nodes.contains($0.id) }
+        guard voters.count == 3, voters.symmetricDifference(core.members.voters).count > 1 else { return }
+        var write = RaftWrite(number: 0, committed: .zero)
+        let members = RaftMembers(voters: Array(voters))
+        write.entries = [RaftEntry(index: core.log.lastIndex.next, term: core.promise.term, .members(members))]
+        _ = store.perform(write)
+        queue.bytes += RaftRecord.write(write).bytes
+        begin(at: now)
     }
 
     /// Figure 8 of the paper, as a bug.

@@ -20,6 +20,22 @@ package struct RaftRun {
         (self.mutant, self.keeping) = (mutant, keeping)
     }
 
+    private enum Part {
+        case raft, jobs, genesis
+    }
+
+    /// The search for a mutant skips the long parts that it has no effect on.
+    private func plays(_ part: Part) -> Bool {
+        switch mutant {
+        case nil: true
+        case .genesisWithoutAll: part == .genesis
+        case .forgetRequestIDs, .snapshotWithoutKeys, .takeOldToken, .letTimeGoBack, .endLeasesAtOnce,
+            .dropParkedLeases:
+            part == .jobs
+        default: part == .raft
+        }
+    }
+
     /// Raft alone, under many commands.
     package func run() -> (world: World<RaftProcess>, watch: RaftWatch) {
         let (world, operators) = makeWorld(of: RaftProcess.self)
@@ -33,7 +49,7 @@ package struct RaftRun {
         }
         let end = FaultSchedule.end
         world.schedule(at: SimulatedTime(milliseconds: end - 1)) { watch.demandMembers(operators.copies, in: $0) }
-        world.run(until: SimulatedTime(milliseconds: end))
+        if plays(.raft) { world.run(until: SimulatedTime(milliseconds: end)) }
         return (world, watch)
     }
 
@@ -44,13 +60,31 @@ package struct RaftRun {
         world.afterTurn = { world, machine in watch.look(at: machine, in: world) }
         if !schedule.faults.isEmpty { watch.onElection = { nemesis.strike($0, in: $1) } }
         world.schedule(at: SimulatedTime(milliseconds: Self.clientsFrom), watch.goOn)
+        world.schedule(at: SimulatedTime(milliseconds: Self.clientsFrom), watch.waitForJobs)
         world.schedule(at: SimulatedTime(milliseconds: FaultSchedule.end - 1), watch.demandAll)
-        world.run(until: SimulatedTime(milliseconds: FaultSchedule.end))
+        if plays(.jobs) { world.run(until: SimulatedTime(milliseconds: FaultSchedule.end)) }
         return (world, watch)
     }
 
+    /// The same faults, while the nodes start for the first time.
+    func runGenesis() -> (world: World<GenesisProcess>, violation: Violation?) {
+        let first = FaultSchedule.beginning + seed % 100 * 1_000
+        let world = makeWorld(of: GenesisProcess.self, starts: first...first + 30_000).world
+        var violation: Violation?
+        world.afterTurn = { world, _ in
+            let planes = world.machines.compactMap { $0.process?.core.plane }
+            if planes.contains(where: { $0 != planes[0] }) {
+                violation = Violation(invariant: .oneGenesis, time: world.now, text: "two records are in force")
+            }
+            if violation != nil || planes.count == nodes { world.isOver = true }
+        }
+        world.run(until: SimulatedTime(milliseconds: FaultSchedule.end))
+        let delay = Violation(invariant: .progress, time: world.now, text: "jobs have not begun at every node")
+        return (world, world.isOver ? violation : delay)
+    }
+
     private func makeWorld<Process: GroupProcess>(
-        of _: Process.Type
+        of _: Process.Type, starts: ClosedRange<UInt64> = 0...3_000
     ) -> (world: World<Process>, operators: RaftOperators) {
         var shape = SeededRandom(seed: seed, for: .shape)
         let configuration = RaftProcess.Configuration(machines: nodes, copies: [0, 1, 2], mutant: mutant)
@@ -62,7 +96,7 @@ package struct RaftRun {
         world.edit = { world, edit in operators.edit(edit, in: world) }
         world.schedule(schedule)
         for machine in 0..<nodes {
-            world.schedule(at: SimulatedTime(milliseconds: .random(in: 0...3_000, using: &shape))) {
+            world.schedule(at: SimulatedTime(milliseconds: .random(in: starts, using: &shape))) {
                 $0.putIntoService(machine)
             }
         }
@@ -77,6 +111,7 @@ private protocol GroupProcess: SimulatedProcess where Configuration == RaftProce
 
 extension RaftProcess: GroupProcess {}
 extension JobProcess: GroupProcess {}
+extension GenesisProcess: GroupProcess {}
 
 /// Fells leaders at the worst time, which chance would seldom hit: when they have just been elected, or have begun to
 /// change the members.

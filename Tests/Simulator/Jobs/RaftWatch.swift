@@ -88,6 +88,10 @@ package final class RaftWatch {
                 world.trace.note(
                     .news, machine: 0, found.digest, at: world.now, "members: \(found.members.members.text)")
             }
+            let (before, after) = (history[index - 1].members.members, found.members.members)
+            if Set(before.voters).symmetricDifference(after.voters).count > 1 {
+                fail(.singleChanges, world, "\(before.text) became \(after.text) in one step")
+            }
             return history.append(found)
         }
         guard history[index].last != found.last || history[index].digest != found.digest else { return }
