@@ -4,6 +4,8 @@
 // that has waited longest. A worker that waits at several nodes would be woken by all of them for jobs of which it gets
 // one, so each node begins at another place of the line.
 
+import DequeModule
+
 /// Wakes workers for jobs that became ready. A pure core; times are monotonic milliseconds.
 package struct LeaseDesk: Sendable {
     package struct Waiter: Hashable, Sendable {
@@ -43,7 +45,7 @@ package struct LeaseDesk: Sendable {
 
     private var seats: [UInt64: Seat] = [:]
     /// By queue, those that have waited longest first.
-    private var lines: [String: [Ticket]] = [:]
+    private var lines: [String: Deque<Ticket>] = [:]
 
     /// Workers that wait here at once; one more is told that there are no jobs.
     package static let waitersMax = 100_000
@@ -122,7 +124,7 @@ extension LeaseDesk {
         return nil
     }
 
-    private static func place(of ticket: Ticket, in line: [Ticket]) -> Int {
+    private static func place(of ticket: Ticket, in line: Deque<Ticket>) -> Int {
         var (low, high) = (0, line.count)
         while low < high {
             let middle = (low + high) / 2

@@ -1,4 +1,5 @@
 package import Cluster
+import DequeModule
 
 /// Who may use the partitions of one loop while commands over several loops are under way.
 ///
@@ -18,7 +19,7 @@ package struct PartitionReservations: Sendable {
     }
 
     /// Those who have or want a partition, the holder first.
-    private var queues: [PartitionID: [Ticket]] = [:]
+    private var queues: [PartitionID: Deque<Ticket>] = [:]
     private var requests: [Ticket: Request] = [:]
 
     package init() {}
@@ -49,12 +50,13 @@ package struct PartitionReservations: Sendable {
         }
         var granted: [Ticket] = []
         for partition in request.partitions {
-            guard var queue = queues[partition], queue.first == ticket else {
+            guard queues[partition]?.popFirst() == ticket else {
                 preconditionFailure("\(partition) is not held by ticket \(ticket)")
             }
-            queue.removeFirst()
-            queues[partition] = queue.isEmpty ? nil : queue
-            guard let next = queue.first else { continue }
+            guard let next = queues[partition]?.first else {
+                queues[partition] = nil
+                continue
+            }
             requests[next]!.behind -= 1
             if requests[next]!.behind == 0 { granted.append(next) }
         }
