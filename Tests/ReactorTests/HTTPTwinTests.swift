@@ -8,7 +8,8 @@ import Testing
         let seed = UInt64.random(in: 0...UInt64.max)
         var generator = SeededRandom(seed: seed)
         var accepted = 0
-        for _ in 0..<30_000 {
+        let rounds = Seeds.upTo(30_000).count
+        for _ in 0..<rounds {
             let bytes = mutatedHead(using: &generator)
             let naive = NaiveHead(bytes)
             let decoded = decode(bytes)
@@ -16,7 +17,7 @@ import Testing
             if decoded != naive { return }
             accepted += naive == nil ? 0 : 1
         }
-        #expect(accepted > 3000 && accepted < 27_000, "seed \(seed): \(accepted) accepted say little")
+        #expect(accepted > rounds / 10 && accepted < rounds * 9 / 10, "seed \(seed): \(accepted) accepted say little")
     }
 
     @Test func noiseIsNeverMoreThanAFault() {

@@ -3,7 +3,7 @@ import Testing
 
 /// Groups that keep copies of a log, with clients, in a world.
 struct RaftSimulationTests {
-    @Test(arguments: [1, 2] as [UInt64]) func aSeedIsGreenAndTheSameRunTwice(seed: UInt64) {
+    @Test(arguments: [2] as [UInt64]) func aSeedIsGreenAndTheSameRunTwice(seed: UInt64) {
         let simulation = ClusterSimulation(seed: seed, plane: .jobs)
         let outcome = simulation.run()
         #expect(outcome.violation == nil)

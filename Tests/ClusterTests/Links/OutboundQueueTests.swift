@@ -61,7 +61,7 @@ struct OutboundQueueTests {
     }
 
     /// Whatever is written, and however much of it leaves in between: a decoder has it back, in each class's order.
-    @Test(arguments: 1...30 as ClosedRange<UInt64>) func everythingComesOutWholeAtTheOtherEnd(seed: UInt64) throws {
+    @Test(arguments: Seeds.upTo(30)) func everythingComesOutWholeAtTheOtherEnd(seed: UInt64) throws {
         var random = SeededRandom(seed: seed)
         var queue = OutboundQueue()
         var decoder = FrameDecoder()

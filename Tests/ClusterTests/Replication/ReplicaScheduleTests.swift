@@ -5,7 +5,7 @@ import Testing
 
 /// Random faults and writes from a seed that a failure prints; then healing, and what must hold.
 struct ReplicaScheduleTests {
-    static let seeds: Range<UInt64> = 0..<40
+    static let seeds = Seeds.upTo(60)
 
     @Test(arguments: Self.seeds) func nothingAcknowledgedIsLost(_ seed: UInt64) {
         ReplicaSchedule(seed: seed, withSplits: seed % 3 == 0).run()

@@ -33,6 +33,9 @@ private struct History: ~Copyable {
     let mayEvict: Bool
     let keys: Int
 
+    /// Values are cut from it: making them byte by byte takes longer than all the rest.
+    private static let pattern = (0..<42_000).map { UInt8(truncatingIfNeeded: $0) }
+
     init(seed: UInt64, budget: Int, keys: Int) throws {
         harness = try TableHarness(budget: budget)
         generator = SeededRandom(seed: seed)
@@ -58,8 +61,8 @@ private struct History: ~Copyable {
             case 2, 3: Int.random(in: 0...4_096, using: &generator)
             default: Int.random(in: 0...200, using: &generator)
             }
-        let first = UInt8.random(in: 0...255, using: &generator)
-        return (0..<length).map { UInt8(truncatingIfNeeded: $0) &+ first }
+        let first = Int(UInt8.random(in: 0...255, using: &generator))
+        return Array(Self.pattern[first..<first + length])
     }
 
     mutating func ttl() -> (UInt64?, UInt64?) {
