@@ -65,6 +65,8 @@ package enum Invariant: String, CaseIterable, Sendable {
     case soundDisks = "no log contradicts what is committed"
     case progress = "a healed group goes on"
     case rightMembers = "a healed group has the members that it should"
+    case keptVotes = "a member remembers its vote"
+    case ownTerm = "a leader commits only through an entry of its own term"
     case singleChanges = "voters change one at a time"
     case oneGenesis = "jobs begin once"
     case keptJobs = "every acknowledged job is delivered"

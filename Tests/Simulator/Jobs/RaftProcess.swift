@@ -23,7 +23,11 @@ package struct RaftProcess: SimulatedProcess {
 
     /// What invariants and clients hear.
     package enum News: Sendable {
-        case started(RaftMachine)
+        case started(RaftMachine, RaftPromise)
+        /// It has told a candidate that it has its vote.
+        case votes(RaftPromise)
+        /// Its log has reached this term.
+        case holds(Term)
         case leads(Term)
         /// It leads, and has just written other members into its log.
         case changes(RaftMembers)
@@ -134,7 +138,7 @@ package struct RaftProcess: SimulatedProcess {
     }
 
     private mutating func begin(at now: UInt64) {
-        news.append(.started(store.machine))
+        news.append(.started(store.machine, store.promise))
         core = RaftCore(
             own: own, logID: logID, stored: store.stored, settings: Self.settings, seed: random.next(), at: now)
         adoptTarget(at: now)
@@ -246,7 +250,7 @@ package struct RaftProcess: SimulatedProcess {
         compactIfLong(at: now)
         while true {
             let work = core!.takeWork()
-            for envelope in work.messages { links.send(.raft(envelope.message), to: envelope.to, calls: &calls) }
+            for envelope in work.messages { send(envelope, calls: &calls) }
             if let write = work.write { perform(write, at: now) }
             if let committed = work.committed { apply(through: committed) }
             if let standing = work.standing { note(standing) }
@@ -272,6 +276,13 @@ package struct RaftProcess: SimulatedProcess {
         flush(calls: &calls)
     }
 
+    private mutating func send(_ envelope: RaftEnvelope, calls: inout [SystemCall]) {
+        if case .vote(let vote) = envelope.message.body, vote.isGranted, !vote.isPreVote {
+            news.append(.votes(RaftPromise(term: envelope.message.term, vote: envelope.to)))
+        }
+        links.send(.raft(envelope.message), to: envelope.to, calls: &calls)
+    }
+
     private mutating func flush(calls: inout [SystemCall]) {
         guard !isWriting, !queue.bytes.isEmpty else { return }
         isWriting = true
@@ -280,6 +291,7 @@ package struct RaftProcess: SimulatedProcess {
     }
 
     private mutating func perform(_ write: RaftWrite, at now: UInt64) {
+        if let term = write.entries.last?.term, term > store.last.term { news.append(.holds(term)) }
         let applied = store.perform(write)
         queue.write = write.number
         queue.bytes += RaftRecord.write(write).bytes

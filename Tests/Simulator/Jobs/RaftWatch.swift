@@ -12,6 +12,9 @@ package final class RaftWatch {
     /// The machine after each entry, the first one after none.
     private var history: [RaftMachine] = []
     private var leaders: [Term: Int] = [:]
+    /// Each member's latest vote, and the highest term that its log has had.
+    private var votes: [RaftMember: RaftPromise] = [:]
+    private var logTerms: [RaftMember: Term] = [:]
     /// The machine that leads the highest term.
     private(set) var leader: Int?
     /// The highest entry that a client was told of.
@@ -43,14 +46,22 @@ package final class RaftWatch {
     func look(at machine: Machine<RaftProcess>, in world: RaftWorld) {
         guard machine.process?.news.isEmpty == false, let news = machine.process?.news else { return }
         machine.process?.news.removeAll(keepingCapacity: true)
-        for news in news { check(news, of: machine.index, in: world) }
+        let member = machine.process!.own
+        for news in news { check(news, of: member, on: machine.index, in: world) }
     }
 
-    private func check(_ news: RaftProcess.News, of machine: Int, in world: RaftWorld) {
+    private func check(_ news: RaftProcess.News, of member: RaftMember, on machine: Int, in world: RaftWorld) {
         let name = "n\(machine + 1)"
         switch news {
-        case .started(let found): if !history.isEmpty { compare(found, name, in: world) }
-        case .applied(let applied): compare(applied, name, in: world)
+        case .started(let found, let promise):
+            if !history.isEmpty { compare(found, name, in: world) }
+            guard let vote = votes[member], promise.term <= vote.term, promise != vote else { return }
+            fail(.keptVotes, world, "\(name) could vote again in term \(vote.term)")
+        case .votes(let vote): votes[member] = vote
+        case .holds(let term): logTerms[member] = max(term, logTerms[member] ?? .zero)
+        case .applied(let applied):
+            if applied.last.index.rawValue == history.count { checkCommit(of: applied.last, by: machine, in: world) }
+            compare(applied, name, in: world)
         case .leads(let term):
             world.trace.note(.news, machine: machine, term.rawValue, at: world.now, "leads term \(term)")
             if let other = leaders.updateValue(machine, forKey: term), other != machine {
@@ -74,6 +85,14 @@ package final class RaftWatch {
             fail(.freshAnswers, world, "\(name) answers from \(index), and \(before) had been acknowledged")
         case .fault(let fault): fail(.soundDisks, world, "\(name): \(fault)")
         }
+    }
+
+    /// Until a majority holds an entry of the leader's term, another leader could replace older ones (Raft, figure 8).
+    private func checkCommit(of entry: LogPosition, by machine: Int, in world: RaftWorld) {
+        guard let core = world.machines[machine].process?.core, core.role == .leader, entry.term < core.promise.term,
+            !core.members.hasQuorum({ logTerms[$0] ?? .zero >= core.promise.term })
+        else { return }
+        fail(.ownTerm, world, "n\(machine + 1) applies \(entry) before most voters hold term \(core.promise.term)")
     }
 
     private func compare(_ found: RaftMachine, _ name: String, in world: RaftWorld) {
