@@ -1,7 +1,8 @@
 """Regression tests of the Lua sandbox: the published holes in Redis' Lua, and scripts that are hard to stop."""
 import pytest
 import tokens
-from resp_client import OK, Error, RESPConnection
+from resp_client import OK, Error, RESPConnection, encode
+from waiting import wait_until
 
 one_loop = pytest.mark.parametrize("node", [1], indirect=True)
 
@@ -61,6 +62,34 @@ def test_work_outside_the_interpreter_has_limits_too(node, way):
         reply = db.call("EVAL", UNBOUNDED[way], 0)
         assert isinstance(reply, Error)
         assert any(reason in reply.text for reason in (b"was ended", b"out of bounds", b"too long")), reply
+        assert db.call("EVAL", "return 1", 0) == 1
+
+
+@one_loop
+@pytest.mark.parametrize("text", [
+    "return redis.error_reply(ARGV[1])", "return redis.status_reply(ARGV[1])", "error(ARGV[1])", "error{err = ARGV[1]}",
+    "return {{err = ARGV[1]}, {ok = ARGV[1]}}", "return _G[ARGV[1]]"])
+def test_a_line_break_in_a_reply_adds_no_reply(node, text):
+    """CVE-2025-67733."""
+    with RESPConnection(node.resp_port) as db:
+        for protocol in (2, 3):
+            db.call("HELLO", protocol)
+            db.send(encode("EVAL", text, 0, "1\r\n+forged"))
+            db.send(encode("ECHO", "end"))
+            received = b""
+            while not received.endswith(b"end\r\n"):
+                received += db.socket.recv(1_000) or pytest.fail("the connection has ended")
+            assert b"forged" in received and b"\n+forged" not in received
+
+
+@one_loop
+def test_the_interpreter_is_not_freed_under_a_running_script(node):
+    """CVE-2026-23631: in Redis, work that is done while a script runs could free it."""
+    with RESPConnection(node.resp_port) as db, RESPConnection(node.resp_port) as other:
+        db.send(encode("EVAL", "redis.log(redis.LOG_WARNING, 'running') while true do local t = {} end", 0))
+        wait_until(lambda: node.has_logged("a script says: running"), "the script runs")
+        assert other.call("SCRIPT", "FLUSH") == OK
+        assert b"was ended" in db.read().text
         assert db.call("EVAL", "return 1", 0) == 1
 
 
