@@ -17,11 +17,20 @@ typedef struct {
     int is_short;
 } buffer;
 
+enum { BLOCK_CLASSES = 17 };
+
+// Small blocks that Lua has freed, in a list for each size.
+typedef struct {
+    void *lists[BLOCK_CLASSES];
+    size_t bytes;
+} blocks;
+
 struct tribe_lua {
     lua_State *lua;
     tribe_lua_host host;
     size_t bytes_used;
     size_t bytes_max;
+    blocks spare;
     // The words of the run, each behind its length.
     buffer input;
     size_t word_count;
@@ -59,6 +68,11 @@ static inline tribe_lua *state_of(lua_State *lua) {
     lua_getallocf(lua, &state);
     return state;
 }
+
+// Like `realloc`, for a size above zero.
+void *blocks_resize(blocks *spare, void *block, size_t size);
+void blocks_release(blocks *spare, void *block, size_t size);
+void blocks_free_all(blocks *spare);
 
 void buffer_append(buffer *buffer, const void *bytes, size_t count);
 void buffer_append_byte(buffer *buffer, uint8_t byte);

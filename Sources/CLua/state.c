@@ -29,11 +29,11 @@ static void *allocate(void *context, void *old, size_t old_size, size_t size) {
     tribe_lua *state = context;
     if (size == 0) {
         state->bytes_used -= old_size;
-        free(old);
+        blocks_release(&state->spare, old, old_size);
         return NULL;
     }
     if (size > old_size && !may_grow(state, size - old_size)) return NULL;
-    void *new = realloc(old, size);
+    void *new = blocks_resize(&state->spare, old, size);
     if (new != NULL) state->bytes_used += size - old_size;
     return new;
 }
@@ -251,6 +251,7 @@ tribe_lua *tribe_lua_open(tribe_lua_host host, size_t bytes_max) {
 
 void tribe_lua_close(tribe_lua *state) {
     if (state->lua != NULL) lua_close(state->lua);
+    blocks_free_all(&state->spare);
     free(state->input.bytes);
     free(state->answer.bytes);
     free(state->output.bytes);

@@ -1,10 +1,12 @@
 import Reactor
 
+private let okText = Array("OK".utf8)
+
 extension LuaValue {
     /// As scripts get replies: in the shapes of RESP2.
     init(_ reply: Reply) {
         switch reply {
-        case .ok: self = .status(Array("OK".utf8))
+        case .ok: self = .status(okText)
         case .status(let text): self = .status(Array(text.description.utf8))
         case .line(let text): self = .status(Array(text.utf8))
         case .integer(let number): self = .integer(number)
@@ -28,7 +30,7 @@ extension Reply {
         case .integer(let number): self = .integer(number)
         case .double(let number): self = .double(number)
         case .string(let text): self = .bytes(text)
-        case .status(let text): self = text == Array("OK".utf8) ? .ok : .line(String(decoding: text, as: UTF8.self))
+        case .status(let text): self = text == okText ? .ok : .line(String(decoding: text, as: UTF8.self))
         case .error(let text): self = .error(CommandError(String(decoding: text, as: UTF8.self)))
         case .array(let items): self = .array(items.map { Reply($0) })
         case .map(let items): self = .map(items.map { Reply($0) })
