@@ -64,7 +64,7 @@ class Shop(Server):
         return Counter(mail["to"] for mail in ask(self.mail_url)[1] if mail["to"].endswith(self.domain))
 
 
-@pytest.fixture(scope="module")
+@pytest.fixture
 def cluster():
     cluster = Cluster(3)
     try:
