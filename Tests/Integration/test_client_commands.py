@@ -89,6 +89,7 @@ def test_status_and_stats_tell_of_the_node(tribe, node):
     assert status["status"] == "ok" and status["nodes"][0]["http"] == f"127.0.0.1:{node.port}"
     text = tribe("status").stdout.decode()
     assert "all is well" in text and "\x1b" not in text
+    assert tribe("cache", "set", "cli:counted", "value").returncode == 0
     stats = json.loads(tribe("cache", "stats", "--json").stdout)
     assert stats["entries"] > 0 and stats["memoryUsed"] <= stats["memoryBudget"]
 

@@ -38,6 +38,7 @@ def inside(folder: Path, *words: str) -> subprocess.CompletedProcess:
 
 
 def test_the_archive_brings_its_libraries(debian):
+    """Comes first, while the system still lacks them."""
     archive = next(debian.glob("tribe-*.tar.gz"))
     assert inside(debian, "tar", "-C", "/opt", "-xzf", f"/{archive.name}").returncode == 0
     program = next(debian.glob("opt/tribe-*/bin/tribe")).relative_to(debian)

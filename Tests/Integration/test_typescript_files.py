@@ -99,7 +99,8 @@ def test_an_application_is_type_checked(project):
     for name, code in [("module.mts", APPLICATION), ("script.cts", APPLICATION), ("wrong.mts", wrong)]:
         (project / name).write_text(code)
     result = subprocess.run(
-        ["tsc", "--noEmit", "--strict", "--exactOptionalPropertyTypes", "--target", "es2022", "--module", "node16",
+        ["tsc", "--noEmit", "--strict", "--exactOptionalPropertyTypes", "--skipDefaultLibCheck",
+         "--target", "es2022", "--module", "node16",
          "module.mts", "script.cts", "wrong.mts"], cwd=project, capture_output=True, text=True, timeout=60)
     errors = result.stdout.splitlines()
     assert len(errors) == 1 and errors[0].startswith("wrong.mts") and "5 minutes" in errors[0], result.stdout
