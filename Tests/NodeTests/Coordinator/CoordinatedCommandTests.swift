@@ -190,7 +190,7 @@ import Testing
         cluster.board.state.withLock { $0.ends = [.held(copies: 2), .refused(.notEnoughCopies)] }
         let replies = try exec(client, release + [["INCR", "behind"]], lines: 4)
         #expect(replies.prefix(2) == ["*3", "+OK"] && replies[2].hasPrefix("-NOREPLICAS"))
-        #expect(replies[3].hasPrefix("-ERR a command before this one could not be done"))
+        #expect(replies[3].hasPrefix("-ERR skipped because an earlier command failed"))
         #expect(try client.ask("EXISTS", "behind") == ":0")
     }
 
