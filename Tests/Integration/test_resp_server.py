@@ -130,6 +130,7 @@ def test_nothing_is_done_after_a_refused_select(node, redis, key):
         assert client.call("GET", key) == b"x"
 
 
+@pytest.mark.clustered
 @pytest.mark.parametrize("others", [[], ["SET"], ["SET", "DEL"], ["SET", "PEXPIRE"]], ids=" ".join)
 def test_a_watched_key_that_came_has_changed_though_it_went(node, redis, key, others):
     calls = {"SET": ["SET", key, 1], "DEL": ["DEL", key], "PEXPIRE": ["PEXPIRE", key, 1]}

@@ -37,7 +37,8 @@ struct CommandWorkTests {
         let command = table.commands[table.place(of: Array("incr".utf8).span)!]
         let queued = QueuedCommand(command: command, list: ArgumentList([Array("INCR".utf8), Array("k".utf8)]))
         let watched = [
-            WatchedKey(key: [1], version: nil), WatchedKey(key: [], version: Version(time: 1 << 20, node: 3)),
+            WatchedKey([1], stamp: nil), WatchedKey([], stamp: Version(time: 1 << 20, node: 3)),
+            WatchedKey([2], stamp: Version(time: 1 << 63 | 1 << 20, node: 0)),
         ]
         let work = CommandWork(transaction: [queued, queued], watched: watched)
         let bytes = work.forwarded.bytes

@@ -11,7 +11,7 @@ struct TransactionPlanTests {
             let list = ArgumentList(line.split(separator: " ").map { Array($0.utf8) })
             return QueuedCommand(command: CommandTable.shared.command(named: list.arguments[0])!, list: list)
         }
-        let watched = watching.map { WatchedKey(key: Array($0.utf8), version: nil) }
+        let watched = watching.map { WatchedKey(Array($0.utf8), stamp: nil) }
         return try TransactionPlan(commands, watched) { PartitionID(rawValue: UInt16($0[0])) }
     }
 

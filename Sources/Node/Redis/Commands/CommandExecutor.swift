@@ -122,10 +122,7 @@ extension CommandExecutor {
                 shard.assumeIsolated { shard in
                     shard.whenFree(Array(Set(keys.map { shard.partition(of: $0.span) }))) { shard in
                         let keyspace = shard.keyspace
-                        let versions = keys.map { key in
-                            let version = keyspace.facts(of: key.span)?.version
-                            return WatchedKey(key: key, version: version, seenAt: keyspace.moment)
-                        }
+                        let versions = keys.map { WatchedKey($0, in: keyspace) }
                         home.executeHereOrThere { found.add(versions) }
                     }
                 }

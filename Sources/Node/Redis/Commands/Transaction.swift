@@ -2,14 +2,6 @@ import Cluster
 import Reactor
 import Services
 
-/// A key that a client watches, and the version that it had then; nil: it was absent.
-struct WatchedKey: Sendable {
-    let key: [UInt8]
-    let version: Version?
-    /// The latest version that there was on its loop then; nil: it is another node's.
-    var seenAt: UInt64?
-}
-
 /// Commands that are done as one: EXEC, or one command over keys of several loops.
 ///
 /// If one loop owns all keys, they run there in one go. Else the transaction goes from loop to loop in ascending order,
@@ -157,11 +149,8 @@ extension Transaction {
     }
 
     private func lookForGoneKeys(on keys: ShardKeyspace, of loop: Int) {
-        for watched in watched where watched.version == nil {
-            guard let moment = watched.seenAt, executor.node.cache.loopIndex(of: watched.key.span) == loop else {
-                continue
-            }
-            if keys.mayHaveGone(watched.key.span, since: moment) { hasWatchedKeyGone = true }
+        for watched in watched where executor.node.cache.loopIndex(of: watched.key.span) == loop {
+            if watched.mayHaveComeAndGone(in: keys) { hasWatchedKeyGone = true }
         }
     }
 

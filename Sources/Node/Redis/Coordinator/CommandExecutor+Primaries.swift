@@ -133,6 +133,6 @@ extension CommandExecutor {
         guard let versions = try? WatchWork.versions(outcome.bytes, count: keys.count) else {
             return .failure(.peerUnreadable)
         }
-        return .success(zip(keys, versions).map { WatchedKey(key: $0, version: $1) })
+        return .success(zip(keys, versions).map { WatchedKey($0, stamp: $1) })
     }
 }

@@ -65,9 +65,10 @@ struct CommandWork: CoordinatedWork {
         completion([])
     }
 
-    private func reply(of keys: any Keyspace, _ account: MemoryAccount) -> Reply {
-        for watched in watched where keys.facts(of: watched.key.span)?.version != watched.version {
-            return .nullArray
+    private func reply(of keys: ShardKeyspace, _ account: MemoryAccount) -> Reply {
+        for watched in watched {
+            let version = keys.facts(of: watched.key.span)?.version
+            guard version == watched.version, !watched.mayHaveComeAndGone(in: keys) else { return .nullArray }
         }
         guard isTransaction else { return reply(to: commands[0], keys) }
         let charge = ReplyCharge(account)
@@ -106,7 +107,7 @@ extension CommandWork {
         for watched in watched {
             writer.append(UInt32(watched.key.count))
             writer.append(raw: watched.key)
-            writer.append(watched.version)
+            writer.append(watched.stamp)
         }
         writer.append(UInt32(commands.count))
         for queued in commands {
@@ -127,7 +128,7 @@ extension CommandWork {
         var watched: [WatchedKey] = []
         for _ in 0..<(try reader.count(max: WatchedKeys.countMax)) {
             let key = try reader.key()
-            watched.append(WatchedKey(key: key, version: try reader.optionalVersion()))
+            watched.append(WatchedKey(key, stamp: try reader.optionalVersion()))
         }
         var commands: [QueuedCommand] = []
         for _ in 0..<(try reader.count(max: Self.countMax)) {
@@ -169,7 +170,7 @@ final class LocalReply: @unchecked Sendable {
     }
 }
 
-/// The versions of keys of one partition, for WATCH: as the primary has them.
+/// The `WatchedKey.stamp` of keys of one partition, as the primary has them.
 struct WatchWork: CoordinatedWork {
     private let keys: [[UInt8]]
 
@@ -188,7 +189,7 @@ struct WatchWork: CoordinatedWork {
     ) {
         let keyspace = shard.keyspace
         var writer = WireWriter()
-        for key in keys { writer.append(keyspace.facts(of: key.span)?.version) }
+        for key in keys { writer.append(WatchedKey(key, in: keyspace).stamp) }
         completion(writer.bytes)
     }
 
