@@ -19,6 +19,7 @@ def pointers(problem: dict) -> list[str]:
      ["/type", "/priority", "/url", "/concurrencyKey"]),
     ("/v1/jobs", {"type": "a", "delay": "1s", "runAt": "2031-01-01T00:00:00Z", "unique": {"until": "never"}},
      ["/runAt", "/unique/key", "/unique/until"]),
+    ("/v1/jobs", {"type": "a", "runAt": "9999-12-31T23:59:59Z"}, ["/runAt"]),
     ("/v1/jobs/batch", {"jobs": []}, ["/jobs"]),
     ("/v1/jobs/batch", {"jobs": [{"type": "a"}, {"type": ""}, {"kind": "a"}]},
      ["/jobs/1/type", "/jobs/2/type", "/jobs/2/kind"]),

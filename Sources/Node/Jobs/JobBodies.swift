@@ -33,7 +33,11 @@ struct JobBody: Sendable {
     private static func readStart(_ fields: inout JSONFields) -> NewJob.Start {
         let delay = fields.optional("delay", .duration(in: JobRanges.delay))
         let time = fields.optional("runAt", .time)
-        if delay != nil, time != nil { fields.fault("runAt", "give delay or runAt, not both") }
+        if delay != nil, time != nil {
+            fields.fault("runAt", "give delay or runAt, not both")
+        } else if let time, time > WallClock.microseconds / 1_000 + JobLimits.waitMax {
+            fields.fault("runAt", "expected a time within \(JobLimits.waitMax / 86_400_000) days from now")
+        }
         if let time { return .at(time) }
         return delay.map { $0 > 0 ? .after($0) : .now } ?? .now
     }
@@ -108,13 +112,13 @@ struct LeaseBody: Sendable {
 /// What the job plane takes, in milliseconds but for the first.
 enum JobRanges {
     static let attemptsMax: UInt32 = 1_000
-    static let delay: ClosedRange<UInt64> = 0...3_650 * 86_400_000
+    static let delay = 0...JobLimits.waitMax
     static let backoff: ClosedRange<UInt64> = 1...30 * 86_400_000
     static let lease: ClosedRange<UInt64> = 100...86_400_000
     static let window: ClosedRange<UInt64> = 1...365 * 86_400_000
     static let keyKept: ClosedRange<UInt64> = 1_000...7 * 86_400_000
     static let wait: ClosedRange<UInt64> = 0...60_000
-    static let retentionAge: ClosedRange<UInt64> = 0...3_650 * 86_400_000
+    static let retentionAge = 0...JobLimits.waitMax
 }
 
 extension JSONShape where Output == String {
