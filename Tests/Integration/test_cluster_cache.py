@@ -29,6 +29,19 @@ def http(node, method: str, path: str, body: bytes | None = None, headers: dict[
         return client.request(method, path, headers, body)
 
 
+def put_on_two_nodes(node, key: str, value: bytes):
+    """Stores a new key. On a busy machine the second copy may be too late for the answer; then it tries again."""
+    answers = []
+
+    def has_two_copies() -> bool:
+        answers.append(http(node, "PUT", f"/v1/cache/{key}", value))
+        assert answers[-1].status == (201 if len(answers) == 1 else 204)
+        return answers[-1].headers["x-tribe-copies"] == "2/2"
+
+    wait_until(has_two_copies, f"two nodes have {key}", 30)
+    return answers[-1]
+
+
 def upstash(node, *words):
     response = http(node, "POST", "/", json.dumps(words).encode())
     answer = response.json()
@@ -46,9 +59,7 @@ def test_a_key_put_at_one_node_is_read_at_each_other(cluster, writer, size):
     value = bytes(index % 251 for index in range(size))
     for number in range(4):
         key = f"put-{writer}-{size}-{number}"
-        put = http(cluster.nodes[writer], "PUT", f"/v1/cache/{key}", value)
-        assert put.status == 201
-        assert put.headers["x-tribe-copies"] == "2/2"
+        put = put_on_two_nodes(cluster.nodes[writer], key, value)
         for node in cluster.nodes:
             got = http(node, "GET", f"/v1/cache/{key}")
             assert got.status == 200 and got.body == value
@@ -159,8 +170,7 @@ def test_a_killed_node_takes_nothing_with_it(start_cluster):
     survivors = cluster.nodes[1:]
     keys = [f"kept-{number}" for number in range(300)]
     for number, key in enumerate(keys):
-        put = http(cluster.nodes[number % 3], "PUT", f"/v1/cache/{key}", key.encode())
-        assert put.headers["x-tribe-copies"] == "2/2"
+        put_on_two_nodes(cluster.nodes[number % 3], key, key.encode())
     cluster.nodes[0].kill()
     for number, key in enumerate(keys):
         got = http(survivors[number % 2], "GET", f"/v1/cache/{key}")

@@ -51,13 +51,14 @@ struct PlacementBalanceTests {
         let nodes = PlacementRosters.drawn(6, using: &random)
         let seed = PlacementRosters.seed(using: &random)
         let six = Placement(order: PlacementOrder(nodes: nodes, replicas: 2, seed: seed))
+        let share: Double = 2 * 1024 / 6
         for node in nodes {
             let five = Placement(order: PlacementOrder(nodes: nodes.filter { $0 != node }, replicas: 2, seed: seed))
             let added = PlacementDiff(from: five, to: six)
             let removed = PlacementDiff(from: six, to: five)
             #expect(added.gainedCount == removed.gainedCount)
             #expect(added.primariesMoved == removed.primariesMoved)
-            #expect(Double(removed.gainedCount) <= 1.1 * 2 * 1024 / 6)
+            #expect(Double(removed.gainedCount) <= 1.1 * share)
         }
     }
 
