@@ -19,7 +19,8 @@ final class CoordinatedNodes: Sendable {
 
     private func connect(_ index: Int, _ node: NodeRuntime) {
         let (group, board) = (node.context.group, board)
-        let port = ExchangePort(group: group) { [unowned self] payload, peer, _ in
+        // The nodes outlive their test and may still send, so they keep this object alive.
+        let port = ExchangePort(group: group) { [self] payload, peer, _ in
             deliver(payload, from: index, to: peer)
         }
         board.state.withLock { $0.ports.append(port) }
