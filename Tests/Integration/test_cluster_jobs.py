@@ -69,13 +69,16 @@ def test_what_was_acknowledged_survives_a_killed_leader_and_what_was_settled_sta
         assert complete(first, job) == 200
     kept = {enqueue(first, queue, "kept") for queue in QUEUES}
     victim.kill()
-    kept |= {enqueue(first, queue, "new") for queue in QUEUES}
-    assert {job["id"] for queue in QUEUES for job in lease(first, queue)} == kept
+    missed = {enqueue(first, queue, "new") for queue in QUEUES}
+    assert {job["id"] for queue in QUEUES for job in lease(first, queue)} == kept | missed
     assert {first.get(f"/v1/jobs/{job}")["state"] for job in done} == {"completed"}
     table = tribe("partitions", "--url", first.url).stdout
     assert table.count("at-risk") == 16 and "n1,n2,n3" in table and "n2: it can't be reached" in table
     assert "16 job partitions have too few sound copies" in first.get("/v1/cluster/status")["issues"]
-    assert any(copy["behind"] for group in groups(first) for copy in group["copies"] if copy["node"] == victim.id)
+    # A leader elected after the kill cannot know how far behind the victim is, but none may call it current.
+    written = {int(job[-2:], 16) for job in missed}
+    wait_until(lambda: all(copy["behind"] != 0 for group in groups(first) if group["id"] in written
+                           for copy in group["copies"] if copy["node"] == victim.id), "the victim is not current")
 
 
 def test_waiting_workers_get_their_jobs_from_the_next_leader(cluster):

@@ -50,6 +50,18 @@ struct JobGroupTests {
         #expect(reports.group.route == .leader(a.id), "a leader of a log that was given up counts for nothing")
     }
 
+    @Test func aLeaderKnowsHowFarBehindMembersAreOnceItHasHeardFromThem() {
+        var reports = Reports()
+        reports.copies[a]?.last = LogPosition(index: LogIndex(rawValue: 9), term: Term(rawValue: 1))
+        reports.copies[b] = nil
+        for (count, expected) in [(4, 4), (9, nil)] as [(UInt64, UInt64?)] {
+            let behind = reports.group.members.all.map { $0 == b ? count : 0 }
+            reports.copies[a]?.behind = behind
+            #expect(reports.group.behind(b) == expected)
+            #expect(reports.group.behind(a) == 0)
+        }
+    }
+
     @Test func requestsWaitWhileAMajorityMayBeThere() {
         var reports = Reports()
         reports.copies[a] = nil
