@@ -5,31 +5,7 @@ import Testing
 @testable import Node
 
 @Suite struct OpenAPITests {
-    static let routes: [Route<Void>] =
-        [
-            Route(.get, "/", .getPage, ()),
-            Route(.get, "/livez", .getLiveness, ()),
-            Route(.get, "/readyz", .getReadiness, ()),
-            Route(.get, "/metrics", .getPrometheusMetrics, ()),
-            Route(.get, "/openapi.json", .getOpenAPIDocument, ()),
-            Route(.get, "/v1/cluster", .getCluster, ()),
-            Route(.get, "/v1/cluster/partitions", .getPartitions, ()),
-            Route(.get, "/v1/cluster/status", .getClusterStatus, ()),
-            Route(.get, "/v1/events", .streamEvents, ()),
-            Route(.get, "/v1/errors/{code:word}", .explainError, ()),
-            Route(.get, "/v1/cache", .listCacheKeys, ()),
-            Route(.delete, "/v1/cache", .invalidateCache, ()),
-            Route(.post, "/v1/cache/batch", .runCacheBatch, ()),
-            Route(.put, "/v1/cache/{key}", .putCacheEntry, ()),
-            Route(.get, "/v1/cache/{key}", .getCacheEntry, ()),
-            Route(.delete, "/v1/cache/{key}", .deleteCacheEntry, ()),
-            Route(.post, "/v1/cache/{key}/touch", .touchCacheEntry, ()),
-            Route(.post, "/v1/cache/{key}/increment", .incrementCacheEntry, ()),
-            Route(.delete, "/v1/cache/{key}/refresh", .giveUpCacheRefresh, ()),
-        ]
-        + (JobService.routes + WorkerService.routes).map { row in
-            Route(row.route.method, row.route.pattern, row.route.operation, ())
-        }
+    static let routes = ServiceList.routes.map(\.route)
 
     private let bytes: [UInt8]
     private let root: [String: Any]
@@ -68,9 +44,10 @@ import Testing
         }
     }
 
+    /// The Upstash front has its own errors: see the next test.
     @Test func everyBodyIsTypedAndEveryErrorIsAProblem() throws {
         for (path, item) in try paths {
-            for (method, operation) in item {
+            for (method, operation) in item where operation["tags"] as? [String] != ["Commands"] {
                 let responses = try #require(operation["responses"] as? [String: [String: Any]])
                 for (status, response) in responses {
                     let content = response["content"] as? [String: [String: Any]] ?? [:]
@@ -153,19 +130,6 @@ import Testing
         }
     }
 
-    @Test(.enabled(if: PythonValidator.isInstalled, "needs the Python package openapi-spec-validator"))
-    func theDocumentIsValidOpenAPI() throws {
-        #expect(try PythonValidator.validate(bytes) == "valid 3.1\n")
-    }
-
-    @Test(.enabled(if: PythonValidator.isInstalled, "needs the Python package openapi-spec-validator"))
-    func theValidatorSeesAMissingResponse() throws {
-        var broken = root
-        broken["info"] = ["title": "without a version"]
-        let data = try JSONSerialization.data(withJSONObject: broken)
-        #expect(try PythonValidator.validate(Array(data)) != "valid 3.1\n")
-    }
-
     /// By path and method.
     private var paths: [String: [String: [String: Any]]] {
         get throws { try #require(root["paths"] as? [String: [String: [String: Any]]]) }
@@ -184,42 +148,5 @@ import Testing
                 collectReferences(of: element, &references)
             }
         }
-    }
-}
-
-/// The reference validator, as a process.
-private enum PythonValidator {
-    static let isInstalled = (try? run("import openapi_spec_validator", [])) == ""
-
-    /// What it says of a document; that no object repeats a name is checked as well, because JSON parsers hide it.
-    static func validate(_ document: [UInt8]) throws -> String {
-        let script = """
-            import json, sys
-            from openapi_spec_validator import OpenAPIV31SpecValidator
-            def unique(pairs):
-                names = [name for name, _ in pairs]
-                if len(names) != len(set(names)): sys.exit(f"repeated names: {names}")
-                return dict(pairs)
-            document = json.load(sys.stdin, object_pairs_hook=unique)
-            errors = [error.message for error in OpenAPIV31SpecValidator(document).iter_errors()]
-            print("\\n".join(errors) if errors else "valid 3.1")
-            """
-        return try run(script, document)
-    }
-
-    private static func run(_ script: String, _ input: [UInt8]) throws -> String {
-        let process = Process()
-        process.executableURL = URL(fileURLWithPath: "/usr/bin/env")
-        process.arguments = ["python3", "-c", script]
-        let (stdin, output) = (Pipe(), Pipe())
-        process.standardInput = stdin
-        process.standardOutput = output
-        process.standardError = output
-        try process.run()
-        try stdin.fileHandleForWriting.write(contentsOf: Data(input))
-        try stdin.fileHandleForWriting.close()
-        let said = output.fileHandleForReading.readDataToEndOfFile()
-        process.waitUntilExit()
-        return String(decoding: said, as: UTF8.self)
     }
 }

@@ -13,7 +13,7 @@ import Testing
     private var loop: EventLoop { node.group.loops[0] }
 
     private func message(_ payload: String) -> PublishedMessage {
-        PublishedMessage(channel: "order".utf8.span, payload: payload.utf8.span, budget: node.pubsub.backlog)!
+        PublishedMessage(channel: "order".utf8.span, payload: payload.utf8.span, budget: node.redis.pubsub.backlog)!
     }
 
     @Test func messagesOfATurnLeaveTogetherForEachMemberInTheirOrder() throws {
@@ -34,7 +34,7 @@ import Testing
         for member in members {
             let frames = sent.now.filter { $0.to == member }
             #expect(frames.allSatisfy { $0.type == .publish && $0.kind == .control })
-            let read = try frames.map { try PublishedFrame.decode($0.payload.span, budget: node.pubsub.backlog) }
+            let read = try frames.map { try PublishedFrame.decode($0.payload.span, budget: node.redis.pubsub.backlog) }
             #expect(read.map(\.number) == Array(0..<5))
             let found = read.flatMap(\.messages).map { String(decoding: $0.payloadBytes, as: UTF8.self) }
             #expect(found == payloads)
@@ -66,7 +66,7 @@ import Testing
         for count in frame.bytes.indices where count != 8 {
             let part = Array(frame.bytes.prefix(count))
             #expect(throws: WireFault.self) {
-                _ = try PublishedFrame.decode(part.span, budget: node.pubsub.backlog)
+                _ = try PublishedFrame.decode(part.span, budget: node.redis.pubsub.backlog)
             }
         }
     }

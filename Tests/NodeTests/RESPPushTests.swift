@@ -14,7 +14,7 @@ import Testing
         try ask(socket, "PING", "+PONG\r\n")
         for loop in Self.node.context.group.loops {
             loop.wait {
-                for client in LoopParts.of(loop).resp.clients.values { client.session.version = .three }
+                for client in LoopRedis.of(loop).resp.clients.values { client.session.version = .three }
             }
         }
         return socket

@@ -16,13 +16,13 @@ import Testing
         init(loop: EventLoop) {
             self.loop = loop
             loop.execute { [self] in
-                state.withLock { $0.seen = LoopParts.of(loop).resp.callCount }
+                state.withLock { $0.seen = LoopRedis.of(loop).resp.callCount }
                 look()
             }
         }
 
         private func look() {
-            let count = LoopParts.of(loop).resp.callCount
+            let count = LoopRedis.of(loop).resp.callCount
             let isOver = state.withLock { state in
                 state.most = max(state.most, count - state.seen)
                 state.seen = count

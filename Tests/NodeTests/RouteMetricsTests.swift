@@ -32,7 +32,7 @@ import Testing
     }
 
     @Test func everyRouteOfTheTableIsInTheDocument() throws {
-        let api = try API()
+        let api = try API(routes: ServiceList.routes)
         let blob = api.document
         let document = String(decoding: [UInt8](span: blob.span), as: UTF8.self)
         for route in api.routes {

@@ -74,16 +74,6 @@ package enum FrameType: UInt8, CaseIterable, Sendable {
     /// Whether a message that does not leave is handed back to its sender.
     package var isHandedBack: Bool { self == .exchange || self == .jobs }
 
-    /// The links' own frames, which nobody else gets to see.
-    package var isOfLink: Bool {
-        switch self {
-        case .hello, .goodbye, .ping, .pong: true
-        case .membership, .request, .response, .cancel, .replication, .records, .exchange, .state, .tags, .publish,
-            .jobs:
-            false
-        }
-    }
-
     /// Whether a message may be longer than a frame.
     package var mayBeCut: Bool {
         switch self {

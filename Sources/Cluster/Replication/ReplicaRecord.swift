@@ -1,16 +1,3 @@
-/// The number of a request, drawn by the node that took it from its client. It stays the same when it is sent again.
-package struct WriteID: Hashable, Comparable, Sendable {
-    package let high: UInt64
-    package let low: UInt64
-
-    package init(high: UInt64, low: UInt64) {
-        self.high = high
-        self.low = low
-    }
-
-    package static func < (left: WriteID, right: WriteID) -> Bool { (left.high, left.low) < (right.high, right.low) }
-}
-
 /// What a write has changed, in one word: most change one key.
 package struct TouchedKey: RawRepresentable, Hashable, Sendable {
     /// The hash of the key.

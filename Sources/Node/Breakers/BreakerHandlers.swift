@@ -4,7 +4,7 @@ import Services
 
 /// The routes that applications use. They are answered by the loop of the request.
 enum BreakerHandlers {
-    typealias Handler = SystemHandlers.Handler
+    typealias Handler = APIRoute.Handler
 
     /// Calls in one report.
     static let reportsMax = 1_000
@@ -39,7 +39,7 @@ enum BreakerHandlers {
     /// Whoever reports: by its own name, else by its token and address.
     private static func caller(of exchange: HTTPExchange, _ service: APIService) -> CallerID {
         let head = exchange.head
-        let seed = service.node.cache.seed.rawValue
+        let seed = service.node.settings.placementSeed.rawValue
         if let name = head[.xTribeClient], !name.isEmpty { return CallerID(hash: XXH3.hash(name, seed: seed)) }
         let token = (exchange.caller as? Token)?.name ?? ""
         let address = exchange.peerAddress?.network ?? 0

@@ -1,3 +1,4 @@
+import Cluster
 import Reactor
 import Services
 
@@ -6,7 +7,7 @@ enum BreakerList {
     static let limitMax = 1_000
     private static let limitDefault = 100
 
-    static let handle: SystemHandlers.Handler = { service, exchange, _ in
+    static let handle: APIRoute.Handler = { service, exchange, _ in
         let head = exchange.head
         var query = QueryFields(head.query)
         let limit = query.integer("limit", in: 1...limitMax) ?? limitDefault

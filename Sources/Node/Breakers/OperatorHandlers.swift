@@ -5,7 +5,7 @@ import Services
 /// The routes that operators change breakers with. Each change goes through the registry: it is in force on every node
 /// that can be reached before the answer, survives restarts, and is in the audit.
 enum OperatorHandlers {
-    typealias Handler = SystemHandlers.Handler
+    typealias Handler = APIRoute.Handler
 
     /// `PUT /v1/breakers/{name}`. An empty object takes the settings of its own away.
     static let set: Handler = { service, exchange, body in

@@ -1,15 +1,35 @@
+import Cluster
 import Reactor
 import Services
 
 // Its rows of the tables of the node.
 extension CacheService {
-    static let routes: [APIRoute] = [
-        APIRoute(Route(.get, "/v1/cache/{key}", .getCacheEntry, .keyed(.get)), takesWait: true),
-        APIRoute(Route(.put, "/v1/cache/{key}", .putCacheEntry, .keyed(.put))) { $0.cache.account.valueMax },
-        APIRoute(Route(.delete, "/v1/cache/{key}", .deleteCacheEntry, .keyed(.delete))),
-        APIRoute(Route(.post, "/v1/cache/{key}/touch", .touchCacheEntry, .keyed(.touch))),
-        APIRoute(Route(.post, "/v1/cache/{key}/increment", .incrementCacheEntry, .keyed(.increment))),
-        APIRoute(Route(.delete, "/v1/cache/{key}/refresh", .giveUpCacheRefresh, .keyed(.giveUpRefresh))),
+    static let routes: [APIRoute] = keyedRoutes.map(\.route) + otherRoutes
+
+    /// The routes about one key. Other nodes forward these requests here.
+    static let keyedRoutes: [(action: KeyedAction, route: APIRoute)] = [
+        keyed(.get, .get, "/v1/cache/{key}", .getCacheEntry, wait: longPoll),
+        keyed(.put, .put, "/v1/cache/{key}", .putCacheEntry) { $0.cache.account.valueMax },
+        keyed(.delete, .delete, "/v1/cache/{key}", .deleteCacheEntry),
+        keyed(.touch, .post, "/v1/cache/{key}/touch", .touchCacheEntry),
+        keyed(.increment, .post, "/v1/cache/{key}/increment", .incrementCacheEntry),
+        keyed(.giveUpRefresh, .delete, "/v1/cache/{key}/refresh", .giveUpCacheRefresh),
+    ]
+
+    private static func keyed(
+        _ action: KeyedAction, _ method: HTTPMethod, _ pattern: String, _ operation: Operation,
+        bodyMax: @escaping @Sendable (NodeContext) -> Int = { _ in APIRoute.unusedBodyMax },
+        wait: (@Sendable (_ query: Span<UInt8>) -> UInt64)? = nil
+    ) -> (action: KeyedAction, route: APIRoute) {
+        let route = Route<RouteHandler>(method, pattern, operation, .anywhere(action.handler))
+        return (action, APIRoute(route, bodyMax: bodyMax, wait: wait))
+    }
+
+    private static func longPoll(_ query: Span<UInt8>) -> UInt64 {
+        CacheQuery(query, allowed: CacheQuery.Name.allCases).wait
+    }
+
+    private static let otherRoutes: [APIRoute] = [
         APIRoute(Route(.post, "/v1/cache/batch", .runCacheBatch, .anywhere(CacheBatch.handle))) { _ in
             APIRoute.batchBodyMax
         },

@@ -14,31 +14,89 @@ final class CacheService: NodeService, @unchecked Sendable {
     /// Nil: the node has no data directory.
     private var snapshots: SnapshotKeeper?
 
-    static let questions: [PeerQuestion] = [.hotKeys]
+    /// Nil if the node has no peer port.
+    private var replication: NodeReplication?
+    /// The settings as they were last read, without what CONFIG SET has changed.
+    private var settings: NodeSettings
+    private var cluster: NodeCluster { LoopParts.of(begin.group.loops[0]).nodeCluster }
+    /// Invalidates tags on all nodes.
+    private(set) lazy var tags = TagInvalidator(cluster.node) { [unowned self] in
+        let snapshot = cluster.view.snapshot
+        return snapshot.members.filter { $0.id != snapshot.own.id && $0.state != .left }.map(\.id)
+    } ask: { [unowned self] id, payload, time, completion in
+        cluster.ask(id, payload: payload, time: time, completion: completion)
+    }
+
+    static let questions: [PeerQuestion] = [.hotKeys, .clock, .invalidate]
+    static let messages: [FrameType] = [.exchange, .replication, .records, .state, .tags]
 
     init(_ start: ServiceStart) throws {
         let settings = start.settings
         directory = try CacheDirectory(
             group: start.group, memory: settings.memory, seed: settings.placementSeed, node: settings.clockNode,
-            policy: settings.eviction, valueMax: settings.valueMax, isReplicated: settings.ownNode != nil)
+            policy: CacheTable.Policy(settings.eviction), valueMax: settings.valueMax, isReplicated: settings.ownNode != nil)
         let kept = SnapshotKeeper.load(settings, start.dataDirectory, into: directory, start.logger)
         (standings, isDamaged) = (kept.standings, kept.isDamaged)
         begin = start
+        self.settings = settings
+    }
+
+    func attach(to parts: LoopParts) -> (any LoopPart)? {
+        if parts.loop.index == 0, settings.ownNode != nil {
+            replication = NodeReplication(parts.node, parts.nodeCluster, standings)
+        }
+        return LoopCache(parts, replication: replication)
     }
 
     func start(_ node: NodeContext, _ cluster: NodeCluster) {
+        if let replication {
+            replication.start()
+            cluster.watch(replication)
+        }
         snapshots = begin.dataDirectory.map {
             SnapshotKeeper(node, $0, isDue: isDamaged, logger: begin.logger)
         }
     }
 
-    func adopt(_ settings: NodeSettings) { snapshots?.adopt(settings.snapshotInterval) }
+    /// A value from CONFIG SET stays, unless the same setting has changed now.
+    func adopt(_ settings: NodeSettings) {
+        if settings.memory != self.settings.memory { directory.account.budget = settings.memory }
+        if settings.valueMax != self.settings.valueMax { directory.account.valueMax = settings.valueMax }
+        if settings.eviction != self.settings.eviction { cluster.node.adopt(settings.eviction) }
+        self.settings = settings
+        snapshots?.adopt(settings.snapshotInterval)
+    }
 
     func answer(
         _ question: PeerQuestion, _ payload: [UInt8], from peer: PeerIdentity, completion: @escaping ([UInt8]) -> Void
     ) {
-        HotKeyReport.answerPeer(directory, prefix: payload, completion: completion)
+        if question == .hotKeys {
+            HotKeyReport.answerPeer(directory, prefix: payload, completion: completion)
+        } else if question == .invalidate {
+            invalidate(question.payload + payload, completion: completion)
+        } else {
+            let box = LoopBox(completion)
+            cluster.node.readClocks(on: cluster.loop) { box.value(ClockAnswer.encode($0)) }
+        }
     }
+
+    /// An empty answer: the time is too far ahead to be taken (Cache rule 15).
+    private func invalidate(_ payload: [UInt8], completion: @escaping ([UInt8]) -> Void) {
+        let (node, loop) = (cluster.node, cluster.loop)
+        guard let question = try? TagQuestion(decoding: payload.span),
+            question.time >> 16 <= loop.now + HybridClock.aheadMax
+        else { return completion([]) }
+        let box = LoopBox(completion)
+        node.invalidate(question, on: loop) { box.value([TagQuestion.done]) }
+    }
+
+    func received(_ type: FrameType, _ payload: [UInt8], from peer: PeerIdentity) {
+        replication?.received(type, payload, from: peer)
+    }
+
+    func unsent(_ type: FrameType, _ payload: [UInt8], to peer: NodeID) { replication?.unsent(payload, to: peer) }
+
+    func lost(_ peer: NodeID) { replication?.lost(peer) }
 
     func stop(completion: @escaping () -> Void) {
         guard let snapshots else { return completion() }
@@ -47,6 +105,25 @@ final class CacheService: NodeService, @unchecked Sendable {
 
     /// On the first loop. Nil: nothing is kept on disk.
     var snapshotStatistics: SnapshotStatistics? { snapshots?.statistics }
+}
+
+extension NodeContext {
+    var cache: CacheDirectory { CacheService.of(self).directory }
+
+    /// What a full cache does from now on, on every loop as soon as it hears of it.
+    func adopt(_ eviction: Eviction) {
+        live.eviction = eviction
+        cache.adopt(CacheTable.Policy(eviction))
+    }
+}
+
+extension CacheTable.Policy {
+    fileprivate init(_ eviction: Eviction) {
+        switch eviction {
+        case .evict: self = .evict
+        case .refuse: self = .refuse
+        }
+    }
 }
 
 extension NodeSettings {

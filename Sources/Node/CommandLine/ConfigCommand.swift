@@ -1,3 +1,5 @@
+import Cluster
+import Services
 import ArgumentParser
 import Reactor
 
@@ -94,7 +96,7 @@ struct ConfigCommand: ParsableCommand {
         }
 
         private func table(_ reading: SettingsReading) -> String {
-            let rows = SettingsTable.all.map { setting in
+            let rows = reading.table.all.map { setting in
                 (
                     setting.key, setting.shownValue(reading.settings).text,
                     reading.origin(of: setting).text(setting, file: config)
@@ -112,7 +114,7 @@ struct ConfigCommand: ParsableCommand {
         private func document(_ reading: SettingsReading) -> String {
             var writer = JSONWriter()
             writer.object { writer in
-                for setting in SettingsTable.all {
+                for setting in reading.table.all {
                     writer.key(setting.key)
                     let value = setting.shownValue(reading.settings)
                     guard origin else {

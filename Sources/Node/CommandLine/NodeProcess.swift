@@ -1,3 +1,4 @@
+import Cluster
 import ArgumentParser
 import Logging
 import Reactor
@@ -69,7 +70,7 @@ enum NodeProcess {
                         hint: "Write \(recorded) again, or start with another dataDir")
                 })
         } catch DataDirectory.Fault.ofAnotherNode(let id) {
-            let place = reading.place(of: SettingsTable["dataDir"], reader.sources)
+            let place = reading.place(of: reading.table["dataDir"], reader.sources)
             throw refuse([SettingFault(place, "the folder belongs to node \(id)", hint: "Give each node its own: {id}")]
             )
         } catch {

@@ -1,3 +1,6 @@
+import Cluster
+import Reactor
+import Services
 /// Collects the answers of so many loops or nodes. Used on one loop.
 final class Collected<Element: Sendable>: @unchecked Sendable {
     // Only the loop that waits touches it.
@@ -9,6 +12,7 @@ final class Collected<Element: Sendable>: @unchecked Sendable {
     init(from count: Int, completion: @escaping @Sendable ([Element]) -> Void) {
         missing = count
         self.completion = completion
+        if count == 0 { completion([]) }
     }
 
     func add(_ more: [Element]) {

@@ -1,54 +1,66 @@
 import Cluster
+import Logging
 import Reactor
 import Services
 
+/// The state that a service keeps on one loop. Every call is on that loop.
+protocol LoopPart: AnyObject {
+    /// Opens the service's own port, once every loop has its parts and all services have started.
+    func listen() throws
+    func adopt(_ settings: NodeSettings)
+    /// Applies to new connections. Nil means plain TCP.
+    func adopt(_ tls: TLSContext?)
+    /// The loop has a new token table, so clients that are logged in need checking again.
+    func tokensChanged()
+    /// Called every 100 ms with the milliseconds by which the loop's timer was late.
+    func look(lateness: UInt64)
+    func add(to reading: inout LoopReading)
+    /// Closes the service's port and ends its connections, cutting those that take over `time` milliseconds.
+    func drain(time: UInt64, completion: @escaping (_ cut: Int) -> Void)
+}
+
+extension LoopPart {
+    func listen() throws {}
+    func adopt(_ settings: NodeSettings) {}
+    func adopt(_ tls: TLSContext?) {}
+    func tokensChanged() {}
+    func look(lateness: UInt64) {}
+    func drain(time: UInt64, completion: @escaping (_ cut: Int) -> Void) { completion(0) }
+}
+
 /// What a node has on each of its loops, to be found from a call on the loop.
 final class LoopParts {
+    let node: NodeContext
+    let loop: EventLoop
     let access: LoopAccess
-    let executor: CommandExecutor
-    let upstash: UpstashFront
     let api: APIService
-    let pubsub: PubSubHub
-    let resp: RESPLoopServer
     let cluster: LoopCluster
     let registry = LoopRegistry()
-    /// Nil: this node has no replicas.
-    let replicas: ReplicaHost?
-    /// Of the databases that RANDOMKEY was called in.
-    var partitionSizes: [DatabaseID: PartitionSizes] = [:]
+    /// The parts that services have attached, in the order of the services.
+    private(set) var services: [any LoopPart] = []
     /// On the first loop: the node's part in the cluster.
-    private var firstCluster: NodeCluster?
-    private var hostNames: HostNames { didSet { publishHostNames() } }
-    /// On the first loop: what reads the settings anew.
-    var settingsKeeper: SettingsKeeper?
+    private let firstCluster: NodeCluster?
+    private var hostNames: HostNames { didSet { api.adopt(hosts: hostNames.all) } }
 
-    /// Starts to listen for the Redis protocol. On the loop. `nodeCluster`: on the first; `replication`: of a node with
-    /// a peer port.
-    init(
-        node: NodeContext, loop: EventLoop, respClaim: PortClaim, connections: SharedCount, nodeCluster: NodeCluster?,
-        replication: NodeReplication? = nil
-    ) throws {
+    /// On the loop. `nodeCluster`: on the first.
+    init(node: NodeContext, loop: EventLoop, nodeCluster: NodeCluster?) {
+        self.node = node
+        self.loop = loop
         cluster = LoopCluster(node.clusterAtStart, loop: loop)
         access = LoopAccess(tokens: node.tokensAtStart, failures: node.failedLogins)
-        executor = CommandExecutor(node: node, loop: loop)
-        upstash = UpstashFront(executor: executor, access: access)
-        api = APIService(node: node, loop: loop, upstash: upstash, access: access)
-        pubsub = PubSubHub(node: node, loop: loop)
-        let replicated = replication?.connect(loop)
-        replicas = replicated?.0
-        executor.coordinator = replicated?.1
-        api.coordinator = replicated?.1
+        api = APIService(node: node, loop: loop, access: access)
         hostNames = HostNames(roster: node.settings.rosterHostNames, settings: node.settings.hostNames)
-        resp = try RESPLoopServer(executor: executor, access: access, claim: respClaim, connections: connections)
-        loop.occupant = self
         firstCluster = nodeCluster
-        let resp = resp
-        loop.lagWatcher = { [unowned resp] lateness in
-            resp.look(lateness: lateness)
+        loop.occupant = self
+        api.adopt(hosts: hostNames.all)
+        for service in node.services.all {
+            if let part = service.attach(to: self) { services.append(part) }
+        }
+        loop.lagWatcher = { [unowned self] lateness in
+            for part in services { part.look(lateness: lateness) }
             // Of the first loop, which hears the other nodes: that another stands still says nothing of them.
             nodeCluster?.lag(lateness)
         }
-        publishHostNames()
     }
 
     /// Of the first loop.
@@ -57,15 +69,16 @@ final class LoopParts {
         return firstCluster
     }
 
-    /// From now on requests about keys go by way of `coordinator`. Before the first of them.
-    func coordinate(by coordinator: Coordinator) {
-        executor.coordinator = coordinator
-        api.coordinator = coordinator
+    subscript<Part: LoopPart>(_ type: Part.Type) -> Part {
+        for part in services where Swift.type(of: part) == type {
+            if let found = part as AnyObject as? Part { return found }
+        }
+        preconditionFailure("no service has attached a \(type)")
     }
 
     /// Settings have changed; those that are looked at with each request are in `NodeContext.live`. On the loop.
     func adopt(_ settings: NodeSettings) {
-        resp.adoptSettings()
+        for part in services { part.adopt(settings) }
         hostNames.settings = settings.hostNames
     }
 
@@ -74,14 +87,15 @@ final class LoopParts {
 
     /// For connections from now on; nil: they are plain.
     func adopt(_ tls: TLSContext?) {
-        resp.tls = tls
+        for part in services { part.adopt(tls) }
         hostNames.certificate = tls?.certificate?.hostNames ?? []
     }
 
-    private func publishHostNames() {
-        let hosts = hostNames.all
-        api.adopt(hosts: hosts)
-        upstash.hosts = hosts
+    /// Ends the event streams and the connections of services. See `LoopPart.drain`.
+    func drain(time: UInt64, completion: @escaping @Sendable (_ cut: Int) -> Void) {
+        cluster.events.end()
+        let cuts = Collected<Int>(from: services.count) { completion($0.reduce(0, +)) }
+        for part in services { part.drain(time: time) { cuts.add([$0]) } }
     }
 
     static func of(_ loop: EventLoop) -> LoopParts {

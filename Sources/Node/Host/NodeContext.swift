@@ -10,10 +10,7 @@ final class NodeContext: Sendable {
     let identity: NodeIdentity
     let group: LoopGroup
     let services: NodeServices
-    let cache: CacheDirectory
     let api: API
-    let pubsub: PubSubState
-    let scripts = ScriptControl()
     /// One table for all loops: what it knows of the use of a token is the node's. Later ones are in `LoopAccess`.
     let tokensAtStart: TokenTable?
     /// Later ones are in `LoopCluster`.
@@ -31,8 +28,6 @@ final class NodeContext: Sendable {
     /// Where this node speaks the Redis protocol.
     let respAddress: String
     private let draining = Atomic<Bool>(false)
-    private let latestClientID = Atomic<UInt64>(0)
-    private let writesByUpstash = Atomic<UInt64>(0)
 
     init(
         settings: NodeSettings, identity: NodeIdentity, group: LoopGroup, services: NodeServices, api: API,
@@ -41,9 +36,7 @@ final class NodeContext: Sendable {
         self.settings = settings
         self.group = group
         self.services = services
-        cache = services[CacheService.self].directory
         self.api = api
-        pubsub = PubSubState(settings: settings, loops: group.loops.count, account: cache.account)
         live = LiveSettings(settings)
         tokensAtStart = tokens.map { TokenTable($0) }
         clusterAtStart = ClusterView(of: settings, identity, http: httpAddress, resp: respAddress)
@@ -52,21 +45,13 @@ final class NodeContext: Sendable {
         self.respAddress = respAddress
         var random = SystemRandom()
         ownCursorSecret = HashSecret(using: &random)
-        sharedCursorSecret = HashSecret(seed: cache.seed.rawValue)
+        sharedCursorSecret = HashSecret(seed: settings.placementSeed.rawValue)
         failedLogins = FailedLogins(secret: HashSecret(using: &random))
         self.identity = identity
         startedAt = EventLoop.nanoseconds / 1_000_000
     }
 
     var uptimeSeconds: UInt64 { (EventLoop.nanoseconds / 1_000_000 - startedAt) / 1_000 }
-
-    /// A number for a new client of the Redis protocol, never used again.
-    func makeClientID() -> UInt64 { latestClientID.add(1, ordering: .relaxed).newValue }
-
-    /// Writes through the Upstash front so far: what its sync tokens tell apart.
-    var upstashWrites: UInt64 { writesByUpstash.load(ordering: .relaxed) }
-
-    func countUpstashWrite() { writesByUpstash.add(1, ordering: .relaxed) }
 
     /// The node finishes what it has begun and takes nothing new.
     var isDraining: Bool { draining.load(ordering: .relaxed) }

@@ -29,7 +29,7 @@ final class NodeRuntime: Sendable {
                 "the node's own name is a loopback address on this machine: listening on all addresses",
                 metadata: ["host": "\(ownName.host)", "address": "\(ownName.address)", "fix": "see /etc/hosts"])
         }
-        dataDirectory = try settings.dataDir.map { path in try DataDirectory(of: settings, at: path) }
+        dataDirectory = try settings.dataDir.map { path in try DataDirectory(of: settings, ServiceList.settings, at: path) }
         let identity = dataDirectory?.identity ?? .random(id: settings.nodeID)
         // Before anything runs that would have to be taken apart again: a port may be taken.
         let claim = try PortClaim(addresses.http)
@@ -37,9 +37,11 @@ final class NodeRuntime: Sendable {
         let peerClaim = try addresses.peer.map { try PortClaim($0) }
         let group = try LoopGroup(count: settings.loops)
         let services = try NodeServices(
+            ServiceList.types,
             ServiceStart(
-                settings: settings, identity: identity, group: group, dataDirectory: dataDirectory, logger: logger))
-        let api = try API()
+                settings: settings, identity: identity, group: group, dataDirectory: dataDirectory,
+                respClaim: respClaim, logger: logger))
+        let api = try API(routes: ServiceList.routes)
         let context = NodeContext(
             settings: settings, identity: identity, group: group, services: services, api: api,
             descriptors: descriptors, httpAddress: addresses.announced(claim.address),
@@ -47,21 +49,18 @@ final class NodeRuntime: Sendable {
         self.context = context
         self.logger = logger
         self.respAddress = respClaim.address
-        let respConnections = SharedCount()
         let nodeCluster = NodeCluster(context, dataDirectory, logger: logger)
-        let replication = Self.replication(of: context, nodeCluster)
         for loop in group.loops {
-            try loop.wait {
-                let parts = try LoopParts(
-                    node: context, loop: loop, respClaim: respClaim, connections: respConnections,
-                    nodeCluster: loop.index == 0 ? nodeCluster : nil, replication: replication)
-                parts.adopt(files?.tls)
+            loop.wait {
+                LoopParts(node: context, loop: loop, nodeCluster: loop.index == 0 ? nodeCluster : nil).adopt(files?.tls)
             }
         }
-        Self.start(replication, on: group)
         group.loops[0].wait {
             for service in services.all { service.start(context, nodeCluster) }
             nodeCluster.registry.start(nodeCluster)
+        }
+        for loop in group.loops {
+            try loop.wait { for part in LoopParts.of(loop).services { try part.listen() } }
         }
         let server = try HTTPServer(
             group: group, claim: claim, limits: settings.limits, tls: files?.tls, budget: context.cache.account
@@ -71,27 +70,6 @@ final class NodeRuntime: Sendable {
         self.server = server
         tls = NodeTLS(group: group, server: server, context: files?.tls, logger: logger)
         try startCluster(peerClaim, secrets: files?.secrets)
-    }
-
-    /// Nil: without a peer port there is nobody to replicate to.
-    private static func replication(
-        of node: NodeContext, _ cluster: NodeCluster
-    ) -> NodeReplication? {
-        guard node.settings.ownNode != nil else { return nil }
-        return node.group.loops[0].wait {
-            let replication = NodeReplication(node, cluster, CacheService.of(node).standings)
-            cluster.replication = replication
-            return replication
-        }
-    }
-
-    private static func start(_ replication: NodeReplication?, on group: LoopGroup) {
-        guard let replication else { return }
-        let hosts = group.loops.compactMap { loop in loop.wait { LoopParts.of(loop).replicas } }
-        group.loops[0].wait {
-            replication.start(hosts)
-            LoopParts.of(group.loops[0]).nodeCluster.watchPartitions()
-        }
     }
 
     /// Finds the other nodes. Without a settings file there are none.
@@ -143,12 +121,12 @@ final class NodeRuntime: Sendable {
 
     /// From now on the settings can be read anew: by the route, by SIGHUP, and when a file of theirs changes.
     func keepSettings(_ reading: SettingsReading, _ reader: SettingsReader) {
-        logger.warnOfIdle(SettingsTable.all.filter { reading.origins[$0.key] != nil })
+        logger.warnOfIdle(reader.table.all.filter { reading.origins[$0.key] != nil })
         let loop = context.group.loops[0]
         loop.wait { [self] in
             let keeper = SettingsKeeper(
                 reading, reader, node: context, server: server, tls: tls, logger: logger)
-            LoopParts.of(loop).settingsKeeper = keeper
+            SystemService.of(context).settingsKeeper = keeper
             _ = LoopSignal(loop: loop, name: .hangup) { keeper.reload(cause: "SIGHUP") { _ in } }
         }
     }
@@ -165,7 +143,7 @@ final class NodeRuntime: Sendable {
             return end.signal(code: 1)
         }
         // Nothing is read anew from now on.
-        LoopParts.of(context.group.loops[0]).settingsKeeper?.close()
+        SystemService.of(context).settingsKeeper?.close()
         let delay = context.live.drainDelay
         logger.info("draining", metadata: ["delay": "\(DurationText.render(.milliseconds(Int64(delay))))"])
         server.announceDrain()
@@ -195,20 +173,16 @@ final class NodeRuntime: Sendable {
             }
         }
         server.drain { cuts.add([$0]) }
-        drainCommands { cuts.add([$0]) }
+        drainLoops { cuts.add([$0]) }
     }
 
-    /// Ends the connections of the Redis protocol on every loop; `completion` is called on the first.
-    private func drainCommands(completion: @escaping @Sendable (_ cut: Int) -> Void) {
+    /// Ends the connections of services on every loop; `completion` is called on the first.
+    private func drainLoops(completion: @escaping @Sendable (_ cut: Int) -> Void) {
         let first = context.group.loops[0]
         let time = context.live.drainTime
         let cuts = Collected<Int>(from: context.group.loops.count) { completion($0.reduce(0, +)) }
         for loop in context.group.loops {
-            loop.execute {
-                LoopParts.of(loop).upstash.endEvents()
-                LoopParts.of(loop).cluster.events.end()
-                LoopParts.of(loop).resp.drain(time: time) { cut in first.execute { cuts.add([cut]) } }
-            }
+            loop.execute { LoopParts.of(loop).drain(time: time) { cut in first.execute { cuts.add([cut]) } } }
         }
     }
 }

@@ -1,12 +1,12 @@
+import Services
 import Cluster
 import Logging
 import Reactor
 
-/// What a service brings to a node: its settings, its routes, and its part in the node's life. `NodeServices` is the
-/// list of them; the rest of Host knows them by this protocol alone.
+/// What a service brings to a node: its settings, its routes, and its part in the node's life. The top target lists
+/// the services; Host knows them by this protocol alone.
 ///
-/// Everything but `init`, `gather` and `section` is called on the first loop. What a service needs on other loops it
-/// keeps for each of them, by the loop's index.
+/// Everything but `init`, `attach`, `gather` and `section` is called on the first loop.
 protocol NodeService: AnyObject, Sendable {
     /// Its rows of the settings table.
     static var settings: [Setting] { get }
@@ -18,6 +18,9 @@ protocol NodeService: AnyObject, Sendable {
 
     /// Before the node listens. Throws what stops it from starting.
     init(_ start: ServiceStart) throws
+
+    /// Returns the state that it keeps on a loop, if any. Called on each loop in turn, before `start`.
+    func attach(to parts: LoopParts) -> (any LoopPart)?
 
     /// The loops run and no request has come yet. `cluster` is valid for as long as the service lives.
     func start(_ node: NodeContext, _ cluster: NodeCluster)
@@ -70,6 +73,8 @@ extension NodeService {
     static var questions: [PeerQuestion] { [] }
     static var messages: [FrameType] { [] }
 
+    func attach(to parts: LoopParts) -> (any LoopPart)? { nil }
+    func start(_ node: NodeContext, _ cluster: NodeCluster) {}
     func adopt(_ settings: NodeSettings) {}
     var needing: Int { 0 }
     var issues: [String] { [] }
@@ -101,25 +106,30 @@ struct ServiceStart: Sendable {
     let group: LoopGroup
     /// The node's own folder; nil: nothing is kept on disk (`tribe dev`).
     let dataDirectory: DataDirectory?
+    /// The port of the Redis protocol.
+    let respClaim: PortClaim
     let logger: Logger
+    /// The services that stand before this one in the list.
+    var earlier = NodeServices()
 }
 
 /// The services of a node.
 struct NodeServices: Sendable {
-    static let types: [any NodeService.Type] = [
-        CacheService.self, JobService.self, WorkerService.self, BreakerService.self, MetricsService.self,
-        AlertService.self, ScriptService.self,
-    ]
+    private(set) var all: [any NodeService] = []
 
-    let all: [any NodeService]
+    init() {}
 
-    init(_ start: ServiceStart) throws {
-        all = try Self.types.map { try $0.init(start) }
+    init(_ types: [any NodeService.Type], _ start: ServiceStart) throws {
+        var start = start
+        for type in types {
+            all.append(try type.init(start))
+            start.earlier = self
+        }
     }
 
     subscript<Service: NodeService>(_ type: Service.Type) -> Service {
-        for service in all {
-            if let found = service as? Service { return found }
+        for service in all where Swift.type(of: service) == type {
+            if let found = service as AnyObject as? Service { return found }
         }
         preconditionFailure("\(type) is not in the list of services")
     }

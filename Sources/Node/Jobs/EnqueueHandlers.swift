@@ -15,7 +15,7 @@ enum EnqueueHandlers {
         max(batchMax, node.live.jobPayloadMax) + 16 * envelopeMax
     }
 
-    static let one: SystemHandlers.Handler = { service, exchange, body in
+    static let one: APIRoute.Handler = { service, exchange, body in
         let call = JobCall(service, exchange)
         guard let repetition = call.repetition(of: body) else { return }
         let limits = JSONLimits(bytesMax: bodyMax(service.node))
@@ -30,7 +30,7 @@ enum EnqueueHandlers {
     }
 
     /// The jobs of one queue are enqueued together or not at all; of several queues each stands for itself.
-    static let many: SystemHandlers.Handler = { service, exchange, body in
+    static let many: APIRoute.Handler = { service, exchange, body in
         let call = JobCall(service, exchange)
         guard let repetition = call.repetition(of: body) else { return }
         let limits = JSONLimits(bytesMax: batchBodyMax(service.node))

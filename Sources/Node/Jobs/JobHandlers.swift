@@ -1,9 +1,10 @@
+import Cluster
 import Reactor
 import Services
 
 /// Routes about one job.
 enum JobHandlers {
-    static let get: SystemHandlers.Handler = { service, exchange, _ in
+    static let get: APIRoute.Handler = { service, exchange, _ in
         let call = JobCall(service, exchange)
         guard let id = call.jobInPath() else { return }
         let head = exchange.head
@@ -14,8 +15,8 @@ enum JobHandlers {
         JobWatch(call, id, until: exchange.loop.monotonicNow + wait).look()
     }
 
-    static let cancel: SystemHandlers.Handler = { service, exchange, _ in change(service, exchange) { .cancel($0) } }
-    static let retry: SystemHandlers.Handler = { service, exchange, _ in change(service, exchange) { .retry($0) } }
+    static let cancel: APIRoute.Handler = { service, exchange, _ in change(service, exchange) { .cancel($0) } }
+    static let retry: APIRoute.Handler = { service, exchange, _ in change(service, exchange) { .retry($0) } }
 
     private static func change(
         _ service: APIService, _ exchange: HTTPExchange, _ command: @escaping @Sendable (JobID) -> JobCommand

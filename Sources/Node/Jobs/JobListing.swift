@@ -10,7 +10,7 @@ import Services
 enum JobListing {
     static let limitDefault = 100
 
-    static let handle: SystemHandlers.Handler = { service, exchange, _ in
+    static let handle: APIRoute.Handler = { service, exchange, _ in
         let call = JobCall(service, exchange)
         let head = exchange.head
         var query = QueryFields(head.query)

@@ -1,3 +1,5 @@
+import Cluster
+import Services
 import Reactor
 
 // The rows of the route table about jobs.
@@ -31,7 +33,7 @@ extension JobService {
     ]
 
     private static func settling(
-        _ word: String, _ operation: Operation, _ handler: @escaping SystemHandlers.Handler
+        _ word: String, _ operation: Operation, _ handler: @escaping APIRoute.Handler
     ) -> APIRoute {
         APIRoute(Route(.post, "/v1/jobs/{id}/\(word)", operation, .anywhere(handler))) { _ in
             WorkerHandlers.reportMax

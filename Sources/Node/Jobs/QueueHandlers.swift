@@ -4,7 +4,7 @@ import Services
 
 /// Routes about queues: their figures, their settings, and what operators do with all jobs of one.
 enum QueueHandlers {
-    static let get: SystemHandlers.Handler = { service, exchange, _ in
+    static let get: APIRoute.Handler = { service, exchange, _ in
         let call = JobCall(service, exchange)
         guard let queue = call.queueInPath() else { return }
         call.ask(.queue(queue), in: call.jobs.partition(of: queue)) { answer(call, $0) }
@@ -12,8 +12,8 @@ enum QueueHandlers {
 
     // MARK: Settings
 
-    static let pause: SystemHandlers.Handler = { service, exchange, _ in setPaused(JobCall(service, exchange), true) }
-    static let resume: SystemHandlers.Handler = { service, exchange, _ in setPaused(JobCall(service, exchange), false) }
+    static let pause: APIRoute.Handler = { service, exchange, _ in setPaused(JobCall(service, exchange), true) }
+    static let resume: APIRoute.Handler = { service, exchange, _ in setPaused(JobCall(service, exchange), false) }
 
     private static func setPaused(_ call: JobCall, _ isPaused: Bool) {
         guard let queue = call.queueInPath() else { return }
@@ -23,7 +23,7 @@ enum QueueHandlers {
     }
 
     /// What the body leaves out stays as it is, or as `jobs.retention` says for a queue that is new.
-    static let put: SystemHandlers.Handler = { service, exchange, body in
+    static let put: APIRoute.Handler = { service, exchange, body in
         let call = JobCall(service, exchange)
         guard let queue = call.queueInPath() else { return }
         guard let asked = exchange.readJSON(body, { $0.optional("retention", RetentionBody.shape) ?? RetentionBody() })
@@ -49,7 +49,7 @@ enum QueueHandlers {
 
     // MARK: All jobs of a queue
 
-    static let purge: SystemHandlers.Handler = { service, exchange, body in
+    static let purge: APIRoute.Handler = { service, exchange, body in
         let call = JobCall(service, exchange)
         guard let queue = call.queueInPath() else { return }
         let states = exchange.readJSON(body, isOptional: true) { fields in
@@ -77,7 +77,7 @@ enum QueueHandlers {
         }
     }
 
-    static let redrive: SystemHandlers.Handler = { service, exchange, body in
+    static let redrive: APIRoute.Handler = { service, exchange, body in
         let call = JobCall(service, exchange)
         guard let queue = call.queueInPath() else { return }
         guard let asked = exchange.readJSON(body, isOptional: true, RedriveBody.read) else { return }

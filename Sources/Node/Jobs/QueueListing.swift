@@ -4,7 +4,7 @@ import Services
 
 /// `GET /v1/queues`: the queues of all partitions, by name.
 enum QueueListing {
-    static let handle: SystemHandlers.Handler = { service, exchange, _ in
+    static let handle: APIRoute.Handler = { service, exchange, _ in
         let call = JobCall(service, exchange)
         let head = exchange.head
         var query = QueryFields(head.query)

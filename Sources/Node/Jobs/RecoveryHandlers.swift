@@ -4,13 +4,13 @@ import Services
 
 /// Routes for operators who go on without a node, or without the jobs that were on its disk.
 enum RecoveryHandlers {
-    static let begin: SystemHandlers.Handler = { service, exchange, body in
+    static let begin: APIRoute.Handler = { service, exchange, body in
         let call = JobCall(service, exchange)
         guard let nodes = exchange.readJSON(body, { readNodes("without", &$0) }) else { return }
         act(call) { $0.begin(without: nodes, time: call.time, completion: $1) }
     }
 
-    static let recover: SystemHandlers.Handler = { service, exchange, body in
+    static let recover: APIRoute.Handler = { service, exchange, body in
         let call = JobCall(service, exchange)
         let nodes = exchange.readJSON(body) { fields in
             let nodes = readNodes("nodes", &fields)
@@ -23,7 +23,7 @@ enum RecoveryHandlers {
         act(call) { $0.recover(nodes, time: call.time, completion: $1) }
     }
 
-    static let salvage: SystemHandlers.Handler = { service, exchange, _ in
+    static let salvage: APIRoute.Handler = { service, exchange, _ in
         let call = JobCall(service, exchange)
         act(call, within: salvageTime) { $0.salvage(time: call.time, completion: $1) }
     }

@@ -4,13 +4,13 @@ import Services
 
 /// What workers call: they lease jobs, and settle them.
 enum WorkerHandlers {
-    static let leaseFromQueue: SystemHandlers.Handler = { service, exchange, body in
+    static let leaseFromQueue: APIRoute.Handler = { service, exchange, body in
         let call = JobCall(service, exchange)
         guard let queue = call.queueInPath() else { return }
         lease(call, body, queue)
     }
 
-    static let leaseFromQueues: SystemHandlers.Handler = { service, exchange, body in
+    static let leaseFromQueues: APIRoute.Handler = { service, exchange, body in
         lease(JobCall(service, exchange), body, nil)
     }
 
@@ -49,10 +49,10 @@ enum WorkerHandlers {
 
     // MARK: Settling
 
-    static let complete: SystemHandlers.Handler = { settle($0, $1, $2, .complete) }
-    static let fail: SystemHandlers.Handler = { settle($0, $1, $2, .fail) }
-    static let extend: SystemHandlers.Handler = { settle($0, $1, $2, .extend) }
-    static let release: SystemHandlers.Handler = { settle($0, $1, $2, .release) }
+    static let complete: APIRoute.Handler = { settle($0, $1, $2, .complete) }
+    static let fail: APIRoute.Handler = { settle($0, $1, $2, .fail) }
+    static let extend: APIRoute.Handler = { settle($0, $1, $2, .extend) }
+    static let release: APIRoute.Handler = { settle($0, $1, $2, .release) }
 
     private static func settle(
         _ service: APIService, _ exchange: HTTPExchange, _ body: Span<UInt8>, _ word: SettlementBody.Word
@@ -76,7 +76,7 @@ enum WorkerHandlers {
     }
 
     /// Settles jobs of any queue; each has a result of its own, in order.
-    static let settleMany: SystemHandlers.Handler = { service, exchange, body in
+    static let settleMany: APIRoute.Handler = { service, exchange, body in
         let call = JobCall(service, exchange)
         let limits = JSONLimits(bytesMax: settleBodyMax)
         let settlements = exchange.readJSON(body, limits: limits) { fields in

@@ -31,7 +31,7 @@ final class WorkerService: NodeService, @unchecked Sendable {
 
     // MARK: Who is there
 
-    private static let list: SystemHandlers.Handler = { service, exchange, _ in
+    private static let list: APIRoute.Handler = { service, exchange, _ in
         let (call, workers) = (JobCall(service, exchange), WorkerService.of(service.node))
         guard !call.isBound else {
             return exchange.respond(.forbidden, "Workers of all queues are listed, and the token is bound to some.")

@@ -9,7 +9,7 @@ struct ErrorReport: Sendable {
     /// Members whose errors are not included.
     let missing: [NodeID]
 
-    static let handle: SystemHandlers.Handler = { service, exchange, _ in
+    static let handle: APIRoute.Handler = { service, exchange, _ in
         let home = service.loop
         gather(service.node) { report in
             home.executeHereOrThere {

@@ -1,9 +1,10 @@
+import Cluster
 import Reactor
 import Services
 
 /// `GET /api/health`. Everybody may ask, and balancers do so often: the answer is ready, and asks nobody.
 enum HealthHandlers {
-    static let health: SystemHandlers.Handler = { service, exchange, _ in
+    static let health: APIRoute.Handler = { service, exchange, _ in
         let home = service.loop
         let showsDetails = mayKnowDetails(service, exchange)
         MetricsService.of(service.node).health { health in

@@ -9,7 +9,7 @@ struct HistoryReport: Sendable {
     /// Members whose values are not included.
     let missing: [NodeID]
 
-    static let handle: SystemHandlers.Handler = { service, exchange, _ in
+    static let handle: APIRoute.Handler = { service, exchange, _ in
         let head = exchange.head
         let query = HistoryQuery(head.query)
         guard query.faults.isEmpty else { return exchange.respond(invalid: query.faults) }

@@ -4,7 +4,7 @@ import Services
 
 /// The routes of what applications report, and of the node's metrics.
 enum MetricsHandlers {
-    static let events: SystemHandlers.Handler = { service, exchange, body in
+    static let events: APIRoute.Handler = { service, exchange, body in
         let metrics = MetricsService.of(service.node)
         let events = exchange.readJSON(body) { fields in
             fields.required(
@@ -20,7 +20,7 @@ enum MetricsHandlers {
         }
     }
 
-    static let summary: SystemHandlers.Handler = { service, exchange, _ in
+    static let summary: APIRoute.Handler = { service, exchange, _ in
         let (node, home) = (service.node, service.loop)
         ClusterFigures.gather(node, parts: .users) { figures in
             home.executeHereOrThere {
@@ -42,7 +42,7 @@ enum MetricsHandlers {
 
     /// With `scope=cluster` the figures of services are those of all nodes. The process, loops, routes and links are
     /// this node's own.
-    static let page: SystemHandlers.Handler = { service, exchange, _ in
+    static let page: APIRoute.Handler = { service, exchange, _ in
         let head = exchange.head
         let isOfCluster = head.query.isEqual(to: "scope=cluster")
         guard head.query.isEmpty || isOfCluster else {

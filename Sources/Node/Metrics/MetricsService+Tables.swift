@@ -1,9 +1,12 @@
+import Cluster
 import Reactor
 import Services
 
 // Its rows of the tables of the node.
 extension MetricsService {
-    static let routes: [APIRoute] = [
+    static let routes: [APIRoute] = ownRoutes + PageFiles.routes
+
+    private static let ownRoutes: [APIRoute] = [
         APIRoute(Route(.post, "/v1/metrics/events", .reportMetricEvents, .anywhere(MetricsHandlers.events))) { _ in
             MetricEvents.bodyMax
         },

@@ -1,9 +1,30 @@
+import Cluster
 import Reactor
 import Services
 
 // The routes of what applications report, as `/openapi.json` describes them.
 
 extension Operation {
+    static let getPrometheusMetrics = Operation(
+        "getPrometheusMetrics", "Metrics for Prometheus",
+        detail: """
+            With scope=cluster, metrics of the cache, jobs, breakers and applications cover all nodes. Those of the \
+            process, its event loops, routes and links always describe this node.
+            """,
+        tag: .system, role: .read,
+        parameters: [.query("scope", .words(["cluster"]), "cluster: include all nodes.")],
+        answers: [
+            Answer(
+                200, "The text exposition format.", [Content(type: "text/plain; version=0.0.4", schema: .string)])
+        ])
+
+    static let getPage = Operation(
+        "getPage", "The dashboard",
+        detail: "Open to everybody: it contains no data, and asks for a token if it needs one.",
+        tag: .system, role: .open,
+        parameters: [.query("plain", .string, "A summary without JavaScript; the name alone is enough.", role: .read)],
+        answers: [Answer(200, "An HTML page.", [Content(type: "text/html", schema: .string)])])
+
     static let reportMetricEvents = Operation(
         "reportMetricEvents", "Report application events",
         detail: """

@@ -3,7 +3,7 @@ import Reactor
 
 /// `GET /v1/audit`: who changed what, the newest first, as all members together know it.
 enum AuditHandlers {
-    static let list: SystemHandlers.Handler = { service, exchange, _ in
+    static let list: APIRoute.Handler = { service, exchange, _ in
         let head = exchange.head
         var query = QueryFields(head.query)
         let limit = query.integer("limit", in: 1...1_000) ?? 100

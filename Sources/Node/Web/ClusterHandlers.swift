@@ -1,16 +1,17 @@
+import Services
 import Cluster
 import Reactor
 
 /// The routes about the cluster, as this node sees it.
 enum ClusterHandlers {
-    static let members: SystemHandlers.Handler = { service, exchange, _ in
+    static let members: APIRoute.Handler = { service, exchange, _ in
         var json = JSONWriter()
         ClusterDocument(LoopParts.of(service.loop).cluster.view).writeMembers(to: &json)
         answer(exchange, json.span)
     }
 
     /// The records are on the first loop.
-    static let partitions: SystemHandlers.Handler = { service, exchange, _ in
+    static let partitions: APIRoute.Handler = { service, exchange, _ in
         let (home, first) = (service.loop, service.node.group.loops[0])
         first.executeHereOrThere {
             let cluster = LoopParts.of(first).nodeCluster
@@ -25,14 +26,29 @@ enum ClusterHandlers {
         }
     }
 
-    static let events: SystemHandlers.Handler = { service, exchange, _ in
+    /// Asks all members on the first loop.
+    static let status: APIRoute.Handler = { service, exchange, _ in
+        let (home, first) = (service.loop, service.node.group.loops[0])
+        first.executeHereOrThere {
+            LoopParts.of(first).nodeCluster.gatherFigures { status in
+                home.executeHereOrThere {
+                    guard exchange.isAnswerable else { return }
+                    var json = JSONWriter()
+                    status.write(to: &json)
+                    answer(exchange, json.span)
+                }
+            }
+        }
+    }
+
+    static let events: APIRoute.Handler = { service, exchange, _ in
         let cluster = LoopParts.of(service.loop).cluster
         cluster.events.answer(
             exchange, isDraining: service.node.isDraining, snapshot: ClusterDocument(cluster.view).membersText)
     }
 
-    static let drain: SystemHandlers.Handler = { service, exchange, _ in drain(service, exchange, true) }
-    static let undrain: SystemHandlers.Handler = { service, exchange, _ in drain(service, exchange, false) }
+    static let drain: APIRoute.Handler = { service, exchange, _ in drain(service, exchange, true) }
+    static let undrain: APIRoute.Handler = { service, exchange, _ in drain(service, exchange, false) }
 
     private static func drain(_ service: APIService, _ exchange: HTTPExchange, _ isLeaving: Bool) {
         let (home, first) = (service.loop, service.node.group.loops[0])

@@ -1,3 +1,5 @@
+import Cluster
+import Services
 import Reactor
 
 // The system routes, as `/openapi.json` describes them.
@@ -18,19 +20,6 @@ extension Operation {
         answers: [
             Answer(200, "The node accepts requests.", [plainText]),
             Answer(503, "The node is starting or stopping.", [plainText]),
-        ])
-
-    static let getPrometheusMetrics = Operation(
-        "getPrometheusMetrics", "Metrics for Prometheus",
-        detail: """
-            With scope=cluster, metrics of the cache, jobs, breakers and applications cover all nodes. Those of the \
-            process, its event loops, routes and links always describe this node.
-            """,
-        tag: .system, role: .read,
-        parameters: [.query("scope", .words(["cluster"]), "cluster: include all nodes.")],
-        answers: [
-            Answer(
-                200, "The text exposition format.", [Content(type: "text/plain; version=0.0.4", schema: .string)])
         ])
 
     static let getOpenAPIDocument = Operation(
@@ -107,13 +96,6 @@ extension Operation {
                 headers: [Header("Vary", "Always Accept.", .words(["Accept"]))])
         ],
         problems: [.notFound])
-
-    static let getPage = Operation(
-        "getPage", "The dashboard",
-        detail: "Open to everybody: it contains no data, and asks for a token if it needs one.",
-        tag: .system, role: .open,
-        parameters: [.query("plain", .string, "A summary without JavaScript; the name alone is enough.", role: .read)],
-        answers: [Answer(200, "An HTML page.", [Content(type: "text/html", schema: .string)])])
 
     private static let plainText = Content(type: "text/plain", schema: .string)
 }

@@ -1,16 +1,15 @@
+import Cluster
 import Reactor
 import Services
 
 /// The routes about the node itself.
 enum SystemHandlers {
-    typealias Handler = @Sendable (APIService, HTTPExchange, Span<UInt8>) -> Void
-
     /// The loop turns, or this would not be answered.
-    static let livez: Handler = { _, exchange, _ in
+    static let livez: APIRoute.Handler = { _, exchange, _ in
         answer(exchange, .ok, text: "ok\n")
     }
 
-    static let readyz: Handler = { service, exchange, _ in
+    static let readyz: APIRoute.Handler = { service, exchange, _ in
         let head = exchange.head
         let readiness = NodeReadiness(service.node, LoopParts.of(service.loop).cluster.view)
         var text = readiness.word + "\n"
@@ -33,7 +32,7 @@ enum SystemHandlers {
         response.finish(body: text)
     }
 
-    static let openAPI: Handler = { service, exchange, _ in
+    static let openAPI: APIRoute.Handler = { service, exchange, _ in
         let response = exchange.respond(.ok)
         response.headers(
             "Content-Type: application/json\r\nCache-Control: no-cache\r\nX-Content-Type-Options: nosniff\r\n")
@@ -41,10 +40,11 @@ enum SystemHandlers {
     }
 
     /// Reads the settings anew on the first loop.
-    static let reload: Handler = { service, exchange, _ in
+    static let reload: APIRoute.Handler = { service, exchange, _ in
         let (home, first) = (service.loop, service.node.group.loops[0])
+        let system = SystemService.of(service.node)
         first.executeHereOrThere {
-            guard let keeper = LoopParts.of(first).settingsKeeper else {
+            guard let keeper = system.settingsKeeper else {
                 return home.executeHereOrThere {
                     guard exchange.isAnswerable else { return }
                     exchange.respond(.noSettingsFile, "This node was started without a settings file.")
@@ -76,7 +76,7 @@ enum SystemHandlers {
         response.finish(json: writer.span)
     }
 
-    static let errorPage: Handler = { _, exchange, _ in
+    static let errorPage: APIRoute.Handler = { _, exchange, _ in
         guard let match = exchange.match else { preconditionFailure("an error page without a route") }
         let head = exchange.head
         let code = head.path.extracting(match.parameters[0])
@@ -88,5 +88,18 @@ enum SystemHandlers {
         response.headers("Vary: Accept\r\nCache-Control: no-cache\r\nX-Content-Type-Options: nosniff\r\n")
         response.headers("Content-Security-Policy: default-src 'none'; style-src 'unsafe-inline'\r\n")
         response.finish(body: page.body.span)
+    }
+}
+
+extension Problem.Fault {
+    /// A pointer into the settings file, or no place where a variable or flag is at fault.
+    fileprivate init(_ fault: SettingFault) {
+        let text = fault.hint.isEmpty ? fault.message : "\(fault.message). \(fault.hint)"
+        switch fault.place {
+        case .file(_, let pointer, let line, let column):
+            self.init(pointer: pointer, detail: "line \(line), column \(column): \(text)")
+        case .variable(let name), .flag(let name):
+            self.init(pointer: "", detail: "\(name): \(text)")
+        }
     }
 }

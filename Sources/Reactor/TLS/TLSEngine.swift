@@ -41,8 +41,6 @@ package final class TLSEngine {
     static let recordsOfKeyMax = 1 << 23
     /// Bytes of plaintext in a full record (RFC 8446 §5.1).
     static let recordMax = 16 << 10
-    /// Bytes that a record may add to its plaintext.
-    static let recordOverheadMax = 64
 
     /// `serverName`: the name that a client wants the server's certificate to have. `secret`: which of its secrets a
     /// peer offers, 0 being the newest.

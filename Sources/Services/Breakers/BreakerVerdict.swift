@@ -45,7 +45,4 @@ package struct BreakerVerdict: Hashable, Sendable {
     package var reason = ""
 
     package init() {}
-
-    /// Longest `reason`, in bytes.
-    package static let reasonMax = 255
 }

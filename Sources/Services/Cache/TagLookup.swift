@@ -6,10 +6,3 @@ package protocol TagLookup: ~Copyable {
     /// The hybrid time (`Version.time`) below which entries with this tag are void; 0: it was never invalidated.
     borrowing func invalidBefore(_ tag: UInt64) -> UInt64
 }
-
-/// No tag was ever invalidated.
-package struct NoTagStamps: TagLookup {
-    package init() {}
-
-    package func invalidBefore(_ tag: UInt64) -> UInt64 { 0 }
-}

@@ -98,8 +98,6 @@ package struct ApplicationMetrics: Sendable {
             .sorted { $0.key < $1.key }
     }
 
-    package var seriesCount: Int { series.count }
-
     /// Those that `selection` shows together.
     func series(of selection: HistorySelection) -> [MetricSeries] {
         switch selection {

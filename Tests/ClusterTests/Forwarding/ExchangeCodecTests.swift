@@ -83,7 +83,10 @@ struct ExchangeCodecTests {
 
     @Test func whatHasGoneTooFarOrNowhereIsRefused() throws {
         for hops: UInt8 in [0, 3, 255] {
-            guard case .request(let request) = Self.request(1) else { return }
+            guard case .request(let request) = Self.request(1) else {
+                Issue.record("the sample is not a request")
+                return
+            }
             var head = request.head
             head.hops = hops
             let message = ExchangeMessage.request(

@@ -15,14 +15,16 @@ private struct GenesisNetwork {
     private var wires: [(from: NodeID, to: NodeID, question: JobPlaneQuestion)] = []
 
     init(_ ids: [String]) {
-        roster = LinkNetwork.roster(ids)
+        let members = ids.map { RosterNode(id: NodeID($0)!, host: "127.0.0.1", peer: 1, http: 2, resp: 3) }
+        roster = Roster(cluster: "test", generation: 1, nodes: members, replicas: 2)
         for id in roster.nodes.map(\.id) { start(id) }
     }
 
     mutating func start(_ id: NodeID, uid: UInt64 = 1) {
         let disk = uid == 1 ? nodes[id]?.disk ?? JobGenesis.Record() : JobGenesis.Record()
+        let own = PeerIdentity(id: id, uid: NodeUID(high: uid, low: 0), boot: BootID(rawValue: 1))
         let core = JobGenesis(
-            own: LinkNetwork.identity(id, uid: uid), partitions: 16, seed: PlacementSeed(rawValue: 1), roster: roster,
+            own: own, partitions: 16, seed: PlacementSeed(rawValue: 1), roster: roster,
             record: disk)
         nodes[id] = Node(core: core, disk: disk)
     }

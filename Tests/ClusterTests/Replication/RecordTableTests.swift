@@ -56,7 +56,10 @@ struct RecordTableTests {
         }
         #expect(one.hashes == other.hashes)
         #expect(one.difference(to: others) != [])
-        guard case .hashes(let now) = other.hashes else { return }
+        guard case .hashes(let now) = other.hashes else {
+            Issue.record("the table has no hashes")
+            return
+        }
         #expect(one.difference(to: now) == [])
     }
 

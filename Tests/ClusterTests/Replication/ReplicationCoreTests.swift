@@ -9,7 +9,9 @@ struct ReplicationCoreTests {
     }
     private static let roster = Roster(
         cluster: "test", generation: 1,
-        nodes: (1...3).map { RosterTests.node("n\($0)", peer: 7_400 + $0) }, replicas: 2)
+        nodes: (1...3).map {
+            RosterNode(id: NodeID("n\($0)")!, host: "127.0.0.1", peer: 7_400 + $0, http: 8_080, resp: 6_380)
+        }, replicas: 2)
 
     private static func moment(_ time: UInt64) -> Moment { Moment(monotonic: time, wall: 1_800_000_000_000 + time) }
 

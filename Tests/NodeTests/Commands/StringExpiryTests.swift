@@ -10,7 +10,7 @@ import Testing
     private func expiry(of key: String, after commands: [String]) -> Int64? {
         let loop = TestNode.forTranscripts.context.group.loops[0]
         return loop.wait {
-            let executor = LoopParts.of(loop).executor
+            let executor = LoopRedis.of(loop).executor
             let keys = executor.keyspace
             _ = keys.remove(key.utf8.span)
             for command in commands {

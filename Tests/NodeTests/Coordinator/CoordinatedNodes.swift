@@ -30,7 +30,8 @@ final class CoordinatedNodes: Sendable {
                 let coordinator = Coordinator(
                     loop: loop, node: node.context, replicas: replicas,
                     transport: LoopExchange(port, first: group.loops[0]))
-                LoopParts.of(loop).coordinate(by: coordinator)
+                LoopCache.of(loop).coordinator = coordinator
+                LoopRedis.of(loop).coordinate(by: coordinator)
             }
         }
     }
@@ -65,7 +66,7 @@ final class CoordinatedNodes: Sendable {
         board.state.withLock { $0.primaries[Int(partition.rawValue)] = primary }
         for node in nodes {
             let loop = node.context.group.loops[node.context.cache.loopIndex(of: partition)]
-            loop.wait { LoopParts.of(loop).executor.coordinator?.replicas.onRouteChange?(partition) }
+            loop.wait { LoopRedis.of(loop).executor.coordinator?.replicas.onRouteChange?(partition) }
         }
     }
 

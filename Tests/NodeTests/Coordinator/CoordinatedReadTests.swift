@@ -193,7 +193,7 @@ import Testing
         let client = try RESPLineClient(cluster.nodes[0])
         #expect(try client.ask("GET", key) == "$-1")
         for loop in cluster.nodes[0].context.group.loops {
-            let isEmpty = loop.wait { LoopParts.of(loop).executor.coordinator!.bundles.isEmpty }
+            let isEmpty = loop.wait { LoopRedis.of(loop).executor.coordinator!.bundles.isEmpty }
             #expect(isEmpty)
         }
     }

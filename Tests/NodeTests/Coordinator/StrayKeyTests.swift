@@ -37,7 +37,7 @@ import Testing
         let loop = Self.cluster.nodes[1].context.group.loops[Int(partition.rawValue) % 2]
         let ending = Monitor<Forwarder.Ending?>(nil)
         loop.wait { [partition] in
-            let coordinator = LoopParts.of(loop).executor.coordinator!
+            let coordinator = LoopRedis.of(loop).executor.coordinator!
             coordinator.submit(partition, isRead: false, time: 10_000, work(coordinator)) { end in
                 ending.withLock { $0 = end }
             }
@@ -69,7 +69,7 @@ import Testing
         let asker = Asker()
         loop.wait { [partition, stray] in
             let list = Self.words("GET", stray)
-            let isTaken = LoopParts.of(loop).executor.coordinator!.ask(
+            let isTaken = LoopRedis.of(loop).executor.coordinator!.ask(
                 Board.id(0)!, partition, list.arguments, .two, for: asker, tag: 0)
             #expect(isTaken)
         }

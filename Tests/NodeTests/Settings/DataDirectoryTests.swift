@@ -15,7 +15,7 @@ struct DataDirectoryTests {
     @Test func theFormerStartIsTheLastThatOthersCouldHearOf() throws {
         let fixture = try SettingsFixture()
         func start(joins: Bool) throws -> (boot: BootID, former: BootID?) {
-            let directory = try DataDirectory(of: settings(), at: fixture.path("data"))
+            let directory = try DataDirectory(of: settings(), ServiceList.settings, at: fixture.path("data"))
             if joins { try directory.noteJoining() }
             return (directory.identity.boot, directory.formerBoot)
         }
@@ -34,11 +34,11 @@ struct DataDirectoryTests {
     /// Each start is above the last one, and none is above this.
     @Test func aRecordWithoutANextStartIsRefused() throws {
         let fixture = try SettingsFixture()
-        let boot = try DataDirectory(of: settings(), at: fixture.path("data")).identity.boot.rawValue
+        let boot = try DataDirectory(of: settings(), ServiceList.settings, at: fixture.path("data")).identity.boot.rawValue
         let record = try String(contentsOfFile: fixture.path("data/node.json"), encoding: .utf8)
         #expect(record.contains("\(boot)"))
         try fixture.write(record.replacing("\(boot)", with: "\(UInt64.max)"), to: "data/node.json")
-        #expect(throws: DataDirectory.Fault.self) { try DataDirectory(of: settings(), at: fixture.path("data")) }
+        #expect(throws: DataDirectory.Fault.self) { try DataDirectory(of: settings(), ServiceList.settings, at: fixture.path("data")) }
     }
 
     /// The cluster's name was changed in the file.
@@ -46,9 +46,9 @@ struct DataDirectoryTests {
         let fixture = try SettingsFixture()
         let node = RosterNode(id: try #require(NodeID("n1")), host: "127.0.0.1", peer: 1, http: 2, resp: 3)
         let roster = Roster(cluster: "a", generation: 1, nodes: [node], replicas: 1)
-        try DataDirectory(of: settings(), at: fixture.path("data")).keep(roster)
-        #expect(try DataDirectory(of: settings(), at: fixture.path("data")).keptRoster() == roster)
-        #expect(try DataDirectory(of: settings(cluster: "b"), at: fixture.path("data")).keptRoster() == nil)
-        #expect(try DataDirectory(of: settings(), at: fixture.path("data")).keptRoster() == nil)
+        try DataDirectory(of: settings(), ServiceList.settings, at: fixture.path("data")).keep(roster)
+        #expect(try DataDirectory(of: settings(), ServiceList.settings, at: fixture.path("data")).keptRoster() == roster)
+        #expect(try DataDirectory(of: settings(cluster: "b"), ServiceList.settings, at: fixture.path("data")).keptRoster() == nil)
+        #expect(try DataDirectory(of: settings(), ServiceList.settings, at: fixture.path("data")).keptRoster() == nil)
     }
 }

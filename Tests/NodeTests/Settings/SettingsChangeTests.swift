@@ -10,7 +10,7 @@ import Testing
         from old: NodeSettings, _ contents: String = "a", to new: NodeSettings, _ newContents: String = "b",
         faults: [SettingFault] = [], clusterGeneration: Int = 0
     ) -> SettingsChange {
-        var reading = SettingsReading(settings: new)
+        var reading = SettingsReading(table: ServiceList.settings, settings: new)
         reading.contents = newContents
         reading.faults = faults
         return SettingsChange(
@@ -21,7 +21,7 @@ import Testing
     /// Settings whose every value differs from the default, as far as one value fits all kinds.
     private func changed(_ key: String) throws -> NodeSettings {
         let sample = try #require(SettingsPrecedenceTests.samples.first { $0.key == key })
-        let setting = SettingsTable[key]
+        let setting = ServiceList.settings[key]
         let context = SettingContext(folder: "/")
         for text in [sample.file, sample.variable, sample.flag] {
             var settings = NodeSettings()
@@ -42,7 +42,7 @@ import Testing
         let old = NodeSettings()
         let new = try changed(key)
         let change = change(from: old, to: new)
-        let setting = SettingsTable[key]
+        let setting = ServiceList.settings[key]
         switch setting.reload {
         case .live:
             // Timings of the membership follow one another.

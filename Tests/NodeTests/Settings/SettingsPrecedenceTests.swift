@@ -65,13 +65,13 @@ import Testing
     ]
 
     @Test func everyKeyIsTried() {
-        #expect(Set(Self.samples.map(\.key) + Self.special) == Set(SettingsTable.all.map(\.key)))
+        #expect(Set(Self.samples.map(\.key) + Self.special) == Set(ServiceList.settings.all.map(\.key)))
     }
 
     @Test(arguments: samples)
     func laterSourcesWin(sample: Sample) throws {
         let fixture = try SettingsFixture()
-        let setting = SettingsTable[sample.key]
+        let setting = ServiceList.settings[sample.key]
         let text = SettingsFixture.text(sample.key, sample.file)
         let variable = [(name: setting.variable, value: sample.variable)]
         let flag = [SettingsSources.Flag(name: "--set", key: sample.key, text: sample.flag)]
@@ -93,7 +93,7 @@ import Testing
     @Test func withoutAnySourceEveryKeyHasItsDefault() {
         let reading = SettingsFixture.reading()
         #expect(reading.faults == [] && reading.origins.isEmpty)
-        for setting in SettingsTable.all {
+        for setting in ServiceList.settings.all {
             #expect(setting.value(reading.settings) == setting.value(NodeSettings()), "\(setting.key)")
         }
     }
@@ -136,7 +136,7 @@ import Testing
             variables: [(name: "TRIBE_SLACK_WEBHOOK_URL", value: marker)])
         #expect(reading.faults == [] && reading.settings.alerts.webhookURLs == [marker])
         #expect(reading.settings.alerts.slackWebhookURL == marker)
-        for setting in SettingsTable.all {
+        for setting in ServiceList.settings.all {
             #expect(!setting.shownValue(reading.settings).text.contains("marker"), "\(setting.key)")
         }
         let wrong = try fixture.read(

@@ -59,7 +59,7 @@ struct TranscriptPlayer {
         self.transcript = transcript
         self.version = version
         self.loop = loop
-        executor = LoopParts.of(loop).executor
+        executor = LoopRedis.of(loop).executor
     }
 
     /// Those that the commands name, each once.

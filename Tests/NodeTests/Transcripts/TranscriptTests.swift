@@ -2,10 +2,8 @@ import Reactor
 import Testing
 
 @Suite struct TranscriptTests {
-    @Test(arguments: Transcript.all.filter(TranscriptPlayer.plays)) func commandsOnOneLoopAnswerAsWritten(
-        transcript: Transcript
-    ) {
-        guard !transcript.hasPauses else { return }
+    @Test(arguments: Transcript.all.filter { TranscriptPlayer.plays($0) && !$0.hasPauses })
+    func commandsOnOneLoopAnswerAsWritten(transcript: Transcript) {
         let (two, three) = (
             TranscriptPlayer.playOnShard(transcript, .two), TranscriptPlayer.playOnShard(transcript, .three)
         )

@@ -66,7 +66,10 @@ import Testing
         filter.setPattern(Array((String(repeating: "[ab]", count: 1_000) + "*").utf8).span)
         let work = WalkWork(partition: Self.partition, task: .show(filter, from: 0, entriesMax: 1))
         #expect(work.forwarded.bytes.count < 100)
-        guard case .show(let read, _, _) = try Self.read(work.forwarded.bytes).task else { return }
+        guard case .show(let read, _, _) = try Self.read(work.forwarded.bytes).task else {
+            Issue.record("the task was read as another kind")
+            return
+        }
         var (attempt, left) = (GlobPattern.Attempt(), 1_000)
         #expect(read.matches(Array("ab".utf8).span, &attempt, work: &left) == nil)
     }

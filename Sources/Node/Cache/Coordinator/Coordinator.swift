@@ -16,10 +16,13 @@ final class Coordinator: @unchecked Sendable {
 
     let loop: EventLoop
     let node: NodeContext
+    let cache: CacheDirectory
     let shard: CacheShard
     let replicas: any ReplicaService
     private let transport: any ExchangeTransport
     private let router: Forwarder.Router
+    /// Nil if the node has no Redis front. Set before the first request.
+    var commands: (any CommandForwarding)?
     var forwarder = Forwarder()
     private var jobs: [ForwardNumber: Job] = [:]
     /// Reads that go to other nodes with others.
@@ -82,7 +85,8 @@ final class Coordinator: @unchecked Sendable {
         self.node = node
         self.replicas = replicas
         self.transport = transport
-        shard = node.cache.shards[loop.index]
+        cache = node.cache
+        shard = cache.shards[loop.index]
         var random = SystemRandom()
         idHigh = random.next()
         requestCount = random.next() >> 17
@@ -95,11 +99,32 @@ final class Coordinator: @unchecked Sendable {
 
 // MARK: - For the fronts
 
+/// Where a read is done.
+enum ReadWay {
+    /// Here and now.
+    case here
+    case at(NodeID)
+    /// Not yet known, or behind others that wait.
+    case unknown
+}
+
 extension Coordinator {
     /// Whether a read of this partition may be done here and now: at the primary, or at a complete copy while that is
     /// suspect. `isLocal`: any copy will do.
     func mayRead(_ partition: PartitionID, isLocal: Bool = false) -> Bool {
         if case .here = wayOfRead(partition, isLocal: isLocal) { true } else { false }
+    }
+
+    /// `isLocal`: any copy will do.
+    func wayOfRead(_ partition: PartitionID, isLocal: Bool, hops: Int = 0) -> ReadWay {
+        commitDropsAtEndOfTurn()
+        if isLocal, replicas.holds(partition), !shard.isReserved(partition) { return .here }
+        guard isIdle(partition), !replicas.isOutside else { return .unknown }
+        switch replicas.route(partition, isRead: true, hops: hops) {
+        case .execute, .read: return shard.isReserved(partition) ? .unknown : .here
+        case .forward(let nodes): return nodes.first.map { .at($0) } ?? .unknown
+        case .wait, .full: return .unknown
+        }
     }
 
     /// No request for this partition waits for its turn.
@@ -168,8 +193,8 @@ extension Coordinator {
             case .request(let request): take(request, from: peer)
             case .answer(let answer):
                 perform(forwarder.answered(answer, by: peer, now: now, route: router))
-            case .reads(let reads): received(reads, from: peer)
-            case .readAnswers(let answers): received(answers, from: peer)
+            case .reads(let reads): commands?.received(reads, from: peer, on: self)
+            case .readAnswers(let answers): commands?.received(answers, from: peer, on: self)
             }
         }
     }
@@ -179,18 +204,20 @@ extension Coordinator {
         for job in jobs.values {
             if case .peer(peer, _) = job.origin { job.work.withdraw() }
         }
-        askAnotherWay(bundles.lost(peer))
+        resubmit(bundles.lost(peer))
         perform(forwarder.lost(peer, now: now, route: router))
     }
 
+    private func resubmit(_ reads: [ReadBundles.Returned]) { commands?.askAnotherWay(reads, on: self) }
+
     private func routeChanged(_ partition: PartitionID) {
-        askAnotherWay(bundles.routeChanged(partition) { replicas.route(partition, isRead: true, hops: 0) })
+        resubmit(bundles.routeChanged(partition) { replicas.route(partition, isRead: true, hops: 0) })
         perform(forwarder.routeChanged(partition, now: now, route: router))
     }
 
     /// Messages with these numbers did not leave this node.
     func unsent(_ numbers: [ForwardNumber], to peer: NodeID) {
-        for number in numbers { askAnotherWay(bundles.unsent(number)) }
+        for number in numbers { resubmit(bundles.unsent(number)) }
         perform(forwarder.unsent(numbers, to: peer, now: now, route: router))
     }
 
@@ -305,7 +332,7 @@ extension Coordinator {
             // Who gave up is told nothing.
             if case .answered(let result) = ending { answer(result, to: peer, number) }
         case .reader(let peer, let number, let index, let version):
-            answer(ending, to: peer, number, index: index, version)
+            commands?.answer(ending, to: peer, number, index: index, version, on: self)
         }
     }
 
@@ -315,7 +342,7 @@ extension Coordinator {
         let timer =
             timer
             ?? LoopTimer(loop: loop) { [unowned self] in
-                if !bundles.isEmpty { askAnotherWay(bundles.tick(now: now)) }
+                if !bundles.isEmpty { resubmit(bundles.tick(now: now)) }
                 perform(forwarder.tick(now: now, route: router))
                 resumeHeldReads()
                 guard forwarder.isEmpty, bundles.isEmpty else { return }
@@ -418,21 +445,5 @@ extension Coordinator {
         let margin = job.head.hops > 0 ? ForwardDeadline.margin : 2 * Forwarder.tickInterval
         let deadline = forwarder.deadline(of: number) ?? job.deadline
         return .copies(Int(acks), deadline: max(now + 1, deadline - min(deadline, margin)))
-    }
-}
-
-/// The outcome of a write as it is remembered for who asks again (`WriteMark`): short ones as they are, of a long one
-/// only that there was one.
-enum RememberedOutcome {
-    private static let whole: UInt8 = 0
-    private static let tooLong: UInt8 = 1
-
-    static func bytes(_ outcome: [UInt8]) -> [UInt8] {
-        outcome.count < WriteMark.outcomeBytesMax ? [whole] + outcome : [tooLong]
-    }
-
-    /// Nil: it was too long to be remembered.
-    static func outcome(_ bytes: [UInt8]) -> [UInt8]? {
-        bytes.first == whole ? Array(bytes.dropFirst()) : nil
     }
 }

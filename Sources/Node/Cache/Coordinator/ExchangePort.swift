@@ -1,3 +1,4 @@
+import Services
 import Cluster
 import Reactor
 import Synchronization
@@ -65,7 +66,7 @@ final class ExchangePort: @unchecked Sendable {
             }
         }
         for (loop, messages) in zip(group.loops, byLoop) where !messages.isEmpty {
-            loop.executeHereOrThere { LoopParts.of(loop).executor.coordinator?.received(messages, from: peer) }
+            loop.executeHereOrThere { LoopCache.of(loop).coordinator?.received(messages, from: peer) }
         }
     }
 
@@ -87,7 +88,7 @@ final class ExchangePort: @unchecked Sendable {
             sendAgainSoon()
         }
         for (loop, numbers) in zip(group.loops, byLoop) where !numbers.isEmpty {
-            loop.executeHereOrThere { LoopParts.of(loop).executor.coordinator?.unsent(numbers, to: peer) }
+            loop.executeHereOrThere { LoopCache.of(loop).coordinator?.unsent(numbers, to: peer) }
         }
     }
 
@@ -109,7 +110,7 @@ final class ExchangePort: @unchecked Sendable {
         late.lost(peer)
         tellCrowded()
         for loop in group.loops {
-            loop.executeHereOrThere { LoopParts.of(loop).executor.coordinator?.lost(peer) }
+            loop.executeHereOrThere { LoopCache.of(loop).coordinator?.lost(peer) }
         }
     }
 }

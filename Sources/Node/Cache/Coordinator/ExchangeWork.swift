@@ -120,27 +120,6 @@ enum LongPoll {
     }
 }
 
-extension KeyedAction {
-    var isChange: Bool {
-        switch self {
-        case .get, .giveUpRefresh: false
-        case .put, .delete, .touch, .increment: true
-        }
-    }
-}
-
-extension API {
-    /// What a request asks to be done with one key, which `exchange.match` then says where to find; nil: it does not.
-    func keyedAction(of exchange: HTTPExchange) -> KeyedAction? {
-        let head = exchange.head
-        guard case .found(let match) = router.match(head.method, head.path),
-            case .keyed(let action) = routes[match.route].route.handler
-        else { return nil }
-        exchange.match = match
-        return action
-    }
-}
-
 /// The head of a request as it goes to another node: of its fields those that the handlers of keys read. Who asks was
 /// looked at already, and no credentials leave the node.
 enum ForwardedHead {

@@ -9,6 +9,7 @@ extension CacheBatch {
         _ operations: [BatchOperation], _ exchange: HTTPExchange, _ service: APIService, _ allowance: BatchAllowance
     ) {
         let requestID = exchange.requestID.text
+        let shard = LoopCache.of(service.loop).shard
         let bound = service.boundToken(of: exchange)
         var (refused, dealt): ([Rendered], [PartitionID: [Numbered]]) = ([], [:])
         for (number, operation) in operations.enumerated() {
@@ -16,7 +17,7 @@ extension CacheBatch {
                 let result = BatchOperation.result(Problem(.forbidden, APIService.isBound(bound)), requestID)
                 refused.append(Rendered(number: number, json: result))
             } else {
-                let partition = service.shard.partition(of: operation.key.span)
+                let partition = shard.partition(of: operation.key.span)
                 dealt[partition, default: []].append(Numbered(number: number, operation: operation))
             }
         }
@@ -38,7 +39,7 @@ extension CacheBatch {
         let owner = node.group.loops[node.cache.loopIndex(of: partition)]
         let time = node.live.requestTime
         owner.executeHereOrThere {
-            guard let coordinator = LoopParts.of(owner).executor.coordinator else {
+            guard let coordinator = LoopCache.of(owner).coordinator else {
                 preconditionFailure("loop \(owner.index) has no replicas")
             }
             let work = BatchWork(share.map(\.operation), requestID: requestID)

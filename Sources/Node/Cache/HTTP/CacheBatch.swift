@@ -22,7 +22,7 @@ enum CacheBatch {
         guard let allowance = BatchAllowance(results: operations.count, account: node.cache.account) else {
             return exchange.respond(.overloaded, "Not enough memory for this many results right now.")
         }
-        guard service.coordinator == nil else { return runAtPrimaries(operations, exchange, service, allowance) }
+        guard LoopCache.of(home).coordinator == nil else { return runAtPrimaries(operations, exchange, service, allowance) }
         var dealt = [[Numbered]](repeating: [], count: node.cache.shards.count)
         for (number, operation) in operations.enumerated() {
             dealt[node.cache.loopIndex(of: operation.key.span)].append(Numbered(number: number, operation: operation))

@@ -50,8 +50,9 @@ extension APIService {
     /// Voids all entries with this tag on every node.
     fileprivate func invalidate(_ tag: [UInt8], _ exchange: HTTPExchange) {
         let (home, first, id) = (loop, node.group.loops[0], TagStamps.id(of: tag.span, seed: node.cache.seed))
+        let service = CacheService.of(node)
         first.executeHereOrThere {
-            let isTaken = LoopParts.of(first).nodeCluster.tags.invalidate(id) { pending in
+            let isTaken = service.tags.invalidate(id) { pending in
                 home.executeHereOrThere { exchange.respond(pending: pending) }
             }
             guard !isTaken else { return }

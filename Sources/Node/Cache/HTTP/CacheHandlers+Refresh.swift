@@ -1,3 +1,4 @@
+import Cluster
 import Reactor
 import Services
 
@@ -43,7 +44,7 @@ extension CacheHandlers {
     /// Another node has the key now: whoever has the client asks there, for as long as is left to wait.
     private static func askElsewhere(_ shard: isolated CacheShard, _ exchange: HTTPExchange) {
         if exchange.isCaptured { return exchange.respond(.misdirected).finish() }
-        guard let coordinator = LoopParts.of(shard.loop).executor.coordinator,
+        guard let coordinator = LoopCache.of(shard.loop).coordinator,
             let partition = exchange.withKey({ shard.partition(of: $0) })
         else { preconditionFailure("a key that has moved from a node that is alone") }
         let now = shard.loop.monotonicNow

@@ -19,7 +19,7 @@ final class HotKeyReport: @unchecked Sendable {
         (self.awaited, self.completion) = (awaited, completion)
     }
 
-    static let handle: SystemHandlers.Handler = { service, exchange, _ in
+    static let handle: APIRoute.Handler = { service, exchange, _ in
         let head = exchange.head
         var query = QueryFields(head.query)
         let prefix = query.bytes("prefix") ?? []

@@ -19,7 +19,7 @@ final class PrefixSurvey: @unchecked Sendable {
     private let walk: any EntryWalk
     private var groups: PrefixGroups
 
-    static let handle: SystemHandlers.Handler = { service, exchange, _ in
+    static let handle: APIRoute.Handler = { service, exchange, _ in
         let head = exchange.head
         var query = QueryFields(head.query)
         let prefix = query.bytes("prefix") ?? []

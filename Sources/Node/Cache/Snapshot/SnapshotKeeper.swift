@@ -77,7 +77,7 @@ final class SnapshotKeeper: @unchecked Sendable {
             seed: node.settings.placementSeed, boot: node.identity.boot, time: loop.now, isLast: isLast)
         let group = node.group
         run = SnapshotRun(path, header, of: node.cache, on: loop) { partition in
-            LoopParts.of(group.loops[Int(partition.rawValue) % group.loops.count]).replicas?.standing(of: partition)
+            LoopCache.of(group.loops[Int(partition.rawValue) % group.loops.count]).replicas?.standing(of: partition)
         } completion: { [self] outcome in
             run = nil
             note(outcome, header, nanoseconds: EventLoop.nanoseconds - began)

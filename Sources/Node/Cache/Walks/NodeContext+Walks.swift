@@ -5,11 +5,11 @@ import Services
 /// How a question about all keys is asked, by the coordinator of the loop that asks: `home`, on which all is called.
 extension NodeContext {
     /// Whether the partitions have copies on other nodes, or may come to have.
-    func isReplicated(home: EventLoop) -> Bool { LoopParts.of(home).executor.coordinator != nil }
+    func isReplicated(home: EventLoop) -> Bool { LoopCache.of(home).coordinator != nil }
 
     /// Whether other nodes hold a part of the keys.
     func hasOthers(home: EventLoop) -> Bool {
-        LoopParts.of(home).executor.coordinator.map { !$0.replicas.isAlone } ?? false
+        LoopCache.of(home).coordinator.map { !$0.replicas.isAlone } ?? false
     }
 
     /// Whether every linked node knows about databases other than 0. Older ones would misplace their keys.

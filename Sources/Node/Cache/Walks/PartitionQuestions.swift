@@ -36,7 +36,7 @@ enum PartitionQuestions {
         _ work: WalkWork, on loop: EventLoop, _ isReserved: Bool, time: UInt64,
         completion: @escaping @Sendable (Result<WalkAnswer, WalkFault>) -> Void
     ) {
-        guard let coordinator = LoopParts.of(loop).executor.coordinator else {
+        guard let coordinator = LoopCache.of(loop).coordinator else {
             preconditionFailure("loop \(loop.index) has no replicas")
         }
         let (shard, partition) = (coordinator.shard, work.partition)

@@ -1,6 +1,7 @@
+import Services
 import ArgumentParser
 import Reactor
-import Services
+import Cluster
 
 /// `tribe status`: how the nodes of a cluster are.
 struct StatusCommand: ParsableCommand {

@@ -2,7 +2,7 @@ import Cluster
 import Reactor
 import Services
 
-/// How every node of the cluster is, and what is wrong: `/v1/cluster/status`. A pure core but for `handle`.
+/// How every node of the cluster is, and what is wrong: `/v1/cluster/status`. A pure core.
 struct ClusterStatus {
     let view: ClusterView
     /// Of those that answered.
@@ -65,23 +65,6 @@ struct ClusterStatus {
             }
             json.key("figures")
             if let figures = figures[member.id] { json.object(figures.write) } else { json.null() }
-        }
-    }
-}
-
-extension ClusterStatus {
-    /// Asks all members on the first loop.
-    static let handle: SystemHandlers.Handler = { service, exchange, _ in
-        let (home, first) = (service.loop, service.node.group.loops[0])
-        first.executeHereOrThere {
-            LoopParts.of(first).nodeCluster.gatherFigures { status in
-                home.executeHereOrThere {
-                    guard exchange.isAnswerable else { return }
-                    var json = JSONWriter()
-                    status.write(to: &json)
-                    ClusterHandlers.answer(exchange, json.span)
-                }
-            }
         }
     }
 }

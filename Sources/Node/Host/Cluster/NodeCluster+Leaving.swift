@@ -6,8 +6,8 @@ import Services
 /// Partitions on their way to and from this node.
 extension NodeCluster {
     /// Begins to tell how it stands with the partitions. Once every loop has its replicas.
-    func watchPartitions() {
-        guard let replication else { return }
+    func watch(_ replication: any ReplicatedPartitions) {
+        self.replication = replication
         watch = PartitionWatch(node, replication) { [unowned self] in take($0) }
     }
 

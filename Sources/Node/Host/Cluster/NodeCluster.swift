@@ -1,3 +1,4 @@
+import Services
 import Cluster
 import Logging
 import Reactor
@@ -18,24 +19,11 @@ final class NodeCluster: @unchecked Sendable {
     private var shell: ClusterShell?
     private var links: PeerLinks?
     /// Nil: this node is alone.
-    var replication: NodeReplication?
+    var replication: (any ReplicatedPartitions)?
     /// The same.
     var watch: PartitionWatch?
     /// The roster no longer has this node.
     var isRemoved = false
-    /// How tags are invalidated on all nodes.
-    private(set) lazy var tags = TagInvalidator(node) { [unowned self] in
-        view.snapshot.members.filter { $0.id != view.snapshot.own.id && $0.state != .left }.map(\.id)
-    } ask: { [unowned self] id, payload, time, completion in
-        guard let shell else { return completion(nil) }
-        shell.ask(id, payload, time: time, completion: completion)
-    }
-    /// Messages from and to subscribers on other nodes.
-    private(set) lazy var relay = PubSubRelay(node) { [unowned self] in
-        view.snapshot.links.keys.sorted()
-    } send: { [unowned self] in
-        send($0)
-    }
     private var conditionsKnown: [ClusterCondition: String] = [:]
     /// Conditions that have changed since the last snapshot was published, in order; nil: one that has ended.
     private var conditionsChanged: [(condition: ClusterCondition, text: String?)] = []
@@ -173,15 +161,16 @@ final class NodeCluster: @unchecked Sendable {
     /// Asks every member how it is; `completion` is called on this loop with what has come in time.
     func gatherFigures(completion: @escaping @Sendable (ClusterStatus) -> Void) {
         let members = view.snapshot.members
-        let answers = Answers(from: members.count) { [self] figures in
+        let answers = Collected<(NodeID, NodeFigures)>(from: members.count) { [self] answers in
+            let figures = Dictionary(uniqueKeysWithValues: answers)
             completion(
                 ClusterStatus(view: view, figures: figures, serviceIssues: node.services.all.flatMap { $0.issues }))
         }
         for member in members {
             if member.id == view.snapshot.own.id {
-                gatherOwnFigures { answers.add(member.id, $0) }
+                gatherOwnFigures { answers.add([(member.id, $0)]) }
             } else {
-                askFigures(of: member) { answers.add(member.id, $0) }
+                askFigures(of: member) { answers.add($0.map { [(member.id, $0)] } ?? []) }
             }
         }
     }
@@ -202,8 +191,13 @@ final class NodeCluster: @unchecked Sendable {
         _ id: NodeID, _ question: PeerQuestion, _ body: [UInt8] = [], time: UInt64 = answerTime,
         completion: @escaping ([UInt8]?) -> Void
     ) {
+        ask(id, payload: question.payload + body, time: time, completion: completion)
+    }
+
+    /// The same, for a payload that begins with the question's byte.
+    func ask(_ id: NodeID, payload: [UInt8], time: UInt64, completion: @escaping ([UInt8]?) -> Void) {
         guard let shell else { return completion(nil) }
-        shell.ask(id, question.payload + body, time: time, completion: completion)
+        shell.ask(id, payload, time: time, completion: completion)
     }
 
     /// Answers what another node asks; an empty answer says that this one does not know the question.
@@ -214,24 +208,11 @@ final class NodeCluster: @unchecked Sendable {
         }
         switch question {
         case .figures: gatherOwnFigures { completion($0.bytes) }
-        case .clock:
-            let box = LoopBox(completion)
-            node.readClocks(on: loop) { box.value(ClockAnswer.encode($0)) }
-        case .invalidate: invalidate(payload, completion: completion)
         case .drain: completion([drain(true).rawValue])
         case .undrain: completion([drain(false).rawValue])
         case .registry: completion(registry.answer(Array(payload.dropFirst())))
-        case .breakers, .metrics, .jobs, .workers, .scripts, .hotKeys, nil: completion([])
+        case .clock, .invalidate, .breakers, .metrics, .jobs, .workers, .scripts, .hotKeys, nil: completion([])
         }
-    }
-
-    /// An empty answer: the time is too far ahead to be taken (Cache rule 15).
-    private func invalidate(_ payload: [UInt8], completion: @escaping ([UInt8]) -> Void) {
-        guard let question = try? TagQuestion(decoding: payload.span),
-            question.time >> 16 <= loop.now + HybridClock.aheadMax
-        else { return completion([]) }
-        let box = LoopBox(completion)
-        node.invalidate(question, on: loop) { box.value([TagQuestion.done]) }
     }
 
     private func gatherOwnFigures(completion: @escaping (NodeFigures) -> Void) {
@@ -304,21 +285,14 @@ extension NodeCluster: ClusterObserver {
     }
 
     func received(_ type: FrameType, _ payload: [UInt8], from peer: PeerIdentity) {
-        guard type != .publish else { return relay.received(payload, from: peer) }
-        if let service = node.services.service(taking: type) { return service.received(type, payload, from: peer) }
-        replication?.received(type, payload, from: peer)
+        node.services.service(taking: type)?.received(type, payload, from: peer)
     }
 
     func unsent(_ type: FrameType, _ payload: [UInt8], to peer: NodeID) {
-        guard let service = node.services.service(taking: type) else {
-            replication?.unsent(payload, to: peer)
-            return
-        }
-        service.unsent(type, payload, to: peer)
+        node.services.service(taking: type)?.unsent(type, payload, to: peer)
     }
 
     func lost(_ peer: NodeID) {
-        replication?.lost(peer)
         for service in node.services.all { service.lost(peer) }
     }
 
@@ -329,26 +303,6 @@ extension NodeCluster: ClusterObserver {
         ]
         if repeats > 0 { metadata["repeats"] = "\(repeats)" }
         logger.warning(rejection.isByPeer ? "refused by a peer" : "peer refused", metadata: metadata)
-    }
-}
-
-/// Waits until all have answered. Used on one loop.
-private final class Answers: @unchecked Sendable {
-    // Only the loop that gathers touches it.
-
-    private var figures: [NodeID: NodeFigures] = [:]
-    private var open: Int
-    private let completion: ([NodeID: NodeFigures]) -> Void
-
-    init(from count: Int, completion: @escaping ([NodeID: NodeFigures]) -> Void) {
-        open = count
-        self.completion = completion
-    }
-
-    func add(_ id: NodeID, _ answer: NodeFigures?) {
-        figures[id] = answer
-        open -= 1
-        if open == 0 { completion(figures) }
     }
 }
 

@@ -90,9 +90,9 @@ extension NodeFigures {
             figures.isReady = readiness.isReady
             figures.reasons = readiness.reasons
             figures.uptimeSeconds = Int(node.uptimeSeconds)
-            figures.keys = readings.reduce(0) { $0 + $1.cache.entries }
-            figures.memoryUsed = node.cache.account.used
-            figures.memoryBudget = node.cache.account.budget
+            figures.keys = readings.reduce(0) { $0 + $1.keys }
+            figures.memoryUsed = readings.reduce(0) { $0 + $1.memoryUsed }
+            figures.memoryBudget = readings.reduce(0) { $0 + $1.memoryBudget }
             figures.lagMax = readings.reduce(0) { max($0, Int($1.loop.latenessMax)) }
             figures.connections = readings.reduce(0) { $0 + $1.connections + $1.clients }
             figures.generation = roster.generation

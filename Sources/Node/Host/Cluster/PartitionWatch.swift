@@ -17,7 +17,7 @@ final class PartitionWatch: @unchecked Sendable {
 
     private let group: LoopGroup
     private let services: NodeServices
-    private let replication: NodeReplication
+    private let replication: any ReplicatedPartitions
     private let tell: (News) -> Void
     private(set) var summary = PartitionSummary(isFilled: false)
     /// It has left the cluster, so its services no longer see who has their data.
@@ -42,7 +42,7 @@ final class PartitionWatch: @unchecked Sendable {
     private static let restMin: UInt64 = 20
 
     /// `tell` is called on the first loop, never within a call.
-    init(_ node: NodeContext, _ replication: NodeReplication, tell: @escaping (News) -> Void) {
+    init(_ node: NodeContext, _ replication: any ReplicatedPartitions, tell: @escaping (News) -> Void) {
         (group, services) = (node.group, node.services)
         self.replication = replication
         self.tell = tell
@@ -99,8 +99,8 @@ final class PartitionWatch: @unchecked Sendable {
             take(holdings.compactMap { $0 }.reduce(ReplicaHoldings(), +), of: round)
         }
         for loop in group.loops {
-            loop.execute {
-                let holdings = LoopParts.of(loop).replicas?.holdings
+            loop.execute { [replication] in
+                let holdings = replication.holdings(of: loop)
                 first.execute { counted.add([holdings]) }
             }
         }

@@ -1,3 +1,4 @@
+import Services
 import Cluster
 import Reactor
 
@@ -9,6 +10,8 @@ final class DataDirectory: Sendable {
     /// The start before this one that others could hear of (`noteJoining`); nil: there was none.
     let formerBoot: BootID?
     private let settings: NodeSettings
+    /// The settings that may not change after the first start.
+    private let fixed: [Setting]
     private let folder: String
     private let lock: FileLock
 
@@ -25,10 +28,11 @@ final class DataDirectory: Sendable {
     private static let recordBytesMax = 64 << 10
 
     /// Makes the folder (mode 0700) and the record, if this is the first start; else reads it.
-    init(of settings: NodeSettings, at path: String) throws(Fault) {
+    init(of settings: NodeSettings, _ table: SettingsTable, at path: String) throws(Fault) {
         let file = "\(path)/node.json"
         folder = path
         self.settings = settings
+        fixed = table.all.filter { $0.reload == .fixed }
         let held: FileLock?
         do throws(HostFile.Fault) {
             try HostFile.makeFolder(path)
@@ -42,18 +46,18 @@ final class DataDirectory: Sendable {
             identity = .random(id: settings.nodeID)
             formerBoot = nil
             do throws(HostFile.Fault) {
-                try HostFile.replace(file, with: Self.record(identity, joined: nil, settings))
+                try HostFile.replace(file, with: Self.record(identity, joined: nil, settings, fixed))
             } catch {
                 throw .unusable(error)
             }
             return
         }
-        let (former, joined) = try Self.read(file, settings)
+        let (former, joined) = try Self.read(file, settings, fixed)
         formerBoot = joined
         identity = NodeIdentity(id: former.id, uid: former.uid, boot: NodeIdentity.nextBoot(after: former.boot))
         // Before anybody hears of it: a later start must be above it.
         do throws(HostFile.Fault) {
-            try HostFile.replace(file, with: Self.record(identity, joined: joined, settings))
+            try HostFile.replace(file, with: Self.record(identity, joined: joined, settings, fixed))
         } catch {
             throw .unusable(error)
         }
@@ -64,7 +68,7 @@ final class DataDirectory: Sendable {
     func noteJoining() throws(Fault) {
         do throws(HostFile.Fault) {
             try HostFile.replace(
-                "\(folder)/node.json", with: Self.record(identity, joined: identity.boot, settings))
+                "\(folder)/node.json", with: Self.record(identity, joined: identity.boot, settings, fixed))
         } catch {
             throw .unusable(error)
         }
@@ -103,9 +107,7 @@ final class DataDirectory: Sendable {
 
     // MARK: The record
 
-    private static var fixed: [Setting] { SettingsTable.all.filter { $0.reload == .fixed } }
-
-    private static func record(_ identity: NodeIdentity, joined: BootID?, _ settings: NodeSettings) -> [UInt8] {
+    private static func record(_ identity: NodeIdentity, joined: BootID?, _ settings: NodeSettings, _ fixed: [Setting]) -> [UInt8] {
         var writer = JSONWriter()
         writer.object { writer in
             writer.member("format", 1)
@@ -126,7 +128,7 @@ final class DataDirectory: Sendable {
     }
 
     private static func read(
-        _ file: String, _ settings: NodeSettings
+        _ file: String, _ settings: NodeSettings, _ fixed: [Setting]
     ) throws(Fault) -> (identity: NodeIdentity, joined: BootID?) {
         let document: JSONDocument
         do {

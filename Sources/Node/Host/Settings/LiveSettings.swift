@@ -102,7 +102,7 @@ extension LiveSettings {
     }
 
     /// What a full cache does.
-    var eviction: CacheTable.Policy {
+    var eviction: Eviction {
         get { refuses.load(ordering: .relaxed) ? .refuse : .evict }
         set { refuses.store(newValue == .refuse, ordering: .relaxed) }
     }

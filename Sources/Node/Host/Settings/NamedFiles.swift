@@ -1,3 +1,5 @@
+import Cluster
+import Services
 import Logging
 import Reactor
 
@@ -23,7 +25,7 @@ struct NamedFiles: Sendable {
     init(of reading: SettingsReading, _ sources: SettingsSources) throws(SettingFaults) {
         var faults: [SettingFault] = []
         func note(_ key: String, _ message: String, hint: String) {
-            faults.append(SettingFault(reading.place(of: SettingsTable[key], sources), message, hint: hint))
+            faults.append(SettingFault(reading.place(of: reading.table[key], sources), message, hint: hint))
         }
         var tokens: [TokenEntry]?
         if let path = reading.settings.tokensFile {

@@ -47,7 +47,7 @@ struct NodeSettings: Sendable {
 
     /// Everything counted, of all loops.
     var memory = max(HostProcess.memoryLimit / 4, Self.memoryMin)
-    var eviction = CacheTable.Policy.evict
+    var eviction = Eviction.evict
     /// Of the largest value.
     var valueMax = 64 << 20
     /// Between two snapshots on disk; nil: there are none.
@@ -100,6 +100,12 @@ extension NodeSettings {
 extension Roster {
     /// Hosts that are names.
     var hostNames: [String] { nodes.map(\.host).filter { !SocketAddress.isNumeric(host: $0) } }
+}
+
+/// `cache.eviction`: what happens to a write when the cache is full.
+enum Eviction: CaseIterable, Sendable {
+    case evict
+    case refuse
 }
 
 /// `tls`: the certificate of HTTP and of the Redis protocol. Paths.

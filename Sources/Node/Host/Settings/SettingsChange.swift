@@ -27,7 +27,7 @@ struct SettingsChange: Sendable {
         self.contents = contents
         faults = reading.faults
         guard faults.isEmpty else { return }
-        let changed = SettingsTable.all.filter { $0.value(current) != $0.value(reading.settings) }
+        let changed = reading.table.all.filter { $0.value(current) != $0.value(reading.settings) }
         check(changed, reading, current, sources, clusterGeneration)
         guard faults.isEmpty else { return }
         self.contents = reading.contents
@@ -43,7 +43,7 @@ struct SettingsChange: Sendable {
             }
         }
         let own = (settings.http, settings.resp)
-        if own != (reading.settings.http, reading.settings.resp) { waiting.append(SettingsTable["nodes"]) }
+        if own != (reading.settings.http, reading.settings.resp) { waiting.append(reading.table["nodes"]) }
     }
 
     /// Whether this change of a setting that can be changed at any time is one that cannot.
@@ -66,7 +66,7 @@ struct SettingsChange: Sendable {
         let message = "generation \(reading.settings.generation) is not above all that the cluster has seen"
         faults.append(
             SettingFault(
-                reading.place(of: SettingsTable["generation"], sources), message,
+                reading.place(of: reading.table["generation"], sources), message,
                 hint: "Write \"generation\": \(generation)"))
     }
 
@@ -85,7 +85,7 @@ struct SettingsChange: Sendable {
         checkOpenness(reading, current, sources)
         let (old, new) = (current.generation, reading.settings.generation)
         guard sources.file != nil, new <= old else { return }
-        let place = reading.place(of: SettingsTable["generation"], sources)
+        let place = reading.place(of: reading.table["generation"], sources)
         if reading.contents != contents {
             let latest = max(old, clusterGeneration)
             let message = "the settings have changed and generation \(new) has not risen: \(latest) is in force"
@@ -107,7 +107,7 @@ struct SettingsChange: Sendable {
         where current[keyPath: file] != nil && reading.settings[keyPath: file] == nil {
             faults.append(
                 SettingFault(
-                    reading.place(of: SettingsTable[key], sources),
+                    reading.place(of: reading.table[key], sources),
                     "\(key) is required until the node is started again: it listens on \(open), which is not loopback",
                     hint: "Keep \(key), restart the node, then remove it"))
         }

@@ -128,12 +128,8 @@ extension SettingsKeeper {
         let isNew = keys.contains("limits.connections")
         let limits = NodeRuntime.fit(settings.limits, node.descriptors, logger: isNew ? logger : nil)
         if isNew { node.live.clientsMax = limits.connections }
-        if keys.contains("cache.memory") { node.cache.account.budget = settings.memory }
-        if keys.contains("cache.valueMax") { node.cache.account.valueMax = settings.valueMax }
-        if keys.contains("cache.eviction") { node.adopt(settings.eviction) }
         if keys.contains(where: { $0.hasPrefix("membership") }) { cluster.adopt(settings.membership) }
         node.live.adopt(settings)
-        node.pubsub.backlog.bytesMax = settings.pushBacklogMax
         server.adopt(limits)
         let adopted = settings
         for service in node.services.all { service.adopt(adopted) }
@@ -156,7 +152,7 @@ extension SettingsKeeper {
     // MARK: Watching
 
     private func watch() {
-        let named = SettingsTable.all.filter(\.isFile).compactMap { setting -> String? in
+        let named = reader.table.all.filter(\.isFile).compactMap { setting -> String? in
             guard case .text(let path) = setting.value(settings) else { return nil }
             return path
         }
@@ -203,13 +199,5 @@ extension Logger {
         for setting in settings where setting.isIdle {
             warning("setting is not in force yet", metadata: ["key": "\(setting.key)"])
         }
-    }
-}
-
-extension NodeContext {
-    /// What a full cache does from now on, on every loop as soon as it hears of it.
-    func adopt(_ policy: CacheTable.Policy) {
-        live.eviction = policy
-        cache.adopt(policy)
     }
 }

@@ -1,3 +1,4 @@
+import Services
 import Cluster
 import Reactor
 
@@ -44,6 +45,7 @@ enum SettingOrigin: Equatable, Sendable {
 
 /// What was read: the settings, from where each comes, and everything that is wrong.
 struct SettingsReading: Sendable {
+    let table: SettingsTable
     var settings: NodeSettings
     /// By key; what is not here has its default.
     var origins: [String: SettingOrigin] = [:]
@@ -58,6 +60,7 @@ struct SettingsReading: Sendable {
 
 /// Reads and checks settings. Opens the settings file, and looks at the modes of the files that it names; nothing else.
 struct SettingsReader: Sendable {
+    let table: SettingsTable
     let sources: SettingsSources
 
     /// More is not read.
@@ -79,16 +82,16 @@ struct SettingsReader: Sendable {
         } catch let fault as JSONFault {
             let place = SettingFault.Place.file(file, pointer: fault.pointer, line: fault.line, column: fault.column)
             return SettingsReading(
-                settings: settings, faults: [SettingFault(place, fault.message, hint: fault.syntaxHint)])
+                table: table, settings: settings, faults: [SettingFault(place, fault.message, hint: fault.syntaxHint)])
         } catch {
             let place = SettingFault.Place.file(file, pointer: "", line: 1, column: 1)
             let hint = "Name a settings file that this user may read, of at most \(ByteSize.render(Self.fileBytesMax))"
-            return SettingsReading(settings: settings, faults: [SettingFault(place, "\(error)", hint: hint)])
+            return SettingsReading(table: table, settings: settings, faults: [SettingFault(place, "\(error)", hint: hint)])
         }
     }
 
     private func read(without settings: NodeSettings) -> SettingsReading {
-        var reading = SettingsReading(settings: settings)
+        var reading = SettingsReading(table: table, settings: settings)
         reading.settings.http = sources.http ?? settings.http
         reading.settings.resp = sources.resp ?? settings.resp
         apply(to: &reading)
@@ -104,10 +107,10 @@ struct SettingsReader: Sendable {
         var settings = settings
         settings.dataDir = "\(folder)/data/\(sources.nodeID ?? "{id}")"
         var reader = SettingsFileReading(
-            into: settings, context: SettingContext(folder: folder, nodeID: sources.nodeID), faults: faults)
+            table, into: settings, context: SettingContext(folder: folder, nodeID: sources.nodeID), faults: faults)
         reader.read(root)
         var reading = SettingsReading(
-            settings: reader.settings,
+            table: table, settings: reader.settings,
             origins: reader.places.mapValues { .file(line: $0.line, column: $0.column) },
             contents: root.canonicalText(leavingOut: "generation"))
         apply(to: &reading)
@@ -116,7 +119,7 @@ struct SettingsReader: Sendable {
         reading.settings = rules.settings
         let inFile = faults.report(in: root).map { fault in
             let place = SettingFault.Place.file(file, pointer: fault.pointer, line: fault.line, column: fault.column)
-            return SettingFault(place, fault.message, hint: fault.hint ?? Self.hint(for: fault.pointer))
+            return SettingFault(place, fault.message, hint: fault.hint ?? hint(for: fault.pointer))
         }
         reading.faults = inFile + rules.found
         reading.faultsOmitted = faults.omitted
@@ -124,12 +127,12 @@ struct SettingsReader: Sendable {
     }
 
     /// What the setting at a pointer, or around it, must be.
-    private static func hint(for pointer: String) -> String {
+    private func hint(for pointer: String) -> String {
         let parts = pointer.split(separator: "/").map(String.init)
         if parts.count >= 3, parts[0] == "nodes" {
             return RosterNode.hints[parts[2]] ?? "A node has id, host, peer, http, resp, zone and weight"
         }
-        let inner = SettingsTable.all.filter { pointer == $0.pointer || pointer.hasPrefix($0.pointer + "/") }
+        let inner = table.all.filter { pointer == $0.pointer || pointer.hasPrefix($0.pointer + "/") }
         return inner.max { $0.key.utf8.count < $1.key.utf8.count }?.hint ?? ""
     }
 
@@ -148,8 +151,8 @@ struct SettingsReader: Sendable {
         _ variable: (name: String, value: String), _ context: SettingContext, to reading: inout SettingsReading
     ) {
         let place = SettingFault.Place.variable(variable.name)
-        guard let setting = SettingsTable.all.first(where: { $0.variable == variable.name }) else {
-            reading.faults += Self.fault(ofUnknown: variable.name).map { [$0] } ?? []
+        guard let setting = table.all.first(where: { $0.variable == variable.name }) else {
+            reading.faults += fault(ofUnknown: variable.name).map { [$0] } ?? []
             return
         }
         guard setting.sources != .file else {
@@ -165,10 +168,10 @@ struct SettingsReader: Sendable {
 
     /// A variable that no setting has is a fault if it was meant for one. Others are not ours: a cluster manager may
     /// make a `TRIBE_PORT` of the name of a service.
-    private static func fault(ofUnknown name: String) -> SettingFault? {
-        guard !foreignVariables.contains(name) else { return nil }
-        let names = SettingsTable.all.filter { $0.sources != .file }.map(\.variable)
-        let families = Set(SettingsTable.all.filter { $0.key.contains(".") }.map { family(of: $0.variable) })
+    private func fault(ofUnknown name: String) -> SettingFault? {
+        guard !Self.foreignVariables.contains(name) else { return nil }
+        let names = table.all.filter { $0.sources != .file }.map(\.variable)
+        let families = Set(table.all.filter { $0.key.contains(".") }.map { family(of: $0.variable) })
         let prefix = "TRIBE_"
         let near = EditDistance.nearest(
             to: String(name.dropFirst(prefix.count)), among: names.map { String($0.dropFirst(prefix.count)) })
@@ -179,15 +182,15 @@ struct SettingsReader: Sendable {
     }
 
     /// `TRIBE_CACHE_` of `TRIBE_CACHE_MEMORY`.
-    private static func family(of variable: String) -> String {
+    private func family(of variable: String) -> String {
         let end = variable.dropFirst("TRIBE_".count).firstIndex(of: "_")
         return end.map { String(variable[...$0]) } ?? variable
     }
 
     private func apply(_ flag: SettingsSources.Flag, _ context: SettingContext, to reading: inout SettingsReading) {
         let place = SettingFault.Place.flag(flag.name)
-        guard let setting = SettingsTable.named(flag.key) else {
-            let near = EditDistance.nearest(to: flag.key, among: SettingsTable.all.map(\.key))
+        guard let setting = table.named(flag.key) else {
+            let near = EditDistance.nearest(to: flag.key, among: table.all.map(\.key))
             let hint = near.map { "Did you mean \($0)?" } ?? "docs/settings.md lists them"
             return reading.faults.append(SettingFault(place, "no setting is called \"\(flag.key)\"", hint: hint))
         }

@@ -1,3 +1,4 @@
+import Services
 import Cluster
 import Reactor
 
@@ -7,6 +8,7 @@ struct SettingsRules {
     private(set) var settings: NodeSettings
     /// Faults of variables and flags, those of before among them. Those of the file are in `faults`.
     private(set) var found: [SettingFault]
+    private let table: SettingsTable
     private let origins: [String: SettingOrigin]
     private let sources: SettingsSources
     private let faults: JSONFaults?
@@ -14,6 +16,7 @@ struct SettingsRules {
     init(_ reading: SettingsReading, _ sources: SettingsSources, faults: JSONFaults?) {
         settings = reading.settings
         found = reading.faults
+        table = reading.table
         origins = reading.origins
         self.sources = sources
         self.faults = faults
@@ -36,7 +39,7 @@ struct SettingsRules {
     private mutating func add(
         _ key: String, _ root: JSONValue?, _ message: String, hint: String, code: JSONFault.Code = .invalidValue
     ) {
-        let setting = SettingsTable[key]
+        let setting = table[key]
         switch origins[key] ?? .fallback {
         case .variable: found.append(SettingFault(.variable(setting.variable), message, hint: hint))
         case .flag(let name): found.append(SettingFault(.flag(name), message, hint: hint))
@@ -63,7 +66,7 @@ struct SettingsRules {
 
     private mutating func checkRequired(_ root: JSONValue) {
         guard root.kind == .object else { return }
-        for setting in SettingsTable.all where setting.isRequired && origins[setting.key] == nil {
+        for setting in table.all where setting.isRequired && origins[setting.key] == nil {
             add(setting.key, root, "the key \"\(setting.key)\" is missing", hint: setting.hint, code: .missingMember)
         }
     }
@@ -169,7 +172,7 @@ struct SettingsRules {
     // MARK: Files
 
     private mutating func checkFiles(_ root: JSONValue?) {
-        for setting in SettingsTable.all where setting.isFile {
+        for setting in table.all where setting.isFile {
             guard case .text(let path) = setting.value(settings), !path.contains("{id}") else { continue }
             guard let status = HostFile.status(of: path) else {
                 add(setting.key, root, "there is no file \(path)", hint: "Create the file, or remove the setting")

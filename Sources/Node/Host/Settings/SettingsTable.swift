@@ -6,18 +6,22 @@ import Services
 ///
 /// This is the one description of what can be set: a key that is not here is a fault wherever it stands, and one that
 /// is here is read from all sources, checked, shown, reloaded and described.
-enum SettingsTable {
-    static let all: [Setting] =
-        cluster + node + security + NodeServices.types.flatMap { $0.settings } + limits + jobs + membership
+struct SettingsTable: Sendable {
+    let all: [Setting]
+    private let byKey: [String: Setting]
 
-    private static let byKey = Dictionary(uniqueKeysWithValues: all.map { ($0.key, $0) })
+    /// `services` are the rows that the node's services add.
+    init(services: [Setting]) {
+        all = Self.cluster + Self.node + Self.security + services + Self.limits + Self.jobs + Self.membership
+        byKey = Dictionary(uniqueKeysWithValues: all.map { ($0.key, $0) })
+    }
 
-    static subscript(_ key: String) -> Setting {
+    subscript(_ key: String) -> Setting {
         guard let setting = byKey[key] else { preconditionFailure("no setting is called \(key)") }
         return setting
     }
 
-    static func named(_ key: String) -> Setting? { byKey[key] }
+    func named(_ key: String) -> Setting? { byKey[key] }
 
     /// A secret that is set by a variable of its own, and not by the file.
     static let slackKey = "alerts.slackWebhookURL"

@@ -1,3 +1,5 @@
+import Cluster
+import Services
 import Reactor
 
 /// The keys of the table as the tree of objects that they are in the file.
@@ -8,7 +10,7 @@ struct SettingsTree: Sendable {
     let setting: Setting?
     let branches: [SettingsTree]
 
-    static let root = SettingsTree(name: "", prefix: "", keys: SettingsTable.all)
+    init(_ table: SettingsTable) { self.init(name: "", prefix: "", keys: table.all) }
 
     /// `keys`: those at or below `prefix`.
     private init(name: String, prefix: String, keys: [Setting]) {
@@ -30,19 +32,21 @@ struct SettingsTree: Sendable {
 
 /// Reads a settings file by the table.
 struct SettingsFileReading {
+    let table: SettingsTable
     let context: SettingContext
     let faults: JSONFaults
     private(set) var settings: NodeSettings
     /// The keys that the file sets, and where.
     private(set) var places: [String: (line: Int, column: Int)] = [:]
 
-    init(into settings: NodeSettings, context: SettingContext, faults: JSONFaults) {
+    init(_ table: SettingsTable, into settings: NodeSettings, context: SettingContext, faults: JSONFaults) {
+        self.table = table
         self.settings = settings
         self.context = context
         self.faults = faults
     }
 
-    mutating func read(_ root: JSONValue) { read(root, SettingsTree.root, "the settings") }
+    mutating func read(_ root: JSONValue) { read(root, SettingsTree(table), "the settings") }
 
     private mutating func read(_ value: JSONValue, _ tree: SettingsTree, _ phrase: String) {
         guard var members = value.members else {
@@ -93,12 +97,12 @@ struct SettingsFileReading {
         let names = tree.branches.map(\.name)
         if name.utf8.count <= Self.hintedMax {
             if let near = EditDistance.nearest(to: name, among: names) { return "Did you mean \"\(near)\"?" }
-            let leaves = SettingsTable.all.map { String($0.key.split(separator: ".").last ?? "") }
-            let keys = SettingsTable.all.map(\.key)
+            let leaves = table.all.map { String($0.key.split(separator: ".").last ?? "") }
+            let keys = table.all.map(\.key)
             if let near = EditDistance.nearest(to: name, among: leaves + keys),
                 let index = (leaves + keys).firstIndex(of: near)
             {
-                return "Did you mean \(SettingsTable.all[index % keys.count].pointer)?"
+                return "Did you mean \(table.all[index % keys.count].pointer)?"
             }
         }
         return "Known here: " + names.joined(separator: ", ")

@@ -1,9 +1,10 @@
+import Services
 import Cluster
 import Reactor
 
 /// The routes of alerts. What they read is on every loop; changes go by the registry.
 enum AlertHandlers {
-    typealias Handler = SystemHandlers.Handler
+    typealias Handler = APIRoute.Handler
 
     static let list: Handler = { service, exchange, _ in
         let view = LoopParts.of(service.loop).registry.view

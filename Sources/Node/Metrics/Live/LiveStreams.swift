@@ -1,3 +1,4 @@
+import Cluster
 import Reactor
 import Services
 
@@ -49,7 +50,7 @@ final class LiveStreams: @unchecked Sendable {
 
 extension LiveStreams {
     /// `GET /v1/metrics/figures`: a single document.
-    static let once: SystemHandlers.Handler = { service, exchange, _ in
+    static let once: APIRoute.Handler = { service, exchange, _ in
         let home = service.loop
         MetricsService.of(service.node).liveDocument { text in
             home.executeHereOrThere {
@@ -60,7 +61,7 @@ extension LiveStreams {
     }
 
     /// `GET /v1/metrics/stream`
-    static let handle: SystemHandlers.Handler = { service, exchange, _ in
+    static let handle: APIRoute.Handler = { service, exchange, _ in
         let (node, home) = (service.node, service.loop)
         let metrics = MetricsService.of(node)
         metrics.liveDocument { text in

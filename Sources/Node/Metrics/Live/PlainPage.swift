@@ -4,7 +4,7 @@ import Services
 
 /// `GET /`: the dashboard. With `?plain`, a summary for browsers without JavaScript.
 enum PlainPage {
-    static let handle: SystemHandlers.Handler = { service, exchange, _ in
+    static let handle: APIRoute.Handler = { service, exchange, _ in
         let head = exchange.head
         var query = QueryFields(head.query)
         let isPlain = query.bytes("plain") != nil

@@ -1,9 +1,10 @@
+import Cluster
 import Reactor
 import Services
 
 /// `GET /v1/metrics/timeline`: the data of all plots in one answer.
 enum TimelineHandlers {
-    static let handle: SystemHandlers.Handler = { service, exchange, _ in
+    static let handle: APIRoute.Handler = { service, exchange, _ in
         let head = exchange.head
         var query = QueryFields(head.query)
         let range = query.word("range", of: TimelineRange.allCases.map { ($0.rawValue, $0) }) ?? .hour

@@ -7,6 +7,8 @@ final class CommandExecutor: @unchecked Sendable {
     // Used on its loop only; other threads at most carry the reference back to it.
 
     let node: NodeContext
+    let redis: RedisService
+    let cache: CacheDirectory
     let loop: EventLoop
     let table = CommandTable.shared
     let shard: CacheShard
@@ -22,11 +24,12 @@ final class CommandExecutor: @unchecked Sendable {
 
     init(node: NodeContext, loop: EventLoop) {
         self.node = node
+        (redis, cache) = (node.redis, node.cache)
         self.loop = loop
-        shard = node.cache.shards[loop.index]
+        shard = cache.shards[loop.index]
         keyspace = shard.keyspace
         statistics = CommandStatistics(rows: table.rows.count)
-        isAlone = node.cache.shards.count == 1
+        isAlone = cache.shards.count == 1
     }
 
     /// The one loop that owns every key of a command.
@@ -46,7 +49,7 @@ final class CommandExecutor: @unchecked Sendable {
             let key = arguments[index]
             guard CacheKey.fits(key) else { throw .keyTooLong }
             guard !isAlone else { continue }
-            let loop = node.cache.loopIndex(of: key)
+            let loop = cache.loopIndex(of: key)
             if let owner, owner != loop { isSpread = true }
             owner = loop
         }
@@ -114,10 +117,10 @@ final class CommandExecutor: @unchecked Sendable {
 extension CommandExecutor {
     /// Reads the versions of `keys`, each on its loop, and calls `completion` here, now or later, once.
     func versions(of keys: [[UInt8]], completion: @escaping @Sendable ([WatchedKey]) -> Void) {
-        let byLoop = Dictionary(grouping: keys) { node.cache.loopIndex(of: $0.span) }
+        let byLoop = Dictionary(grouping: keys) { cache.loopIndex(of: $0.span) }
         let found = Collected<WatchedKey>(from: byLoop.count, completion: completion)
         for (owner, keys) in byLoop {
-            let (shard, home) = (node.cache.shards[owner], loop)
+            let (shard, home) = (cache.shards[owner], loop)
             shard.loop.executeHereOrThere {
                 shard.assumeIsolated { shard in
                     shard.whenFree(Array(Set(keys.map { shard.partition(of: $0.span) }))) { shard in

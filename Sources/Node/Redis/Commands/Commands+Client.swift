@@ -1,3 +1,5 @@
+import Cluster
+import Services
 import Reactor
 
 extension CommandTable {
@@ -82,7 +84,7 @@ enum ClientCommands {
 
     static let info: LocalHandler = { context, _ throws(CommandError) in
         let id = try context.session().id
-        return .verbatim(LoopParts.of(context.loop).resp.clients[id].map { $0.listLine + "\n" } ?? "")
+        return .verbatim(LoopRedis.of(context.loop).resp.clients[id].map { $0.listLine + "\n" } ?? "")
     }
 
     static let name: LocalHandler = { context, _ throws(CommandError) in

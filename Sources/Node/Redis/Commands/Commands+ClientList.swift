@@ -1,3 +1,5 @@
+import Cluster
+import Services
 import Reactor
 
 // Commands about the connections of the whole node.
@@ -12,7 +14,7 @@ extension ClientCommands {
             return completion(.error(error))
         }
         context.node.group.gather(on: context.loop) { loop in
-            LoopParts.of(loop).resp.clients.values.filter(filter.matches).map { ($0.session.id, $0.listLine) }
+            LoopRedis.of(loop).resp.clients.values.filter(filter.matches).map { ($0.session.id, $0.listLine) }
         } completion: { found in
             let lines = found.joined().sorted { $0.0 < $1.0 }
             completion(.verbatim(lines.map { $0.1 + "\n" }.joined()))
@@ -24,7 +26,7 @@ extension ClientCommands {
         var filter: ClientFilter
         let caller = context.client?.id ?? 0
         let isOldForm = arguments.count == 3
-        let parts = LoopParts.of(context.loop)
+        let parts = LoopRedis.of(context.loop)
         do throws(CommandError) {
             filter =
                 try isOldForm
@@ -35,7 +37,7 @@ extension ClientCommands {
         }
         if filter.skipsCaller { filter.excluded = caller }
         context.node.group.gather(on: context.loop) { [filter] loop in
-            LoopParts.of(loop).resp.kill(filter, caller: caller)
+            LoopRedis.of(loop).resp.kill(filter, caller: caller)
         } completion: { counts in
             let count = counts.reduce(0, +)
             guard isOldForm else { return completion(.integer(count)) }
@@ -52,7 +54,7 @@ extension ClientCommands {
             return completion(.error(error))
         }
         context.node.group.gather(on: context.loop) { loop in
-            LoopParts.of(loop).resp.pause(holdsAll: holdsAll, time: time)
+            LoopRedis.of(loop).resp.pause(holdsAll: holdsAll, time: time)
         } completion: { _ in
             completion(.ok)
         }
@@ -74,7 +76,7 @@ extension ClientCommands {
 
     static let endPause: NodeHandler = { context, _, completion in
         context.node.group.gather(on: context.loop) { loop in
-            LoopParts.of(loop).resp.endPause()
+            LoopRedis.of(loop).resp.endPause()
         } completion: { _ in
             completion(.ok)
         }

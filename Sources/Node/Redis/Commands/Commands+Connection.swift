@@ -1,3 +1,5 @@
+import Cluster
+import Services
 import Reactor
 
 extension CommandTable {
@@ -44,7 +46,7 @@ enum ConnectionCommands {
     /// `AUTH [name] token`
     static let auth: LocalHandler = { context, arguments throws(CommandError) in
         guard arguments.count <= 3 else { throw .syntax }
-        let parts = LoopParts.of(context.loop)
+        let parts = LoopRedis.of(context.loop)
         guard !parts.access.isUnguarded else { return .ok }
         guard let client = context.client, let connection = parts.resp.clients[client.id] else { throw .noAuth }
         if arguments.count == 3 {
@@ -56,7 +58,7 @@ enum ConnectionCommands {
     }
 
     static let select: LocalHandler = { context, arguments throws(CommandError) in
-        let clients = LoopParts.of(context.loop).resp.clients
+        let clients = LoopRedis.of(context.loop).resp.clients
         guard let client = context.client, let connection = clients[client.id] else { return .ok }
         try connection.select(arguments)
         return .ok

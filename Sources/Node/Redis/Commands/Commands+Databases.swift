@@ -21,7 +21,7 @@ enum DatabaseCommands {
     }
 
     static let swap: NodeHandler = { context, list, completion in
-        let executor = LoopParts.of(context.loop).executor
+        let executor = LoopRedis.of(context.loop).executor
         do throws(CommandError) {
             let numbers = (try number(list.arguments, 1, "first"), try number(list.arguments, 2, "second"))
             guard let first = DatabaseID(exactly: numbers.0), let second = DatabaseID(exactly: numbers.1) else {

@@ -35,8 +35,6 @@ enum KeyspaceCommands {
     static let keysBytesMax = 64 << 20
     /// What one SCAN answers at most, whatever its COUNT; the next goes on from there.
     static let scanBytesMax = 4 << 20
-    /// What SCAN looks at without COUNT.
-    private static let scanCount: Int64 = 10
 
     static let keys: NodeHandler = { context, list, completion in
         var filter = KeyFilter()

@@ -1,3 +1,4 @@
+import Cluster
 import Reactor
 import Services
 
@@ -68,7 +69,7 @@ enum PubSubCommands {
             return completion(.error(CommandError(.nameTooLong, limits)))
         }
         let message = PublishedMessage(
-            channel: arguments[1], payload: arguments[2], budget: context.node.pubsub.backlog)
+            channel: arguments[1], payload: arguments[2], budget: context.node.redis.pubsub.backlog)
         guard let message else { return completion(.error(.outOfMemory)) }
         PubSubHub.of(context.loop).publish(message) { receipt in
             switch receipt {

@@ -1,3 +1,4 @@
+import Cluster
 import Reactor
 import Services
 
@@ -66,7 +67,7 @@ enum ConfigCommands {
             return completion(.error(error))
         }
         context.node.group.gather(on: context.loop) { loop in
-            LoopParts.of(loop).resp.adoptSettings()
+            LoopRedis.of(loop).resp.adoptSettings()
         } completion: { _ in
             completion(.ok)
         }
@@ -91,7 +92,7 @@ enum ConfigCommands {
 
     static let resetStatistics: NodeHandler = { context, _, completion in
         context.node.group.gather(on: context.loop) { loop in
-            LoopParts.of(loop).resp.resetStatistics()
+            LoopRedis.of(loop).resp.resetStatistics()
         } completion: { _ in
             completion(.ok)
         }

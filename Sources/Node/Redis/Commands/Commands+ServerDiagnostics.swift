@@ -1,3 +1,5 @@
+import Cluster
+import Services
 import Reactor
 
 extension CommandTable {
@@ -98,7 +100,7 @@ enum SlowLogCommands {
         context.node.group.gather(on: context.loop) { loop in
             // Not `Array(entries)`, which writes to the one empty array of the process if there are none: a data race
             // to ThreadSanitizer.
-            LoopParts.of(loop).executor.slowLog.entries.map(\.self)
+            LoopRedis.of(loop).executor.slowLog.entries.map(\.self)
         } completion: { found in
             completion(Array(found.joined().sorted { $0.id > $1.id }.prefix(max)))
         }
@@ -106,7 +108,7 @@ enum SlowLogCommands {
 
     static let reset: NodeHandler = { context, _, completion in
         context.node.group.gather(on: context.loop) { loop in
-            LoopParts.of(loop).executor.slowLog.reset()
+            LoopRedis.of(loop).executor.slowLog.reset()
         } completion: { _ in
             completion(.ok)
         }
@@ -125,7 +127,7 @@ enum LatencyCommands {
 
     private static func gather(_ context: CommandContext, completion: @escaping @Sendable (Reading) -> Void) {
         context.node.group.gather(on: context.loop) { loop in
-            let log = LoopParts.of(loop).executor.latencyLog
+            let log = LoopRedis.of(loop).executor.latencyLog
             return Reading(samples: log.samples.map(\.self), worst: log.worst)
         } completion: { readings in
             let samples = LatencyLog.merged(readings.map(\.samples))
@@ -163,7 +165,7 @@ enum LatencyCommands {
         let names = (2..<arguments.count).map { arguments.text($0) }
         guard names.isEmpty || names.contains(LatencyLog.event) else { return completion(.integer(0)) }
         context.node.group.gather(on: context.loop) { loop in
-            let log = LoopParts.of(loop).executor.latencyLog
+            let log = LoopRedis.of(loop).executor.latencyLog
             defer { log.reset() }
             return !log.samples.isEmpty
         } completion: { had in
@@ -189,7 +191,7 @@ enum DebugCommands {
         } else if arguments.count == 3, arguments.has("sleep", at: 1) {
             // What is no number is none at all, as Redis has it.
             let seconds = Double(arguments.text(2)) ?? 0
-            LoopParts.of(context.loop).resp.sleep(min(max(seconds.isNaN ? 0 : seconds, 0), sleepMax), completion)
+            LoopRedis.of(context.loop).resp.sleep(min(max(seconds.isNaN ? 0 : seconds, 0), sleepMax), completion)
         } else {
             completion(.error(.wrongWords(arguments, of: "DEBUG")))
         }

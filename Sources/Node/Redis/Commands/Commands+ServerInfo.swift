@@ -62,7 +62,7 @@ struct ServerReading: Sendable {
     let databases: [DatabaseStatistics]
 
     init(of loop: EventLoop) {
-        let parts = LoopParts.of(loop)
+        let parts = LoopRedis.of(loop)
         let resp = parts.resp
         clients = resp.clients.count
         waiting = resp.sleeperCount + resp.held.count

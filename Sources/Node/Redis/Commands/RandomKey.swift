@@ -24,7 +24,7 @@ final class RandomKey: @unchecked Sendable {
 
     /// Calls the completion at home, now or later, once.
     func run() {
-        if hasOthers, let sizes = LoopParts.of(context.loop).partitionSizes[context.database],
+        if hasOthers, let sizes = LoopRedis.of(context.loop).partitionSizes[context.database],
             sizes.isRecent(at: context.loop.now)
         {
             isByRecentSizes = true
@@ -40,7 +40,7 @@ final class RandomKey: @unchecked Sendable {
             switch result {
             case .success(let counts):
                 if hasOthers {
-                    LoopParts.of(loop).partitionSizes[context.database] = PartitionSizes(
+                    LoopRedis.of(loop).partitionSizes[context.database] = PartitionSizes(
                         counts: counts, askedAt: askedAt)
                 }
                 draw(counts)

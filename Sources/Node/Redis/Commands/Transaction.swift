@@ -53,11 +53,11 @@ final class Transaction: @unchecked Sendable {
         self.watched = watched
         self.requester = requester
         self.executor = executor
-        charge = ReplyCharge(executor.node.cache.account)
+        charge = ReplyCharge(executor.cache.account)
         needsValues = commands.contains { CommandSplit.joining(of: $0.command) != .sum }
     }
 
-    private var shards: [CacheShard] { executor.node.cache.shards }
+    private var shards: [CacheShard] { executor.cache.shards }
     private var home: EventLoop { executor.loop }
     private var gathered: GatheredKeyspace {
         GatheredKeyspace(now: home.now, in: executor.node.cache, entries: entries)
@@ -85,7 +85,7 @@ final class Transaction: @unchecked Sendable {
             for place in queued.command.keys.places(in: arguments) { keys.insert(arguments.bytes(place)) }
         }
         var stops = shards.map { Stop(loop: $0.loop.index) }
-        for key in keys { stops[executor.node.cache.loopIndex(of: key.span)].keys.append(key) }
+        for key in keys { stops[executor.cache.loopIndex(of: key.span)].keys.append(key) }
         for loop in stops.indices {
             let all = stride(from: loop, to: PartitionID.count, by: shards.count)
             stops[loop].partitions =
@@ -145,11 +145,11 @@ extension Transaction {
 
     /// Has what was changed there replicated, though there is nobody now.
     private func noteChanges(on loop: EventLoop) {
-        if executor.coordinator != nil { LoopParts.of(loop).executor.coordinator?.commitDropsAtEndOfTurn() }
+        if executor.coordinator != nil { LoopRedis.of(loop).executor.coordinator?.commitDropsAtEndOfTurn() }
     }
 
     private func lookForGoneKeys(on keys: ShardKeyspace, of loop: Int) {
-        for watched in watched where executor.node.cache.loopIndex(of: watched.key.span) == loop {
+        for watched in watched where executor.cache.loopIndex(of: watched.key.span) == loop {
             if watched.mayHaveComeAndGone(in: keys) { hasWatchedKeyGone = true }
         }
     }
@@ -208,7 +208,7 @@ extension Transaction {
         _ keys: GatheredKeyspace, to stops: [Stop], isLast: Bool,
         next: @escaping (Transaction, _ isDone: Bool) -> Void
     ) {
-        let account = executor.node.cache.account
+        let account = executor.cache.account
         let room = executor.node.live.eviction == .refuse ? keys.roomNeed(tables: stops.count) : 0
         let isDone = account.hasRoomToKeep(keys.keptGrowth) && (room == 0 || account.reserveRoom(room))
         if !isDone { keys.forgetChanges() }
@@ -277,7 +277,7 @@ extension Transaction {
         let arguments = queued.list.arguments
         var stops: [Int: Stop] = [:]
         for key in Set(queued.command.keys.places(in: arguments).map { arguments.bytes($0) }) {
-            let loop = executor.node.cache.loopIndex(of: key.span)
+            let loop = executor.cache.loopIndex(of: key.span)
             stops[loop, default: Stop(loop: loop)].keys.append(key)
         }
         return Array(stops.values)

@@ -59,10 +59,10 @@ extension CommandExecutor {
         _ partition: PartitionID, isRead: Bool, _ work: any CoordinatedWork,
         completion: @escaping @Sendable (Forwarder.Ending) -> Void
     ) {
-        let (owner, home) = (node.group.loops[node.cache.loopIndex(of: partition)], loop)
+        let (owner, home) = (node.group.loops[cache.loopIndex(of: partition)], loop)
         let time = node.live.requestTime
         owner.executeHereOrThere {
-            guard let coordinator = LoopParts.of(owner).executor.coordinator else {
+            guard let coordinator = LoopRedis.of(owner).executor.coordinator else {
                 preconditionFailure("loop \(owner.index) has no replicas")
             }
             coordinator.submit(partition, isRead: isRead, time: time, work) { ending in

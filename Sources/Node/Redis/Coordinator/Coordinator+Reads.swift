@@ -25,29 +25,8 @@ extension CommandAsker {
     }
 }
 
-/// Where a read is done.
-enum ReadWay {
-    /// Here and now.
-    case here
-    case at(NodeID)
-    /// Not yet known, or behind others that wait.
-    case unknown
-}
-
 extension Coordinator {
     // MARK: At the node that asks
-
-    /// `isLocal`: any copy will do.
-    func wayOfRead(_ partition: PartitionID, isLocal: Bool, hops: Int = 0) -> ReadWay {
-        commitDropsAtEndOfTurn()
-        if isLocal, replicas.holds(partition), !shard.isReserved(partition) { return .here }
-        guard isIdle(partition), !replicas.isOutside else { return .unknown }
-        switch replicas.route(partition, isRead: true, hops: hops) {
-        case .execute, .read: return shard.isReserved(partition) ? .unknown : .here
-        case .forward(let nodes): return nodes.first.map { .at($0) } ?? .unknown
-        case .wait, .full: return .unknown
-        }
-    }
 
     /// Has `peer` asked at the end of the turn, and `asker` told of the answer. False: the read has to go the way of
     /// other requests.
@@ -122,7 +101,7 @@ extension Coordinator {
         var answers = ReadAnswersWriter(reads.number)
         let isCrowded = isCongested(peer)
         reads.show { index, partition, question in
-            guard node.cache.loopIndex(of: partition) == loop.index else { return }
+            guard cache.loopIndex(of: partition) == loop.index else { return }
             guard let (place, version) = read(question), shard.partition(of: words.arguments[1]) == partition else {
                 return answers.appendUnanswered(index)
             }

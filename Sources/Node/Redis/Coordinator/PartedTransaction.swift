@@ -37,7 +37,7 @@ final class PartedTransaction: @unchecked Sendable {
         self.requester = requester
         self.executor = executor
         self.completion = completion
-        charge = ReplyCharge(executor.node.cache.account)
+        charge = ReplyCharge(executor.cache.account)
         replies = commands.indices.map { index in plan.faults[index].map { .error($0) } }
         shares = plan.splits.mapValues { Array(repeating: nil, count: $0.shares.count) }
     }

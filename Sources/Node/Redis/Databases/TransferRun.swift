@@ -83,11 +83,11 @@ final class TransferRun: @unchecked Sendable {
     private func send(_ call: QueuedCommand, next: @escaping @Sendable (Reply) -> Void) {
         let (home, list) = (context.loop, call.list)
         guard context.isInTransaction else {
-            return LoopParts.of(home).executor.runKeyed(call.command, list, completion: next)
+            return LoopRedis.of(home).executor.runKeyed(call.command, list, completion: next)
         }
         let owner = context.node.group.loops[context.node.cache.loopIndex(of: list.arguments[1])]
         owner.executeHereOrThere {
-            let executor = LoopParts.of(owner).executor
+            let executor = LoopRedis.of(owner).executor
             let reply = CommandExecutor.reply { () throws(CommandError) in
                 try call.command.keyedHandler(executor.keyspace, list.arguments)
             }

@@ -8,14 +8,14 @@ import Services
 extension PubSubHub {
     func addMonitor(_ monitor: any CommandMonitor) {
         monitors.append(monitor)
-        node.pubsub.addMonitors(1, loop: loop.index)
+        redis.pubsub.addMonitors(1, loop: loop.index)
         updateStatistics()
     }
 
     func removeMonitor(_ id: SubscriberID) {
         guard let place = monitors.firstIndex(where: { $0.subscriberID == id }) else { return }
         monitors.remove(at: place)
-        node.pubsub.addMonitors(-1, loop: loop.index)
+        redis.pubsub.addMonitors(-1, loop: loop.index)
         updateStatistics()
     }
 
@@ -23,10 +23,10 @@ extension PubSubHub {
     func showToMonitors(
         _ command: Command?, _ arguments: Arguments, from address: String, in database: DatabaseID = .zero
     ) {
-        guard node.pubsub.hasMonitors, command?.isShownToMonitors ?? true else { return }
+        guard redis.pubsub.hasMonitors, command?.isShownToMonitors ?? true else { return }
         let line = MonitorLine.text(of: arguments, from: address, in: database, microseconds: WallClock.microseconds)
         show([line])
-        guard !node.pubsub.monitoredLoops(besides: loop.index).isEmpty else { return }
+        guard !redis.pubsub.monitoredLoops(besides: loop.index).isEmpty else { return }
         if linesToSend.isEmpty { loop.execute { [self] in sendLines() } }
         linesToSend.append(line)
         linesToSendBytes += line.count
@@ -46,7 +46,7 @@ extension PubSubHub {
         linesToSend = []
         linesToSendBytes = 0
         guard !lines.isEmpty else { return }
-        let pubsub = node.pubsub
+        let pubsub = redis.pubsub
         for index in pubsub.monitoredLoops(besides: loop.index) {
             let other = node.group.loops[index]
             guard pubsub.sendLines(bytes, to: index) else {

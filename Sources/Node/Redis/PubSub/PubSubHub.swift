@@ -10,6 +10,7 @@ final class PubSubHub: @unchecked Sendable {
     // Used on its loop only; other threads at most carry the reference back to it.
 
     let node: NodeContext
+    let redis: RedisService
     let loop: EventLoop
     private var subscriptions = Subscriptions()
     private var subscribers: [SubscriberID: any Subscriber] = [:]
@@ -29,12 +30,13 @@ final class PubSubHub: @unchecked Sendable {
 
     init(node: NodeContext, loop: EventLoop) {
         self.node = node
+        redis = node.redis
         self.loop = loop
     }
 
     var outputMax: Int { node.live.outputMax }
 
-    static func of(_ loop: EventLoop) -> PubSubHub { LoopParts.of(loop).pubsub }
+    static func of(_ loop: EventLoop) -> PubSubHub { LoopRedis.of(loop).pubsub }
 }
 
 /// What is counted, and what there is, on one loop.
@@ -65,7 +67,7 @@ extension PubSubHub {
         }
         guard isNew else { return }
         subscribers[subscriber.subscriberID] = subscriber
-        node.pubsub.addSubscriptions(1, loop: loop.index)
+        redis.pubsub.addSubscriptions(1, loop: loop.index)
         updateStatistics()
     }
 
@@ -73,7 +75,7 @@ extension PubSubHub {
     func unsubscribe(_ id: SubscriberID, from name: [UInt8], as kind: Subscriptions.Kind) {
         guard subscriptions.unsubscribe(id, from: name, as: kind) else { return }
         node.cache.account.release(Subscriptions.cost(of: name))
-        node.pubsub.addSubscriptions(-1, loop: loop.index)
+        redis.pubsub.addSubscriptions(-1, loop: loop.index)
         if count(of: id) == 0 { subscribers[id] = nil }
         updateStatistics()
     }
@@ -119,7 +121,7 @@ extension PubSubHub {
     /// with how many got it on this node.
     func publish(_ message: PublishedMessage, completion: @escaping @Sendable (Receipt) -> Void) {
         statistics.messages &+= 1
-        let others = node.pubsub.subscribedLoops(besides: loop.index)
+        let others = redis.pubsub.subscribedLoops(besides: loop.index)
         let receipt = deliver(message)
         if case .success = receipt { sendToPeers(message) }
         guard !others.isEmpty else { return completion(receipt) }
@@ -139,15 +141,15 @@ extension PubSubHub {
     private func sendToPeers(_ message: PublishedMessage) {
         guard LoopParts.of(loop).cluster.view.snapshot.members.count > 1 else { return }
         let first = node.group.loops[0]
-        node.pubsub.hand(message, to: first) { LoopParts.of(first).nodeCluster.relay.post(message) }
+        redis.pubsub.hand(message, to: first) { [redis] in redis.relay.post(message) }
     }
 
     /// Delivers what was published on another node. On the first loop.
     func deliverFromPeer(_ message: PublishedMessage) {
         _ = deliver(message)
-        for other in node.pubsub.subscribedLoops(besides: loop.index) {
+        for other in redis.pubsub.subscribedLoops(besides: loop.index) {
             let other = node.group.loops[other]
-            node.pubsub.hand(message, to: other) { _ = PubSubHub.of(other).deliver(message) }
+            redis.pubsub.hand(message, to: other) { _ = PubSubHub.of(other).deliver(message) }
         }
     }
 
@@ -208,14 +210,14 @@ extension PubSubHub {
 
     func didEnd(_ output: PushOutput) { outputs[output.id] = nil }
 
-    func charge(_ bytes: Int) { node.pubsub.backlog.charge(bytes, loop: loop.index) }
+    func charge(_ bytes: Int) { redis.pubsub.backlog.charge(bytes, loop: loop.index) }
 
     func countDropped() { statistics.dropped &+= 1 }
 
     /// Drops the clients that have left most unread until what the node holds for all of them fits, or asks the loop
     /// that has the slowest to do so.
     func dropSlowestIfOver() {
-        let backlog = node.pubsub.backlog
+        let backlog = redis.pubsub.backlog
         guard backlog.used - leaving > backlog.bytesMax else { return }
         // Those who read get what this turn has brought, and owe nothing then.
         for output in Array(outputs.values) where output.unread > 0 { output.writeNow() }
@@ -234,7 +236,7 @@ extension PubSubHub {
 
     /// A quarter is made free, so that the look at all clients is paid for by what is pushed until the next.
     private func dropSlowest() {
-        let backlog = node.pubsub.backlog
+        let backlog = redis.pubsub.backlog
         var excess = backlog.used - leaving - backlog.bytesMax / 4 * 3
         let slowest = outputs.values.filter { $0.unread > 0 }
             .sorted { ($0.unread, $1.id.rawValue) > ($1.unread, $0.id.rawValue) }

@@ -55,7 +55,7 @@ final class PubSubRelay: @unchecked Sendable {
     // MARK: From others
 
     func received(_ payload: [UInt8], from peer: PeerIdentity) {
-        let budget = node.pubsub.backlog
+        let budget = node.redis.pubsub.backlog
         guard let (number, messages) = try? PublishedFrame.decode(payload.span, budget: budget) else { return }
         if let last = heard[peer.id], last.boot == peer.boot, last.number >= number { return }
         heard[peer.id] = (peer.boot, number)

@@ -1,3 +1,4 @@
+import Cluster
 import Reactor
 import Services
 
@@ -20,7 +21,7 @@ extension RESPConnection {
             guard let batch = batches[owner] else { continue }
             batches[owner] = nil
             isBatchUnderWay[owner] = true
-            let (shard, home) = (server.node.cache.shards[owner], connection.loop)
+            let (shard, home) = (server.executor.cache.shards[owner], connection.loop)
             shard.loop.execute { [self] in
                 shard.assumeIsolated { shard in
                     batch.run(on: shard) { home.execute { [self] in received(batch, from: owner) } }

@@ -39,7 +39,7 @@ extension RESPConnection {
         latestRow = row
         guard start(begin(command, row), arguments) else { return false }
         server.count(row)
-        if server.node.pubsub.hasMonitors { showToMonitors(command, arguments) }
+        if server.executor.redis.pubsub.hasMonitors { showToMonitors(command, arguments) }
         return true
     }
 

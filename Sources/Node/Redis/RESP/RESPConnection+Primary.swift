@@ -12,7 +12,7 @@ extension RESPConnection {
     @inline(never)
     func wayOfRead(_ plan: CommandPlan, _ partition: PartitionID, _ coordinator: Coordinator) -> ReadWay {
         guard plan.has(.readonly), !hasWritesUnderWay,
-            executor.node.cache.loopIndex(of: partition) == executor.loop.index
+            executor.cache.loopIndex(of: partition) == executor.loop.index
         else { return .unknown }
         return coordinator.wayOfRead(partition, isLocal: session.readsCopies)
     }
@@ -29,7 +29,7 @@ extension RESPConnection {
         if !plan.has(.readonly) { hasWritesUnderWay = true }
         let number = order.appendWaiting()
         hasOrder = true
-        let owner = executor.node.cache.loopIndex(of: partition)
+        let owner = executor.cache.loopIndex(of: partition)
         guard owner == executor.loop.index, let coordinator else {
             let batch = primaryBatches[owner] ?? PrimaryBatch(self, for: executor.node.group.loops[owner])
             primaryBatches[owner] = batch
@@ -52,7 +52,7 @@ extension RESPConnection {
             primaryBatches[owner] = nil
             let loop = executor.node.group.loops[owner]
             loop.executeHereOrThere {
-                guard let coordinator = LoopParts.of(loop).executor.coordinator else {
+                guard let coordinator = LoopRedis.of(loop).executor.coordinator else {
                     preconditionFailure("loop \(loop.index) has no replicas")
                 }
                 batch.run(by: coordinator)

@@ -94,7 +94,7 @@ extension RESPConnection {
         let watched = session.watched.keys
         session.transaction = nil
         session.watched = WatchedKeys()
-        let exec = server.node.pubsub.hasMonitors ? ArgumentList(arguments) : nil
+        let exec = server.executor.redis.pubsub.hasMonitors ? ArgumentList(arguments) : nil
         // The rights of the client may be others than when it queued its commands.
         let isForbidden = transaction.commands.contains {
             session.caller.refusal(of: $0.command, $0.list.arguments) != nil

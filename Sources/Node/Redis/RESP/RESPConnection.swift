@@ -80,10 +80,10 @@ final class RESPConnection: ConnectionHandler, @unchecked Sendable {
         keyspace = executor.keyspace
         isAlone = executor.isAlone
         decoder = RESPDecoder(limits: Self.limits(of: session, server))
-        batches = Array(repeating: nil, count: isAlone ? 0 : server.node.cache.shards.count)
+        batches = Array(repeating: nil, count: isAlone ? 0 : server.executor.cache.shards.count)
         isBatchUnderWay = batches.map { _ in false }
         coordinator = executor.coordinator
-        primaryBatches = Array(repeating: nil, count: coordinator == nil ? 0 : server.node.cache.shards.count)
+        primaryBatches = Array(repeating: nil, count: coordinator == nil ? 0 : server.executor.cache.shards.count)
         isLimitedAsStranger = isStranger
         updateGrant()
     }
@@ -323,7 +323,7 @@ extension RESPConnection {
             guard case .here = way else { return runAtPrimary(plan, place, partition, way, arguments) }
         }
         if !isAlone {
-            let owner = executor.node.cache.loopIndex(of: key)
+            let owner = executor.cache.loopIndex(of: key)
             guard owner == executor.loop.index else {
                 // Many that take long would keep the other loop from everybody else.
                 if plan.isMeasured { return runAlone(begin(table.commands[place], place), arguments) }

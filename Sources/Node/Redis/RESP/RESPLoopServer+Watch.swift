@@ -1,3 +1,4 @@
+import Cluster
 import Reactor
 import Services
 
@@ -49,14 +50,14 @@ extension RESPLoopServer {
     /// CONFIG SET has changed something.
     func adoptSettings() {
         measuresAll = node.live.measuresAll
-        limits.bulkMax = node.cache.account.valueMax
+        limits.bulkMax = executor.cache.account.valueMax
         executor.slowLog.shorten(to: node.live.slowLogLength)
     }
 
     /// Ten times a second. `lateness`: by how much (ms) the loop was late for it.
     func look(lateness: UInt64) {
         rate.add(calls: callCount, at: executor.loop.monotonicNow)
-        usedPeak = max(usedPeak, node.cache.account.used)
+        usedPeak = max(usedPeak, executor.cache.account.used)
         let threshold = node.live.latencyMilliseconds
         guard threshold > 0, lateness >= UInt64(threshold) else { return }
         executor.latencyLog.add(LatencyLog.Sample(time: executor.loop.now / 1_000, milliseconds: lateness))

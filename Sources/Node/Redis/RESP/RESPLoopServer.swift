@@ -1,3 +1,4 @@
+import Cluster
 import Reactor
 import Services
 
@@ -54,26 +55,27 @@ final class RESPLoopServer: @unchecked Sendable {
     private var drainTimer: LoopTimer?
     private var cutCount = 0
 
-    init(
-        executor: CommandExecutor, access: LoopAccess, claim: PortClaim, connections: SharedCount
-    ) throws {
+    init(executor: CommandExecutor, access: LoopAccess, connections: SharedCount) {
         self.access = access
         self.executor = executor
         statistics = executor.statistics
         calls = Array(repeating: 0, count: executor.table.rows.count)
         baseCounts = executor.statistics.counts
         self.connections = connections
-        limits.bulkMax = executor.node.cache.account.valueMax
+        limits.bulkMax = executor.cache.account.valueMax
+    }
+
+    func listen(on claim: PortClaim) throws {
         listener = try TCPListener(loop: executor.loop, claim: claim) { [self] in accept($0) }
     }
 
     var node: NodeContext { executor.node }
-    var budget: any MemoryBudget { node.cache.account }
+    var budget: any MemoryBudget { executor.cache.account }
     var pipelineMax: Int { node.live.pipelineMax }
 
     /// Whether something is going on that every command has to look at.
     @inline(__always)
-    var isSpecial: Bool { isAlert || node.pubsub.hasMonitors }
+    var isSpecial: Bool { isAlert || executor.redis.pubsub.hasMonitors }
 
     @inline(__always)
     func count(_ row: Int, calls number: UInt64 = 1) { calls[row] &+= number }
@@ -113,7 +115,7 @@ extension RESPLoopServer {
         if let tls { connection.secure(tls, protocol: nil, time: node.settings.limits.headerTime) }
         connection.keepAlive(seconds: Self.keepAliveSeconds)
         let session = ClientSession(
-            id: node.makeClientID(), address: connection.peerAddress?.description ?? "",
+            id: executor.redis.makeClientID(), address: connection.peerAddress?.description ?? "",
             localAddress: node.respAddress, caller: access.newcomer, now: executor.loop.now,
             monotonicNow: executor.loop.monotonicNow)
         let handler = RESPConnection(connection: connection, server: self, session: session)

@@ -37,7 +37,7 @@ final class ScriptRunner {
         run = ScriptRun(executor: executor)
     }
 
-    static func of(_ loop: EventLoop) -> ScriptRunner { LoopParts.of(loop).executor.scripts }
+    static func of(_ loop: EventLoop) -> ScriptRunner { LoopRedis.of(loop).executor.scripts }
 
     /// That of the loop whose thread this is.
     static var current: ScriptRunner {
@@ -76,7 +76,7 @@ extension ScriptRunner {
     /// What a script has returned. Throws if it was ended from outside.
     private func result(of ending: LuaState.Ending) throws(CommandError) -> LuaValue {
         defer {
-            if watch != nil { node.scripts.end() }
+            if watch != nil { node.redis.scripts.end() }
             (watch, isKilled, isOverdue) = (nil, false, false)
         }
         // A script that ran out of time inside a command may have finished before Lua looked again.
@@ -114,10 +114,10 @@ extension ScriptRunner {
 extension ScriptRunner: LuaHost {
     var mustEnd: Bool {
         guard let watch = self.watch else {
-            self.watch = (EventLoop.nanoseconds, node.scripts.begin())
+            self.watch = (EventLoop.nanoseconds, node.redis.scripts.begin())
             return false
         }
-        isKilled = node.scripts.isKilled(since: watch.kills)
+        isKilled = node.redis.scripts.isKilled(since: watch.kills)
         isOverdue = isKilled || EventLoop.nanoseconds - watch.start > Self.timeMax
         return isOverdue
     }

@@ -22,9 +22,6 @@ final class ScriptService: NodeService, @unchecked Sendable {
 
     init(_ start: ServiceStart) { loop = start.group.loops[0] }
 
-    func start(_ node: NodeContext, _ cluster: NodeCluster) {}
-
-    /// Clients and peers may arrive before `start` is called.
     private var cluster: NodeCluster { LoopParts.of(loop).nodeCluster }
 
     func load(_ script: Script, completion: @escaping () -> Void) {
@@ -61,7 +58,7 @@ final class ScriptService: NodeService, @unchecked Sendable {
     ) {
         guard let question = try? ScriptQuestion(payload) else { return completion([]) }
         switch question {
-        case .kill: completion([cluster.node.scripts.kill() ? 1 : 0])
+        case .kill: completion([cluster.node.redis.scripts.kill() ? 1 : 0])
         case .flush: onEveryLoop({ $0.forgetAll() }, completion: { completion([1]) })
         case .load(let part):
             guard let script = assemble(part) else { return completion([arriving[part.digits] == nil ? 0 : 1]) }

@@ -1,3 +1,6 @@
+import Cluster
+import Reactor
+import Services
 // The fixed paths of the Upstash front, as `/openapi.json` describes them.
 
 extension Operation {
@@ -66,4 +69,10 @@ extension Operation {
             503, "Out of memory, or timed out.", [.json(fault)],
             headers: [Header("Retry-After", "Seconds to wait before another attempt.", .integer)]),
     ]
+}
+
+extension OpenAPIComponent {
+    static let commandResult: OpenAPIComponent = OpenAPIComponent("CommandResult") {
+        .oneOf([.string, .integer64, .null, .array(.component(.commandResult))])
+    }
 }

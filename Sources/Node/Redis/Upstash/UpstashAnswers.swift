@@ -1,3 +1,4 @@
+import Cluster
 import Reactor
 import Services
 
@@ -94,7 +95,7 @@ extension UpstashFront {
 
     /// Charges the answer for as long as the client takes to read it.
     private func answerLarge(_ exchange: HTTPExchange, _ text: Span<UInt8>) {
-        guard let blob = Blob.reserving(capacity: text.count, from: node.cache.account) else {
+        guard let blob = Blob.reserving(capacity: text.count, from: executor.cache.account) else {
             return answerError(exchange, HTTPStatus(503), "ERR not enough memory for the reply") {
                 $0.headers("Retry-After: 1\r\n")
             }
@@ -125,7 +126,7 @@ extension UpstashFront {
     func addSyncToken(to response: borrowing HTTPResponse) {
         response.header("Upstash-Sync-Token") { output in
             output.append(syncTokenPrefix)
-            output.append(hex: node.upstashWrites, digits: 16)
+            output.append(hex: executor.redis.upstashWrites, digits: 16)
         }
     }
 }

@@ -49,7 +49,7 @@ extension UpstashFront {
 
     /// Shows a command to those who monitor.
     func show(_ command: Command, _ arguments: Arguments, _ exchange: HTTPExchange) {
-        guard node.pubsub.hasMonitors else { return }
+        guard executor.redis.pubsub.hasMonitors else { return }
         let address = exchange.peerAddress?.description ?? ""
         PubSubHub.of(executor.loop).showToMonitors(command, arguments, from: address)
     }
@@ -64,7 +64,7 @@ extension UpstashFront {
         guard key.count <= CacheKey.lengthMax, !DatabaseID.isReserved(key), !executor.shard.isReserved(key) else {
             return false
         }
-        guard executor.isAlone || node.cache.loopIndex(of: key) == executor.loop.index else { return false }
+        guard executor.isAlone || executor.cache.loopIndex(of: key) == executor.loop.index else { return false }
         return executor.coordinator?.mayRead(executor.shard.partition(of: key)) ?? true
     }
 
@@ -76,7 +76,7 @@ extension UpstashFront {
         }
         let command = try CommandTable.resolve(executor.table.commands[place], arguments)
         guard Self.isOffered(command) else { throw .notAvailable(arguments[0]) }
-        let wordMax = executor.node.cache.account.valueMax
+        let wordMax = executor.cache.account.valueMax
         if arguments.byteCount > wordMax, (0..<arguments.count).contains(where: { arguments[$0].count > wordMax }) {
             throw .stringTooLong
         }
@@ -104,7 +104,7 @@ extension UpstashFront {
     /// A write makes the sync tokens from now on new ones.
     @inline(__always)
     func noteDone(_ command: Command) {
-        if command.mayWrite { node.countUpstashWrite() }
+        if command.mayWrite { executor.redis.countUpstashWrite() }
     }
 }
 

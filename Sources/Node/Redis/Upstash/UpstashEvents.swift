@@ -1,3 +1,4 @@
+import Cluster
 import Reactor
 import Services
 
@@ -27,7 +28,7 @@ final class UpstashEvents: Subscriber, CommandMonitor {
         self.words = words
         self.caller = caller
         hub = PubSubHub.of(front.executor.loop)
-        subscriberID = SubscriberID(rawValue: front.node.makeClientID())
+        subscriberID = SubscriberID(rawValue: front.executor.redis.makeClientID())
     }
 
     /// Whether `caller` may have what is sent here.

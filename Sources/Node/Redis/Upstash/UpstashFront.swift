@@ -1,3 +1,4 @@
+import Cluster
 import Reactor
 import Services
 
@@ -10,7 +11,7 @@ import Services
 ///
 /// A command whose keys are on this loop is answered within the call, from buffers that are used again and again. Every
 /// other one keeps the exchange, which stays on its loop, and is run by the executor.
-final class UpstashFront: @unchecked Sendable {
+final class UpstashFront: HTTPFallback, @unchecked Sendable {
     // Used on its loop only; other threads at most carry the reference back to it.
 
     let executor: CommandExecutor
@@ -23,8 +24,6 @@ final class UpstashFront: @unchecked Sendable {
     /// The clients that are sent events, and what keeps their connections from looking idle.
     var streams: [SubscriberID: UpstashEvents] = [:]
     var heartbeat: LoopTimer?
-    /// Names besides addresses and single labels that `Host` may carry.
-    var hosts: [String] = []
     /// What sync tokens of this node begin with.
     let syncTokenPrefix: [UInt8]
 
@@ -33,14 +32,14 @@ final class UpstashFront: @unchecked Sendable {
         self.access = access
         isOffered = executor.table.commands.map(Self.isOffered)
         reader = UpstashReader(
-            bodyMax: UpstashLimits.bodyMaxCeiling, budget: executor.node.cache.account)
+            bodyMax: UpstashLimits.bodyMaxCeiling, budget: executor.cache.account)
         syncTokenPrefix = Array(executor.node.identity.uid.text.utf8.prefix(8))
     }
 
     var node: NodeContext { executor.node }
 
     /// Bytes of strings in one answer: as many as a client of the Redis protocol may leave unread, or one value.
-    var answerMax: Int { max(node.live.outputMax, node.cache.account.valueMax) + UpstashLimits.uncharged }
+    var answerMax: Int { max(node.live.outputMax, executor.cache.account.valueMax) + UpstashLimits.uncharged }
 }
 
 /// The forms of a request, but for those of the events, which are paths.
@@ -79,8 +78,15 @@ enum UpstashLimits {
 // MARK: - What is this front's
 
 extension UpstashFront {
+    var bodyMax: Int { node.live.upstashBodyMax }
+
+    func claims(path: Span<UInt8>) -> Bool { form(ofPath: path) != nil }
+
+    /// The form of a request that is this front's. Its only path without a first segment is `POST /`.
+    private func form(of head: HTTPRequestHead) -> UpstashForm { form(ofPath: head.path) ?? .command }
+
     /// The form of a request by a path that no other route has; nil: it is not this front's.
-    func form(ofPath path: Span<UInt8>) -> UpstashForm? {
+    private func form(ofPath path: Span<UInt8>) -> UpstashForm? {
         guard path.count > 1, path[0] == UInt8(ascii: "/") else { return nil }
         let end = path.firstIndex(of: UInt8(ascii: "/"), from: 1)
         let first = path.extracting(1..<(end ?? path.count))
@@ -93,10 +99,10 @@ extension UpstashFront {
 
     /// False after having answered that this request may not be made: by its method, by a page of another origin, or
     /// without a right token.
-    func admits(_ exchange: HTTPExchange, _ form: UpstashForm) -> Bool {
+    func admits(_ exchange: HTTPExchange, hosts: [String]) -> Bool {
         let head = exchange.head
         guard head.method != .options else { return refuseMethod(exchange) }
-        let isChange = form != .path || !head.method.isSafe || !isReadOnly(head)
+        let isChange = form(of: head) != .path || !head.method.isSafe || !isReadOnly(head)
         if let refusal = BrowserRules.refusal(of: head, hosts: hosts, isChange: isChange) {
             answerError(exchange, HTTPStatus(refusal.code.entry.status), "ERR \(refusal.detail)")
             return false
@@ -141,10 +147,10 @@ extension HTTPRequestHead {
 // MARK: - Requests
 
 extension UpstashFront {
-    func respond(to exchange: HTTPExchange, body: Span<UInt8>, _ form: UpstashForm) {
+    func respond(to exchange: HTTPExchange, body: Span<UInt8>) {
         do throws(CommandError) {
             let format = try UpstashFormat(exchange.head)
-            switch form {
+            switch form(of: exchange.head) {
             case .command:
                 try reader.readCommand(body)
                 run(exchange, format)
@@ -169,7 +175,7 @@ extension UpstashFront {
         let list = reader.words
         let arguments = list.arguments
         if arguments.count == 2, let place = executor.table.place(of: arguments[0]),
-            executor.table.plans[place].kind == .get, format != .resp2, !node.pubsub.hasMonitors, isHere(arguments[1]),
+            executor.table.plans[place].kind == .get, format != .resp2, !executor.redis.pubsub.hasMonitors, isHere(arguments[1]),
             access.isUnguarded || caller(of: exchange).refusal(of: executor.table.commands[place], arguments) == nil
         {
             return answerValue(of: arguments[1], exchange, format)
@@ -221,6 +227,10 @@ extension UpstashFront {
 // MARK: - What the server says by itself
 
 extension UpstashFront {
+    func refuseTimeout(of exchange: HTTPExchange) {
+        answerError(exchange, HTTPStatus(422), "ERR X-Request-Timeout must be a duration such as 2s or 500ms")
+    }
+
     func expire(_ exchange: HTTPExchange) {
         answerError(
             exchange, HTTPStatus(503), "ERR the request timed out, but may have taken effect"

@@ -1,6 +1,18 @@
+import Cluster
+import Reactor
+import Services
 // What the routes about the cluster answer.
 
 extension OpenAPIComponent {
+    static let member = OpenAPIComponent("Member") { memberSchema }
+    static let clusterState = OpenAPIComponent("ClusterState") { clusterSchema }
+    static let partitions = OpenAPIComponent("Partitions") { partitionsSchema }
+    static let drain = OpenAPIComponent("Drain") { drainSchema }
+    static let partition = OpenAPIComponent("Partition") { partitionSchema }
+    static let clusterStatus = OpenAPIComponent("ClusterStatus") { clusterStatusSchema }
+    static let nodeStatus = OpenAPIComponent("NodeStatus") { nodeStatusSchema }
+    static let reload = OpenAPIComponent("Reload") { reloadSchema }
+
     private static let stateSchema = Schema.words(["alive", "suspect", "unreachable", "left"])
 
     static let memberSchema = Schema.object([

@@ -1,3 +1,5 @@
+import Cluster
+import Services
 import Reactor
 
 /// The OpenAPI 3.1 document of a route table.
@@ -65,7 +67,7 @@ struct OpenAPIDocument: Sendable {
                     writer.object(path.template) { Self.write(path, to: &$0) }
                 }
             }
-            writer.object("components") { Self.writeComponents(to: &$0) }
+            writer.object("components") { writeComponents(to: &$0) }
         }
     }
 
@@ -86,11 +88,23 @@ struct OpenAPIDocument: Sendable {
         writer.object(HTTPMethod.head.name.lowercased()) { OpenAPIOperation(.head, get.operation).write(to: &$0) }
     }
 
-    private static func writeComponents(to writer: inout JSONWriter) {
+    /// The named schemas of all operations, and of the problems and fields that the document adds to them.
+    private var components: [String: Schema] {
+        var schemas = [.component(.problem)] + CommonField.requestFields.map(\.parameter.schema)
+        for (_, operation) in paths.flatMap(\.operations) {
+            schemas += operation.parameters.map(\.schema) + (operation.body?.content.map(\.schema) ?? [])
+            for answer in operation.answers { schemas += answer.content.map(\.schema) + answer.headers.map(\.schema) }
+        }
+        var found: [String: Schema] = [:]
+        for schema in schemas { schema.collectComponents(into: &found) }
+        return found
+    }
+
+    private func writeComponents(to writer: inout JSONWriter) {
         writer.object("schemas") { writer in
-            for component in OpenAPIComponent.allCases {
-                writer.key(component.rawValue)
-                component.schema.write(to: &writer)
+            for (name, schema) in components.sorted(by: { $0.key < $1.key }) {
+                writer.key(name)
+                schema.write(to: &writer)
             }
         }
         writer.object("parameters") { writer in

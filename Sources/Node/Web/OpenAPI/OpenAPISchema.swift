@@ -1,3 +1,5 @@
+import Cluster
+import Services
 import Reactor
 
 /// The shape of a JSON value or of a text: the part of JSON Schema that OpenAPI documents of ours need.
@@ -46,6 +48,23 @@ indirect enum Schema: Sendable {
 
     static func nullable(_ schema: Schema) -> Schema {
         .oneOf([schema, .null])
+    }
+
+    /// Adds the named schemas that this one refers to, directly or through others.
+    func collectComponents(into found: inout [String: Schema]) {
+        switch self {
+        case .string, .formatted, .pattern, .words, .integer, .integer64, .integerWithin, .number, .boolean, .null,
+            .any, .bytes, .base64:
+            break
+        case .array(let inner), .dictionary(let inner), .described(_, let inner): inner.collectComponents(into: &found)
+        case .object(let members): for member in members { member.schema.collectComponents(into: &found) }
+        case .oneOf(let schemas): for schema in schemas { schema.collectComponents(into: &found) }
+        case .component(let component):
+            guard found[component.name] == nil else { return }
+            let schema = component.schema()
+            found[component.name] = schema
+            schema.collectComponents(into: &found)
+        }
     }
 
     func write(to writer: inout JSONWriter) {
@@ -102,7 +121,7 @@ indirect enum Schema: Sendable {
                     schema.write(to: &writer)
                 }
             }
-        case .component(let component): writer.member("$ref", "#/components/schemas/\(component.rawValue)")
+        case .component(let component): writer.member("$ref", "#/components/schemas/\(component.name)")
         case .described(let detail, let schema):
             schema.writeMembers(to: &writer)
             writer.member("description", detail)

@@ -1,3 +1,4 @@
+import Cluster
 import Reactor
 import Services
 
@@ -39,10 +40,6 @@ extension HTTPExchange {
                 faults: [Problem.Fault(pointer: fault.pointer, detail: fault.message)]))
     }
 
-    func respond(_ fault: CacheFault) {
-        respond(Problem(fault))
-    }
-
     func respondNotAllowed(_ allowed: HTTPMethodSet) {
         respond(Problem(.methodNotAllowed, "This path supports \(allowed.description).", allow: allowed))
     }
@@ -65,21 +62,6 @@ extension HTTPExchange {
             respond(.requestTimeout, "The head of the request did not arrive in time (limits.headerTimeout).")
         case .bodyTooSlow:
             respond(.requestTimeout, "The body arrived too slowly (limits.bodyRateMin).")
-        }
-    }
-}
-
-extension Problem {
-    init(_ fault: CacheFault) {
-        switch fault {
-        case .tooLarge:
-            self.init(.outOfMemory, "The entry is larger than the whole cache.")
-        case .full, .noAddressSpace:
-            self.init(.outOfMemory, "The cache is full and could not make room for this entry.")
-        case .notAnInteger:
-            self.init(.notAnInteger, "The value is not the decimal text of a 64-bit integer.")
-        case .overflow:
-            self.init(.integerOverflow, "The result does not fit into 64 bits. The value was not changed.")
         }
     }
 }

@@ -1,3 +1,5 @@
+import Reactor
+import Services
 import Cluster
 
 /// How tags are invalidated on all nodes (Cache rule 24), in two rounds:

@@ -1,3 +1,4 @@
+import Reactor
 import Cluster
 import Services
 
@@ -10,8 +11,9 @@ enum WorkCodec {
         var reader = WireReader(forwarded.bytes.span)
         let work: any CoordinatedWork
         switch forwarded.kind {
-        case .commands: work = try CommandWork(&reader)
-        case .versions: work = try WatchWork(&reader)
+        case .commands, .versions:
+            guard let commands = coordinator.commands else { throw .invalid }
+            work = try commands.work(forwarded.kind, &reader)
         case .exchange: work = try ForwardedExchange(&reader, on: coordinator)
         case .batch: work = try BatchWork(&reader)
         case .walk: work = try WalkWork(&reader, of: partition)

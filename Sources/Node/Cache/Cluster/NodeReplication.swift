@@ -4,7 +4,7 @@ import Services
 
 /// What makes a node one of several: on each loop the replicas of its partitions and the coordinator of requests for
 /// them, on the first loop what connects those of all loops with the links. A node without a peer port has none of it.
-final class NodeReplication: @unchecked Sendable {
+final class NodeReplication: ReplicatedPartitions, @unchecked Sendable {
     // Used on the first loop only, but for `connect`; other threads at most carry the reference back to it.
 
     private let node: NodeContext
@@ -12,6 +12,8 @@ final class NodeReplication: @unchecked Sendable {
     private let hub: ReplicationHub
     private let port: ExchangePort
     private let standings: [PartitionID: ReplicaStanding]
+    /// In the order of the loops. Complete before `start`.
+    private var hosts: [ReplicaHost] = []
 
     /// On the first loop. `cluster`: on the other side; `standings`: of what the cache holds already.
     init(_ node: NodeContext, _ cluster: NodeCluster, _ standings: [PartitionID: ReplicaStanding]) {
@@ -26,18 +28,21 @@ final class NodeReplication: @unchecked Sendable {
         }
     }
 
-    /// The replicas of a loop, and the coordinator of requests for them. On that loop, before it serves anybody.
+    /// The replicas of a loop, and the coordinator of requests for them. On each loop in turn, before any serves.
     func connect(_ loop: EventLoop) -> (ReplicaHost, Coordinator) {
         let shard = node.cache.shards[loop.index]
         let host = ReplicaHost(
             loop: loop, loopCount: node.group.loops.count, shard: shard, own: own, transport: hub,
             standings: standings)
+        hosts.append(host)
         let transport = LoopExchange(port, first: node.group.loops[0])
         return (host, Coordinator(loop: loop, node: node, replicas: host, transport: transport))
     }
 
-    /// `hosts`: of all loops, in their order. On the first loop.
-    func start(_ hosts: [ReplicaHost]) { hub.start(hosts) }
+    /// On the first loop, once every loop is connected.
+    func start() { hub.start(hosts) }
+
+    func holdings(of loop: EventLoop) -> ReplicaHoldings? { hosts[loop.index].holdings }
 
     /// Who has each partition; nil: nothing is known yet.
     var partitions: PartitionStates? { hub.partitions }

@@ -52,7 +52,7 @@ struct ConfigParameter: Sendable {
         ConfigParameter(
             "maxmemory-policy",
             .word(
-                CacheTable.Policy.allCases.map(\.redisName) + otherPolicies,
+                Eviction.allCases.map(\.redisName) + otherPolicies,
                 { node, name in if let policy = policy(named: name) { node.adopt(policy) } }
             ), { $0.live.eviction.redisName }),
         ConfigParameter(
@@ -81,9 +81,9 @@ struct ConfigParameter: Sendable {
 
     /// What a policy of Redis comes to here; nil: nothing changes. `volatile-…` would evict no entry without an end,
     /// which neither policy of this node promises together with room for new ones.
-    private static func policy(named name: String) -> CacheTable.Policy? {
+    private static func policy(named name: String) -> Eviction? {
         if name.hasPrefix("allkeys-") { return .evict }
-        return CacheTable.Policy.allCases.first { $0.redisName == name }
+        return Eviction.allCases.first { $0.redisName == name }
     }
 
     /// Redis has no smaller one either.
@@ -178,7 +178,7 @@ extension ConfigParameter {
     }
 }
 
-extension CacheTable.Policy {
+extension Eviction {
     /// What `maxmemory-policy` says. Tools know the other names of Redis as algorithms that are not used here.
     var redisName: String {
         switch self {

@@ -4,7 +4,7 @@ import Services
 
 // Requests about one key on a node that has replicas.
 
-extension APIService {
+extension LoopCache {
     private enum Place {
         case here, forbidden
         case primary(PartitionID)
@@ -19,11 +19,11 @@ extension APIService {
         let query =
             action == .get && !head.query.isEmpty ? CacheQuery(head.query, allowed: CacheQuery.Name.allCases) : nil
         let isRead = action == .get && query?.refresh == nil
-        let token = boundToken(of: exchange)
+        let token = api.boundToken(of: exchange)
         let place = exchange.withKey { key in
             if let token, !token.permits(key: key) { return Place.forbidden }
             let partition = shard.partition(of: key)
-            guard isRead, node.cache.loopIndex(of: partition) == loop.index, !shard.isReserved(partition),
+            guard isRead, cache.loopIndex(of: partition) == loop.index, !shard.isReserved(partition),
                 coordinator.mayRead(partition, isLocal: query?.isLocal ?? false)
             else { return .primary(partition) }
             shard.assumeIsolated { shard in action.answer(exchange, key, body, on: shard, node) }
@@ -31,7 +31,7 @@ extension APIService {
         }
         switch place {
         case .here, nil: break
-        case .forbidden: if let token { exchange.respond(.forbidden, Self.isBound(token)) }
+        case .forbidden: if let token { exchange.respond(.forbidden, APIService.isBound(token)) }
         case .primary(let partition):
             guard isRead || BrowserRules.allowChange(exchange) else { return }
             submit(exchange, body, action, partition, isRead: isRead, query)
@@ -43,15 +43,15 @@ extension APIService {
         _ query: CacheQuery?
     ) {
         let head = exchange.head
-        let time = (requestTime(of: head) ?? node.live.requestTime) + (query?.wait ?? 0)
+        let time = (api.requestTime(of: head) ?? node.live.requestTime) + (query?.wait ?? 0)
         let acks = action == .put ? acks(of: head) : nil
-        let owner = node.group.loops[node.cache.loopIndex(of: partition)]
+        let owner = node.group.loops[cache.loopIndex(of: partition)]
         let request = PrimaryRequest(
             partition: partition, action: action, isRead: isRead, isLocal: query?.isLocal ?? false, acks: acks,
             time: time)
         if let wait = query?.wait, wait > 0 { exchange.waitsUntil = loop.monotonicNow + wait }
         let begin: @Sendable (HTTPExchange) -> Void = { exchange in
-            guard let coordinator = LoopParts.of(owner).executor.coordinator else {
+            guard let coordinator = LoopCache.of(owner).coordinator else {
                 preconditionFailure("loop \(owner.index) has no replicas")
             }
             request.ask(exchange, by: coordinator)

@@ -1,8 +1,16 @@
+import Cluster
+import Reactor
 import Services
 
 // What the routes about lists of jobs and about queues answer.
 
 extension OpenAPIComponent {
+    static let jobPage = OpenAPIComponent("JobPage") { jobPageSchema }
+    static let queue = OpenAPIComponent("Queue") { queueSchema }
+    static let queuePage = OpenAPIComponent("QueuePage") { queuePageSchema }
+    static let queueSweep = OpenAPIComponent("QueueSweep") { queueSweepSchema }
+    static let workerPage = OpenAPIComponent("WorkerPage") { workerPageSchema }
+
     private static func page(of item: OpenAPIComponent) -> Schema {
         .object([
             .required("items", .array(.component(item)), "This page."),

@@ -1,5 +1,3 @@
-package import Cluster
-
 /// Who has a partition now.
 package struct PartitionState: Hashable, Sendable {
     /// Nil: nobody that lives reigns.
@@ -46,7 +44,7 @@ package struct PartitionStates: Sendable {
         let stays: Bool
     }
 
-    init(_ view: ReplicationView, _ records: RecordTable) {
+    package init(_ view: ReplicationView, _ records: RecordTable) {
         self.view = view
         self.records = records
         let present = Dictionary(uniqueKeysWithValues: (view.present + [view.own]).map { ($0.node, $0) })

@@ -1,8 +1,8 @@
-import TestSupport
-
 /// Bytes that a peer with a bug, or with bad intentions, sends in place of its own.
-struct Damage {
-    var random: SeededRandom
+package struct Damage {
+    package var random: SeededRandom
+
+    package init(random: SeededRandom) { self.random = random }
 
     /// Numbers at which arithmetic goes wrong.
     private static let numbers: [UInt64] = [
@@ -12,7 +12,7 @@ struct Damage {
     /// What `read` makes of altered `bytes`. Nil: it has refused all that was tried.
     ///
     /// - Parameter start: the bytes before it stay.
-    mutating func message<Message>(
+    package mutating func message<Message>(
         _ bytes: [UInt8], from start: Int = 0, read: ([UInt8]) throws -> Message
     ) -> Message? {
         for _ in 0..<8 {

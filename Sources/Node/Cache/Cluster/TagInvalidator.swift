@@ -73,7 +73,6 @@ final class TagInvalidator: @unchecked Sendable {
         _ members: [NodeID], _ payload: [UInt8], read: @escaping ([UInt8]) -> Answer?,
         completion: @escaping @Sendable ([NodeID: Answer?]) -> Void
     ) {
-        guard !members.isEmpty else { return completion([:]) }
         let collected = Collected<(NodeID, Answer?)>(from: members.count) { answers in
             completion(Dictionary(uniqueKeysWithValues: answers))
         }

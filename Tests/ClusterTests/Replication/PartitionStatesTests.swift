@@ -1,8 +1,7 @@
-import Cluster
 import TestSupport
 import Testing
 
-@testable import Services
+@testable import Cluster
 
 private let ids = ["n1", "n2", "n3"].map { NodeID($0)! }
 private let boot = BootID(rawValue: 7)

@@ -1,3 +1,6 @@
+import Cluster
+import Reactor
+import Services
 /// What Redis 7.0 has and this node has no use for: tools read it, or set it to the value that it has.
 extension ConfigParameter {
     static let defaults: [ConfigParameter] = table.split(separator: "\n").map { line in

@@ -1,3 +1,4 @@
+import Reactor
 import Cluster
 import Services
 
@@ -19,14 +20,6 @@ extension MetricsPage {
             "tribe_cluster_roster_generation", .gauge, "Generation of the roster in force.", snapshot.roster.generation)
         writePartitions(to: &page)
         writeLinks(to: &page)
-        page.family("tribe_condition", .gauge, "1 while this condition needs attention.")
-        for condition in ClusterCondition.allCases {
-            let holds = snapshot.conditions.contains { $0.0 == condition }
-            page.sample("tribe_condition", [("name", condition.rawValue)], holds ? 1 : 0)
-        }
-        if let snapshots = readings[0].snapshots {
-            page.sample("tribe_condition", [("name", "snapshot_failed")], snapshots.isFailing ? 1 : 0)
-        }
     }
 
     /// A node by itself has all.

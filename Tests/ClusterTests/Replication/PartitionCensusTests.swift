@@ -1,7 +1,6 @@
-import Cluster
 import Testing
 
-@testable import Services
+@testable import Cluster
 
 @Suite struct PartitionCensusTests {
     private static let (one, two, three) = (NodeID("n1")!, NodeID("n2")!, NodeID("n3")!)

@@ -1,3 +1,5 @@
+import Cluster
+import Services
 import Reactor
 
 /// The files of the dashboard, embedded from the folder Page. They contain no data: the dashboard uses the same routes
@@ -34,7 +36,7 @@ enum PageFiles {
         }
     }
 
-    private static func handler(of files: [String: EmbeddedFile]) -> SystemHandlers.Handler {
+    private static func handler(of files: [String: EmbeddedFile]) -> APIRoute.Handler {
         { _, exchange, _ in
             guard let match = exchange.match else { preconditionFailure("a file's route without a match") }
             let head = exchange.head

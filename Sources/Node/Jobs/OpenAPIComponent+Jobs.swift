@@ -1,8 +1,20 @@
+import Cluster
+import Reactor
 import Services
 
 // What the routes about jobs take and answer.
 
 extension OpenAPIComponent {
+    static let newJob = OpenAPIComponent("NewJob") { newJobSchema }
+    static let enqueued = OpenAPIComponent("Enqueued") { enqueuedSchema }
+    static let enqueuedJobs = OpenAPIComponent("EnqueuedJobs") { enqueuedJobsSchema }
+    static let leasedJobs = OpenAPIComponent("LeasedJobs") { leasedJobsSchema }
+    static let settlement = OpenAPIComponent("Settlement") { settlementSchema }
+    static let settled = OpenAPIComponent("Settled") { settledSchema }
+    static let settledJobs = OpenAPIComponent("SettledJobs") { settledJobsSchema }
+    static let jobSummary = OpenAPIComponent("JobSummary") { jobSummarySchema }
+    static let job = OpenAPIComponent("Job") { jobSchema }
+
     static let newJobSchema = Schema.object([
         .required("type", .string, "The kind of work; workers can filter by it."),
         .optional("payload", .any, "Input for the worker: any JSON, null by default."),

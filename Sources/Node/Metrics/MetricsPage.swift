@@ -1,3 +1,4 @@
+import Cluster
 import Histogram
 import Reactor
 import Services
@@ -21,8 +22,7 @@ struct MetricsPage {
         writeProcess(to: &page)
         writeRequests(to: &page)
         writeLoops(to: &page)
-        writeCommands(to: &page)
-        writePubSub(to: &page)
+        for family in ownFamilies { page.write(family) }
         writeAccess(to: &page)
         writeHandshakes(to: &page)
         for family in services { page.write(family) }
@@ -104,7 +104,7 @@ struct MetricsPage {
         }
     }
 
-    func write(
+    private func write(
         _ name: String, _ kind: PrometheusText.Kind, _ help: String, to page: inout PrometheusText,
         _ value: (LoopReading) -> some BinaryInteger
     ) {
@@ -126,24 +126,15 @@ struct MetricsPage {
         }
     }
 
-    private func writePubSub(to page: inout PrometheusText) {
-        write("tribe_pubsub_channels", .gauge, "Channels with subscribers on the loop.", to: &page) {
-            $0.pubsub.channels
+    /// The families that services report for each loop, with the node's own samples in them.
+    private var ownFamilies: [MetricFamily] {
+        var (dropped, conditions) = (MetricFamily.droppedClients, MetricFamily.conditions)
+        dropped.add(readings.reduce(0) { $0 + $1.loop.slowReaders }, ("reason", "slow"))
+        for condition in ClusterCondition.allCases {
+            let holds = cluster.snapshot.conditions.contains { $0.0 == condition }
+            conditions.add(holds ? 1 : 0, ("name", condition.rawValue))
         }
-        write("tribe_pubsub_patterns", .gauge, "Patterns with subscribers on the loop.", to: &page) {
-            $0.pubsub.patterns
-        }
-        page.single(
-            "tribe_pubsub_messages_total", .counter, "Messages published.",
-            readings.reduce(0) { $0 + $1.pubsub.messages })
-        page.single(
-            "tribe_pubsub_backlog_bytes", .gauge, "Messages that subscribers have not read.", node.pubsub.backlog.used)
-        page.family(
-            "tribe_clients_dropped_total", .counter, "Clients disconnected because they did not read their output.")
-        page.sample(
-            "tribe_clients_dropped_total", [("reason", "output")], readings.reduce(0) { $0 + $1.pubsub.dropped })
-        page.sample(
-            "tribe_clients_dropped_total", [("reason", "slow")], readings.reduce(0) { $0 + $1.loop.slowReaders })
+        return MetricFamily.merged([[dropped, conditions]] + readings.map(\.families))
     }
 
     private func writeAccess(to page: inout PrometheusText) {

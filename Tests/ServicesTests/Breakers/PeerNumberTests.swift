@@ -18,15 +18,4 @@ struct PeerNumberTests {
         let bytes = BreakerMessage.reportsHead(now: .max).bytes
         #expect(throws: WireFault.invalid) { _ = try BreakerMessage(reading: bytes, now: 0) }
     }
-
-    @Test func anErrorOfATimeThatHasNoDateIsRefused() {
-        let group = ErrorGroup(kind: "Timeout", route: "", count: 1, first: 0, last: .max, example: "")
-        var writer = WireWriter()
-        ErrorGroup.write([group], to: &writer)
-        let bytes = writer.bytes
-        #expect(throws: WireFault.invalid) {
-            var reader = WireReader(bytes.span)
-            _ = try ErrorGroup.read(from: &reader)
-        }
-    }
 }

@@ -1,22 +1,24 @@
-/// What changes for the partitions between two tables.
-package struct PlacementDiff: Equatable, Sendable {
-    package struct Change: Equatable, Sendable {
-        package let partition: PartitionID
-        /// Nil: there was, or is, no node.
-        package let primaryBefore: NodeID?
-        package let primaryAfter: NodeID?
-        /// Who owns the partition and did not, and the other way round; in the order of owners.
-        package let gained: [NodeID]
-        package let lost: [NodeID]
+@testable import Cluster
 
-        package var movesPrimary: Bool { primaryBefore != primaryAfter }
+/// What changes for the partitions between two tables.
+struct PlacementDiff: Equatable, Sendable {
+    struct Change: Equatable, Sendable {
+        let partition: PartitionID
+        /// Nil: there was, or is, no node.
+        let primaryBefore: NodeID?
+        let primaryAfter: NodeID?
+        /// Who owns the partition and did not, and the other way round; in the order of owners.
+        let gained: [NodeID]
+        let lost: [NodeID]
+
+        var movesPrimary: Bool { primaryBefore != primaryAfter }
     }
 
     /// In the order of partitions, those with another primary or other owners. A change among copies of which one comes
     /// first is none.
-    package let changes: [Change]
+    let changes: [Change]
 
-    package init(from before: Placement, to after: Placement) {
+    init(from before: Placement, to after: Placement) {
         changes = PartitionID.all.compactMap { partition in
             let old = before.owners(of: partition)
             let new = after.owners(of: partition)
@@ -28,8 +30,8 @@ package struct PlacementDiff: Equatable, Sendable {
         }
     }
 
-    package var isEmpty: Bool { changes.isEmpty }
+    var isEmpty: Bool { changes.isEmpty }
     /// Copies of a partition that somebody has to fetch.
-    package var gainedCount: Int { changes.reduce(0) { $0 + $1.gained.count } }
-    package var primariesMoved: Int { changes.count(where: \.movesPrimary) }
+    var gainedCount: Int { changes.reduce(0) { $0 + $1.gained.count } }
+    var primariesMoved: Int { changes.count(where: \.movesPrimary) }
 }
