@@ -14,8 +14,11 @@ let strict: [SwiftSetting] = [
     .enableUpcomingFeature("NonisolatedNonsendingByDefault"),
 ]
 
-/// What tests test is optimised in a release build, as it is shipped; to optimise the tests takes longer than it saves.
-let test: [SwiftSetting] = strict + [.unsafeFlags(["-Onone"], .when(configuration: .release))]
+/// For tests, and for code that no request runs: optimising it would take longer than it saves.
+let cold: [SwiftSetting] = strict + [.unsafeFlags(["-Onone"], .when(configuration: .release))]
+
+/// For the code between a socket and an engine. `scripts/test` sets QUICK_BUILD, except with `--full`.
+let front = Context.environment["QUICK_BUILD"] == nil ? strict : cold
 
 /// These functions of the tests stand in for the system's, so that SQLite meets disks that fail.
 let failingDisks: [LinkerSetting] = [
@@ -36,6 +39,31 @@ let standalone: [LinkerSetting] = [
             "-Xlinker", "-rpath", "-Xlinker", "$ORIGIN/../lib/tribe", "-Xlinker", "--disable-new-dtags",
         ], .when(configuration: .release))
 ]
+
+let deque: Target.Dependency = .product(name: "DequeModule", package: "swift-collections")
+let heap: Target.Dependency = .product(name: "HeapModule", package: "swift-collections")
+let logging: Target.Dependency = .product(name: "Logging", package: "swift-log")
+let histogram: Target.Dependency = .product(name: "Histogram", package: "hdrhistogram-swift")
+let argumentParser: Target.Dependency = .product(name: "ArgumentParser", package: "swift-argument-parser")
+
+/// A target in `Sources/<layer>/<name>`. It may also import whatever its dependencies depend on.
+func module(
+    _ layer: String, _ name: String, _ dependencies: [Target.Dependency], _ settings: [SwiftSetting] = strict,
+    exclude: [String] = []
+) -> Target {
+    .target(
+        name: name, dependencies: dependencies, path: "Sources/\(layer)/\(name)", exclude: exclude,
+        swiftSettings: settings)
+}
+
+/// The unit tests in `Tests/<subject>Tests`.
+func tests(
+    of subject: String, with others: [Target.Dependency] = [], exclude: [String] = [], linking: [LinkerSetting] = []
+) -> Target {
+    .testTarget(
+        name: "\(subject)Tests", dependencies: [.target(name: subject), "TestSupport"] + others, exclude: exclude,
+        swiftSettings: cold, linkerSettings: linking)
+}
 
 let package = Package(
     name: "tribe",
@@ -59,74 +87,60 @@ let package = Package(
         .target(
             name: "Reactor",
             dependencies: [
-                "CLibuv", "CHTTPParser", "CXXHash", "COpenSSL", "CCURL", "CSQLite", "CLua", "CAssets",
-                .product(name: "DequeModule", package: "swift-collections"),
+                "CLibuv", "CHTTPParser", "CXXHash", "COpenSSL", "CCURL", "CSQLite", "CLua", "CAssets", deque,
             ],
             swiftSettings: strict),
-        .target(
-            name: "Cluster",
-            dependencies: [
-                "Reactor",
-                .product(name: "DequeModule", package: "swift-collections"),
-                .product(name: "HeapModule", package: "swift-collections"),
-            ],
-            swiftSettings: strict),
-        .target(
-            name: "Services",
-            dependencies: [
-                "Cluster", "Reactor",
-                .product(name: "DequeModule", package: "swift-collections"),
-                .product(name: "HeapModule", package: "swift-collections"),
-            ],
-            swiftSettings: strict),
-        .target(
-            name: "Node",
-            dependencies: [
-                "Services", "Cluster", "Reactor",
-                .product(name: "ArgumentParser", package: "swift-argument-parser"),
-                .product(name: "Logging", package: "swift-log"),
-                .product(name: "Histogram", package: "hdrhistogram-swift"),
-            ],
-            // Embedded by CAssets.
-            exclude: ["Web/Page"],
-            swiftSettings: strict),
+
+        module("Cluster", "Cluster", ["Reactor", deque, heap]),
+        module("Cluster", "Raft", ["Cluster"]),
+        module("Cluster", "Replication", ["Cluster"]),
+
+        module("Services", "CacheEngine", ["Replication"]),
+        module("Services", "JobEngine", ["Raft"]),
+        module("Services", "BreakerEngine", ["Cluster"]),
+        module("Services", "MetricsEngine", ["Cluster"]),
+
+        // CAssets embeds the page.
+        module("Node", "Web", ["Cluster", histogram], front, exclude: ["Page"]),
+        module("Node", "Settings", ["Cluster", logging], cold),
+        module("Node", "Host", ["Web", "Settings", "Replication"], front),
+        module("Node", "CacheAPI", ["Host", "CacheEngine"], front),
+        module("Node", "RedisAPI", ["CacheAPI"], front),
+        module("Node", "JobsAPI", ["Host", "JobEngine"], front),
+        module("Node", "BreakersAPI", ["Host", "BreakerEngine"], front),
+        module("Node", "MetricsAPI", ["Host", "MetricsEngine"], front),
+        module("Node", "Client", ["Host", argumentParser], cold),
+        module("Node", "Node", ["RedisAPI", "JobsAPI", "BreakersAPI", "MetricsAPI", "Client"], cold),
         .executableTarget(name: "Tribe", dependencies: ["Node"], swiftSettings: strict, linkerSettings: standalone),
+
         .target(name: "TestSupport", path: "Tests/TestSupport", swiftSettings: strict),
         .target(
-            name: "Simulator",
-            dependencies: [
-                "Services", "Cluster", "Reactor", "TestSupport",
-                .product(name: "DequeModule", package: "swift-collections"),
-                .product(name: "HeapModule", package: "swift-collections"),
-            ],
-            path: "Tests/Simulator",
+            name: "Simulator", dependencies: ["JobEngine", "Replication", "TestSupport"], path: "Tests/Simulator",
             swiftSettings: strict),
         .executableTarget(
-            name: "Simulate",
-            dependencies: [
-                "Simulator",
-                .product(name: "ArgumentParser", package: "swift-argument-parser"),
-            ],
-            path: "Tests/Simulate",
+            name: "Simulate", dependencies: ["Simulator", argumentParser], path: "Tests/Simulate",
             swiftSettings: strict),
-        .testTarget(name: "ReactorTests", dependencies: ["Reactor", "TestSupport"], swiftSettings: test),
-        .testTarget(
-            name: "ClusterTests",
-            dependencies: ["Cluster", "Simulator", "TestSupport"],
-            exclude: ["Vectors"],
-            swiftSettings: test),
-        .testTarget(
-            name: "SimulatorTests",
-            dependencies: ["Simulator", "Cluster", "TestSupport"],
-            swiftSettings: test),
-        .testTarget(
-            name: "ServicesTests",
-            dependencies: ["Services", "TestSupport"],
-            swiftSettings: test,
-            linkerSettings: failingDisks),
-        .testTarget(name: "NodeTests", dependencies: ["Node", "TestSupport"], swiftSettings: test),
+
+        tests(of: "Reactor"),
+        tests(of: "Cluster", exclude: ["Vectors"]),
+        tests(of: "Raft", with: ["Simulator"]),
+        tests(of: "Replication", with: ["Simulator"]),
+        tests(of: "Simulator"),
+        tests(of: "CacheEngine"),
+        tests(of: "JobEngine", linking: failingDisks),
+        tests(of: "BreakerEngine"),
+        tests(of: "MetricsEngine"),
+        tests(of: "JobsAPI"),
+        tests(of: "MetricsAPI"),
+        tests(of: "Node"),
     ]
 )
+
+// SwiftPM links all test targets into one program. `scripts/test NAME` lists those of its area, so that nothing else has
+// to be built.
+if let wanted = Context.environment["TEST_TARGETS"]?.split(separator: " ") {
+    package.targets.removeAll { $0.isTest && !wanted.contains($0.name[...]) }
+}
 
 // libFuzzer brings its own main, which breaks a plain build: these targets exist only when TRIBE_FUZZ is set.
 //

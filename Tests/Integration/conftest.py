@@ -17,18 +17,33 @@ raise_descriptor_limit()
 
 
 THREE_NODES = "3-nodes"
+# `--quick` keeps the configuration with several loops, which has the ways within a loop and between loops.
+OTHER_CONFIGURATIONS = {"1-loop", THREE_NODES}
+
+
+def pytest_addoption(parser):
+    parser.addoption("--quick", action="store_true", help="one configuration of nodes; no browser, no packaging")
 
 
 def pytest_configure(config):
+    config.addinivalue_line("markers", "full: needs a browser or builds packages, so --quick leaves it out")
     config.addinivalue_line("markers", "clustered: these tests run against three nodes too (of a file: pytestmark)")
     config.addinivalue_line("markers", "alone: but not this one, for the reason it gives")
     config.addinivalue_line("markers", "memory: weighs the node, which means nothing of an instrumented one")
     config.addinivalue_line("markers", "release: looks into the program as it is shipped, which no instrumented one is")
 
 
-def pytest_collection_modifyitems(items):
+def pytest_collection_modifyitems(config, items):
     """Three nodes are for the tests that say so."""
     items[:] = [item for item in items if is_clustered(item) or not needs_three_nodes(item)]
+    if config.getoption("--quick"):
+        config.hook.pytest_deselected(items=[item for item in items if not is_quick(item)])
+        items[:] = [item for item in items if is_quick(item)]
+
+
+def is_quick(item) -> bool:
+    case = f"-{item.callspec.id}-" if hasattr(item, "callspec") else ""
+    return item.get_closest_marker("full") is None and not any(f"-{name}-" in case for name in OTHER_CONFIGURATIONS)
 
 
 def is_clustered(item) -> bool:

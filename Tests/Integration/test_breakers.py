@@ -183,7 +183,7 @@ def test_a_breaker_stays_open_and_recovers_when_its_owner_is_killed(start_cluste
         return answer["state"] == "closed"
 
     for name in names:
-        wait_until(lambda: recovers(name), f"{name} is closed", 60, 0.05)
+        wait_until(lambda name=name: recovers(name), f"{name} is closed", 60, 0.05)
 
 
 def test_settings_and_overrides_survive_a_restart_of_all_nodes(start_cluster):

@@ -79,15 +79,12 @@ def test_with_two_nodes_the_survivor_knows_too(start_cluster):
     print(f"unreachable after {cluster.wait_until_seen('n2', 'unreachable', [cluster['n1']]):.3f} s")
 
 
-def test_a_pause_of_a_second_is_no_failure(start_cluster):
-    cluster = start_cluster()
+def test_a_pause_that_ends_while_it_is_suspect_is_no_failure(start_cluster):
+    """MembershipTimingTests shows on a virtual clock that the default times allow a pause of a second."""
+    cluster = start_cluster(settings={"membership": {"unreachableMin": "5m", "unreachableMax": "5m"}})
     victim = cluster["n2"]
     victim.pause()
-    end = time.monotonic() + 1
-    # What they think of it meanwhile is looked at all the time.
-    while time.monotonic() < end:
-        for node in (cluster["n1"], cluster["n3"]):
-            assert node.states()["n2"] != "unreachable"
+    cluster.wait_until_seen("n2", "suspect", cluster.others(victim))
     victim.resume()
     cluster.wait_until_well()
     for node in cluster.nodes:

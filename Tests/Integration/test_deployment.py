@@ -77,7 +77,7 @@ def test_secrets_of_root_that_were_mounted_for_the_service_are_taken(lone_node, 
         if access == "list":
             os.setxattr(node.folder / name, "system.posix_acl_access", reading_by(NOBODY))
     checked = subprocess.run([TRIBE, "config", "check", node.settings_file, "--node", "n1"], capture_output=True,
-                             text=True, user=NOBODY, group=NOBODY, extra_groups=[], timeout=20)
+                             text=True, user=NOBODY, group=NOBODY, extra_groups=[], timeout=20, check=False)
     assert checked.returncode == 0, checked.stderr
 
 

@@ -85,13 +85,12 @@ def is_refused(port: int) -> bool:
 
 
 def test_a_balancer_sees_that_a_node_drains_before_anybody_is_refused(start_node):
-    node = delayed(start_node, "2s")
+    node = delayed(start_node, "1h")
     kept = Connection(node.port)
     assert kept.request("GET", "/livez").get("connection") is None
-    begun_at = time.monotonic()
     begin_drain(node)
-    asked = 0
-    while time.monotonic() < begun_at + 1.5:
+    wait_until(lambda: says_close(node), "answers announce the drain")
+    for _ in range(40):
         with Connection(node.port) as probe:
             response = probe.request("GET", "/readyz")
             assert response.status == 503 and response.body == b"draining\n"
@@ -101,12 +100,24 @@ def test_a_balancer_sees_that_a_node_drains_before_anybody_is_refused(start_node
             assert client.is_closed_by_server()
         with RESPConnection(node.resp_port) as redis:
             assert redis.call("GET", "key") == b"value"
-        asked += 1
-    assert asked > 10
     response = kept.request("GET", "/v1/cache/key")
     assert response.status == 200 and response["connection"] == "close"
-    wait_until(lambda: is_refused(node.port) and is_refused(node.resp_port), "the ports are closed")
-    assert time.monotonic() >= begun_at + 2
+    node.process.send_signal(signal.SIGINT)
+    assert exit_code(node) == 1
+
+
+def says_close(node) -> bool:
+    with Connection(node.port) as probe:
+        return probe.request("GET", "/livez").get("connection") == "close"
+
+
+def test_the_ports_close_once_the_delay_is_over(start_node):
+    node = delayed(start_node, "2s")
+    begun_at = time.monotonic()
+    begin_drain(node)
+    for port in (node.port, node.resp_port):
+        wait_until(lambda: is_refused(port), "the port is closed", 30)
+        assert time.monotonic() >= begun_at + 2
     assert exit_code(node) == 0
 
 

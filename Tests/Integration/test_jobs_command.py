@@ -24,7 +24,8 @@ def queue() -> str:
 
 def tribe(node, *words: str, text: str | None = None) -> subprocess.CompletedProcess:
     environment = os.environ | {"TRIBE_URL": f"http://127.0.0.1:{node.port}"}
-    return subprocess.run([TRIBE, *words], env=environment, input=text, capture_output=True, text=True, timeout=30)
+    return subprocess.run([TRIBE, *words], env=environment, input=text, capture_output=True, text=True, timeout=30,
+                          check=False)
 
 
 def start_worker(node, *words: str) -> subprocess.Popen:

@@ -60,7 +60,7 @@ def test_no_acknowledged_job_is_lost_when_the_node_is_killed_under_load(node):
     try:
         for _ in range(2):
             enough = len(acknowledged) + 50
-            wait_until(lambda: len(acknowledged) >= enough, "50 more jobs", 60)
+            wait_until(lambda enough=enough: len(acknowledged) >= enough, "50 more jobs", 60)
             node.kill()
             node.start()
     finally:

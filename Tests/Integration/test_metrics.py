@@ -226,8 +226,9 @@ def test_with_scope_cluster_figures_are_those_of_all_nodes(start_cluster):
 
     for node in cluster.nodes:
         own = values(node, "")
-        whole = wait_until(lambda: not (found := values(node, "?scope=cluster"))["tribe_members_missing"] and found,
-                           "all nodes answer in time")
+        whole = wait_until(
+            lambda node=node: not (found := values(node, "?scope=cluster"))["tribe_members_missing"] and found,
+            "all nodes answer in time")
         assert own['tribe_app_requests_total{route="/"}'] == 1
         assert whole['tribe_app_requests_total{route="/"}'] == 3
         assert {name.partition("{")[0] for name in own} <= {name.partition("{")[0] for name in whole}

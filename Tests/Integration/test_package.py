@@ -12,7 +12,8 @@ from http_client import Connection
 from servers import REPOSITORY, STOP_SECONDS, free_port
 from waiting import wait_until
 
-pytestmark = [pytest.mark.release, pytest.mark.skipif(os.geteuid() != 0, reason="installs in a folder, as root")]
+pytestmark = [pytest.mark.release, pytest.mark.full,
+              pytest.mark.skipif(os.geteuid() != 0, reason="installs in a folder, as root")]
 PACKAGES = REPOSITORY / ".build/packages"
 
 
@@ -34,7 +35,8 @@ def debian(tmp_path_factory) -> Iterator[Path]:
 
 def inside(folder: Path, *words: str) -> subprocess.CompletedProcess:
     environment = {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "DEBIAN_FRONTEND": "noninteractive"}
-    return subprocess.run(["chroot", folder, *words], env=environment, capture_output=True, text=True, timeout=300)
+    return subprocess.run(["chroot", folder, *words], env=environment, capture_output=True, text=True, timeout=300,
+                          check=False)
 
 
 def test_the_archive_brings_its_libraries(debian):

@@ -11,6 +11,8 @@ from http_client import Connection
 from servers import Tribe
 from waiting import wait_until
 
+pytestmark = pytest.mark.full
+
 VIEWS = ["overview", "jobs", "cache", "breakers", "alerts", "cluster"]
 # Set it to a folder to look at every view by eye.
 PICTURES = os.environ.get("TRIBE_PICTURES")

@@ -280,7 +280,8 @@ def test_stalls_of_a_loop_are_kept(start_node):
         event, at, latest, worst = wait_until(lambda: redis.call("LATENCY", "LATEST"), "the stall is noted")[0]
         assert event == b"event-loop" and abs(at - time.time()) < 60
         assert worst >= latest >= 200
-        assert [latency >= 200 for _, latency in redis.call("LATENCY", "HISTORY", "event-loop")]
+        history = redis.call("LATENCY", "HISTORY", "event-loop")
+        assert history and all(latency >= 200 for _, latency in history)
         assert redis.call("LATENCY", "HISTORY", "fork") == []
         assert redis.call("LATENCY", "RESET", "fork") == 0
         assert redis.call("LATENCY", "RESET") == 1

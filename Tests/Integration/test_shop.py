@@ -9,8 +9,8 @@ from collections import Counter
 import pytest
 from cluster import Cluster, ClusterMember
 from expectations import is_served
-from servers import REPOSITORY, Server
 from job_groups import wait_until_settled
+from servers import REPOSITORY, Server
 from waiting import wait_until
 
 ROUTES = ["/api/health", "/api/admin/metrics", "/api/admin/circuit-breakers"]
@@ -114,7 +114,7 @@ def test_pages_come_from_the_cache_and_each_booking_gets_one_mail(cluster, shop)
 
     wait_until(is_counted, "all requests are counted")
     for route in ROUTES:
-        wait_until(lambda: is_same_everywhere(cluster, route), f"{route} is the same at each node")
+        wait_until(lambda route=route: is_same_everywhere(cluster, route), f"{route} is the same at each node")
 
 
 def test_the_shop_does_without_payments_and_recovers_by_itself(cluster, shop):
@@ -155,7 +155,7 @@ def test_no_page_fails_and_no_mail_is_lost_when_a_node_is_killed(cluster, shop):
                 booked += 1
             shop.send_mail()
             node.start()
-            wait_until(lambda: is_served(node.port), "it is back", 30)
+            wait_until(lambda node=node: is_served(node.port), "it is back", 30)
         wait_until(lambda: shop.send_mail() == 200 and len(shop.mails()) == booked, "all mails are sent", 60)
     finally:
         is_over.set()

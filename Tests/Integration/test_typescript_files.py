@@ -68,7 +68,7 @@ def project(tmp_path) -> Path:
     ("script.cjs", "const { get } = require('tribe-client'); get('key').then(console.log)")])
 def test_the_package_can_be_imported_and_required(project, name, code):
     (project / name).write_text(code)
-    result = subprocess.run(["node", name], cwd=project, capture_output=True, text=True, timeout=20)
+    result = subprocess.run(["node", name], cwd=project, capture_output=True, text=True, timeout=20, check=False)
     assert (result.stdout, result.stderr) == ("null\n", "")
 
 
@@ -101,6 +101,7 @@ def test_an_application_is_type_checked(project):
     result = subprocess.run(
         ["tsc", "--noEmit", "--strict", "--exactOptionalPropertyTypes", "--skipDefaultLibCheck",
          "--target", "es2022", "--module", "node16",
-         "module.mts", "script.cts", "wrong.mts"], cwd=project, capture_output=True, text=True, timeout=60)
+         "module.mts", "script.cts", "wrong.mts"], cwd=project, capture_output=True, text=True, timeout=60,
+        check=False)
     errors = result.stdout.splitlines()
     assert len(errors) == 1 and errors[0].startswith("wrong.mts") and "5 minutes" in errors[0], result.stdout

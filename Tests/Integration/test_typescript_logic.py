@@ -6,5 +6,5 @@ from servers import REPOSITORY
 
 def test_the_clients_own_tests_pass():
     tests = sorted((REPOSITORY / "clients/typescript/test").glob("*.test.js"))
-    result = subprocess.run(["node", "--test", *tests], capture_output=True, text=True, timeout=120)
+    result = subprocess.run(["node", "--test", *tests], capture_output=True, text=True, timeout=120, check=False)
     assert result.returncode == 0, result.stdout

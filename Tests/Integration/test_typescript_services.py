@@ -64,5 +64,5 @@ def test_when_a_service_fails_all_processes_leave_it_alone(applications):
         return isCalled"""
     call = "return tribe.breaker('rates').call(() => 'new', 'old')"
     # No call succeeds before the breaker is open: successes would lower the failure rate.
-    wait_until(lambda: not any([application.run(is_called) for application in applications]), "the breaker is open")
+    wait_until(lambda: sum(application.run(is_called) for application in applications) == 0, "the breaker is open")
     wait_until(lambda: [application.run(call) for application in applications] == ["new"] * 3, "it has closed", 30)

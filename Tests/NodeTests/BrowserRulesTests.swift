@@ -1,6 +1,6 @@
 import Testing
 
-@testable import Node
+@testable import Web
 
 @Suite struct BrowserRulesTests {
     @Test(arguments: [

@@ -1,8 +1,8 @@
+import CacheEngine
 import Reactor
-import Services
 import Testing
 
-@testable import Node
+@testable import CacheAPI
 
 @Suite struct CacheAnswerTests {
     private func ttl(expiresAt: UInt64, now: UInt64) -> String {

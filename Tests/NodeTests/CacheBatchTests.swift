@@ -1,9 +1,9 @@
+import CacheEngine
 import Foundation
-import Reactor
-import Services
 import TestSupport
 import Testing
 
+@testable import CacheAPI
 @testable import Node
 
 @Suite(.serialized) struct CacheBatchTests {

@@ -1,8 +1,6 @@
 import TestSupport
 import Testing
 
-@testable import Node
-
 @Suite struct CacheConditionTests {
     private static let actions = [("increment", #"{"by":1}"#, 200), ("touch", #"{"ttl":"60s"}"#, 204)]
 

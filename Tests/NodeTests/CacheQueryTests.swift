@@ -1,9 +1,10 @@
+import CacheEngine
 import Reactor
-import Services
 import TestSupport
 import Testing
 
-@testable import Node
+@testable import CacheAPI
+@testable import Web
 
 @Suite struct CacheQueryTests {
     private func read(_ text: String, _ allowed: [CacheQuery.Name] = CacheQuery.Name.allCases) -> CacheQuery {

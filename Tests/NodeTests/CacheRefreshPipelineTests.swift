@@ -1,9 +1,10 @@
+import CacheAPI
 import Reactor
 import TestSupport
 import Testing
 
+@testable import CacheEngine
 @testable import Node
-@testable import Services
 
 @Suite(.serialized) struct CacheRefreshPipelineTests {
     /// The answer to a waiter is made while the shard shows the entry; what stands behind the waiter on its connection

@@ -1,6 +1,7 @@
-import Cluster
+import CacheAPI
+import CacheEngine
+import Host
 import Reactor
-import Services
 import TestSupport
 import Testing
 

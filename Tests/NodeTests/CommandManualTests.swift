@@ -1,7 +1,7 @@
 import Foundation
 import Testing
 
-@testable import Node
+@testable import RedisAPI
 
 @Suite struct CommandManualTests {
     private static let file = URL(fileURLWithPath: #filePath).deletingLastPathComponent()

@@ -1,7 +1,7 @@
 import Reactor
 import Testing
 
-@testable import Node
+@testable import RedisAPI
 
 /// What is counted and kept of commands on one loop.
 struct CommandStatisticsTests {

@@ -1,6 +1,5 @@
+import Host
 import Testing
-
-@testable import Node
 
 @Suite struct DescriptorSharesTests {
     /// HTTP and the Redis protocol have their connections and those that they turn away at the same time.

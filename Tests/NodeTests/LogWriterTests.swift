@@ -1,8 +1,7 @@
+import Settings
 import Synchronization
 import TestSupport
 import Testing
-
-@testable import Node
 
 /// A log that nobody reads.
 @Suite struct LogWriterTests {

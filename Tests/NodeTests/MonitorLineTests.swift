@@ -1,7 +1,7 @@
 import Reactor
 import Testing
 
-@testable import Node
+@testable import RedisAPI
 
 @Suite struct MonitorLineTests {
     private func line(_ words: [UInt8]...) -> String {

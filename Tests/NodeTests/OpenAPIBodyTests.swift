@@ -1,9 +1,11 @@
 import Foundation
+import Host
 import Reactor
 import TestSupport
 import Testing
 
 @testable import Node
+@testable import Web
 
 /// What the document says of bodies, held against a node.
 @Suite struct OpenAPIBodyTests {

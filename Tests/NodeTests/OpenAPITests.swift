@@ -1,8 +1,11 @@
 import Foundation
+import Host
 import Reactor
 import Testing
 
 @testable import Node
+@testable import RedisAPI
+@testable import Web
 
 @Suite struct OpenAPITests {
     static let routes = ServiceList.routes.map(\.route)

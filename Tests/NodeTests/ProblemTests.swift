@@ -2,7 +2,7 @@ import Foundation
 import Reactor
 import Testing
 
-@testable import Node
+@testable import Web
 
 @Suite struct ProblemTests {
     @Test func everyCodeHasOneEntry() {

@@ -1,10 +1,11 @@
 import Cluster
+import Host
 import Reactor
-import Services
 import TestSupport
 import Testing
 
 @testable import Node
+@testable import RedisAPI
 
 /// What is published goes from node to node (Cache rule 25).
 @Suite struct PubSubRelayTests {

@@ -1,8 +1,8 @@
+import CacheEngine
 import Reactor
-import Services
 import Testing
 
-@testable import Node
+@testable import RedisAPI
 
 @Suite struct PushBacklogTests {
     private let account = MemoryAccount(budget: 1 << 20, shards: 3)

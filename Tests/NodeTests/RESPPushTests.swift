@@ -1,8 +1,10 @@
+import Host
 import Reactor
 import TestSupport
 import Testing
 
 @testable import Node
+@testable import RedisAPI
 
 /// Clients of RESP3, to whom messages are pushes.
 @Suite(.serialized) struct RESPPushTests {

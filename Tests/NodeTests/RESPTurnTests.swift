@@ -1,8 +1,10 @@
+import Host
 import Reactor
 import TestSupport
 import Testing
 
 @testable import Node
+@testable import RedisAPI
 
 /// A pipeline of the Redis protocol gets its share of each turn of the loop, however fast its client reads.
 @Suite(.serialized) struct RESPTurnTests {

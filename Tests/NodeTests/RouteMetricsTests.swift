@@ -1,8 +1,10 @@
 import Histogram
+import Host
 import Reactor
 import Testing
 
 @testable import Node
+@testable import Web
 
 @Suite struct RouteMetricsTests {
     @Test func whatTwoLoopsCountedIsWhatOneWouldHave() {

@@ -1,9 +1,10 @@
+import CacheEngine
 import Cluster
 import Reactor
-import Services
 import Testing
 
-@testable import Node
+@testable import CacheAPI
+@testable import RedisAPI
 
 @Suite struct ScanRequestTests {
     @Test(arguments: 1...5)

@@ -1,8 +1,10 @@
 import Logging
 import Reactor
 import TestSupport
+import Web
 
 @testable import Node
+@testable import Settings
 
 /// Whole nodes in this process, on ports of their own. Their loops run until the process ends.
 enum TestNode {

@@ -1,7 +1,7 @@
 import Reactor
 import Testing
 
-@testable import Node
+@testable import RedisAPI
 
 @Suite struct UpstashAnswerTests {
     private static func text(_ reply: Reply, isBase64: Bool = false) -> String {

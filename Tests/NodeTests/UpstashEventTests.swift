@@ -1,6 +1,6 @@
 import Testing
 
-@testable import Node
+@testable import RedisAPI
 
 @Suite struct UpstashEventTests {
     @Test(arguments: [

@@ -1,7 +1,7 @@
 import Reactor
 import Testing
 
-@testable import Node
+@testable import RedisAPI
 
 @Suite struct UpstashReaderTests {
     private static func makeReader(memory: Int = 64 << 20) -> UpstashReader {

@@ -1,7 +1,6 @@
+import Reactor
 import TestSupport
 import Testing
-
-@testable import Reactor
 
 @Suite struct ChildProcessTests {
     private struct Seen {

@@ -1,6 +1,5 @@
+import Reactor
 import Testing
-
-@testable import Reactor
 
 @Suite struct ControlGroupTests {
     private func limits(_ membership: String, _ files: [String: String]) -> ControlGroup {

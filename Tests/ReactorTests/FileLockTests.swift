@@ -1,8 +1,7 @@
 import Foundation
+import Reactor
 import TestSupport
 import Testing
-
-@testable import Reactor
 
 @Suite struct FileLockTests {
     private let path = FileManager.default.temporaryDirectory.appending(path: "tribe-lock-\(UUID())").path

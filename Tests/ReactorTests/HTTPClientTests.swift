@@ -1,7 +1,6 @@
+import Reactor
 import TestSupport
 import Testing
-
-@testable import Reactor
 
 /// Requests on a loop, to servers that do what they like.
 @Suite struct HTTPClientTests {

@@ -1,7 +1,6 @@
+import Reactor
 import TestSupport
 import Testing
-
-@testable import Reactor
 
 /// What becomes of an answer that nobody waits for any more.
 @Suite struct HTTPServerAbandonTests {

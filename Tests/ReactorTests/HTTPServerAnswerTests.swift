@@ -1,7 +1,6 @@
+import Reactor
 import TestSupport
 import Testing
-
-@testable import Reactor
 
 /// What an answer looks like on the wire.
 @Suite struct HTTPServerAnswerTests {

@@ -1,7 +1,6 @@
+import Reactor
 import TestSupport
 import Testing
-
-@testable import Reactor
 
 /// Bodies of requests, in every shape that they arrive in.
 @Suite struct HTTPServerBodyTests {

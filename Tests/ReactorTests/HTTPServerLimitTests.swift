@@ -1,7 +1,6 @@
+import Reactor
 import TestSupport
 import Testing
-
-@testable import Reactor
 
 /// Slow clients, many clients, and the end of a server.
 @Suite struct HTTPServerLimitTests {

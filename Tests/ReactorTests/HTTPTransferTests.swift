@@ -1,6 +1,5 @@
+import Reactor
 import Testing
-
-@testable import Reactor
 
 @Suite struct HTTPTransferTests {
     @Test(arguments: ["a\r\nX: y", "a\n", "\0", "a\u{7F}"])

@@ -1,7 +1,6 @@
 import Foundation
+import Reactor
 import Testing
-
-@testable import Reactor
 
 /// One line of Tests/Corpus/json/documents.txt.
 struct JSONCorpusDocument: Sendable, CustomTestStringConvertible {

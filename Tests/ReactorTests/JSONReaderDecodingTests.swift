@@ -1,6 +1,5 @@
+import Reactor
 import Testing
-
-@testable import Reactor
 
 /// The body of an increment: `{"by":1,"ttl":"60s"}`.
 private struct Increment: Equatable {

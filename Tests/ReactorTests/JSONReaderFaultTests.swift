@@ -1,6 +1,5 @@
+import Reactor
 import Testing
-
-@testable import Reactor
 
 private func fault(of text: String, limits: JSONLimits = JSONLimits()) -> JSONFault? {
     do throws(JSONFault) {

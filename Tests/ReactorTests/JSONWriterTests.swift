@@ -1,8 +1,7 @@
 import Foundation
+import Reactor
 import TestSupport
 import Testing
-
-@testable import Reactor
 
 @Suite struct JSONWriterTests {
     private func text(_ body: (inout JSONWriter) -> Void) -> String {

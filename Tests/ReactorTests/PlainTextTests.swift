@@ -1,6 +1,5 @@
+import Reactor
 import Testing
-
-@testable import Reactor
 
 /// What editors do to a text file.
 @Suite struct PlainTextTests {

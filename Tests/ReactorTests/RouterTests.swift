@@ -1,7 +1,6 @@
+import Reactor
 import TestSupport
 import Testing
-
-@testable import Reactor
 
 @Suite struct RouterTests {
     static let table: [(HTTPMethod, String)] = [

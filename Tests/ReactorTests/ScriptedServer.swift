@@ -1,6 +1,5 @@
+import Reactor
 import TestSupport
-
-@testable import Reactor
 
 /// A protocol whose every call is a closure.
 final class ScriptedHandler: ConnectionHandler {

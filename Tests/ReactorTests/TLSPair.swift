@@ -1,5 +1,3 @@
-import TestSupport
-
 @testable import Reactor
 
 /// Two engines face to face: what one has to say is kept until `exchange` hands it to the other.

@@ -1,7 +1,6 @@
+import Reactor
 import TestSupport
 import Testing
-
-@testable import Reactor
 
 /// Links between nodes: pre-shared secrets in place of certificates.
 @Suite struct TLSPeerTests {

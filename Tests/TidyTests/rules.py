@@ -5,6 +5,7 @@ this file too.
 """
 import re
 import subprocess
+from collections import Counter
 from dataclasses import dataclass
 from pathlib import Path, PurePosixPath
 from typing import Callable
@@ -13,14 +14,13 @@ import swift_source
 
 FILE_LINES_MAX = 500
 FUNCTION_LINES_MAX = 70
+TARGET_LINES_MAX = 15_000
 COLUMNS_MAX = 120
 
-# Each imports only what stands before it.
-LAYERS = ["Reactor", "Cluster", "Services", "Node", "Tribe"]
+# Their folders are targets.
+LAYERS_OF_TARGETS = ["Cluster", "Services", "Node"]
 LAYER_OF_C_MODULES = "Reactor"
 LAYERS_WITHOUT_FOUNDATION = ["Reactor", "Cluster", "Services"]
-# The services among the folders of Node, and the services that each may name. Redis is a second front of the cache.
-SERVICES = {"Cache": [], "Redis": ["Cache"], "Jobs": [], "Breakers": [], "Metrics": []}
 
 DEBT_WORDS = ["TO" + "DO", "FIX" + "ME", "X" * 3, "HA" + "CK"]
 FORBIDDEN_SWIFT = ["-O" + "unchecked", "nonisolated(" + "unsafe)"]
@@ -31,9 +31,6 @@ POLLING_HELPER = "waitUntil"
 IMPORT = re.compile(
     r"^\s*(?:@\w+(?:\(\w+\))?\s+)*(?:(?:package|public|internal|private|fileprivate)\s+)?"
     r"import\s+(?:(?:struct|class|enum|protocol|func|var|let|typealias)\s+)?(\w+)", re.MULTILINE)
-DECLARED_TYPE = re.compile(
-    r"^(?:(?:final|indirect|@\w+(?:\([^)]*\))?)\s+)*(?:struct|class|enum|protocol|actor|typealias)\s+(\w+)",
-    re.MULTILINE)
 MARKDOWN_LINK = re.compile(r"(?<!!)\[[^\]]*\]\(([^)\s]+)\)")
 MARKDOWN_FENCE = re.compile(r"^```.*?^```", re.MULTILINE | re.DOTALL)
 MARKDOWN_CODE = re.compile(r"^```.*?^```|`[^`\n]*`", re.MULTILINE | re.DOTALL)
@@ -63,12 +60,6 @@ class File:
         return parts[1] if len(parts) > 2 and parts[0] == "Sources" else None
 
 
-    @property
-    def service(self) -> str | None:
-        parts = PurePosixPath(self.path).parts
-        return parts[2] if self.layer == "Node" and parts[2] in SERVICES else None
-
-
 Rule = Callable[[list[File]], list[str]]
 
 
@@ -93,6 +84,14 @@ def swift_files(files: list[File], folder: str = "") -> list[File]:
 def files_have_at_most_500_lines(files: list[File]) -> list[str]:
     counts = [(file, file.text.count("\n")) for file in files if file.is_code]
     return [f"{file.path}: {count} lines" for file, count in counts if count > FILE_LINES_MAX]
+
+
+def targets_have_at_most_15000_lines(files: list[File]) -> list[str]:
+    counts: Counter[str] = Counter()
+    for file in swift_files(files):
+        parts = PurePosixPath(file.path).parts
+        counts["/".join(parts[:3 if file.layer in LAYERS_OF_TARGETS else 2])] += file.text.count("\n")
+    return [f"{target}: {count} lines" for target, count in counts.items() if count > TARGET_LINES_MAX]
 
 
 def functions_have_at_most_70_lines(files: list[File]) -> list[str]:
@@ -137,29 +136,9 @@ def only_the_reactor_imports_c(files: list[File]) -> list[str]:
             and file.path.startswith("Sources/") for module in imports(file) if module in c_modules]
 
 
-def layers_import_only_downwards(files: list[File]) -> list[str]:
-    found = []
-    for file in swift_files(files, "Sources/"):
-        if file.layer not in LAYERS:
-            found.append(f"{file.path}: {file.layer} is no layer")
-            continue
-        upper = LAYERS[LAYERS.index(file.layer):]
-        found += [f"{file.path}: imports {module}" for module in imports(file) if module in upper]
-    return found
-
-
 def lower_layers_do_without_foundation(files: list[File]) -> list[str]:
     return [f"{file.path}: imports {module}" for file in swift_files(files, "Sources/")
             if file.layer in LAYERS_WITHOUT_FOUNDATION for module in imports(file) if module.startswith("Foundation")]
-
-
-def services_do_not_know_each_other(files: list[File]) -> list[str]:
-    code = {file.path: swift_source.blanked(file.text) for file in swift_files(files) if file.service}
-    owners = {name: file.service for file in files if file.path in code
-              for name in DECLARED_TYPE.findall(code[file.path])}
-    return [f"{file.path}: names {name} of {owners[name]}" for file in files if file.path in code
-            for name in sorted(set(re.findall(r"\b[A-Z]\w+", code[file.path])) & owners.keys())
-            if owners[name] not in (file.service, *SERVICES[file.service])]
 
 
 def tests_never_sleep(files: list[File]) -> list[str]:
@@ -214,9 +193,9 @@ def scripts_are_executable(files: list[File]) -> list[str]:
 RULES: list[Rule] = [
     files_have_at_most_500_lines, functions_have_at_most_70_lines, lines_have_at_most_120_columns,
     nothing_is_left_for_later, checks_are_never_switched_off, unchecked_sendable_states_its_reason,
-    only_the_reactor_imports_c, layers_import_only_downwards, lower_layers_do_without_foundation,
-    services_do_not_know_each_other, tests_never_sleep, nothing_built_is_tracked, links_lead_somewhere,
-    scripts_are_executable,
+    only_the_reactor_imports_c, lower_layers_do_without_foundation,
+    tests_never_sleep, nothing_built_is_tracked, links_lead_somewhere,
+    scripts_are_executable, targets_have_at_most_15000_lines,
 ]
 
 

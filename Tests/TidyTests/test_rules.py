@@ -23,6 +23,8 @@ NAP = "try await Task.sl" + "eep(for: .milliseconds(1))"
 POLLING = f"func waitUntil(_ what: String) async {{\n    {NAP}\n}}\n"
 
 BREAKS = [
+    (rules.targets_have_at_most_15000_lines, [
+        *swift("\n" * 8_000, "Sources/Node/Web/A.swift"), *swift("\n" * 8_000, "Sources/Node/Web/Access/B.swift")]),
     (rules.files_have_at_most_500_lines, swift("\n" * 501)),
     (rules.functions_have_at_most_70_lines, swift(function(71))),
     (rules.functions_have_at_most_70_lines, swift("let handle: Handler = { exchange in\n" + "\n" * 70 + "}\n")),
@@ -34,13 +36,7 @@ BREAKS = [
     (rules.unchecked_sendable_states_its_reason, swift(UNREASONED)),
     (rules.only_the_reactor_imports_c, [MODULE_MAP, *swift("import CLibuv", "Sources/Cluster/A.swift")]),
     (rules.only_the_reactor_imports_c, [MODULE_MAP, *swift("internal import CLibuv", "Sources/Node/A.swift")]),
-    (rules.layers_import_only_downwards, swift("package import Services", "Sources/Cluster/A.swift")),
-    (rules.layers_import_only_downwards, swift("import struct Node.Settings", "Sources/Services/Cache/A.swift")),
-    (rules.layers_import_only_downwards, swift("let a = 1", "Sources/Helpers/A.swift")),
     (rules.lower_layers_do_without_foundation, swift("import FoundationEssentials")),
-    (rules.services_do_not_know_each_other, [
-        *swift("struct JobList {}", "Sources/Node/Jobs/JobList.swift"),
-        *swift("let jobs = JobList()", "Sources/Node/Cache/A.swift")]),
     (rules.tests_never_sleep, swift(NAP, "Tests/NodeTests/A.swift")),
     (rules.tests_never_sleep, swift("usl" + "eep(10)\n" + POLLING, "Tests/NodeTests/A.swift")),
     (rules.tests_never_sleep, [File("Tests/Integration/test_a.py", "import time\ntime.sl" + "eep(1)\n")]),
@@ -53,6 +49,8 @@ BREAKS = [
 ] + [(rules.nothing_is_left_for_later, swift(f"// {word}: later")) for word in rules.DEBT_WORDS]
 
 KEEPS = [
+    (rules.targets_have_at_most_15000_lines, [
+        *swift("\n" * 8_000, "Sources/Node/Web/A.swift"), *swift("\n" * 8_000, "Sources/Node/Host/B.swift")]),
     (rules.files_have_at_most_500_lines, swift("\n" * 500)),
     (rules.functions_have_at_most_70_lines, swift(function(70))),
     (rules.functions_have_at_most_70_lines, swift('let text = "{ \\(word("}")) {"\n// {\n' + "\n" * 80)),
@@ -61,12 +59,7 @@ KEEPS = [
     (rules.unchecked_sendable_states_its_reason, swift(REASONED)),
     (rules.unchecked_sendable_states_its_reason, swift(f"// Not {rules.UNCHECKED}.\nstruct A {{}}\n")),
     (rules.only_the_reactor_imports_c, [MODULE_MAP, *swift("import CLibuv")]),
-    (rules.layers_import_only_downwards, swift("package import Reactor", "Sources/Cluster/A.swift")),
-    (rules.layers_import_only_downwards, swift("// import Node", "Sources/Cluster/A.swift")),
     (rules.lower_layers_do_without_foundation, swift("import Foundation", "Sources/Node/A.swift")),
-    (rules.services_do_not_know_each_other, [
-        *swift("struct JobList {}", "Sources/Node/Jobs/JobList.swift"),
-        *swift("let jobs = JobList()", "Sources/Node/Host/A.swift")]),
     (rules.tests_never_sleep, swift(POLLING, "Tests/TestSupport/A.swift")),
     (rules.nothing_built_is_tracked, [File("Package.swift", "")]),
     (rules.links_lead_somewhere, [

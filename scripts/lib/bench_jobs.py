@@ -8,12 +8,14 @@ commands that its own client sends for a job, so that Python is not what is meas
 """
 import argparse
 import json
+from typing import Any
 
 import bench_jobs_cluster
+from bench_cluster import BenchmarkError
 from bench_http import SERVER_CORE
 from cluster_node import ClusterNode
 from http_client import Connection
-from job_runs import CLIENTS, BenchmarkError, Load, payload, result_table, run
+from job_runs import CLIENTS, Load, payload, result_table, run
 from report import Target, median
 from servers import Redis, Server
 
@@ -34,7 +36,7 @@ class Beanstalkd(Server):
         return ["beanstalkd", "-l", "127.0.0.1", "-p", str(self.port), "-b", str(self.folder), "-f", "0"]
 
 
-def add_arguments(parser: argparse.ArgumentParser):
+def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--runs", type=int, default=3, help="rounds; the result is their median (3)")
     parser.add_argument("--seconds", type=float, default=5, help="of each run (5)")
     parser.add_argument("--many", type=int, default=MANY, help=f"jobs of the long queue ({MANY:,})")
@@ -108,7 +110,7 @@ def recorded_enqueue(port: int) -> bytes:
     sent: list[bytes] = []
 
     class Recorder(redis.Connection):
-        def send_packed_command(self, command, check_health=True):
+        def send_packed_command(self, command: Any, check_health: bool = True) -> None:
             sent.extend([command] if isinstance(command, bytes) else command)
             super().send_packed_command(command, check_health)
 
@@ -119,7 +121,7 @@ def recorded_enqueue(port: int) -> bytes:
     return b"".join(sent)
 
 
-def fill(tribe: ClusterNode, count: int):
+def fill(tribe: ClusterNode, count: int) -> None:
     job = {"type": "work", "payload": json.loads(payload())}
     with Connection(tribe.port) as client:
         for start in range(0, count, BATCH):

@@ -1,4 +1,4 @@
-import Reactor
+package import Cluster
 
 /// One entry of the log.
 package struct RaftEntry: Hashable, Sendable {

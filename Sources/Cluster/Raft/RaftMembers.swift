@@ -1,4 +1,4 @@
-import Reactor
+package import Cluster
 
 /// A copy of the log: a node with its data directory. A wiped node is another member, as it has forgotten its votes.
 package struct RaftMember: Hashable, Comparable, Sendable, CustomStringConvertible {

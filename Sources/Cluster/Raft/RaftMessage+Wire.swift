@@ -1,4 +1,4 @@
-import Reactor
+package import Cluster
 
 //     message   log 8 | term 8 | kind 1 | body
 //     ask       purpose 1 | index 8 | term 8

@@ -1,3 +1,5 @@
+package import Cluster
+
 /// The nodes that a group should have copies on. Its leader gets there by single changes.
 package struct RaftTarget: Hashable, Sendable {
     package let nodes: [NodeID]

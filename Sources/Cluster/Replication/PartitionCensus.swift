@@ -1,3 +1,5 @@
+package import Cluster
+
 /// How many partitions each node has, and how many are not yet where they belong.
 package struct PartitionCensus: Equatable, Sendable {
     package struct Share: Equatable, Sendable {

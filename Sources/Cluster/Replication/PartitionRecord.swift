@@ -1,3 +1,5 @@
+package import Cluster
+
 /// One node's time as primary of a partition. Of two the later has the higher number.
 package struct Reign: Hashable, Comparable, Sendable {
     package let rawValue: UInt64

@@ -1,3 +1,5 @@
+import Cluster
+
 /// What comes from peers, and a copy's side of the sessions.
 extension PartitionReplica {
     mutating func handle(_ message: ReplicationMessage, from copy: CopyID, _ store: inout some ReplicaStore & ~Copyable)

@@ -1,3 +1,5 @@
+import Cluster
+
 /// Who follows a primary: the owners, those who stand in for one that can't, and whoever is complete (Cache rules 7,
 /// 14).
 extension PartitionReplica {

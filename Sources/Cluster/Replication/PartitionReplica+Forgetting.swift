@@ -1,3 +1,5 @@
+package import Cluster
+
 /// Entries of others, and marks of what has ended (Cache rules 18, 19).
 extension PartitionReplica {
     // MARK: Holders

@@ -1,3 +1,5 @@
+import Cluster
+
 /// Which writes were executed of late, as others tell it (Cache rule 16).
 ///
 /// A mark that comes with its write counts at once. The others come by themselves, to who follows and to who takes

@@ -1,3 +1,4 @@
+import Cluster
 import DequeModule
 
 /// Whose record is in force, and how a reign begins and ends (Cache rules 1 to 5, 17).

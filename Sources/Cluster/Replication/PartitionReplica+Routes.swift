@@ -1,3 +1,5 @@
+package import Cluster
+
 /// Where a request goes (Cache rules 7, 9, 11, 12).
 extension PartitionReplica {
     /// A request passes at most so many nodes on its way to the primary.

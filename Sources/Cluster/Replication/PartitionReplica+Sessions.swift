@@ -1,3 +1,5 @@
+package import Cluster
+
 /// Comparing what two nodes hold, from the primary's side (Cache rules 5, 7, 17, 20, 21).
 ///
 ///     compare(root)          →  equal | differs                    equalise: begins with roots alone

@@ -1,3 +1,4 @@
+package import Cluster
 import DequeModule
 
 /// The way of a write: executed by the layer above, numbered, sent to all who follow, answered (Cache rules 8, 13, 14).

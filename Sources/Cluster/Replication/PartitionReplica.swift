@@ -1,3 +1,5 @@
+package import Cluster
+
 /// One partition on one node: its primary, one of its copies, or a node that holds something of it by accident.
 ///
 /// **Primary** (`reigning`) is whoever the record in force names, in this start of its process. It begins by fetching

@@ -1,3 +1,5 @@
+package import Cluster
+
 /// Who has a partition now.
 package struct PartitionState: Hashable, Sendable {
     /// Nil: nobody that lives reigns.

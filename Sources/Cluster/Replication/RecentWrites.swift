@@ -1,3 +1,4 @@
+package import Cluster
 import DequeModule
 
 /// What became of the writes of the last seconds, so that one that is sent again is answered and not repeated

@@ -1,3 +1,5 @@
+package import Cluster
+
 /// What members tell each other about records, in frames of the type `records` on the control link.
 ///
 ///     told    0 | count 2 | partition 2, record: as in `ReplicationCodec`

@@ -1,3 +1,4 @@
+package import Cluster
 import Reactor
 
 /// The records of all partitions as a node knows them, and how they spread (Cache rule 1).

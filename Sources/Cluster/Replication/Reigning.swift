@@ -1,3 +1,4 @@
+import Cluster
 import DequeModule
 
 /// What a primary keeps for the time of its reign.

@@ -1,3 +1,5 @@
+package import Cluster
+
 /// The number that the layer above gives a write whose answer waits for copies.
 package struct WriteToken: Hashable, Sendable {
     package let rawValue: UInt64

@@ -1,3 +1,5 @@
+package import Cluster
+
 /// What a write has changed, in one word: most change one key.
 package struct TouchedKey: RawRepresentable, Hashable, Sendable {
     /// The hash of the key.

@@ -1,3 +1,5 @@
+package import Cluster
+
 /// What a node holds of one partition: entries, and marks of those that ended.
 ///
 /// **Of each key hash there is one thing at most**, the newest: an entry, or a mark. So any two stores that were told

@@ -1,3 +1,5 @@
+package import Cluster
+
 /// What a node knows of the others, as far as it concerns one partition.
 package struct ReplicaView: Hashable, Sendable {
     /// All nodes of the roster, by placement.

@@ -1,3 +1,5 @@
+package import Cluster
+
 extension ReplicationCodec {
     /// The partition that a message is about, for who hands it on and does not read it; nil: it is no message.
     package static func partition(of bytes: Span<UInt8>) -> PartitionID? {

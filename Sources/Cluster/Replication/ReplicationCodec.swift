@@ -1,3 +1,5 @@
+import Cluster
+
 /// Messages of replication as bytes. The payload of a frame of the type `replication` is one or more of them, each with
 /// its length (4) before it.
 ///

@@ -1,3 +1,5 @@
+package import Cluster
+
 /// What concerns all partitions of a node: what it knows of the others, whose records are in force, and whether it may
 /// trust either. Its replicas may live on several loops; whoever drives it hands them what it says.
 ///

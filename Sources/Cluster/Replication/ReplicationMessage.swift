@@ -1,3 +1,5 @@
+package import Cluster
+
 /// What two nodes tell each other about one partition, in frames of the type `replication`.
 ///
 /// The primary speaks in the name of its reign; whoever holds another record answers with that.

@@ -1,3 +1,5 @@
+package import Cluster
+
 /// What a node knows of the others, for all of its partitions: `ReplicaView` says it for one. Replaced as a whole.
 package struct ReplicationView: Equatable, Sendable {
     package let own: CopyID

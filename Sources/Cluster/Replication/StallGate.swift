@@ -1,3 +1,5 @@
+package import Cluster
+
 /// Whether a node may trust what it knows (Cache rule 11).
 ///
 /// A node whose loop stood still, or that has just started, does not know what was decided without it. It asks every

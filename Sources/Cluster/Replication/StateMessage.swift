@@ -1,3 +1,5 @@
+package import Cluster
+
 /// What a node asks its peers after a stall, and after its start (Cache rule 11), in frames of the type `state` on the
 /// control link. The records that the asker lacks go before the answer, in frames of the type `records`.
 ///

@@ -1,3 +1,5 @@
+package import Cluster
+
 /// When a tag was last invalidated, as nodes tell each other: a time of the hybrid clock.
 package struct TagStamp: Hashable, Sendable {
     package let tag: UInt64

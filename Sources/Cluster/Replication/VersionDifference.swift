@@ -1,3 +1,5 @@
+import Cluster
+
 /// Which key hashes are newer on which side: what both hold of one range, laid side by side.
 struct VersionDifference {
     /// What they hold up to this version is void here, and is not missed.

@@ -1,21 +1,18 @@
-import Cluster
-import Reactor
-import Services
 /// Collects the answers of so many loops or nodes. Used on one loop.
-final class Collected<Element: Sendable>: @unchecked Sendable {
+package final class Collected<Element: Sendable>: @unchecked Sendable {
     // Only the loop that waits touches it.
 
     private var elements: [Element] = []
     private var missing: Int
     private let completion: @Sendable ([Element]) -> Void
 
-    init(from count: Int, completion: @escaping @Sendable ([Element]) -> Void) {
+    package init(from count: Int, completion: @escaping @Sendable ([Element]) -> Void) {
         missing = count
         self.completion = completion
         if count == 0 { completion([]) }
     }
 
-    func add(_ more: [Element]) {
+    package func add(_ more: [Element]) {
         elements += more
         missing -= 1
         if missing == 0 { completion(elements) }

@@ -1,17 +1,17 @@
 /// Does something when so many have arrived. Used on one loop.
-final class Countdown: @unchecked Sendable {
+package final class Countdown: @unchecked Sendable {
     // Only the loop that waits touches it.
 
     private var missing: Int
     private let action: () -> Void
 
-    init(from count: Int, action: @escaping () -> Void) {
+    package init(from count: Int, action: @escaping () -> Void) {
         missing = count
         self.action = action
         if count == 0 { action() }
     }
 
-    func arrive() {
+    package func arrive() {
         missing -= 1
         if missing == 0 { action() }
     }

@@ -1,5 +1,6 @@
 import Cluster
-import Reactor
+package import Reactor
+package import Settings
 
 /// The addresses that a node listens on, from the host and ports of its settings.
 ///
@@ -7,13 +8,13 @@ import Reactor
 /// Debian and Ubuntu map a machine's own name to 127.0.1.1, and people add it to the line of localhost. A node that
 /// listened there would be ready, and no other machine could reach it. So where the name means loopback on this machine
 /// alone, the node listens on all addresses of the machine.
-struct ListeningAddresses {
-    let http: SocketAddress
-    let resp: SocketAddress
+package struct ListeningAddresses {
+    package let http: SocketAddress
+    package let resp: SocketAddress
     /// Nil: the node has no peers.
-    let peer: SocketAddress?
+    package let peer: SocketAddress?
     /// The roster's host, if it is a loopback address on this machine alone.
-    let ownName: (host: String, address: String)?
+    package let ownName: (host: String, address: String)?
     /// The roster's host, if it is a name.
     private let name: String?
 
@@ -22,7 +23,7 @@ struct ListeningAddresses {
     private static let everyAddress = "0.0.0.0"
 
     /// Asks the system's resolver, which may take seconds: not on a loop.
-    init(of settings: NodeSettings) throws {
+    package init(of settings: NodeSettings) throws {
         let http = try SocketAddress(resolving: settings.http)
         let resp = try SocketAddress(resolving: settings.resp)
         let peer = try settings.ownNode.map { try SocketAddress(resolving: $0.peerAddress) }
@@ -51,7 +52,7 @@ struct ListeningAddresses {
 
     /// `address` as clients and other nodes are told of it. They know a node by the name in the roster, and so does its
     /// certificate: a client of clusters that was given the address would refuse to connect.
-    func announced(_ address: SocketAddress) -> String {
+    package func announced(_ address: SocketAddress) -> String {
         name.map { "\($0):\(address.port)" } ?? address.description
     }
 }

@@ -1,10 +1,9 @@
-import Cluster
-import Logging
-import Reactor
-import Services
+package import Reactor
+package import Settings
+package import Web
 
 /// The state that a service keeps on one loop. Every call is on that loop.
-protocol LoopPart: AnyObject {
+package protocol LoopPart: AnyObject {
     /// Opens the service's own port, once every loop has its parts and all services have started.
     func listen() throws
     func adopt(_ settings: NodeSettings)
@@ -20,30 +19,30 @@ protocol LoopPart: AnyObject {
 }
 
 extension LoopPart {
-    func listen() throws {}
-    func adopt(_ settings: NodeSettings) {}
-    func adopt(_ tls: TLSContext?) {}
-    func tokensChanged() {}
-    func look(lateness: UInt64) {}
-    func drain(time: UInt64, completion: @escaping (_ cut: Int) -> Void) { completion(0) }
+    package func listen() throws {}
+    package func adopt(_ settings: NodeSettings) {}
+    package func adopt(_ tls: TLSContext?) {}
+    package func tokensChanged() {}
+    package func look(lateness: UInt64) {}
+    package func drain(time: UInt64, completion: @escaping (_ cut: Int) -> Void) { completion(0) }
 }
 
 /// What a node has on each of its loops, to be found from a call on the loop.
-final class LoopParts {
-    let node: NodeContext
-    let loop: EventLoop
-    let access: LoopAccess
-    let api: APIService
-    let cluster: LoopCluster
-    let registry = LoopRegistry()
+package final class LoopParts {
+    package let node: NodeContext
+    package let loop: EventLoop
+    package let access: LoopAccess
+    package let api: APIService
+    package let cluster: LoopCluster
+    package let registry = LoopRegistry()
     /// The parts that services have attached, in the order of the services.
-    private(set) var services: [any LoopPart] = []
+    package private(set) var services: [any LoopPart] = []
     /// On the first loop: the node's part in the cluster.
     private let firstCluster: NodeCluster?
     private var hostNames: HostNames { didSet { api.adopt(hosts: hostNames.all) } }
 
     /// On the loop. `nodeCluster`: on the first.
-    init(node: NodeContext, loop: EventLoop, nodeCluster: NodeCluster?) {
+    package init(node: NodeContext, loop: EventLoop, nodeCluster: NodeCluster?) {
         self.node = node
         self.loop = loop
         cluster = LoopCluster(node.clusterAtStart, loop: loop)
@@ -64,12 +63,12 @@ final class LoopParts {
     }
 
     /// Of the first loop.
-    var nodeCluster: NodeCluster {
+    package var nodeCluster: NodeCluster {
         guard let firstCluster else { preconditionFailure("the node's part in the cluster is on the first loop") }
         return firstCluster
     }
 
-    subscript<Part: LoopPart>(_ type: Part.Type) -> Part {
+    package subscript<Part: LoopPart>(_ type: Part.Type) -> Part {
         for part in services where Swift.type(of: part) == type {
             if let found = part as AnyObject as? Part { return found }
         }
@@ -77,7 +76,7 @@ final class LoopParts {
     }
 
     /// Settings have changed; those that are looked at with each request are in `NodeContext.live`. On the loop.
-    func adopt(_ settings: NodeSettings) {
+    package func adopt(_ settings: NodeSettings) {
         for part in services { part.adopt(settings) }
         hostNames.settings = settings.hostNames
     }
@@ -86,19 +85,19 @@ final class LoopParts {
     func adopt(hosts: [String]) { hostNames.roster = hosts }
 
     /// For connections from now on; nil: they are plain.
-    func adopt(_ tls: TLSContext?) {
+    package func adopt(_ tls: TLSContext?) {
         for part in services { part.adopt(tls) }
         hostNames.certificate = tls?.certificate?.hostNames ?? []
     }
 
     /// Ends the event streams and the connections of services. See `LoopPart.drain`.
-    func drain(time: UInt64, completion: @escaping @Sendable (_ cut: Int) -> Void) {
+    package func drain(time: UInt64, completion: @escaping @Sendable (_ cut: Int) -> Void) {
         cluster.events.end()
         let cuts = Collected<Int>(from: services.count) { completion($0.reduce(0, +)) }
         for part in services { part.drain(time: time) { cuts.add([$0]) } }
     }
 
-    static func of(_ loop: EventLoop) -> LoopParts {
+    package static func of(_ loop: EventLoop) -> LoopParts {
         guard let parts = loop.occupant as? LoopParts else { preconditionFailure("loop \(loop.index) has no parts") }
         return parts
     }

@@ -1,25 +1,25 @@
-import Cluster
-import Reactor
-import Services
+package import Cluster
+package import Reactor
+package import Web
 
 /// What is read from one loop at a scrape, by a call on that loop.
-struct LoopReading: Sendable {
-    let loop: LoopStatistics
-    let connections: Int
-    let requests: RequestMetrics
+package struct LoopReading: Sendable {
+    package let loop: LoopStatistics
+    package let connections: Int
+    package let requests: RequestMetrics
     /// To other nodes; on the first loop.
-    let links: [(peer: NodeID, kind: LinkKind, statistics: LinkStatistics)]
+    package let links: [(peer: NodeID, kind: LinkKind, statistics: LinkStatistics)]
 
     // Services add the rest. A node's figure is the sum over its loops.
 
-    var keys = 0
+    package var keys = 0
     /// Bytes.
-    var memoryUsed = 0
-    var memoryBudget = 0
+    package var memoryUsed = 0
+    package var memoryBudget = 0
     /// Connections to the ports of services.
-    var clients = 0
+    package var clients = 0
     /// Metrics that describe this node alone, also where the others cover the cluster.
-    var families: [MetricFamily] = []
+    package var families: [MetricFamily] = []
 
     init(of loop: EventLoop) {
         let parts = LoopParts.of(loop)
@@ -31,7 +31,7 @@ struct LoopReading: Sendable {
     }
 
     /// Reads every loop and calls `completion` on `loop`.
-    static func gather(
+    package static func gather(
         _ node: NodeContext, on loop: EventLoop, completion: @escaping @Sendable ([LoopReading]) -> Void
     ) {
         node.group.gather(on: loop, { LoopReading(of: $0) }, completion: completion)
@@ -40,7 +40,7 @@ struct LoopReading: Sendable {
 
 // Families that both the node and its services have samples in.
 extension MetricFamily {
-    static let conditions = MetricFamily("tribe_condition", .gauge, "1 while this condition needs attention.")
-    static let droppedClients = MetricFamily(
+    package static let conditions = MetricFamily("tribe_condition", .gauge, "1 while this condition needs attention.")
+    package static let droppedClients = MetricFamily(
         "tribe_clients_dropped_total", .counter, "Clients disconnected because they did not read their output.")
 }

@@ -1,13 +1,14 @@
-import Services
-import Cluster
-import Logging
-import Reactor
+package import Cluster
+package import Logging
+package import Reactor
+package import Settings
+package import Web
 
 /// What a service brings to a node: its settings, its routes, and its part in the node's life. The top target lists
 /// the services; Host knows them by this protocol alone.
 ///
 /// Everything but `init`, `attach`, `gather` and `section` is called on the first loop.
-protocol NodeService: AnyObject, Sendable {
+package protocol NodeService: AnyObject, Sendable {
     /// Its rows of the settings table.
     static var settings: [Setting] { get }
     static var routes: [APIRoute] { get }
@@ -68,58 +69,70 @@ protocol NodeService: AnyObject, Sendable {
 }
 
 extension NodeService {
-    static var settings: [Setting] { [] }
-    static var routes: [APIRoute] { [] }
-    static var questions: [PeerQuestion] { [] }
-    static var messages: [FrameType] { [] }
+    package static var settings: [Setting] { [] }
+    package static var routes: [APIRoute] { [] }
+    package static var questions: [PeerQuestion] { [] }
+    package static var messages: [FrameType] { [] }
 
-    func attach(to parts: LoopParts) -> (any LoopPart)? { nil }
-    func start(_ node: NodeContext, _ cluster: NodeCluster) {}
-    func adopt(_ settings: NodeSettings) {}
-    var needing: Int { 0 }
-    var issues: [String] { [] }
-    func clusterChanged(_ view: ClusterView) {}
-    func registryChanged(_ view: RegistryView) {}
+    package func attach(to parts: LoopParts) -> (any LoopPart)? { nil }
+    package func start(_ node: NodeContext, _ cluster: NodeCluster) {}
+    package func adopt(_ settings: NodeSettings) {}
+    package var needing: Int { 0 }
+    package var issues: [String] { [] }
+    package func clusterChanged(_ view: ClusterView) {}
+    package func registryChanged(_ view: RegistryView) {}
 
-    func answer(
+    package func answer(
         _ question: PeerQuestion, _ payload: [UInt8], from peer: PeerIdentity, completion: @escaping ([UInt8]) -> Void
     ) {
         completion([])
     }
 
-    func received(_ type: FrameType, _ payload: [UInt8], from peer: PeerIdentity) {}
-    func unsent(_ type: FrameType, _ payload: [UInt8], to peer: NodeID) {}
-    func lost(_ peer: NodeID) {}
-    func drain() {}
-    func stop(completion: @escaping () -> Void) { completion() }
-    func gather(on loop: EventLoop, completion: @escaping @Sendable ([MetricFamily]) -> Void) { completion([]) }
-    func section(_ name: String, on loop: EventLoop) -> [UInt8]? { nil }
+    package func received(_ type: FrameType, _ payload: [UInt8], from peer: PeerIdentity) {}
+    package func unsent(_ type: FrameType, _ payload: [UInt8], to peer: NodeID) {}
+    package func lost(_ peer: NodeID) {}
+    package func drain() {}
+    package func stop(completion: @escaping () -> Void) { completion() }
+    package func gather(on loop: EventLoop, completion: @escaping @Sendable ([MetricFamily]) -> Void) { completion([]) }
+    package func section(_ name: String, on loop: EventLoop) -> [UInt8]? { nil }
 
     /// The service of this type that `node` runs.
-    static func of(_ node: NodeContext) -> Self { node.services[Self.self] }
+    package static func of(_ node: NodeContext) -> Self { node.services[Self.self] }
 }
 
 /// What a service is made from.
-struct ServiceStart: Sendable {
-    let settings: NodeSettings
-    let identity: NodeIdentity
-    let group: LoopGroup
+package struct ServiceStart: Sendable {
+    package let settings: NodeSettings
+    package let identity: NodeIdentity
+    package let group: LoopGroup
     /// The node's own folder; nil: nothing is kept on disk (`tribe dev`).
-    let dataDirectory: DataDirectory?
+    package let dataDirectory: DataDirectory?
     /// The port of the Redis protocol.
-    let respClaim: PortClaim
-    let logger: Logger
+    package let respClaim: PortClaim
+    package let logger: Logger
     /// The services that stand before this one in the list.
-    var earlier = NodeServices()
+    package var earlier = NodeServices()
+
+    package init(
+        settings: NodeSettings, identity: NodeIdentity, group: LoopGroup, dataDirectory: DataDirectory?,
+        respClaim: PortClaim, logger: Logger
+    ) {
+        self.settings = settings
+        self.identity = identity
+        self.group = group
+        self.dataDirectory = dataDirectory
+        self.respClaim = respClaim
+        self.logger = logger
+    }
 }
 
 /// The services of a node.
-struct NodeServices: Sendable {
-    private(set) var all: [any NodeService] = []
+package struct NodeServices: Sendable {
+    package private(set) var all: [any NodeService] = []
 
     init() {}
 
-    init(_ types: [any NodeService.Type], _ start: ServiceStart) throws {
+    package init(_ types: [any NodeService.Type], _ start: ServiceStart) throws {
         var start = start
         for type in types {
             all.append(try type.init(start))
@@ -127,7 +140,7 @@ struct NodeServices: Sendable {
         }
     }
 
-    subscript<Service: NodeService>(_ type: Service.Type) -> Service {
+    package subscript<Service: NodeService>(_ type: Service.Type) -> Service {
         for service in all where Swift.type(of: service) == type {
             if let found = service as AnyObject as? Service { return found }
         }
@@ -144,7 +157,7 @@ struct NodeServices: Sendable {
     }
 
     /// See `NodeService.section`.
-    func section(_ name: String, on loop: EventLoop) -> [UInt8]? {
+    package func section(_ name: String, on loop: EventLoop) -> [UInt8]? {
         for service in all {
             if let section = service.section(name, on: loop) { return section }
         }
@@ -154,13 +167,13 @@ struct NodeServices: Sendable {
     var needing: Int { all.reduce(0) { $0 + $1.needing } }
 
     /// On the first loop, when all have stopped.
-    func stop(completion: @escaping () -> Void) {
+    package func stop(completion: @escaping () -> Void) {
         let countdown = Countdown(from: all.count, action: completion)
         for service in all { service.stop { countdown.arrive() } }
     }
 
     /// The figures of all services. On any loop; `completion` is called there.
-    func gather(on loop: EventLoop, completion: @escaping @Sendable ([MetricFamily]) -> Void) {
+    package func gather(on loop: EventLoop, completion: @escaping @Sendable ([MetricFamily]) -> Void) {
         let collected = Collected<[MetricFamily]>(from: all.count) { completion($0.flatMap { $0 }) }
         for service in all { service.gather(on: loop) { collected.add([$0]) } }
     }

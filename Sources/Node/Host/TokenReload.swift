@@ -1,7 +1,5 @@
-import Cluster
-import Logging
 import Reactor
-import Services
+package import Web
 
 extension NodeContext {
     /// Puts other tokens in force on every loop, and calls `completion` on the first when all have them, with the names
@@ -9,7 +7,7 @@ extension NodeContext {
     ///
     /// A token that is gone is revoked at once: no loop lets it in, whichever table it has yet. One whose entry says
     /// something else now is revoked when every loop has the new entry, so that its holder is let in all the time.
-    func publish(_ entries: [TokenEntry]?, completion: @escaping @Sendable (_ gone: [String]) -> Void) {
+    package func publish(_ entries: [TokenEntry]?, completion: @escaping @Sendable (_ gone: [String]) -> Void) {
         let first = group.loops[0]
         first.executeHereOrThere { [self] in
             let access = LoopParts.of(first).access

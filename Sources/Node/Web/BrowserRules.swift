@@ -1,4 +1,4 @@
-import Reactor
+package import Reactor
 
 /// What keeps a web page from using the browser of somebody who can reach this node.
 ///
@@ -6,19 +6,19 @@ import Reactor
 /// taken from one. A page may also have its own name resolve to this node's address (DNS rebinding) and then be of the
 /// same origin, so the name in `Host` must be one that a browser cannot be given from outside: an address, `localhost`,
 /// a single label, or a name that the operator has given the node: in the roster, the certificate or the settings.
-enum BrowserRules {
+package enum BrowserRules {
     /// Why a request is refused.
-    enum Refusal {
+    package enum Refusal {
         case host, origin
 
-        var code: ProblemCode {
+        package var code: ProblemCode {
             switch self {
             case .host: .hostNotAllowed
             case .origin: .crossOrigin
             }
         }
 
-        var detail: String {
+        package var detail: String {
             switch self {
             case .host:
                 """
@@ -31,7 +31,7 @@ enum BrowserRules {
     }
 
     /// False after having answered that the request is refused.
-    static func allow(_ exchange: HTTPExchange, hosts: [String]) -> Bool {
+    package static func allow(_ exchange: HTTPExchange, hosts: [String]) -> Bool {
         let head = exchange.head
         guard let refusal = refusal(of: head, hosts: hosts, isChange: !head.method.isSafe) else { return true }
         exchange.respond(refusal.code, refusal.detail)
@@ -39,14 +39,14 @@ enum BrowserRules {
     }
 
     /// False after having answered that a page of another origin may not change anything.
-    static func allowChange(_ exchange: HTTPExchange) -> Bool {
+    package static func allowChange(_ exchange: HTTPExchange) -> Bool {
         guard comesFromElsewhere(exchange.head) else { return true }
         exchange.respond(Refusal.origin.code, Refusal.origin.detail)
         return false
     }
 
     /// Nil: the request is allowed, if it changes something (`isChange`) or not.
-    static func refusal(of head: HTTPRequestHead, hosts: [String], isChange: Bool) -> Refusal? {
+    package static func refusal(of head: HTTPRequestHead, hosts: [String], isChange: Bool) -> Refusal? {
         if let host = head[.host], !isKnown(host, hosts: hosts) { return .host }
         return isChange && comesFromElsewhere(head) ? .origin : nil
     }
@@ -89,11 +89,11 @@ enum BrowserRules {
 }
 
 extension Span<UInt8> {
-    func isEqual(to text: StaticString) -> Bool {
+    package func isEqual(to text: StaticString) -> Bool {
         count == text.utf8CodeUnitCount && starts(with: text)
     }
 
-    func starts(with text: StaticString) -> Bool {
+    package func starts(with text: StaticString) -> Bool {
         let length = text.utf8CodeUnitCount
         guard count >= length else { return false }
         for index in 0..<length where unsafe self[index] != text.utf8Start[index] { return false }

@@ -1,9 +1,8 @@
 import Cluster
-import Reactor
-import Services
+package import Reactor
 
 /// One of the `Assets`, served over HTTP.
-struct EmbeddedFile: Sendable {
+package struct EmbeddedFile: Sendable {
     private let bytes: Blob
     private let contentType: StaticString
     /// Further header fields, each ending in a line break.
@@ -11,7 +10,7 @@ struct EmbeddedFile: Sendable {
     /// A hash of the bytes, used as the ETag.
     private let version: Version
 
-    init(_ name: String, contentType: StaticString, headers: StaticString = "") {
+    package init(_ name: String, contentType: StaticString, headers: StaticString = "") {
         let bytes = Assets.bytes(of: name)
         self.bytes = Blob(copying: bytes.span)
         self.contentType = contentType
@@ -19,7 +18,7 @@ struct EmbeddedFile: Sendable {
         version = Version(time: XXH3.hash(bytes.span, seed: 0), node: 0)
     }
 
-    func answer(_ exchange: HTTPExchange) {
+    package func answer(_ exchange: HTTPExchange) {
         let head = exchange.head
         if let tags = head[.ifMatch], !isNamed(in: tags, .strong) {
             return exchange.respond(.preconditionFailed, "This node has another version of the file.")
@@ -38,5 +37,12 @@ struct EmbeddedFile: Sendable {
 
     private func isNamed(in tags: Span<UInt8>, _ comparison: EntityTags.Comparison) -> Bool {
         (try? EntityTags(tags, comparison: comparison).matches(version)) ?? false
+    }
+}
+
+extension Operation {
+    package static func answers(_ content: Content) -> [Answer] {
+        let tag = Header("ETag", "Changes with the file.")
+        return [Answer(200, "The file.", [content], headers: [tag]), Answer(304, "Unchanged.", headers: [tag])]
     }
 }

@@ -1,11 +1,9 @@
-import Cluster
-import Reactor
-import Services
+package import Reactor
 
 extension HTTPExchange {
     /// Reads a JSON body by `read`; nil after having answered what is wrong with it. `isOptional`: an empty body reads
     /// as an empty object.
-    func readJSON<Output>(
+    package func readJSON<Output>(
         _ body: Span<UInt8>, isOptional: Bool = false, limits: JSONLimits = JSONLimits(),
         _ read: (inout JSONFields) -> Output?
     ) -> Output? {
@@ -64,7 +62,7 @@ extension HTTPExchange {
 }
 
 extension String {
-    init(copying bytes: Span<UInt8>) {
+    package init(copying bytes: Span<UInt8>) {
         var copy: [UInt8] = []
         for index in bytes.indices { copy.append(bytes[index]) }
         self.init(decoding: copy, as: UTF8.self)
@@ -73,10 +71,10 @@ extension String {
 
 extension HTTPResponse {
     /// The header fields of JSON made here. No answer is one that a browser might take for a page, whatever it quotes.
-    func jsonHeaders() {
+    package func jsonHeaders() {
         headers("Content-Type: application/json\r\nCache-Control: no-store\r\nX-Content-Type-Options: nosniff\r\n")
     }
 
     /// Ends an answer with JSON that was made here and a line feed, so that a terminal's prompt gets a line of its own.
-    consuming func finish(json: Span<UInt8>) { finish(line: json) }
+    package consuming func finish(json: Span<UInt8>) { finish(line: json) }
 }

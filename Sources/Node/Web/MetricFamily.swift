@@ -1,29 +1,34 @@
 /// A metric with its values, as a service tells them: `/metrics`, alerts and health are made from these.
-struct MetricFamily: Sendable {
+package struct MetricFamily: Sendable {
     /// Carries its unit (`_seconds`, `_bytes`); counters end in `_total`.
-    let name: String
-    let kind: PrometheusText.Kind
+    package let name: String
+    package let kind: PrometheusText.Kind
     /// What it counts or measures, for people.
-    let help: String
+    package let help: String
     /// What the values of several nodes make together.
-    let merging: Merging
-    var samples: [Sample] = []
+    package let merging: Merging
+    package var samples: [Sample] = []
 
-    enum Merging: Sendable {
+    package enum Merging: Sendable {
         case sum
         case highest
     }
 
-    struct Sample: Sendable {
-        let labels: [(String, String)]
-        var value: Value
+    package struct Sample: Sendable {
+        package let labels: [(String, String)]
+        package var value: Value
+
+        package init(labels: [(String, String)], value: Value) {
+            self.labels = labels
+            self.value = value
+        }
     }
 
-    enum Value: Sendable {
+    package enum Value: Sendable {
         case integer(Int)
         case real(Double)
 
-        var number: Double {
+        package var number: Double {
             switch self {
             case .integer(let value): Double(value)
             case .real(let value): value
@@ -31,12 +36,12 @@ struct MetricFamily: Sendable {
         }
     }
 
-    init(_ name: String, _ kind: PrometheusText.Kind, _ help: String, merging: Merging = .sum) {
+    package init(_ name: String, _ kind: PrometheusText.Kind, _ help: String, merging: Merging = .sum) {
         (self.name, self.kind, self.help, self.merging) = (name, kind, help, merging)
     }
 
     /// A family of one sample without labels.
-    init(
+    package init(
         _ name: String, _ kind: PrometheusText.Kind, _ help: String, _ value: some BinaryInteger,
         merging: Merging = .sum
     ) {
@@ -44,22 +49,23 @@ struct MetricFamily: Sendable {
         add(value)
     }
 
-    init(_ name: String, _ kind: PrometheusText.Kind, _ help: String, _ value: Double, merging: Merging = .sum) {
+    package init(_ name: String, _ kind: PrometheusText.Kind, _ help: String, _ value: Double, merging: Merging = .sum)
+    {
         self.init(name, kind, help, merging: merging)
         add(value)
     }
 
-    mutating func add(_ value: some BinaryInteger, _ labels: (String, String)...) {
+    package mutating func add(_ value: some BinaryInteger, _ labels: (String, String)...) {
         samples.append(Sample(labels: labels, value: .integer(Int(clamping: value))))
     }
 
-    mutating func add(_ value: Double, _ labels: (String, String)...) {
+    package mutating func add(_ value: Double, _ labels: (String, String)...) {
         samples.append(Sample(labels: labels, value: .real(value)))
     }
 }
 
 extension PrometheusText {
-    mutating func write(_ family: MetricFamily) {
+    package mutating func write(_ family: MetricFamily) {
         self.family(family.name, family.kind, family.help)
         for sample in family.samples {
             switch sample.value {

@@ -1,17 +1,17 @@
-import Reactor
+package import Reactor
 
 /// The parameters of a query, asked for by name; every fault is kept, so that one answer names them all.
 ///
 ///     var query = QueryFields(exchange.head.query)
 ///     let limit = query.integer("limit", in: 1...1_000) ?? 100
 ///     guard query.finish(exchange) else { return }
-struct QueryFields {
+package struct QueryFields {
     private var values: [(name: String, value: [UInt8])] = []
     private var known: [String] = []
     private(set) var faults: [Problem.Fault] = []
 
     /// `query`: the raw text after the `?`.
-    init(_ query: Span<UInt8>) {
+    package init(_ query: Span<UInt8>) {
         var pairs = QueryPairs(query)
         while let pair = pairs.nextPair() {
             var (name, value): ([UInt8], [UInt8]) = ([], [])
@@ -34,19 +34,19 @@ struct QueryFields {
     }
 
     /// The bytes of a parameter, decoded; nil: it is not there.
-    mutating func bytes(_ name: String) -> [UInt8]? {
+    package mutating func bytes(_ name: String) -> [UInt8]? {
         known.append(name)
         return values.first { $0.name == name }?.value
     }
 
-    mutating func text(_ name: String, max: Int = 512) -> String? {
+    package mutating func text(_ name: String, max: Int = 512) -> String? {
         guard let bytes = bytes(name) else { return nil }
         if (1...max).contains(bytes.count), let text = String(validating: bytes, as: UTF8.self) { return text }
         fault(name, "Text of 1 to \(max) bytes.")
         return nil
     }
 
-    mutating func integer(_ name: String, in range: ClosedRange<Int>) -> Int? {
+    package mutating func integer(_ name: String, in range: ClosedRange<Int>) -> Int? {
         guard let bytes = bytes(name) else { return nil }
         if let number = RequestTimes.number(bytes.span), range.contains(Int(number)) { return Int(number) }
         fault(name, "A number from \(range.lowerBound) to \(range.upperBound).")
@@ -54,7 +54,7 @@ struct QueryFields {
     }
 
     /// In milliseconds.
-    mutating func duration(_ name: String, in range: ClosedRange<UInt64>) -> UInt64? {
+    package mutating func duration(_ name: String, in range: ClosedRange<UInt64>) -> UInt64? {
         guard let bytes = bytes(name) else { return nil }
         if let time = RequestTimes.duration(bytes.span), range.contains(time) { return time }
         fault(name, "Expected \(RequestTimes.phrase(range)).")
@@ -62,7 +62,7 @@ struct QueryFields {
     }
 
     /// An RFC 3339 time in UTC, as milliseconds since 1970.
-    mutating func time(_ name: String) -> UInt64? {
+    package mutating func time(_ name: String) -> UInt64? {
         guard let bytes = bytes(name) else { return nil }
         do throws(Timestamp.Fault) {
             if let time = UInt64(exactly: try Timestamp(rfc3339: bytes.span).milliseconds) { return time }
@@ -77,19 +77,19 @@ struct QueryFields {
         word(name, of: Word.allCases.map { ($0.rawValue, $0) })
     }
 
-    mutating func word<Value>(_ name: String, of words: [(String, Value)]) -> Value? {
+    package mutating func word<Value>(_ name: String, of words: [(String, Value)]) -> Value? {
         guard let bytes = bytes(name) else { return nil }
         if let found = words.first(where: { Array($0.0.utf8) == bytes }) { return found.1 }
         fault(name, "One of " + words.map(\.0).joined(separator: ", ") + ".")
         return nil
     }
 
-    mutating func fault(_ name: String, _ detail: String) {
+    package mutating func fault(_ name: String, _ detail: String) {
         faults.append(Problem.Fault(parameter: name, detail))
     }
 
     /// Notes the parameters that nobody has asked for. False after having answered what is wrong.
-    mutating func finish(_ exchange: HTTPExchange) -> Bool {
+    package mutating func finish(_ exchange: HTTPExchange) -> Bool {
         let list = known.joined(separator: ", ")
         for value in values where !known.contains(value.name) {
             fault(value.name, known.isEmpty ? "This route has no parameters." : "Known: \(list).")

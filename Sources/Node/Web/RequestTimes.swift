@@ -1,4 +1,4 @@
-import Reactor
+package import Reactor
 
 /// Durations and times as requests have them, in milliseconds.
 enum RequestTimes {
@@ -32,7 +32,7 @@ enum RequestTimes {
 
 extension JSONShape where Output == UInt64 {
     /// A duration in milliseconds: text with a unit, or a number of seconds.
-    static func duration(in range: ClosedRange<UInt64>) -> JSONShape {
+    package static func duration(in range: ClosedRange<UInt64>) -> JSONShape {
         JSONShape { value, faults in
             guard value.kind == .string || value.kind == .number else {
                 faults.add(.wrongType, at: value, "expected \(RequestTimes.phrase(range)), got \(value.kind.phrase)")
@@ -49,7 +49,7 @@ extension JSONShape where Output == UInt64 {
     }
 
     /// An RFC 3339 time in UTC, as milliseconds since 1970.
-    static var time: JSONShape {
+    package static var time: JSONShape {
         .text("a time such as \"2031-02-28T23:59:59Z\", since 1970") { text in
             (try? Timestamp(rfc3339: text.utf8.span)).flatMap { UInt64(exactly: $0.milliseconds) }
         }

@@ -1,6 +1,5 @@
+import Cluster
 import Testing
-
-@testable import Cluster
 
 @Suite struct JoinGateTests {
     private func members(heard: [Bool]) -> [Member] {

@@ -1,5 +1,3 @@
-import Cluster
-import TestSupport
 import Testing
 
 /// A link that takes what is written and brings nothing, while its member lives: grafana/dskit #192 had a healthy

@@ -1,8 +1,7 @@
+import Cluster
 import Foundation
 import TestSupport
 import Testing
-
-@testable import Cluster
 
 /// How full the fullest nodes are, and what moves. The tables of docs/cluster.md are printed by
 /// `TRIBE_PLACEMENT_FIGURES=1 swift test -c release -Xswiftc -enable-testing --filter placementFigures`.

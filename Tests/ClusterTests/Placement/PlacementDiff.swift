@@ -1,4 +1,4 @@
-@testable import Cluster
+import Cluster
 
 /// What changes for the partitions between two tables.
 struct PlacementDiff: Equatable, Sendable {

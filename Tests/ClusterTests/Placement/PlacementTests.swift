@@ -1,7 +1,6 @@
+import Cluster
 import TestSupport
 import Testing
-
-@testable import Cluster
 
 struct PlacementTests {
     private static let seed = PlacementSeed(clusterName: "tribe")

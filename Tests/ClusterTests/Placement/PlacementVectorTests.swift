@@ -1,6 +1,5 @@
 import Foundation
 import Reactor
-import TestSupport
 import Testing
 
 @testable import Cluster

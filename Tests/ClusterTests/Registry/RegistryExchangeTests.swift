@@ -1,7 +1,6 @@
+import Cluster
 import TestSupport
 import Testing
-
-@testable import Cluster
 
 /// How nodes tell each other of changes.
 struct RegistryExchangeTests {

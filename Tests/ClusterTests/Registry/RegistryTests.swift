@@ -1,6 +1,5 @@
+import Cluster
 import Testing
-
-@testable import Cluster
 
 /// The map of what operators change, and how nodes agree on it.
 struct RegistryTests {

@@ -3,6 +3,8 @@ import TestSupport
 import Testing
 
 @testable import Node
+@testable import RedisAPI
+@testable import Web
 
 /// Tokens that are bound to keys, on every front.
 @Suite struct BoundTokenTests {

@@ -3,6 +3,8 @@ import TestSupport
 import Testing
 
 @testable import Node
+@testable import RedisAPI
+@testable import Web
 
 /// SECURITY S2 and S3 over the Redis protocol and the Upstash front: every command of the table, without a token and
 /// with one of each role.

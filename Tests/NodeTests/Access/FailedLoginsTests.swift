@@ -2,7 +2,7 @@ import Reactor
 import TestSupport
 import Testing
 
-@testable import Node
+@testable import Web
 
 @Suite struct FailedLoginsTests {
     private func make(seed: UInt64 = 1) -> FailedLogins {

@@ -1,8 +1,6 @@
-import Reactor
 import TestSupport
 import Testing
-
-@testable import Node
+import Web
 
 /// Logging in over the Redis protocol, as Redis 7 answers it.
 @Suite struct LoginTests {

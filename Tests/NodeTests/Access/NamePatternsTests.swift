@@ -2,7 +2,7 @@ import Reactor
 import TestSupport
 import Testing
 
-@testable import Node
+@testable import Web
 
 @Suite struct NamePatternsTests {
     private func contain(_ patterns: [String], _ name: String) -> Bool {

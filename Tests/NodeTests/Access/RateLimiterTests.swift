@@ -1,7 +1,7 @@
 import TestSupport
 import Testing
 
-@testable import Node
+@testable import Web
 
 @Suite struct RateLimiterTests {
     private let second: UInt64 = 1_000_000_000

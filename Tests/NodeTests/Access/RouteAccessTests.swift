@@ -1,8 +1,10 @@
+import Host
 import Reactor
 import TestSupport
 import Testing
 
 @testable import Node
+@testable import Web
 
 /// SECURITY S2 and S3 over HTTP: every route of the table with every method, without a token and with one of each role.
 @Suite struct RouteAccessTests {

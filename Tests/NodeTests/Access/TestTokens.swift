@@ -1,5 +1,6 @@
 import Reactor
 import TestSupport
+import Web
 
 @testable import Node
 

@@ -1,6 +1,7 @@
-import Reactor
+import Host
 import TestSupport
 import Testing
+import Web
 
 @testable import Node
 

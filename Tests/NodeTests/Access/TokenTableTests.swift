@@ -2,6 +2,7 @@ import Reactor
 import Testing
 
 @testable import Node
+@testable import Web
 
 @Suite struct TokenTableTests {
     private func faults(_ text: String) -> [String] {

@@ -1,7 +1,6 @@
-import Reactor
 import Testing
 
-@testable import Node
+@testable import Host
 
 @Suite struct ClusterEventLogTests {
     private func log(of count: Int, start: UInt64 = 0xabc) -> ClusterEventLog {

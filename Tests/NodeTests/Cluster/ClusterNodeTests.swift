@@ -1,7 +1,9 @@
 import Cluster
 import Testing
 
-@testable import Node
+@testable import Host
+@testable import RedisAPI
+@testable import Settings
 
 /// What clients of Redis Cluster are told.
 @Suite struct ClusterNodeTests {

@@ -2,6 +2,8 @@ import Cluster
 import Reactor
 import Testing
 
+@testable import Client
+@testable import Host
 @testable import Node
 
 private func figures(of view: ClusterView) -> NodeFigures {

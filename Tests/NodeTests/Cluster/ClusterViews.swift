@@ -1,7 +1,7 @@
 import Cluster
 import Testing
 
-@testable import Node
+@testable import Host
 
 /// Three nodes, of which this one is n1; the others as the test wants them.
 func makeView(

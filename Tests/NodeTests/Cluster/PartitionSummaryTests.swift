@@ -1,6 +1,6 @@
 import Testing
 
-@testable import Node
+@testable import Host
 
 @Suite struct PartitionSummaryTests {
     @Test func aNodeIsFilledOnceItHoldsAllThatIsItsOwn() {

@@ -1,8 +1,8 @@
-import Cluster
+import Host
 import Reactor
 import Testing
 
-@testable import Node
+@testable import Client
 
 @Suite struct PartitionsReportTests {
     private func report(_ partitions: String...) throws -> PartitionsReport {

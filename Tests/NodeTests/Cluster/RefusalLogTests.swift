@@ -1,7 +1,7 @@
 import Cluster
 import Testing
 
-@testable import Node
+@testable import Host
 
 @Suite struct RefusalLogTests {
     private let peer = NodeID("n2")!

@@ -1,7 +1,8 @@
 import Cluster
 import Testing
 
-@testable import Node
+@testable import CacheAPI
+@testable import Host
 
 /// The two rounds in which tags are invalidated everywhere (Cache rule 24).
 struct TagInvalidationsTests {

@@ -2,6 +2,7 @@ import Cluster
 import Testing
 
 @testable import Node
+@testable import Settings
 
 @Suite struct DoctorTests {
     private static let good = HostFacts(

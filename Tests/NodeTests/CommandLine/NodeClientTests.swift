@@ -1,7 +1,6 @@
-import Reactor
 import Testing
 
-@testable import Node
+@testable import Client
 
 @Suite struct NodeClientTests {
     @Test func everyByteOfAKeyTravels() throws {

@@ -1,6 +1,6 @@
 import Testing
 
-@testable import Node
+@testable import Client
 
 @Suite struct RedisReplyTests {
     private static let wire =

@@ -1,7 +1,7 @@
 import Reactor
 import Testing
 
-@testable import Node
+@testable import Client
 
 struct TopScreenTests {
     private static let document = """

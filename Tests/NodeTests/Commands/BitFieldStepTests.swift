@@ -1,6 +1,6 @@
 import Testing
 
-@testable import Node
+@testable import RedisAPI
 
 @Suite struct BitFieldStepTests {
     private func type(_ text: String) throws -> BitFieldType {

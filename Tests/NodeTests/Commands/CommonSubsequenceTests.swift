@@ -1,7 +1,7 @@
 import TestSupport
 import Testing
 
-@testable import Node
+@testable import RedisAPI
 
 @Suite struct CommonSubsequenceTests {
     /// By trying everything, from the ends.

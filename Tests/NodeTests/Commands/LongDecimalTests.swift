@@ -2,7 +2,7 @@ import Glibc
 import TestSupport
 import Testing
 
-@testable import Node
+@testable import RedisAPI
 
 @Suite struct LongDecimalTests {
     #if arch(x86_64)

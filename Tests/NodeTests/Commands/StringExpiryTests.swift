@@ -1,8 +1,10 @@
+import CacheEngine
+import Host
 import Reactor
-import Services
 import Testing
 
 @testable import Node
+@testable import RedisAPI
 
 @Suite struct StringExpiryTests {
     /// Runs `commands` on the entries of one loop, in one turn, and says when `key` expires then, in milliseconds from

@@ -1,9 +1,9 @@
 import Cluster
 import Reactor
-import TestSupport
 import Testing
+import Web
 
-@testable import Node
+@testable import RedisAPI
 
 struct CommandSplitTests {
     private static let table = CommandTable.shared

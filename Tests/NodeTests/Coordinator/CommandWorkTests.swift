@@ -1,9 +1,9 @@
 import Cluster
 import Reactor
-import TestSupport
+import Replication
 import Testing
 
-@testable import Node
+@testable import RedisAPI
 
 struct CommandWorkTests {
     private func work(_ words: [String]) -> CommandWork {

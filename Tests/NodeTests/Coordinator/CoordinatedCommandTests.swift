@@ -1,9 +1,7 @@
-import Cluster
-import Services
+import CacheEngine
+import Replication
 import TestSupport
 import Testing
-
-@testable import Node
 
 /// Commands at nodes that are not the primary of their keys.
 @Suite(.serialized) struct CoordinatedCommandTests {

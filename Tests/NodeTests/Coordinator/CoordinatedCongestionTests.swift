@@ -1,9 +1,8 @@
-import Cluster
-import Reactor
-import Services
+import CacheEngine
 import TestSupport
 import Testing
 
+@testable import CacheAPI
 @testable import Node
 
 /// Long answers of other nodes, when there is no room for them on the way or at their end.

@@ -1,10 +1,13 @@
+import CacheAPI
 import Cluster
 import Reactor
+import Replication
 import TestSupport
 import Testing
 
+@testable import CacheEngine
+@testable import Host
 @testable import Node
-@testable import Services
 
 /// Requests by HTTP at nodes that are not the primary of their key.
 @Suite(.serialized) struct CoordinatedHTTPTests {

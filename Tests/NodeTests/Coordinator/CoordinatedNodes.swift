@@ -1,9 +1,14 @@
+import CacheEngine
 import Cluster
+import Host
 import Reactor
-import Services
+import Replication
 import TestSupport
+import Web
 
+@testable import CacheAPI
 @testable import Node
+@testable import RedisAPI
 
 /// Nodes of this process whose coordinators reach each other without links, and whose replicas only name a primary: a
 /// node's own for each partition, until a test says otherwise. What is written is copied nowhere.

@@ -1,10 +1,13 @@
-import Cluster
+import CacheAPI
+import CacheEngine
+import Host
 import Reactor
-import Services
+import Replication
 import TestSupport
 import Testing
 
 @testable import Node
+@testable import RedisAPI
 
 /// Reads that go to their primaries together.
 @Suite(.serialized) struct CoordinatedReadTests {

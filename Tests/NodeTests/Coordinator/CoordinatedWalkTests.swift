@@ -1,8 +1,10 @@
 import Cluster
+import Host
 import Reactor
-import Services
+import Settings
 import TestSupport
 import Testing
+import Web
 
 @testable import Node
 

@@ -1,9 +1,12 @@
+import CacheEngine
 import Cluster
+import Host
 import Reactor
-import Services
+import Replication
 import TestSupport
 import Testing
 
+@testable import CacheAPI
 @testable import Node
 
 struct ExchangeWorkTests {

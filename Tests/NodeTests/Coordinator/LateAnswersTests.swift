@@ -1,7 +1,8 @@
 import Cluster
+import Replication
 import Testing
 
-@testable import Node
+@testable import CacheAPI
 
 struct LateAnswersTests {
     private let peer = NodeID("n2")!

@@ -1,9 +1,11 @@
 import Cluster
 import Reactor
+import Replication
 import TestSupport
 import Testing
 
-@testable import Node
+@testable import CacheAPI
+@testable import RedisAPI
 
 struct ReplyCodecTests {
     static let replies: [Reply] = [

@@ -1,10 +1,13 @@
 import Cluster
+import Host
 import Reactor
-import Services
+import Replication
 import TestSupport
 import Testing
 
+@testable import CacheAPI
 @testable import Node
+@testable import RedisAPI
 
 /// A node that takes a key for one of another partition, as one with another seed would. Whoever is asked has no place
 /// for it, and may not even be its primary.

@@ -2,7 +2,7 @@ import Cluster
 import Reactor
 import Testing
 
-@testable import Node
+@testable import RedisAPI
 
 struct TransactionPlanTests {
     /// The partition of a key is its first byte.

@@ -2,7 +2,9 @@ import Cluster
 import Foundation
 import Testing
 
+@testable import Host
 @testable import Node
+@testable import Settings
 
 struct DataDirectoryTests {
     private func settings(cluster: String = "a") -> NodeSettings {
@@ -34,11 +36,14 @@ struct DataDirectoryTests {
     /// Each start is above the last one, and none is above this.
     @Test func aRecordWithoutANextStartIsRefused() throws {
         let fixture = try SettingsFixture()
-        let boot = try DataDirectory(of: settings(), ServiceList.settings, at: fixture.path("data")).identity.boot.rawValue
+        let boot = try DataDirectory(of: settings(), ServiceList.settings, at: fixture.path("data")).identity.boot
+            .rawValue
         let record = try String(contentsOfFile: fixture.path("data/node.json"), encoding: .utf8)
         #expect(record.contains("\(boot)"))
         try fixture.write(record.replacing("\(boot)", with: "\(UInt64.max)"), to: "data/node.json")
-        #expect(throws: DataDirectory.Fault.self) { try DataDirectory(of: settings(), ServiceList.settings, at: fixture.path("data")) }
+        #expect(throws: DataDirectory.Fault.self) {
+            try DataDirectory(of: settings(), ServiceList.settings, at: fixture.path("data"))
+        }
     }
 
     /// The cluster's name was changed in the file.
@@ -47,8 +52,11 @@ struct DataDirectoryTests {
         let node = RosterNode(id: try #require(NodeID("n1")), host: "127.0.0.1", peer: 1, http: 2, resp: 3)
         let roster = Roster(cluster: "a", generation: 1, nodes: [node], replicas: 1)
         try DataDirectory(of: settings(), ServiceList.settings, at: fixture.path("data")).keep(roster)
-        #expect(try DataDirectory(of: settings(), ServiceList.settings, at: fixture.path("data")).keptRoster() == roster)
-        #expect(try DataDirectory(of: settings(cluster: "b"), ServiceList.settings, at: fixture.path("data")).keptRoster() == nil)
+        #expect(
+            try DataDirectory(of: settings(), ServiceList.settings, at: fixture.path("data")).keptRoster() == roster)
+        #expect(
+            try DataDirectory(of: settings(cluster: "b"), ServiceList.settings, at: fixture.path("data")).keptRoster()
+                == nil)
         #expect(try DataDirectory(of: settings(), ServiceList.settings, at: fixture.path("data")).keptRoster() == nil)
     }
 }

@@ -1,6 +1,6 @@
 import Testing
 
-@testable import Node
+@testable import Settings
 
 @Suite struct PeerSecretsTests {
     private static let first = String(repeating: "a", count: 32)

@@ -1,6 +1,7 @@
 import Testing
 
 @testable import Node
+@testable import Settings
 
 /// What comes of settings that are read anew, by what their table says of a change.
 @Suite struct SettingsChangeTests {

@@ -2,6 +2,7 @@ import Foundation
 import Testing
 
 @testable import Node
+@testable import Settings
 
 @Suite struct SettingsManualTests {
     private static let root = URL(fileURLWithPath: #filePath).deletingLastPathComponent()

@@ -1,6 +1,7 @@
 import Testing
 
 @testable import Node
+@testable import Settings
 
 /// A flag wins over a variable, that over the file, that over the default: for every key of the table.
 @Suite struct SettingsPrecedenceTests {

@@ -1,7 +1,11 @@
+import CacheAPI
+import CacheEngine
+import Host
 import Reactor
-import Services
+import Web
 
 @testable import Node
+@testable import RedisAPI
 
 /// Plays a transcript on a keyspace without a network. On the loop of its executor, whose time stands still meanwhile.
 struct TranscriptPlayer {

@@ -1,9 +1,9 @@
+import CacheEngine
 import Cluster
-import Services
 import TestSupport
 import Testing
 
-@testable import Node
+@testable import CacheAPI
 
 /// Partitions with entries at hashes, and a walk over them.
 private struct Partitions {

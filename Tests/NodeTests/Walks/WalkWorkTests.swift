@@ -1,9 +1,11 @@
+import CacheEngine
 import Cluster
 import Reactor
-import Services
+import Replication
 import Testing
 
-@testable import Node
+@testable import CacheAPI
+@testable import Web
 
 @Suite struct WalkWorkTests {
     private static let partition = PartitionID(rawValue: 77)

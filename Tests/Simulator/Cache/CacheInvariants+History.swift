@@ -1,4 +1,5 @@
 import Cluster
+import Replication
 
 // MARK: - At the end
 

@@ -1,4 +1,5 @@
 import Cluster
+import Replication
 
 /// Watches the replicas of one run, and what their clients are told. Knows what no node does: the true time, who died,
 /// what every table holds.

@@ -1,4 +1,4 @@
-import Cluster
+import Replication
 
 /// A mutant of the cache at work in one node: what it does to messages, records, settings and stores on their way in
 /// and out. Without one, everything passes as it is.

@@ -1,4 +1,5 @@
 import Cluster
+import Replication
 
 /// What the replicas of a node did that invariants look at, in order.
 enum CacheNews: Sendable {

@@ -1,4 +1,4 @@
-import Cluster
+import Replication
 
 // MARK: - Memory, in simple form
 

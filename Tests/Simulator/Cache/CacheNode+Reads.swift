@@ -1,5 +1,6 @@
 import Cluster
 import Reactor
+import Replication
 
 // MARK: - Reads that go to others together, as `Coordinator` has them
 

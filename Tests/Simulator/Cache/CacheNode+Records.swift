@@ -1,4 +1,5 @@
 import Cluster
+import Replication
 
 // MARK: - What concerns all partitions of a node
 

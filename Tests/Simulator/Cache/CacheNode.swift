@@ -1,4 +1,5 @@
 import Cluster
+import Replication
 
 /// The cache's part of a node: the shipping replicas of some partitions with what their shells do for them
 /// (`ReplicaHost`, `ReplicationHub`, `Coordinator`), on one loop and over naive stores.

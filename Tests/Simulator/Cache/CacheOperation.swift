@@ -1,4 +1,5 @@
 import Cluster
+import Replication
 
 /// What a client asks about one key, and what is done with the key when it is executed.
 struct CacheOperation: Hashable, Sendable {

@@ -1,4 +1,5 @@
 package import Cluster
+package import Replication
 
 /// A partition as a dictionary, in which one key has one hash. The value is a number, with an end (0: none).
 package struct NaiveReplicaStore: ReplicaStore {

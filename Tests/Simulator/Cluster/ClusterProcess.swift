@@ -1,4 +1,5 @@
 package import Cluster
+import Replication
 import TestSupport
 
 /// What an operator gives a node: the roster of its file, and which seeded bug it has, if any.

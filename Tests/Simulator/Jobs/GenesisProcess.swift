@@ -1,5 +1,6 @@
 import Cluster
-import Reactor
+import JobEngine
+import Raft
 import TestSupport
 
 /// A node of a new cluster: the shipping `JobGenesis`, which agrees with the others on where job partitions begin.

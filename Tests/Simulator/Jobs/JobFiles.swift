@@ -1,6 +1,6 @@
 import Cluster
+import JobEngine
 import Reactor
-import Services
 
 /// The databases of one run, in memory. They outlive processes; a simulated disk only says which one a machine has, and
 /// whether its last transaction was synced. A crash rolls back the one that was not.

@@ -1,6 +1,7 @@
 import Cluster
+import JobEngine
+import Raft
 import Reactor
-import Services
 import TestSupport
 
 /// A node with one job partition: the shipping `JobReplica` and `JobCopy`, on SQLite in memory.

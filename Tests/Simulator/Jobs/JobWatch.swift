@@ -1,5 +1,6 @@
 import Cluster
-import Services
+import JobEngine
+import Raft
 import TestSupport
 
 /// Producers, workers and readers of one job partition, and what must hold for them. A client sends its request again

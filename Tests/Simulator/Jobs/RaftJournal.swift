@@ -1,5 +1,5 @@
 import Cluster
-import Reactor
+import Raft
 
 /// What happens to a `RaftStore`, as records of a journal: a start does all of it again.
 enum RaftRecord {

@@ -1,5 +1,6 @@
 import Cluster
-import Reactor
+import JobEngine
+import Raft
 
 /// One connection to each other machine: the one with the lower number dials, and dials again when it ends. `LinkTable`
 /// is tried in another plane; here a link only has to say who is at its end, and when it is lost.

@@ -1,4 +1,5 @@
-package import Cluster
+import Cluster
+package import Raft
 
 extension RaftMessage {
     /// One line for transcripts and stories.

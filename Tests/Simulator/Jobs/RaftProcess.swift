@@ -1,5 +1,5 @@
 package import Cluster
-import Reactor
+package import Raft
 import TestSupport
 
 /// A node with one group: the shipping `RaftCore`, on a journal in place of SQLite.

@@ -1,4 +1,4 @@
-import Cluster
+import JobEngine
 import TestSupport
 
 /// One run of a group with clients, on machines that suffer what the schedule says.

@@ -1,4 +1,5 @@
 package import Cluster
+package import Raft
 import Reactor
 
 /// What a member of a group has on its disk: a naive twin of the tables that the shipping one uses.

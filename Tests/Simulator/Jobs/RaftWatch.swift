@@ -1,5 +1,4 @@
-import Cluster
-import TestSupport
+import Raft
 
 /// Watches the members of one group, and knows what none of them does: all that was ever applied, by whomever.
 ///

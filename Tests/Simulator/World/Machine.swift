@@ -1,4 +1,3 @@
-import Cluster
 internal import DequeModule
 import TestSupport
 

@@ -1,6 +1,5 @@
 internal import DequeModule
 import Reactor
-import TestSupport
 
 // MARK: - The network
 

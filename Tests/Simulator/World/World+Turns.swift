@@ -1,7 +1,5 @@
-import Cluster
 internal import DequeModule
 import Reactor
-import TestSupport
 
 // MARK: - Turns
 

@@ -1,18 +1,19 @@
 import Cluster
-import Reactor
-import Services
+package import Reactor
+package import Replication
+import Settings
 
 /// What clients are told of the cluster, as JSON.
-struct ClusterDocument {
+package struct ClusterDocument {
     private let view: ClusterView
     private var snapshot: ClusterSnapshot { view.snapshot }
 
-    init(_ view: ClusterView) {
+    package init(_ view: ClusterView) {
         self.view = view
     }
 
     /// `{"members":[…],"generation":1,"epoch":1,…}`
-    func writeMembers(to json: inout JSONWriter) {
+    package func writeMembers(to json: inout JSONWriter) {
         json.object { json in
             json.array("members") { json in
                 for member in snapshot.members { write(member, to: &json) }
@@ -27,7 +28,7 @@ struct ClusterDocument {
         }
     }
 
-    var membersText: String {
+    package var membersText: String {
         var json = JSONWriter()
         writeMembers(to: &json)
         return String(decoding: json.bytes, as: UTF8.self)
@@ -50,7 +51,7 @@ struct ClusterDocument {
 
     /// `{"partitions":[{"id":0,"primary":"n1","copies":["n1","n2"],…}]}`, all of them. `states`: nil: this node is
     /// alone and has everything.
-    func writePartitions(_ states: PartitionStates?, jobs: [UInt8]? = nil, to json: inout JSONWriter) {
+    package func writePartitions(_ states: PartitionStates?, jobs: [UInt8]? = nil, to json: inout JSONWriter) {
         json.object { json in
             json.array("partitions") { json in
                 for partition in PartitionID.all { write(partition, states?[partition] ?? alone(partition), to: &json) }
@@ -139,7 +140,7 @@ extension Roster {
 }
 
 extension JSONWriter {
-    mutating func member(_ name: String, orNull text: String?) {
+    package mutating func member(_ name: String, orNull text: String?) {
         key(name)
         if let text { string(text) } else { null() }
     }

@@ -1,15 +1,21 @@
-import Reactor
+import Web
 
 /// The latest events of the cluster, as one start of this node has seen them: what a stream needs to go on where
 /// another ended. A pure core; each loop has one, and all have the same entries.
-struct ClusterEventLog: Sendable {
-    struct Entry: Equatable, Sendable {
+package struct ClusterEventLog: Sendable {
+    package struct Entry: Equatable, Sendable {
         /// From 1, without a gap.
-        let number: UInt64
+        package let number: UInt64
         /// Of the event: `member`, `roster`, `condition`, `migration`.
-        let name: String
+        package let name: String
         /// JSON.
-        let data: String
+        package let data: String
+
+        package init(number: UInt64, name: String, data: String) {
+            self.number = number
+            self.name = name
+            self.data = data
+        }
     }
 
     /// Tells this start of the node from others, whose numbers mean something else.

@@ -1,9 +1,9 @@
 import Cluster
-import Reactor
-import Services
+package import Reactor
+import Replication
 
 /// How every node of the cluster is, and what is wrong: `/v1/cluster/status`. A pure core.
-struct ClusterStatus {
+package struct ClusterStatus {
     let view: ClusterView
     /// Of those that answered.
     let figures: [NodeID: NodeFigures]
@@ -33,7 +33,7 @@ struct ClusterStatus {
         return issues + serviceIssues + snapshot.conditions.map(\.1)
     }
 
-    func write(to json: inout JSONWriter) {
+    package func write(to json: inout JSONWriter) {
         let (snapshot, issues) = (view.snapshot, issues)
         json.object { json in
             json.member("status", issues.isEmpty ? "ok" : "degraded")

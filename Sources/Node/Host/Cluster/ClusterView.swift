@@ -1,18 +1,19 @@
-import Cluster
+package import Cluster
 import Reactor
+package import Settings
 
 /// The cluster as this node sees it, for all its loops: a value that is replaced and never changed.
-struct ClusterView: Sendable {
-    var snapshot: ClusterSnapshot
+package struct ClusterView: Sendable {
+    package var snapshot: ClusterSnapshot
     /// What members said that they run.
     var versions: [NodeID: String] = [:]
-    var partitions = PartitionSummary()
+    package var partitions = PartitionSummary()
     /// Where this node listens, whatever the roster says of it.
     let http: String
     let resp: String
 
     /// Where a member takes HTTP and the Redis protocol.
-    func addresses(of id: NodeID) -> (http: String, resp: String) {
+    package func addresses(of id: NodeID) -> (http: String, resp: String) {
         guard id != snapshot.own.id, let node = snapshot.roster[id] else { return (http, resp) }
         return (node.address(port: node.http), node.address(port: node.resp))
     }
@@ -21,7 +22,7 @@ struct ClusterView: Sendable {
 extension ClusterSnapshot {
     /// Whether a member takes part in the registry and in alerts: those that speak version 1 of the peer protocol do
     /// not. One that is not linked counts as if it did.
-    func takesPart(_ id: NodeID) -> Bool { protocols[id] ?? 2 >= 2 }
+    package func takesPart(_ id: NodeID) -> Bool { protocols[id] ?? 2 >= 2 }
 }
 
 extension ClusterView {
@@ -49,7 +50,7 @@ extension ClusterView {
 
 extension Roster {
     /// What the settings say; without a file, of this node alone, whose ports are nobody's business.
-    init(of settings: NodeSettings, own: NodeID) {
+    package init(of settings: NodeSettings, own: NodeID) {
         let alone = RosterNode(id: own, host: "127.0.0.1", peer: 0, http: 0, resp: 0)
         self.init(
             cluster: settings.cluster, generation: settings.generation,
@@ -59,7 +60,7 @@ extension Roster {
 
 extension MemberState {
     /// As it is written for clients.
-    var word: String {
+    package var word: String {
         switch self {
         case .alive: "alive"
         case .suspect: "suspect"
@@ -71,5 +72,5 @@ extension MemberState {
 
 extension NodeUID {
     /// As UUIDs are written.
-    var text: String { UUIDText.text(high, low).text }
+    package var text: String { UUIDText.text(high, low).text }
 }

@@ -1,8 +1,9 @@
-import Reactor
+package import Reactor
+import Web
 
 /// The clients of one loop that hear of events as they happen (server-sent events), and the latest of these. Used on
 /// its loop.
-final class EventStreams {
+package final class EventStreams {
     private let loop: EventLoop
     private var log: ClusterEventLog
     private var streams: [ObjectIdentifier: ClusterEventStream] = [:]
@@ -14,14 +15,14 @@ final class EventStreams {
     private static let heartbeatInterval: UInt64 = 15_000
 
     /// `start`: names this start of the node. `keeping`: how many events a client can catch up on.
-    init(loop: EventLoop, start: UInt64, keeping: Int = ClusterEventLog.entriesMax) {
+    package init(loop: EventLoop, start: UInt64, keeping: Int = ClusterEventLog.entriesMax) {
         self.loop = loop
         log = ClusterEventLog(start: start, entriesMax: keeping)
     }
 
-    var isEmpty: Bool { streams.isEmpty }
+    package var isEmpty: Bool { streams.isEmpty }
 
-    func send(_ event: ClusterEventLog.Entry) {
+    package func send(_ event: ClusterEventLog.Entry) {
         log.append(event)
         guard !streams.isEmpty else { return }
         // Formatted once for all clients. The data is JSON without line breaks.
@@ -30,7 +31,7 @@ final class EventStreams {
     }
 
     /// Answers with events until the client leaves. `snapshot`: how things are now, for clients that know nothing yet.
-    func answer(_ exchange: HTTPExchange, isDraining: Bool, snapshot: @autoclosure () -> String) {
+    package func answer(_ exchange: HTTPExchange, isDraining: Bool, snapshot: @autoclosure () -> String) {
         guard !isDraining else { return exchange.respond(.draining, "The node is stopping.") }
         guard exchange.head.method != .head else {
             let response = exchange.respond(.ok)
@@ -48,7 +49,7 @@ final class EventStreams {
     }
 
     /// The node stops: nobody is to wait for streams that have no end.
-    func end() { for stream in Array(streams.values) { stream.end() } }
+    package func end() { for stream in Array(streams.values) { stream.end() } }
 
     private func didEnd(_ stream: ClusterEventStream) {
         streams[ObjectIdentifier(stream)] = nil

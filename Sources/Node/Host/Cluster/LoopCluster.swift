@@ -3,11 +3,11 @@ import Reactor
 
 /// What one loop knows of the cluster: the view that the first loop has published, and the clients that are told of
 /// changes. Used on its loop.
-final class LoopCluster {
-    private(set) var view: ClusterView
-    let events: EventStreams
+package final class LoopCluster {
+    package private(set) var view: ClusterView
+    package let events: EventStreams
     /// The oldest version of the peer protocol that a linked node speaks.
-    private(set) var protocolMin = Hello.versionsSpoken.upperBound
+    package private(set) var protocolMin = Hello.versionsSpoken.upperBound
 
     init(_ view: ClusterView, loop: EventLoop) {
         self.view = view

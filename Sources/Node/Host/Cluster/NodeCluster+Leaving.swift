@@ -1,12 +1,11 @@
-import Cluster
+package import Cluster
 import Logging
 import Reactor
-import Services
 
 /// Partitions on their way to and from this node.
 extension NodeCluster {
     /// Begins to tell how it stands with the partitions. Once every loop has its replicas.
-    func watch(_ replication: any ReplicatedPartitions) {
+    package func watch(_ replication: any ReplicatedPartitions) {
         self.replication = replication
         watch = PartitionWatch(node, replication) { [unowned self] in take($0) }
     }
@@ -22,7 +21,7 @@ extension NodeCluster {
 
     /// This node is about to go: others are to have its partitions. Calls `completion` when nobody needs it any more,
     /// or after `limit` milliseconds.
-    func handOver(within limit: UInt64, completion: @escaping () -> Void) {
+    package func handOver(within limit: UInt64, completion: @escaping () -> Void) {
         guard let watch, let replication else { return completion() }
         var timer: LoopTimer?
         let end = { [self] in
@@ -62,7 +61,7 @@ extension NodeCluster {
 
     // MARK: Drained by an operator
 
-    enum DrainAnswer: UInt8 {
+    package enum DrainAnswer: UInt8 {
         case done = 1
         /// It stops.
         case stopping = 2
@@ -71,7 +70,7 @@ extension NodeCluster {
     }
 
     /// Has a node own nothing, or takes it back. `completion` is called on this loop; nil: the node does not answer.
-    func drain(_ id: NodeID, _ isLeaving: Bool, completion: @escaping (DrainAnswer?) -> Void) {
+    package func drain(_ id: NodeID, _ isLeaving: Bool, completion: @escaping (DrainAnswer?) -> Void) {
         guard id != view.snapshot.own.id else { return completion(drain(isLeaving)) }
         ask(id, isLeaving ? .drain : .undrain) { answer in
             completion(answer?.first.flatMap(DrainAnswer.init(rawValue:)))

@@ -1,25 +1,25 @@
-import Services
-import Cluster
-import Logging
-import Reactor
+package import Cluster
+package import Logging
+package import Reactor
+package import Settings
 
 /// This node's part in the cluster, on its first loop: publishes to the other loops what the cluster is like, asks
 /// other nodes and answers them.
-final class NodeCluster: @unchecked Sendable {
+package final class NodeCluster: @unchecked Sendable {
     // Used on the first loop only; other threads at most carry the reference back to it.
 
-    let node: NodeContext
-    private(set) var view: ClusterView
+    package let node: NodeContext
+    package private(set) var view: ClusterView
     /// Events so far.
     private var eventCount: UInt64 = 0
     let logger: Logger
-    let registry: NodeRegistry
+    package let registry: NodeRegistry
     private let dataDirectory: DataDirectory?
     /// Nil: this node is alone.
     private var shell: ClusterShell?
     private var links: PeerLinks?
     /// Nil: this node is alone.
-    var replication: (any ReplicatedPartitions)?
+    package var replication: (any ReplicatedPartitions)?
     /// The same.
     var watch: PartitionWatch?
     /// The roster no longer has this node.
@@ -33,9 +33,9 @@ final class NodeCluster: @unchecked Sendable {
     /// How long (ms) a member may take to say how it is.
     static let answerTime: UInt64 = 1_000
 
-    var loop: EventLoop { node.group.loops[0] }
+    package var loop: EventLoop { node.group.loops[0] }
 
-    init(_ node: NodeContext, _ dataDirectory: DataDirectory?, logger: Logger) {
+    package init(_ node: NodeContext, _ dataDirectory: DataDirectory?, logger: Logger) {
         self.node = node
         self.dataDirectory = dataDirectory
         self.logger = logger
@@ -47,7 +47,7 @@ final class NodeCluster: @unchecked Sendable {
 
     /// Opens the peer port and finds the other nodes. `kept`: the roster on the disk; `secrets`: nil: peers prove
     /// nothing. On the first loop.
-    func start(kept: Roster?, claim: PortClaim, secrets: PeerSecrets?) throws {
+    package func start(kept: Roster?, claim: PortClaim, secrets: PeerSecrets?) throws {
         let shell = ClusterShell(
             loop: loop, own: node.identity.peer, file: view.snapshot.roster, kept: kept,
             settings: node.settings.membership, observer: self)
@@ -59,7 +59,7 @@ final class NodeCluster: @unchecked Sendable {
     }
 
     /// Puts what was read anew in force.
-    func adopt(_ secrets: PeerSecrets?) {
+    package func adopt(_ secrets: PeerSecrets?) {
         guard let links, let secrets else { return }
         do throws(TLSFault) {
             try links.replaceSecrets(secrets.texts)
@@ -73,13 +73,13 @@ final class NodeCluster: @unchecked Sendable {
     var linkStatistics: [(peer: NodeID, kind: LinkKind, statistics: LinkStatistics)] { shell?.linkStatistics ?? [] }
 
     /// Messages to other nodes, in their order.
-    func send(_ messages: [PeerMessage]) { shell?.send(messages) }
+    package func send(_ messages: [PeerMessage]) { shell?.send(messages) }
 
     /// The roster no longer has this node, and nobody needs what it holds.
     func depart() { shell?.depart() }
 
     /// Says to the others that this node goes, and calls `completion` when they have been told.
-    func leave(completion: @escaping () -> Void) {
+    package func leave(completion: @escaping () -> Void) {
         watch?.close()
         replication?.close()
         guard let shell else { return completion() }
@@ -92,13 +92,13 @@ final class NodeCluster: @unchecked Sendable {
 
     // MARK: Settings
 
-    func adopt(_ settings: MembershipSettings) { shell?.adopt(settings) }
+    package func adopt(_ settings: MembershipSettings) { shell?.adopt(settings) }
 
     /// What comes of the roster of a settings file that was read anew; nil: it is in force as a matter of course.
-    func read(_ roster: Roster) -> RosterKeeper.Ruling? { shell?.read(roster) }
+    package func read(_ roster: Roster) -> RosterKeeper.Ruling? { shell?.read(roster) }
 
     /// Calls `completion` when `roster`, or a newer one, is in force, or with the reason why it is not.
-    func whenInForce(_ roster: Roster, completion: @escaping (_ failure: String?) -> Void) {
+    package func whenInForce(_ roster: Roster, completion: @escaping (_ failure: String?) -> Void) {
         guard let shell else {
             publish(view.snapshot.with(roster), rosterChanged: roster.mark != view.snapshot.roster.mark)
             return completion(nil)
@@ -159,7 +159,7 @@ final class NodeCluster: @unchecked Sendable {
     // MARK: Asking and answering
 
     /// Asks every member how it is; `completion` is called on this loop with what has come in time.
-    func gatherFigures(completion: @escaping @Sendable (ClusterStatus) -> Void) {
+    package func gatherFigures(completion: @escaping @Sendable (ClusterStatus) -> Void) {
         let members = view.snapshot.members
         let answers = Collected<(NodeID, NodeFigures)>(from: members.count) { [self] answers in
             let figures = Dictionary(uniqueKeysWithValues: answers)
@@ -187,7 +187,7 @@ final class NodeCluster: @unchecked Sendable {
 
     /// Asks another node, which gets `body` behind the question's byte: at most `RequestTable.payloadMax` bytes in all.
     /// Nil: no answer has come within `time` milliseconds. An empty answer: it does not know the question.
-    func ask(
+    package func ask(
         _ id: NodeID, _ question: PeerQuestion, _ body: [UInt8] = [], time: UInt64 = answerTime,
         completion: @escaping ([UInt8]?) -> Void
     ) {
@@ -195,7 +195,7 @@ final class NodeCluster: @unchecked Sendable {
     }
 
     /// The same, for a payload that begins with the question's byte.
-    func ask(_ id: NodeID, payload: [UInt8], time: UInt64, completion: @escaping ([UInt8]?) -> Void) {
+    package func ask(_ id: NodeID, payload: [UInt8], time: UInt64, completion: @escaping ([UInt8]?) -> Void) {
         guard let shell else { return completion(nil) }
         shell.ask(id, payload, time: time, completion: completion)
     }
@@ -228,7 +228,7 @@ final class NodeCluster: @unchecked Sendable {
 }
 
 extension NodeCluster: ClusterObserver {
-    func keep(_ roster: Roster, completion: @escaping (_ failure: String?) -> Void) {
+    package func keep(_ roster: Roster, completion: @escaping (_ failure: String?) -> Void) {
         guard let dataDirectory else { return completion(nil) }
         loop.offload {
             do throws(HostFile.Fault) {
@@ -242,7 +242,7 @@ extension NodeCluster: ClusterObserver {
         }
     }
 
-    func changed(_ snapshot: ClusterSnapshot, _ events: [MemberEvent], rosterChanged: Bool) {
+    package func changed(_ snapshot: ClusterSnapshot, _ events: [MemberEvent], rosterChanged: Bool) {
         replication?.adopt(snapshot)
         if rosterChanged { departIfRemoved(by: snapshot.roster) }
         publish(snapshot, members: events, rosterChanged: rosterChanged)
@@ -269,7 +269,7 @@ extension NodeCluster: ClusterObserver {
             metadata: ["member": "\(event.id)", "before": "\(event.previous.word)", "cause": "\(event.cause.rawValue)"])
     }
 
-    func condition(_ condition: ClusterCondition, text: String?) {
+    package func condition(_ condition: ClusterCondition, text: String?) {
         guard conditionsKnown[condition] != text else { return }
         conditionsKnown[condition] = text
         conditionsChanged.append((condition, text))
@@ -280,23 +280,23 @@ extension NodeCluster: ClusterObserver {
         }
     }
 
-    func asked(by peer: PeerIdentity, _ payload: [UInt8], completion: @escaping ([UInt8]) -> Void) {
+    package func asked(by peer: PeerIdentity, _ payload: [UInt8], completion: @escaping ([UInt8]) -> Void) {
         answer(payload, from: peer) { completion($0) }
     }
 
-    func received(_ type: FrameType, _ payload: [UInt8], from peer: PeerIdentity) {
+    package func received(_ type: FrameType, _ payload: [UInt8], from peer: PeerIdentity) {
         node.services.service(taking: type)?.received(type, payload, from: peer)
     }
 
-    func unsent(_ type: FrameType, _ payload: [UInt8], to peer: NodeID) {
+    package func unsent(_ type: FrameType, _ payload: [UInt8], to peer: NodeID) {
         node.services.service(taking: type)?.unsent(type, payload, to: peer)
     }
 
-    func lost(_ peer: NodeID) {
+    package func lost(_ peer: NodeID) {
         for service in node.services.all { service.lost(peer) }
     }
 
-    func rejected(_ node: NodeID?, _ rejection: LinkRejection) {
+    package func rejected(_ node: NodeID?, _ rejection: LinkRejection) {
         guard let repeats = refusals.note(node, rejection, at: loop.monotonicNow) else { return }
         var metadata: Logger.Metadata = [
             "peer": "\(node?.text ?? "unknown")", "reason": "\(rejection.detail)",
@@ -307,10 +307,10 @@ extension NodeCluster: ClusterObserver {
 }
 
 /// Carries what belongs to one loop through a call that comes back to it.
-final class LoopBox<Value>: @unchecked Sendable {
+package final class LoopBox<Value>: @unchecked Sendable {
     // Made and used on one loop.
 
-    let value: Value
+    package let value: Value
 
-    init(_ value: Value) { self.value = value }
+    package init(_ value: Value) { self.value = value }
 }

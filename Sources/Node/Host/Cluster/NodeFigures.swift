@@ -1,26 +1,26 @@
 import Cluster
-import Reactor
-import Services
+package import Reactor
+import Settings
 
 /// What a node says of itself for `tribe status`.
-struct NodeFigures: Equatable, Sendable {
-    var version = TribeVersion.text
+package struct NodeFigures: Equatable, Sendable {
+    package var version = TribeVersion.text
     var isReady = true
     /// Why it is not ready.
     var reasons: [String] = []
-    var uptimeSeconds = 0
-    var keys = 0
+    package var uptimeSeconds = 0
+    package var keys = 0
     /// Bytes.
-    var memoryUsed = 0
-    var memoryBudget = 0
+    package var memoryUsed = 0
+    package var memoryBudget = 0
     /// Milliseconds that its loops were late at worst, since its start.
     var lagMax = 0
     var connections = 0
     /// Of the roster in force.
     var generation = 0
-    var rosterHash = ""
+    package var rosterHash = ""
     /// Partitions that still need it; nil: it does not leave, or has not looked yet.
-    var needing: Int?
+    package var needing: Int?
 
     /// JSON, as members send it each other: figures that are added later are passed over by older nodes.
     var bytes: [UInt8] {
@@ -47,7 +47,7 @@ struct NodeFigures: Equatable, Sendable {
 
 extension NodeFigures {
     /// Reads what `write` has written; nil: some figure is missing.
-    init?(_ value: JSONValue) {
+    package init?(_ value: JSONValue) {
         func number(_ name: String) -> Int? { value.member(name)?.integer(as: Int.self) }
         guard let version = value.member("version")?.string, let isReady = value.member("ready")?.boolean,
             let uptimeSeconds = number("uptimeSeconds"), let keys = number("keys"),

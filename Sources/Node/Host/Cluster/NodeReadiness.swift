@@ -1,7 +1,7 @@
 import Cluster
 
 /// Whether this node can serve, as `/readyz` says it: the checks that decide, and those that only inform.
-struct NodeReadiness {
+package struct NodeReadiness {
     struct Check {
         let name: String
         let detail: String
@@ -12,7 +12,7 @@ struct NodeReadiness {
 
     let checks: [Check]
 
-    init(_ node: NodeContext, _ view: ClusterView) {
+    package init(_ node: NodeContext, _ view: ClusterView) {
         let snapshot = view.snapshot
         let (draining, joined) = (node.isDraining || view.partitions.isLeaving, snapshot.isJoined)
         let refusal: String? =
@@ -44,14 +44,14 @@ struct NodeReadiness {
             ] + [isolation].compactMap(\.self)
     }
 
-    var isReady: Bool { checks.allSatisfy { $0.isMet || !$0.decides } }
+    package var isReady: Bool { checks.allSatisfy { $0.isMet || !$0.decides } }
 
     /// Why it is not ready.
     var reasons: [String] { checks.filter { !$0.isMet && $0.decides }.map { "\($0.name) \($0.detail)" } }
 
     /// In one word.
-    var word: String { checks.first { !$0.isMet && $0.decides }?.detail ?? "ok" }
+    package var word: String { checks.first { !$0.isMet && $0.decides }?.detail ?? "ok" }
 
     /// A line for each check.
-    var lines: String { checks.map { "[\($0.isMet ? "+" : "-")]\($0.name) \($0.detail)\n" }.joined() }
+    package var lines: String { checks.map { "[\($0.isMet ? "+" : "-")]\($0.name) \($0.detail)\n" }.joined() }
 }

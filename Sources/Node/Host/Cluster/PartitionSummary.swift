@@ -1,14 +1,13 @@
-import Cluster
-import Services
+package import Replication
 
 /// What a node tells of partitions: how far they are on their way, and how it stands with its own.
-struct PartitionSummary: Equatable, Sendable {
+package struct PartitionSummary: Equatable, Sendable {
     /// Nil: nothing is known yet, or this node has no others beside it.
-    var census: PartitionCensus?
+    package var census: PartitionCensus?
     /// Since its start this node has once held everything whose home it is.
     var isFilled = true
     /// It was told to own nothing: it is being drained.
-    var isLeaving = false
+    package var isLeaving = false
     /// Partitions that would lose something, or a copy that they can have, if it were gone. Nil: it does not leave, or
     /// nobody has looked yet.
     var needing: Int?

@@ -1,6 +1,5 @@
-import Cluster
 import Reactor
-import Services
+import Replication
 
 /// Looks at the partitions ten times a second, on the first loop: how far they are on their way, whether this node
 /// holds what it is to hold, and whether it may go.

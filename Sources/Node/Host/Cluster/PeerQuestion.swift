@@ -1,5 +1,5 @@
 /// What nodes ask each other in requests over the control link: one byte that says what, then whatever that needs.
-enum PeerQuestion: UInt8, CaseIterable {
+package enum PeerQuestion: UInt8, CaseIterable {
     /// "How are you?" Answered with `NodeFigures`.
     case figures = 1
     /// "How far is your clock?" Answered with `ClockAnswer`.
@@ -25,7 +25,7 @@ enum PeerQuestion: UInt8, CaseIterable {
     /// "Which keys with this prefix are read most?" See `HotKeyReport`.
     case hotKeys = 12
 
-    var payload: [UInt8] { [rawValue] }
+    package var payload: [UInt8] { [rawValue] }
 
     /// Nil: a later version asks something that this one does not know.
     init?(payload: [UInt8]) {

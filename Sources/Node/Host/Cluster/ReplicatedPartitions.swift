@@ -1,11 +1,10 @@
-import Cluster
-import Logging
-import Reactor
-import Services
+package import Cluster
+package import Reactor
+package import Replication
 
 /// The replicated cache partitions, as far as the life of a node depends on them: it is ready once they are filled, and
 /// may leave once others have them. Used on the first loop, except for `holdings`.
-protocol ReplicatedPartitions: AnyObject, Sendable {
+package protocol ReplicatedPartitions: AnyObject, Sendable {
     /// The owners of each partition, or nil while they are unknown.
     var partitions: PartitionStates? { get }
     /// Rises whenever `partitions` may have changed.

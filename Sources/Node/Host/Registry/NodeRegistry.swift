@@ -1,11 +1,11 @@
-import Cluster
+package import Cluster
 import Logging
 import Reactor
 
 /// What operators change at run time: breaker settings, alert rules, silences. Keeps it on disk, agrees on it with the
 /// other nodes, and publishes it to all loops, which read their copy (`LoopParts.of(loop).registry`) without waiting.
 /// Used on the first loop.
-final class NodeRegistry: @unchecked Sendable {
+package final class NodeRegistry: @unchecked Sendable {
     // Used on the first loop only; other threads at most carry the reference back to it.
 
     private let node: NodeContext
@@ -13,8 +13,8 @@ final class NodeRegistry: @unchecked Sendable {
     private var changes: ChangeLog
     /// Nil: nothing is kept.
     private let file: RegistryStore?
-    private(set) var view: RegistryView
-    private(set) var peers: RegistryPeers?
+    package private(set) var view: RegistryView
+    package private(set) var peers: RegistryPeers?
     /// Ends values whose time is over.
     private var endTimer: LoopTimer?
 
@@ -32,7 +32,7 @@ final class NodeRegistry: @unchecked Sendable {
     }
 
     /// The loops have their parts, and the services have started.
-    func start(_ cluster: NodeCluster) {
+    package func start(_ cluster: NodeCluster) {
         endTimer = LoopTimer(loop: loop) { [unowned self] in tidy() }
         peers = RegistryPeers(cluster, self)
         publish()
@@ -43,7 +43,7 @@ final class NodeRegistry: @unchecked Sendable {
     /// Sets or deletes (`value` nil) a key on behalf of `author`, the name of a token. `value` is JSON; `until`, in
     /// milliseconds since 1970, is when it ends by itself. `completion` is called on this loop when the change is on
     /// disk and every node that is linked has it.
-    func change(
+    package func change(
         _ key: String, to value: [UInt8]?, by author: String, reason: String = "", until: UInt64? = nil,
         completion: @escaping (RegistryOutcome) -> Void
     ) {
@@ -139,7 +139,7 @@ final class NodeRegistry: @unchecked Sendable {
 }
 
 /// What came of a change.
-enum RegistryOutcome: Equatable, Sendable {
+package enum RegistryOutcome: Equatable, Sendable {
     /// In force. `pending`: members that have not confirmed it; they get it when they are linked again.
     case done(pending: [NodeID])
     case refused(Registry.Refusal)
@@ -150,8 +150,8 @@ enum RegistryOutcome: Equatable, Sendable {
 }
 
 /// One loop's copy of the registry.
-final class LoopRegistry {
-    private(set) var view = RegistryView()
+package final class LoopRegistry {
+    package private(set) var view = RegistryView()
 
     func adopt(_ view: RegistryView) { self.view = view }
 }

@@ -1,10 +1,10 @@
-import Cluster
+package import Cluster
 import Reactor
 
 /// Makes the registries of linked nodes alike. A change is sent to all of them at once. Each node also compares its
 /// registry with the others', on every new link and from time to time, and pulls what it lacks: that is how a change
 /// reaches nodes that were away, and those that are linked to some members only. Used on the first loop.
-final class RegistryPeers {
+package final class RegistryPeers {
     private unowned let cluster: NodeCluster
     private unowned let registry: NodeRegistry
     /// The links that were compared over, by their numbers.
@@ -26,7 +26,7 @@ final class RegistryPeers {
     }
 
     /// It is being found out what other members know that this one doesn't.
-    var isComparing: Bool { !comparing.isEmpty }
+    package var isComparing: Bool { !comparing.isEmpty }
 
     private var linked: [NodeID] { cluster.view.snapshot.links.keys.sorted() }
 
@@ -49,7 +49,7 @@ final class RegistryPeers {
 
     /// The changes before `place`, newest first, as all members together know them. `missing`: members that did not
     /// answer.
-    func gatherChanges(
+    package func gatherChanges(
         before place: ChangeLog.Place?, limit: Int,
         completion: @escaping (_ page: ChangeLog.Page, _ missing: [NodeID]) -> Void
     ) {

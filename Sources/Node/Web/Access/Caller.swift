@@ -1,16 +1,12 @@
-import Cluster
-import Services
-import Reactor
-
 /// Who asks a front for something.
-enum Caller: Sendable {
+package enum Caller: Sendable {
     /// There is no tokens file: anybody may do everything.
     case anybody
     /// Has shown no token that is valid.
     case stranger
     case token(Token)
 
-    var roles: Roles {
+    package var roles: Roles {
         switch self {
         case .anybody: .everything
         case .stranger: .open
@@ -19,7 +15,7 @@ enum Caller: Sendable {
     }
 
     /// The keys and channels that he is bound to; nil: he may have all.
-    var patterns: NamePatterns? {
+    package var patterns: NamePatterns? {
         switch self {
         case .anybody, .stranger: nil
         case .token(let token): token.hasAllKeys ? nil : token.keys
@@ -27,7 +23,7 @@ enum Caller: Sendable {
     }
 
     /// As CLIENT LIST calls users.
-    var userName: String {
+    package var userName: String {
         switch self {
         case .anybody, .stranger: "default"
         case .token(let token): token.name
@@ -36,7 +32,7 @@ enum Caller: Sendable {
 
     /// Takes one use of his token at `now` (monotonic nanoseconds). Not nil: its rate is used up for so many
     /// nanoseconds.
-    func take(now: UInt64) -> UInt64? {
+    package func take(now: UInt64) -> UInt64? {
         guard case .token(let token) = self else { return nil }
         return token.limiter?.take(now: now)
     }

@@ -1,4 +1,4 @@
-import Reactor
+package import Reactor
 import Synchronization
 
 /// Counts logins that failed, by the address that they came from (of IPv6 by its first 64 bits, which one subscriber
@@ -9,9 +9,9 @@ import Synchronization
 /// at once can make the table forget others, which forgives these their failures, but never count a failure against
 /// an address that did not have it: a place is told by 28 further bits of the hash. Right tokens are not counted and
 /// are never refused. Loops share the table without a lock: a place is one atomic number.
-final class FailedLogins: Sendable {
+package final class FailedLogins: Sendable {
     /// So many may fail within `window`; those beyond are told to wait.
-    static let perWindowMax: UInt64 = 60
+    package static let perWindowMax: UInt64 = 60
     /// Seconds, from the first failure on.
     static let window: UInt64 = 60
     /// Addresses that are remembered.
@@ -33,13 +33,13 @@ final class FailedLogins: Sendable {
     private static let countMask: UInt64 = (1 << 12) - 1
     private static let secondMask: UInt64 = (1 << 24) - 1
 
-    init(secret: HashSecret) {
+    package init(secret: HashSecret) {
         self.secret = secret
         table = (0..<Self.places).map { _ in Place() }
     }
 
     /// Since the start.
-    var total: UInt64 { failures.load(ordering: .relaxed) }
+    package var total: UInt64 { failures.load(ordering: .relaxed) }
 
     /// Notes that a login from `network` failed at `now` (monotonic seconds). Not nil: too many have; the seconds until
     /// they are forgotten.

@@ -1,4 +1,4 @@
-import Reactor
+package import Reactor
 
 /// Who may do what, on one loop: the tokens that are valid, and what they are asked for at the gates of all fronts.
 /// Used on its loop.
@@ -6,31 +6,31 @@ import Reactor
 /// A new table is published to every loop by a message and swapped in whole (`NodeContext.publish`). What a loop
 /// remembers of a token elsewhere (the latest request of a connection, a request under way) it can tell from
 /// `Token.isRevoked`.
-final class LoopAccess {
+package final class LoopAccess {
     /// Nil: there is no tokens file, and anybody may do everything.
-    private(set) var tokens: TokenTable?
+    package private(set) var tokens: TokenTable?
     private let failures: FailedLogins
 
-    init(tokens: TokenTable?, failures: FailedLogins) {
+    package init(tokens: TokenTable?, failures: FailedLogins) {
         self.tokens = tokens
         self.failures = failures
     }
 
-    func adopt(_ tokens: TokenTable?) { self.tokens = tokens }
+    package func adopt(_ tokens: TokenTable?) { self.tokens = tokens }
 
     /// Everybody may do everything.
     @inline(__always)
-    var isUnguarded: Bool { tokens == nil }
+    package var isUnguarded: Bool { tokens == nil }
 
     /// Who somebody is that has shown no token.
-    var newcomer: Caller { isUnguarded ? .anybody : .stranger }
+    package var newcomer: Caller { isUnguarded ? .anybody : .stranger }
 
     /// Whether connections may have this name of a user. Everybody without a token is `default`.
-    func isUser(_ name: String) -> Bool {
+    package func isUser(_ name: String) -> Bool {
         name == "default" || tokens?.tokens.contains { $0.name == name } ?? false
     }
 
-    enum Login {
+    package enum Login {
         case token(Token)
         case wrong
         /// Too many from this address have failed; seconds until another attempt is worth while.
@@ -38,19 +38,19 @@ final class LoopAccess {
     }
 
     /// What comes of presenting a token. There is a tokens file.
-    func login(_ presented: Span<UInt8>, from address: @autoclosure () -> SocketAddress?) -> Login {
+    package func login(_ presented: Span<UInt8>, from address: @autoclosure () -> SocketAddress?) -> Login {
         if let token = tokens?.token(presented: presented), !token.isRevoked { return .token(token) }
         return failed(from: address())
     }
 
     /// Counts an attempt that could not be right.
-    func failed(from address: SocketAddress?) -> Login {
+    package func failed(from address: SocketAddress?) -> Login {
         let seconds = EventLoop.nanoseconds / 1_000_000_000
         return failures.note(address?.network ?? 0, now: seconds).map { .tooMany($0) } ?? .wrong
     }
 
     /// What has become of somebody who was known as `caller` since another table is in force.
-    func renewed(_ caller: Caller) -> Caller {
+    package func renewed(_ caller: Caller) -> Caller {
         switch caller {
         case .anybody, .stranger: newcomer
         case .token(let token): tokens?.token(known: token.digest).map { .token($0) } ?? newcomer
@@ -62,7 +62,7 @@ final class LoopAccess {
 
 extension LoopAccess {
     /// Who makes a request over HTTP.
-    enum Requester {
+    package enum Requester {
         case token(Token)
         case missing
         case wrong
@@ -70,7 +70,7 @@ extension LoopAccess {
     }
 
     /// Who asks. `extra`: a token that the request carries elsewhere than in `Authorization`. There is a tokens file.
-    func requester(of exchange: HTTPExchange, extra: [UInt8]? = nil) -> Requester {
+    package func requester(of exchange: HTTPExchange, extra: [UInt8]? = nil) -> Requester {
         let head = exchange.head
         if let field = head[.authorization], let start = Self.startOfToken(in: field) {
             return requester(exchange, field.extracting(start...))
@@ -105,7 +105,7 @@ extension LoopAccess {
     }
 
     /// Who was found to make this request, if that still holds.
-    func caller(of exchange: HTTPExchange) -> Caller {
+    package func caller(of exchange: HTTPExchange) -> Caller {
         guard !isUnguarded else { return .anybody }
         guard let token = exchange.caller as? Token, !token.isRevoked else { return .stranger }
         return .token(token)

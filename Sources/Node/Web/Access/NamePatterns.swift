@@ -3,7 +3,7 @@ import Reactor
 /// The keys, channels or queues that a token is bound to: names that match one of several patterns (`GlobPattern`).
 ///
 /// Most patterns are a prefix and a star; those are compared as prefixes.
-struct NamePatterns: Sendable {
+package struct NamePatterns: Sendable {
     private struct Pattern: Sendable {
         /// As it stands in the tokens file.
         let text: [UInt8]
@@ -14,21 +14,21 @@ struct NamePatterns: Sendable {
 
     private let patterns: [Pattern]
     /// One of them is `*` alone.
-    let meansAll: Bool
+    package let meansAll: Bool
 
-    static let countMax = 64
+    package static let countMax = 64
     /// Bytes of a pattern. A comparison costs at most the length of the name times that of the pattern.
     static let lengthMax = 256
 
     init(_ texts: [String]) { self.init(texts.map { Array($0.utf8) }) }
 
-    init(_ texts: [[UInt8]]) {
+    package init(_ texts: [[UInt8]]) {
         precondition(texts.count <= Self.countMax, "\(texts.count) patterns")
         patterns = texts.map { Pattern(text: $0, glob: GlobPattern($0.span), prefix: Self.prefix(of: $0)) }
         meansAll = patterns.contains { $0.prefix?.isEmpty ?? false }
     }
 
-    var texts: [[UInt8]] { patterns.map(\.text) }
+    package var texts: [[UInt8]] { patterns.map(\.text) }
 
     private static func prefix(of pattern: [UInt8]) -> [UInt8]? {
         guard pattern.last == UInt8(ascii: "*") else { return nil }
@@ -42,7 +42,7 @@ struct NamePatterns: Sendable {
     }
 
     /// Whether `name` is one of them.
-    func contain(_ name: Span<UInt8>) -> Bool {
+    package func contain(_ name: Span<UInt8>) -> Bool {
         for pattern in patterns {
             if let prefix = pattern.prefix {
                 if name.hasPrefix(prefix.span) { return true }
@@ -55,7 +55,7 @@ struct NamePatterns: Sendable {
 
     /// Whether every name that begins with `prefix` surely is one of them. Patterns that are not a prefix and a star
     /// are not looked through: for them the answer is no.
-    func containAll(beginningWith prefix: Span<UInt8>) -> Bool {
+    package func containAll(beginningWith prefix: Span<UInt8>) -> Bool {
         patterns.contains { pattern in
             guard let own = pattern.prefix else { return false }
             return prefix.hasPrefix(own.span)
@@ -64,7 +64,7 @@ struct NamePatterns: Sendable {
 
     /// Whether every name that matches `pattern` surely is one of them: it is written the same, or begins with
     /// characters that say so.
-    func containAll(matching pattern: Span<UInt8>) -> Bool {
+    package func containAll(matching pattern: Span<UInt8>) -> Bool {
         if patterns.contains(where: { pattern.isEqual(to: $0.text.span) }) { return true }
         let plain = pattern.indices.first { Self.isSpecial(pattern[$0]) } ?? pattern.count
         return containAll(beginningWith: pattern.extracting(first: plain))

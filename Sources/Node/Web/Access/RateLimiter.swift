@@ -1,13 +1,18 @@
 import Synchronization
 
 /// How often a token may be used.
-struct RateLimit: Hashable, Sendable {
+package struct RateLimit: Hashable, Sendable {
     /// On average.
-    let perSecond: Int
+    package let perSecond: Int
     /// At once, after a pause.
-    let burst: Int
+    package let burst: Int
 
-    static let max = 1_000_000
+    package init(perSecond: Int, burst: Int) {
+        self.perSecond = perSecond
+        self.burst = burst
+    }
+
+    package static let max = 1_000_000
 }
 
 /// Holds the users of one token to its `RateLimit`: GCRA, the generic cell rate algorithm (ITU-T I.371).
@@ -16,7 +21,7 @@ struct RateLimit: Hashable, Sendable {
 /// interval between two uses; a use that would move it further ahead than a burst reaches is refused. It is one atomic
 /// number of the whole node: a share for each loop would refuse a client whose connections happen to be on one loop at
 /// a fraction of its rate, and only tokens with a limit pay for the exchange between cores.
-final class RateLimiter: Sendable {
+package final class RateLimiter: Sendable {
     let limit: RateLimit
     /// Nanoseconds between two uses at the full rate.
     private let interval: UInt64
@@ -33,7 +38,7 @@ final class RateLimiter: Sendable {
 
     /// Takes one use at `now` (monotonic nanoseconds). Nil: it is granted; else the nanoseconds after which one would
     /// be, and nothing is taken.
-    func take(now: UInt64) -> UInt64? {
+    package func take(now: UInt64) -> UInt64? {
         var seen = availableAt.load(ordering: .relaxed)
         while true {
             let next = max(seen, now) + interval

@@ -2,28 +2,32 @@
 ///
 /// Roles do not imply one another. Two are given by themselves: `open` to everybody, and `authenticated` to every
 /// token.
-struct Roles: OptionSet, Hashable, Sendable, BitwiseCopyable {
-    let rawValue: UInt8
+package struct Roles: OptionSet, Hashable, Sendable, BitwiseCopyable {
+    package let rawValue: UInt8
 
-    static let open = Roles(rawValue: 1 << 0)
-    static let authenticated = Roles(rawValue: 1 << 1)
-    static let read = Roles(rawValue: 1 << 2)
-    static let write = Roles(rawValue: 1 << 3)
-    static let jobs = Roles(rawValue: 1 << 4)
-    static let admin = Roles(rawValue: 1 << 5)
+    package init(rawValue: UInt8) {
+        self.rawValue = rawValue
+    }
+
+    package static let open = Roles(rawValue: 1 << 0)
+    package static let authenticated = Roles(rawValue: 1 << 1)
+    package static let read = Roles(rawValue: 1 << 2)
+    package static let write = Roles(rawValue: 1 << 3)
+    package static let jobs = Roles(rawValue: 1 << 4)
+    package static let admin = Roles(rawValue: 1 << 5)
     /// To run scripts. The commands that they call need their own roles too.
-    static let scripts = Roles(rawValue: 1 << 6)
+    package static let scripts = Roles(rawValue: 1 << 6)
 
     /// Of those without a tokens file, when everybody may do everything.
-    static let everything: Roles = [.open, .authenticated, .read, .write, .jobs, .admin, .scripts]
+    package static let everything: Roles = [.open, .authenticated, .read, .write, .jobs, .admin, .scripts]
 
     /// Whether somebody with these roles may do what demands one of `demanded`.
     @inline(__always)
-    func satisfy(_ demanded: Roles) -> Bool { rawValue & demanded.rawValue != 0 }
+    package func satisfy(_ demanded: Roles) -> Bool { rawValue & demanded.rawValue != 0 }
 }
 
 /// A role that a token may have by its entry in the tokens file.
-enum RoleName: String, CaseIterable, Sendable {
+package enum RoleName: String, CaseIterable, Sendable {
     case read, write, jobs, admin, scripts
 
     var role: Roles {
@@ -39,5 +43,5 @@ enum RoleName: String, CaseIterable, Sendable {
 
 extension Roles {
     /// The names of those that a tokens file can give.
-    var names: [String] { RoleName.allCases.filter { contains($0.role) }.map(\.rawValue) }
+    package var names: [String] { RoleName.allCases.filter { contains($0.role) }.map(\.rawValue) }
 }

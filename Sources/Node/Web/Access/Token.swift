@@ -1,16 +1,16 @@
-import Reactor
+package import Reactor
 import Synchronization
 
 /// One entry of the tokens file: who it is, and what he may do. The token itself is not known here, only its digest.
-final class Token: Sendable {
-    let name: String
-    let digest: SHA256Digest
+package final class Token: Sendable {
+    package let name: String
+    package let digest: SHA256Digest
     /// `open` and `authenticated` among them.
-    let roles: Roles
+    package let roles: Roles
     /// The keys and channels that it is bound to; nil: none, it may have all.
-    let keys: NamePatterns?
-    let queues: NamePatterns?
-    let limiter: RateLimiter?
+    package let keys: NamePatterns?
+    package let queues: NamePatterns?
+    package let limiter: RateLimiter?
     /// What the entry says, for comparing it with another.
     private let entry: TokenEntry
     private let revoked = Atomic<Bool>(false)
@@ -31,34 +31,46 @@ final class Token: Sendable {
     }
 
     /// Whether it may have every key: it is bound to none, or to `*`.
-    var hasAllKeys: Bool { keys?.meansAll ?? true }
+    package var hasAllKeys: Bool { keys?.meansAll ?? true }
 
-    func permits(key: Span<UInt8>) -> Bool { keys?.contain(key) ?? true }
+    package func permits(key: Span<UInt8>) -> Bool { keys?.contain(key) ?? true }
 
-    func permits(queue: Span<UInt8>) -> Bool { queues?.contain(queue) ?? true }
+    package func permits(queue: Span<UInt8>) -> Bool { queues?.contain(queue) ?? true }
 
     /// Whether it needs no look at keys and no count: its roles say all.
-    var isPlain: Bool { hasAllKeys && limiter == nil }
+    package var isPlain: Bool { hasAllKeys && limiter == nil }
 
     /// It is not in the table any more, or says something else there. From any thread.
     var isRevoked: Bool { revoked.load(ordering: .relaxed) }
-    func revoke() { revoked.store(true, ordering: .relaxed) }
+    package func revoke() { revoked.store(true, ordering: .relaxed) }
 
     /// Whether the file says the same of it as of `other`.
     func isSame(as other: Token) -> Bool { entry == other.entry }
 }
 
 /// What the tokens file says of one token.
-struct TokenEntry: Equatable, Sendable {
-    let name: String
-    let digest: SHA256Digest
-    let roles: [RoleName]
+package struct TokenEntry: Equatable, Sendable {
+    package let name: String
+    package let digest: SHA256Digest
+    package let roles: [RoleName]
     /// Nil: all.
-    var keys: [String]?
-    var queues: [String]?
-    var rate: RateLimit?
+    package var keys: [String]?
+    package var queues: [String]?
+    package var rate: RateLimit?
 
-    static func == (left: TokenEntry, right: TokenEntry) -> Bool {
+    package init(
+        name: String, digest: SHA256Digest, roles: [RoleName], keys: [String]? = nil, queues: [String]? = nil,
+        rate: RateLimit? = nil
+    ) {
+        self.name = name
+        self.digest = digest
+        self.roles = roles
+        self.keys = keys
+        self.queues = queues
+        self.rate = rate
+    }
+
+    package static func == (left: TokenEntry, right: TokenEntry) -> Bool {
         left.name == right.name && left.digest.bytes == right.digest.bytes && left.roles == right.roles
             && left.keys == right.keys && left.queues == right.queues && left.rate == right.rate
     }

@@ -1,11 +1,9 @@
-import Cluster
-import Services
 import Reactor
 
 /// Reading the tokens file (`tokensFile`).
-enum TokenFile {
+package enum TokenFile {
     /// What it says; throws every fault of it.
-    static func read(_ path: String) throws(Faults) -> [TokenEntry] {
+    package static func read(_ path: String) throws(Faults) -> [TokenEntry] {
         let contents: [UInt8]
         do throws(HostFile.Fault) {
             contents = try HostFile.text(of: path, bytesMax: TokenTable.fileMax, [.regular, .ownerOnly])
@@ -24,9 +22,9 @@ enum TokenFile {
     }
 
     /// For people, one line each.
-    struct Faults: Error, CustomStringConvertible {
-        let lines: [String]
+    package struct Faults: Error, CustomStringConvertible {
+        package let lines: [String]
 
-        var description: String { lines.joined(separator: "; ") }
+        package var description: String { lines.joined(separator: "; ") }
     }
 }

@@ -1,14 +1,14 @@
-import Reactor
+package import Reactor
 
 /// All tokens that are valid now. It never changes: another file is another table.
-final class TokenTable: Sendable {
-    let tokens: [Token]
+package final class TokenTable: Sendable {
+    package let tokens: [Token]
     private let byDigest: [[UInt8]: Token]
 
     static let countMax = 1_000
 
     /// `former`: the table that this one takes the place of.
-    init(_ entries: [TokenEntry], former: TokenTable? = nil) {
+    package init(_ entries: [TokenEntry], former: TokenTable? = nil) {
         precondition(entries.count <= Self.countMax, "\(entries.count) tokens")
         tokens = entries.map { entry in
             guard let old = former?.token(known: entry.digest) else { return Token(entry) }
@@ -31,7 +31,7 @@ final class TokenTable: Sendable {
     static let lengthMax = 1_024
 
     /// The token of a digest that is no secret, since it comes from another table.
-    func token(known digest: SHA256Digest) -> Token? { byDigest[digest.bytes] }
+    package func token(known digest: SHA256Digest) -> Token? { byDigest[digest.bytes] }
 }
 
 // MARK: - The tokens file
@@ -41,7 +41,7 @@ extension TokenTable {
     static let fileMax = 4 << 20
 
     /// Reads the text of a tokens file; throws all that is wrong with it.
-    static func entries(in text: Span<UInt8>) throws(TokenFaults) -> [TokenEntry] {
+    package static func entries(in text: Span<UInt8>) throws(TokenFaults) -> [TokenEntry] {
         switch read(text) {
         case .success(let entries): return entries
         case .failure(let faults): throw faults
@@ -63,8 +63,8 @@ extension TokenTable {
 }
 
 /// All that is wrong with a tokens file, each with its place.
-struct TokenFaults: Error {
-    let faults: [JSONFault]
+package struct TokenFaults: Error {
+    package let faults: [JSONFault]
 }
 
 private enum TokenShapes {

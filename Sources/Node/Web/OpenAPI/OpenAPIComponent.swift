@@ -1,21 +1,18 @@
-import Cluster
-import Reactor
-import Services
 /// A schema that has a name in the document, because clients generate a type from each. Services declare their own; the
 /// document lists those that its operations refer to.
-struct OpenAPIComponent: Sendable {
+package struct OpenAPIComponent: Sendable {
     let name: String
     /// A closure, because a schema may refer to itself.
     let schema: @Sendable () -> Schema
 
-    init(_ name: String, _ schema: @escaping @Sendable () -> Schema) {
+    package init(_ name: String, _ schema: @escaping @Sendable () -> Schema) {
         self.name = name
         self.schema = schema
     }
 
-    static let problem = OpenAPIComponent("Problem") { problemSchema }
-    static let problemEntry = OpenAPIComponent("ProblemEntry") { problemEntrySchema }
-    static let duration = OpenAPIComponent("Duration") { .pattern("^[0-9]+(ms|s|m|h|d)$", example: "30s") }
+    package static let problem = OpenAPIComponent("Problem") { problemSchema }
+    package static let problemEntry = OpenAPIComponent("ProblemEntry") { problemEntrySchema }
+    package static let duration = OpenAPIComponent("Duration") { .pattern("^[0-9]+(ms|s|m|h|d)$", example: "30s") }
 }
 
 // MARK: - Problems

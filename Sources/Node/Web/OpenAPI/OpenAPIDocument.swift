@@ -1,13 +1,11 @@
-import Cluster
-import Services
-import Reactor
+package import Reactor
 
 /// The OpenAPI 3.1 document of a route table.
 ///
 /// It is made from the very routes that the router is made from, so it cannot drift; a route whose description does not
 /// fit its pattern stops the node at start. What every route has in common is added here: the access rules, the fields
 /// of all requests and answers, and the problems that any route may answer with.
-struct OpenAPIDocument: Sendable {
+package struct OpenAPIDocument: Sendable {
     let title: String
     let version: String
     /// In the order of the table. Operations of one path stand together where the path first occurs.
@@ -18,7 +16,7 @@ struct OpenAPIDocument: Sendable {
         var operations: [(method: HTTPMethod, operation: Operation)]
     }
 
-    init<Handler>(title: String, version: String, routes: [Route<Handler>]) throws(RouterFault) {
+    package init<Handler>(title: String, version: String, routes: [Route<Handler>]) throws(RouterFault) {
         self.title = title
         self.version = version
         var paths: [Path] = []
@@ -40,7 +38,7 @@ struct OpenAPIDocument: Sendable {
     }
 
     /// The document, as it is served.
-    var bytes: [UInt8] {
+    package var bytes: [UInt8] {
         var writer = JSONWriter()
         write(to: &writer)
         return writer.bytes

@@ -1,9 +1,7 @@
-import Cluster
-import Services
 import Reactor
 
 /// The shape of a JSON value or of a text: the part of JSON Schema that OpenAPI documents of ours need.
-indirect enum Schema: Sendable {
+package indirect enum Schema: Sendable {
     case string
     case formatted(String)
     /// A string that matches a regular expression (ECMA-262), with an example.
@@ -32,21 +30,27 @@ indirect enum Schema: Sendable {
     case component(OpenAPIComponent)
     case described(String, Schema)
 
-    struct Member: Sendable {
-        let name: String
-        let schema: Schema
-        let isRequired: Bool
+    package struct Member: Sendable {
+        package let name: String
+        package let schema: Schema
+        package let isRequired: Bool
 
-        static func required(_ name: String, _ schema: Schema, _ detail: String) -> Member {
+        package init(name: String, schema: Schema, isRequired: Bool) {
+            self.name = name
+            self.schema = schema
+            self.isRequired = isRequired
+        }
+
+        package static func required(_ name: String, _ schema: Schema, _ detail: String) -> Member {
             Member(name: name, schema: .described(detail, schema), isRequired: true)
         }
 
-        static func optional(_ name: String, _ schema: Schema, _ detail: String) -> Member {
+        package static func optional(_ name: String, _ schema: Schema, _ detail: String) -> Member {
             Member(name: name, schema: .described(detail, schema), isRequired: false)
         }
     }
 
-    static func nullable(_ schema: Schema) -> Schema {
+    package static func nullable(_ schema: Schema) -> Schema {
         .oneOf([schema, .null])
     }
 

@@ -1,13 +1,13 @@
 /// What a route tells about itself: everything of the OpenAPI document but its method and path.
-struct Operation: Sendable {
+package struct Operation: Sendable {
     /// Unique, camelCase: generated clients make a function of it.
     let id: String
     let summary: String
     let detail: String
     let tag: Tag
     /// Who may: whoever has one of these.
-    let role: Roles
-    let parameters: [Parameter]
+    package let role: Roles
+    package let parameters: [Parameter]
     let body: Body?
     /// What it answers when all is well, and fields that a problem of the same status carries besides.
     let answers: [Answer]
@@ -16,7 +16,7 @@ struct Operation: Sendable {
     /// False: whatever goes wrong is answered as `answers` say, never as a problem.
     let hasProblems: Bool
 
-    enum Tag: String, CaseIterable, Sendable {
+    package enum Tag: String, CaseIterable, Sendable {
         case cache = "Cache"
         case breakers = "Breakers"
         case commands = "Commands"
@@ -36,7 +36,7 @@ struct Operation: Sendable {
         }
     }
 
-    init(
+    package init(
         _ id: String, _ summary: String, detail: String = "", tag: Tag, role: Roles, parameters: [Parameter] = [],
         body: Body? = nil, answers: [Answer], problems: [ProblemCode] = [], hasProblems: Bool = true
     ) {
@@ -54,61 +54,72 @@ struct Operation: Sendable {
 }
 
 extension Operation {
-    struct Parameter: Sendable {
-        let place: Place
-        let name: String
+    package struct Parameter: Sendable {
+        package let place: Place
+        package let name: String
         let schema: Schema
         let detail: String
         let isRequired: Bool
         /// What using it demands, where that is another role than the operation's.
-        let role: Roles?
+        package let role: Roles?
 
-        enum Place: String, Sendable {
+        package enum Place: String, Sendable {
             case path, query, header
         }
 
-        static func path(_ name: String, _ schema: Schema, _ detail: String) -> Parameter {
+        package static func path(_ name: String, _ schema: Schema, _ detail: String) -> Parameter {
             Parameter(place: .path, name: name, schema: schema, detail: detail, isRequired: true, role: nil)
         }
 
-        static func query(_ name: String, _ schema: Schema, _ detail: String, role: Roles? = nil) -> Parameter {
+        package static func query(_ name: String, _ schema: Schema, _ detail: String, role: Roles? = nil) -> Parameter {
             Parameter(place: .query, name: name, schema: schema, detail: detail, isRequired: false, role: role)
         }
 
-        static func header(
+        package static func header(
             _ name: String, _ schema: Schema, _ detail: String, isRequired: Bool = false
         ) -> Parameter {
             Parameter(place: .header, name: name, schema: schema, detail: detail, isRequired: isRequired, role: nil)
         }
     }
 
-    struct Body: Sendable {
-        let detail: String
-        let content: [Content]
+    package struct Body: Sendable {
+        package let detail: String
+        package let content: [Content]
         /// False: the request may come without one.
         var isRequired = true
 
-        static func json(_ schema: Schema, _ detail: String, isRequired: Bool = true) -> Body {
+        package init(detail: String, content: [Content], isRequired: Bool = true) {
+            self.detail = detail
+            self.content = content
+            self.isRequired = isRequired
+        }
+
+        package static func json(_ schema: Schema, _ detail: String, isRequired: Bool = true) -> Body {
             Body(detail: detail, content: [.json(schema)], isRequired: isRequired)
         }
     }
 
-    struct Content: Sendable {
-        let type: String
-        let schema: Schema
+    package struct Content: Sendable {
+        package let type: String
+        package let schema: Schema
 
-        static func json(_ schema: Schema) -> Content {
+        package init(type: String, schema: Schema) {
+            self.type = type
+            self.schema = schema
+        }
+
+        package static func json(_ schema: Schema) -> Content {
             Content(type: "application/json", schema: schema)
         }
     }
 
-    struct Answer: Sendable {
+    package struct Answer: Sendable {
         let status: UInt16
         let detail: String
         let content: [Content]
         let headers: [Header]
 
-        init(_ status: UInt16, _ detail: String, _ content: [Content] = [], headers: [Header] = []) {
+        package init(_ status: UInt16, _ detail: String, _ content: [Content] = [], headers: [Header] = []) {
             self.status = status
             self.detail = detail
             self.content = content
@@ -117,12 +128,12 @@ extension Operation {
     }
 
     /// A field of an answer.
-    struct Header: Sendable {
+    package struct Header: Sendable {
         let name: String
         let schema: Schema
         let detail: String
 
-        init(_ name: String, _ detail: String, _ schema: Schema = .string) {
+        package init(_ name: String, _ detail: String, _ schema: Schema = .string) {
             self.name = name
             self.schema = schema
             self.detail = detail

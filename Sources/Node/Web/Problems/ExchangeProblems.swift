@@ -1,15 +1,13 @@
-import Cluster
-import Reactor
-import Services
+package import Reactor
 
 /// Answering with a problem.
 extension HTTPExchange {
-    func respond(_ code: ProblemCode, _ detail: String, extra: (borrowing HTTPResponse) -> Void = { _ in }) {
+    package func respond(_ code: ProblemCode, _ detail: String, extra: (borrowing HTTPResponse) -> Void = { _ in }) {
         respond(Problem(code, detail), extra: extra)
     }
 
     /// `extra` writes further header fields.
-    func respond(_ problem: Problem, extra: (borrowing HTTPResponse) -> Void = { _ in }) {
+    package func respond(_ problem: Problem, extra: (borrowing HTTPResponse) -> Void = { _ in }) {
         var writer = JSONWriter()
         problem.write(to: &writer, requestID: requestID.text)
         let response = respond(HTTPStatus(problem.entry.status))
@@ -21,7 +19,7 @@ extension HTTPExchange {
     }
 
     /// Parameters or header fields that are impossible.
-    func respond(invalid faults: [Problem.Fault]) {
+    package func respond(invalid faults: [Problem.Fault]) {
         respond(Problem(.invalidParameter, "The request has invalid parameters or headers.", faults: faults))
     }
 
@@ -40,11 +38,11 @@ extension HTTPExchange {
                 faults: [Problem.Fault(pointer: fault.pointer, detail: fault.message)]))
     }
 
-    func respondNotAllowed(_ allowed: HTTPMethodSet) {
+    package func respondNotAllowed(_ allowed: HTTPMethodSet) {
         respond(Problem(.methodNotAllowed, "This path supports \(allowed.description).", allow: allowed))
     }
 
-    func respond(_ refusal: HTTPRefusal) {
+    package func respond(_ refusal: HTTPRefusal) {
         switch refusal {
         case .fault(let fault):
             respond(Problem(status: UInt16(fault.status), code: fault.code, detail: fault.detail))

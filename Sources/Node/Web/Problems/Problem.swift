@@ -1,13 +1,11 @@
-import Cluster
-import Services
-import Reactor
+package import Reactor
 
 /// An error answer as RFC 9457 has it: `application/problem+json`, for every 4xx and 5xx.
 ///
 /// `type` is the path of a page on the node that explains the code (`ProblemPage`). `code` is the stable word for
 /// programs; `title` is the same for every problem of a code; `detail` is about this one.
-struct Problem: Error, Hashable, Sendable {
-    let entry: ProblemEntry
+package struct Problem: Error, Hashable, Sendable {
+    package let entry: ProblemEntry
     let detail: String
     /// Everything that is wrong with the body, not only what was found first.
     let faults: [Fault]
@@ -17,7 +15,7 @@ struct Problem: Error, Hashable, Sendable {
     let retryAfter: Int?
 
     /// One thing that is wrong with a request.
-    struct Fault: Hashable, Sendable {
+    package struct Fault: Hashable, Sendable {
         /// Where: an RFC 6901 pointer into the body, or the name of a query parameter or header field.
         enum Place: Hashable, Sendable {
             case pointer(String)
@@ -28,24 +26,24 @@ struct Problem: Error, Hashable, Sendable {
         let place: Place
         let detail: String
 
-        init(pointer: String, detail: String) {
+        package init(pointer: String, detail: String) {
             place = .pointer(pointer)
             self.detail = detail
         }
 
-        init(parameter: String, _ detail: String) {
+        package init(parameter: String, _ detail: String) {
             place = .parameter(parameter)
             self.detail = detail
         }
 
-        init(header: String, _ detail: String) {
+        package init(header: String, _ detail: String) {
             place = .header(header)
             self.detail = detail
         }
     }
 
     /// `detail`: a sentence about this very request. `retryAfter`: seconds, if more is known than the catalogue says.
-    init(
+    package init(
         _ code: ProblemCode, _ detail: String, faults: [Fault] = [], allow: HTTPMethodSet = [], retryAfter: Int? = nil
     ) {
         self.init(code.entry, detail, faults: faults, allow: allow, retryAfter: retryAfter)
@@ -97,7 +95,7 @@ struct Problem: Error, Hashable, Sendable {
     }
 
     /// Writes the body. `requestID` is that of the answer's `X-Request-Id`.
-    func write(to writer: inout JSONWriter, requestID: String) {
+    package func write(to writer: inout JSONWriter, requestID: String) {
         writer.object { writer in
             writer.member("type", type)
             writer.member("title", entry.title)

@@ -1,7 +1,7 @@
 import Reactor
 
 /// The stable word of an error, for programs. Never renamed.
-enum ProblemCode: String, CaseIterable, Sendable {
+package enum ProblemCode: String, CaseIterable, Sendable {
     case badRequest = "bad_request"
     case invalidKey = "invalid_key"
     case malformedBody = "malformed_body"
@@ -50,16 +50,16 @@ enum ProblemCode: String, CaseIterable, Sendable {
 }
 
 /// What is always true of a code; a client reads it on the code's page.
-struct ProblemEntry: Hashable, Sendable {
+package struct ProblemEntry: Hashable, Sendable {
     let code: String
-    let status: UInt16
+    package let status: UInt16
     let title: String
     /// What has happened, in words for somebody who did not write this server.
     let meaning: String
     /// What the caller can do about it.
     let remedy: String
     /// Seconds of `Retry-After`, unless the problem itself knows better. Every 429 and 503 has them.
-    let retryAfter: Int?
+    package let retryAfter: Int?
 
     fileprivate init(
         _ code: ProblemCode, _ status: UInt16, _ title: String, meaning: String, remedy: String, retryAfter: Int? = nil
@@ -99,7 +99,7 @@ struct ProblemEntry: Hashable, Sendable {
 }
 
 extension ProblemCode {
-    var entry: ProblemEntry {
+    package var entry: ProblemEntry {
         guard let entry = ProblemEntry.byCode[rawValue] else { preconditionFailure("\(self) is not in the catalogue") }
         return entry
     }

@@ -1,13 +1,13 @@
 import Reactor
 
 /// The page behind a problem's `type`: HTML for a browser, JSON for everybody else.
-struct ProblemPage {
-    let contentType: StaticString
-    let body: [UInt8]
+package struct ProblemPage {
+    package let contentType: StaticString
+    package let body: [UInt8]
 
     /// `code` and `accept`: the raw path segment and the `Accept` field. Nil: there is no such code, and the answer is
     /// 404. Answers vary by `Accept`.
-    init?(code: Span<UInt8>, accept: Span<UInt8>?) {
+    package init?(code: Span<UInt8>, accept: Span<UInt8>?) {
         guard let entry = ProblemEntry.named(Self.text(code)) else { return nil }
         if let accept, Self.prefersHTML(Self.text(accept)) {
             contentType = "text/html; charset=utf-8"

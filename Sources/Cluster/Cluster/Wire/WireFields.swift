@@ -1,0 +1,72 @@
+// Fields as they are written to disk and sent between nodes: lengths and counts in 4 bytes, a
+// flag before what may be missing.
+
+extension WireWriter {
+    package mutating func append(data: [UInt8]) {
+        append(UInt32(data.count))
+        append(raw: data)
+    }
+
+    package mutating func append(text: String) {
+        append(UInt32(text.utf8.count))
+        append(raw: Array(text.utf8))
+    }
+
+    package mutating func append<Value>(optional value: Value?, _ write: (inout WireWriter, Value) -> Void) {
+        append(value != nil)
+        if let value { write(&self, value) }
+    }
+
+    package mutating func append<Value>(list values: [Value], _ write: (inout WireWriter, Value) -> Void) {
+        append(UInt32(values.count))
+        for value in values { write(&self, value) }
+    }
+
+    package mutating func append(count: Int) { append(UInt64(count)) }
+}
+
+extension WireReader {
+    package mutating func data() throws(WireFault) -> [UInt8] {
+        try raw(Int(try number(UInt32.self)))
+    }
+
+    package mutating func text() throws(WireFault) -> String {
+        guard let text = String(validating: try data(), as: UTF8.self) else { throw .invalid }
+        return text
+    }
+
+    package mutating func optional<Value>(
+        _ read: (inout WireReader) throws(WireFault) -> Value
+    ) throws(WireFault) -> Value? {
+        try flag() ? try read(&self) : nil
+    }
+
+    package mutating func list<Value>(
+        max: Int, _ read: (inout WireReader) throws(WireFault) -> Value
+    ) throws(WireFault) -> [Value] {
+        let count = Int(try number(UInt32.self))
+        guard count <= max else { throw .tooLong }
+        var values: [Value] = []
+        // Each value has at least one byte, so a count that lies reserves no memory to speak of.
+        values.reserveCapacity(min(count, remaining))
+        for _ in 0..<count { values.append(try read(&self)) }
+        return values
+    }
+
+    package mutating func count() throws(WireFault) -> Int {
+        guard let count = Int(exactly: try number(UInt64.self)) else { throw .invalid }
+        return count
+    }
+
+    package mutating func optionalNumber() throws(WireFault) -> UInt64? {
+        try flag() ? try number() : nil
+    }
+
+    package mutating func optionalData() throws(WireFault) -> [UInt8]? {
+        try flag() ? try data() : nil
+    }
+
+    package mutating func optionalText() throws(WireFault) -> String? {
+        try flag() ? try text() : nil
+    }
+}

@@ -1,0 +1,66 @@
+import BreakerEngine
+import Reactor
+
+/// A breaker as JSON.
+struct BreakerDocument {
+    private let status: BreakerStatus
+    /// Milliseconds until calls go through again.
+    private let timeLeft: UInt64?
+
+    init(_ breaker: LoopBreaker, _ loop: EventLoop) {
+        status = breaker.status
+        timeLeft = status.timeLeft(monotonic: loop.monotonicNow, wall: loop.now)
+    }
+
+    func write(to json: inout JSONWriter) {
+        let counts = status.verdict.counts
+        json.object { json in
+            json.member("name", status.name)
+            json.member("state", status.state.word)
+            if let timeLeft { json.member("nextProbe", Self.duration(timeLeft)) }
+            if !status.verdict.reason.isEmpty { json.member("reason", status.verdict.reason) }
+            json.object("window") { json in
+                json.member("calls", Int(counts.calls))
+                json.member("failures", Int(counts.failures))
+                json.member("slowCalls", Int(counts.slow))
+            }
+            if let override = status.override { json.object("override") { Self.write(override, to: &$0) } }
+            json.key("settings")
+            Self.write(status.settings, to: &json)
+        }
+    }
+
+    private static func write(_ override: BreakerOverride, to json: inout JSONWriter) {
+        json.member("state", override.state.word)
+        json.member("by", override.author)
+        json.member("reason", override.reason)
+        guard let until = override.until else { return }
+        json.key("until")
+        json.string(utf8: Timestamp(milliseconds: Int64(until)).rfc3339.span)
+    }
+
+    static func write(_ settings: BreakerSettings, to json: inout JSONWriter) {
+        json.object { json in
+            json.member("window", duration(settings.window))
+            json.member("minimumCalls", settings.minimumCalls)
+            json.key("failureRate")
+            json.double(settings.failureRate)
+            json.key("slowCallRate")
+            json.double(settings.slowCallRate)
+            json.member("slowCallDuration", duration(settings.slowCallDuration))
+            json.member("reporters", settings.reporters)
+            json.member("openFor", duration(settings.openFor))
+            json.member("openForMax", duration(settings.openForMax))
+            json.member("probes", settings.probes)
+            json.member("successesToClose", settings.successesToClose)
+            json.array("ignoreStatus") { json in for pattern in settings.ignoreStatus { json.string(pattern.text) } }
+            guard let fallback = settings.fallback else { return }
+            json.key("fallback")
+            json.raw(fallback.span)
+        }
+    }
+
+    private static func duration(_ milliseconds: UInt64) -> String {
+        DurationText.render(.milliseconds(Int64(milliseconds)))
+    }
+}

@@ -1,0 +1,114 @@
+import BreakerEngine
+import Cluster
+import Host
+import Reactor
+import Settings
+import Web
+
+/// The routes that applications use. They are answered by the loop of the request.
+enum BreakerHandlers {
+    typealias Handler = APIRoute.Handler
+
+    /// Calls in one report.
+    static let reportsMax = 1_000
+
+    /// `POST /v1/breakers/{name}/acquire`
+    static let acquire: Handler = { service, exchange, body in
+        guard let name = BreakerName.read(exchange) else { return }
+        guard body.isEmpty || exchange.readJSON(body, { _ in true }) != nil else { return }
+        answer(exchange, loopBreakers(service.node, service.loop).acquire(name).span)
+    }
+
+    /// `POST /v1/breakers/{name}/report`
+    static let report: Handler = { service, exchange, body in
+        guard let name = BreakerName.read(exchange) else { return }
+        let reports = exchange.readJSON(body) { fields in
+            fields.required("reports", .array(of: CallReport.shape, countMax: reportsMax))
+        }
+        guard let reports else { return }
+        let breaker = loopBreakers(service.node, service.loop).take(
+            reports, of: name, by: caller(of: exchange, service))
+        let loop = service.loop
+        var json = JSONWriter(capacity: 64)
+        json.object { json in
+            json.member("state", (breaker?.status.state ?? .closed).word)
+            if let wait = breaker?.status.timeLeft(monotonic: loop.monotonicNow, wall: loop.now) {
+                json.member("retryAfter", DurationText.render(.milliseconds(Int64(wait))))
+            }
+        }
+        answer(exchange, json.span)
+    }
+
+    /// Whoever reports: by its own name, else by its token and address.
+    private static func caller(of exchange: HTTPExchange, _ service: APIService) -> CallerID {
+        let head = exchange.head
+        let seed = service.node.settings.placementSeed.rawValue
+        if let name = head[.xTribeClient], !name.isEmpty { return CallerID(hash: XXH3.hash(name, seed: seed)) }
+        let token = (exchange.caller as? Token)?.name ?? ""
+        let address = exchange.peerAddress?.network ?? 0
+        return CallerID(hash: XXH3.hash("\(token) \(address)".utf8.span, seed: seed))
+    }
+
+    /// `GET /v1/breakers/{name}`
+    static let show: Handler = { service, exchange, _ in
+        guard let name = BreakerName.read(exchange) else { return }
+        guard let breaker = loopBreakers(service.node, service.loop)[name] else {
+            return exchange.respond(.notFound, "No caller has used a breaker of this name, and it has no settings.")
+        }
+        var json = JSONWriter(capacity: 1_024)
+        BreakerDocument(breaker, service.loop).write(to: &json)
+        answer(exchange, json.span)
+    }
+
+    /// `GET /v1/breakers/stream`
+    static let stream: Handler = { service, exchange, _ in
+        let breakers = loopBreakers(service.node, service.loop)
+        breakers.events.answer(exchange, isDraining: service.node.isDraining, snapshot: breakers.statesText)
+    }
+
+    static func loopBreakers(_ node: NodeContext, _ loop: EventLoop) -> LoopBreakers {
+        BreakerService.of(node).loops[loop.index]
+    }
+
+    static func answer(_ exchange: HTTPExchange, _ json: Span<UInt8>) {
+        let response = exchange.respond(.ok)
+        response.jsonHeaders()
+        response.finish(body: json)
+    }
+}
+
+extension CallerID {
+    /// Of a hash, whatever it is.
+    fileprivate init(hash: UInt64) { self.init(rawValue: max(hash, 1)) }
+}
+
+extension CallReport {
+    /// Longest duration of a call, in milliseconds.
+    private static let durationMax: UInt64 = 86_400_000
+    private static let errorClassMax = 256
+
+    static let shape = JSONShape<CallReport>.object { fields in
+        let token = fields.optional("token", .text("a token returned by acquire") { CallToken($0) })
+        let outcome: Word? = fields.required("outcome", .word)
+        var report = CallReport(token: token, outcome: outcome?.outcome ?? .ignored)
+        report.duration = fields.optional("duration", .duration(in: 0...durationMax)) ?? 0
+        report.status = fields.optional("status", .integer(in: 0...999))
+        report.errorClass = fields.optional(
+            "class", .text("at most \(errorClassMax) bytes") { $0.utf8.count <= errorClassMax ? $0 : nil })
+        report.isLocal = fields.optional("local", .boolean) ?? false
+        report.retryAfter = fields.optional("retryAfter", .duration(in: 0...durationMax))
+        return outcome == nil ? nil : report
+    }
+
+    enum Word: String, CaseIterable {
+        case success, failure, ignored
+
+        fileprivate var outcome: CallOutcome {
+            switch self {
+            case .success: .success
+            case .failure: .failure
+            case .ignored: .ignored
+            }
+        }
+    }
+}

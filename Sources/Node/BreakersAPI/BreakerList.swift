@@ -1,0 +1,59 @@
+import BreakerEngine
+import Host
+import Reactor
+import Web
+
+/// `GET /v1/breakers`: all breakers by name, in pages. A cursor names the last breaker of its page.
+enum BreakerList {
+    static let limitMax = 1_000
+    private static let limitDefault = 100
+
+    static let handle: APIRoute.Handler = { service, exchange, _ in
+        let head = exchange.head
+        var query = QueryFields(head.query)
+        let limit = query.integer("limit", in: 1...limitMax) ?? limitDefault
+        let cursor = query.text("cursor", max: 1_024)
+        guard query.finish(exchange) else { return }
+        let secret = service.node.sharedCursorSecret
+        var last = ""
+        if let cursor {
+            guard let name = name(ofCursor: cursor, secret) else {
+                return exchange.respond(.badCursor, "The cursor does not come from this list.")
+            }
+            last = name
+        }
+        let rest = BreakerHandlers.loopBreakers(service.node, service.loop).all.drop { $0.status.name <= last }
+        var json = JSONWriter(capacity: 1_024)
+        json.object { json in
+            json.array("items") { json in
+                for breaker in rest.prefix(limit) { BreakerDocument(breaker, service.loop).write(to: &json) }
+            }
+            json.key("next")
+            if rest.count > limit, let last = rest.prefix(limit).last {
+                json.string(BreakerList.cursor(after: last.status.name, secret))
+            } else {
+                json.null()
+            }
+        }
+        BreakerHandlers.answer(exchange, json.span)
+    }
+
+    /// The name and a keyed check of it, in hexadecimal digits.
+    private static func cursor(after name: String, _ secret: HashSecret) -> String {
+        let check = secret.hash(name.utf8.span)
+        let bytes = Array(name.utf8) + (0..<8).map { UInt8(truncatingIfNeeded: check >> (8 * $0)) }
+        return bytes.map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }.joined()
+    }
+
+    private static func name(ofCursor text: String, _ secret: HashSecret) -> String? {
+        let digits = Array(text.utf8)
+        guard digits.count > 16, digits.count.isMultiple(of: 2) else { return nil }
+        let bytes = stride(from: 0, to: digits.count - 16, by: 2).compactMap { place in
+            Hex.parse(digits.span.extracting(place..<place + 2)).map { UInt8($0) }
+        }
+        guard let name = String(validating: bytes, as: UTF8.self), cursor(after: name, secret) == text else {
+            return nil
+        }
+        return name
+    }
+}

@@ -1,0 +1,45 @@
+import BreakerEngine
+package import Reactor
+package import Web
+
+extension BreakerService {
+    /// Breakers that have samples of their own: first those that are not closed, then by name.
+    private static let sampledMax = 200
+
+    package func gather(on loop: EventLoop, completion: @escaping @Sendable ([MetricFamily]) -> Void) {
+        let statuses = loops[loop.index].all.map(\.status)
+        group.gather(on: loop) { [self] loop in
+            (figures: loops[loop.index].figures, openings: loop.index == 0 ? openings : [:])
+        } completion: { readings in
+            completion(Self.families(statuses, readings.map(\.figures), readings[0].openings))
+        }
+    }
+
+    private static func families(
+        _ statuses: [BreakerStatus], _ figures: [[String: BreakerFigures]], _ openings: [String: UInt64]
+    ) -> [MetricFamily] {
+        var states = MetricFamily("tribe_breaker_state", .gauge, "1 for the state of each breaker.", merging: .highest)
+        var open = MetricFamily("tribe_breaker_open", .gauge, "1 while a breaker is open, else 0.", merging: .highest)
+        var calls = MetricFamily("tribe_breaker_calls_total", .counter, "Reported calls.")
+        var failures = MetricFamily("tribe_breaker_failures_total", .counter, "Reported calls that failed.")
+        var opened = MetricFamily("tribe_breaker_opened_total", .counter, "Times the breaker opened by itself.")
+        var refused = MetricFamily("tribe_breaker_denied_total", .counter, "Refused calls.")
+        let isClosed = { (status: BreakerStatus) in status.state == .closed }
+        let sampled = statuses.filter { !isClosed($0) } + statuses.filter(isClosed)
+        for status in sampled.prefix(sampledMax) {
+            let label = ("name", status.name)
+            states.add(1, label, ("state", status.state.word))
+            open.add(status.state.isOpen ? 1 : 0, label)
+            var sum = BreakerFigures()
+            for loop in figures { sum += loop[status.name] ?? BreakerFigures() }
+            calls.add(sum.calls, label)
+            failures.add(sum.failures, label)
+            refused.add(sum.refused, label)
+            opened.add(openings[status.name] ?? 0, label)
+        }
+        return [
+            MetricFamily("tribe_breakers", .gauge, "Number of breakers.", statuses.count, merging: .highest),
+            states, open, calls, failures, refused, opened,
+        ]
+    }
+}

@@ -1,0 +1,152 @@
+import BreakerEngine
+import Reactor
+
+/// A breaker on one loop: answers callers from the verdict that the node holds, and counts what they report.
+final class LoopBreaker {
+    private(set) var status: BreakerStatus
+    /// Nil: this node has no probes.
+    private var probes: ProbeAllowance?
+    private(set) var news: BreakerNews
+    private(set) var figures = BreakerFigures()
+    /// The first loop will hear of it in a moment.
+    var isChanged = false
+    /// What a caller gets that may go ahead: the same for all in an epoch.
+    private var permission: [UInt8]
+    /// Since when this loop holds the epoch.
+    private var heldSince: UInt64
+
+    init(_ status: BreakerStatus, now: UInt64) {
+        (self.status, heldSince) = (status, now)
+        news = BreakerNews(epoch: status.verdict.epoch)
+        permission = Self.permission(status.state, CallToken(epoch: status.verdict.epoch))
+    }
+
+    func adopt(_ status: BreakerStatus, now: UInt64) {
+        let epoch = status.verdict.epoch
+        if epoch != self.status.verdict.epoch { (news, heldSince) = (BreakerNews(epoch: epoch), now) }
+        if epoch != self.status.verdict.epoch || status.state != self.status.state {
+            permission = Self.permission(status.state, CallToken(epoch: epoch))
+        }
+        if epoch != probes?.epoch { probes = nil }
+        self.status = status
+    }
+
+    func adopt(_ probes: ProbeAllowance) { if probes.epoch == status.verdict.epoch { self.probes = probes } }
+
+    /// What the first loop has to hear.
+    func takeNews() -> BreakerNews {
+        defer { (news, isChanged) = (BreakerNews(epoch: status.verdict.epoch), false) }
+        return news
+    }
+
+    // MARK: Callers
+
+    /// Whether a call may be made, as JSON. `now`: the loop's clocks.
+    func acquire(monotonic: UInt64, wall: UInt64) -> [UInt8] {
+        switch status.state {
+        case .closed, .disabled, .observe: return permission
+        case .halfOpen:
+            if let probe = probes?.take() {
+                news.taken.append(probe)
+                return Self.permission(.halfOpen, CallToken(epoch: status.verdict.epoch, probe: probe))
+            }
+            news.lacksProbes = true
+        case .open, .forcedOpen: break
+        }
+        figures.refused += 1
+        return refusal(wait: status.timeLeft(monotonic: monotonic, wall: wall) ?? 0)
+    }
+
+    private static func permission(_ state: BreakerState, _ token: CallToken) -> [UInt8] {
+        var json = JSONWriter(capacity: 64)
+        json.object { json in
+            json.member("allow", true)
+            json.member("state", state.word)
+            json.member("token", token.text)
+        }
+        return json.bytes
+    }
+
+    private func refusal(wait: UInt64) -> [UInt8] {
+        var json = JSONWriter(capacity: 64)
+        json.object { json in
+            json.member("allow", false)
+            json.member("state", status.state.word)
+            json.member("retryAfter", DurationText.render(.milliseconds(Int64(wait))))
+            guard let fallback = status.settings.fallback else { return }
+            json.key("fallback")
+            json.raw(fallback.span)
+        }
+        return json.bytes
+    }
+
+    func take(_ report: CallReport, of caller: CallerID, now: UInt64) {
+        let isIgnored = report.outcome == .ignored || report.status.map(status.settings.ignores) ?? false
+        let isSlow = report.duration >= status.settings.slowCallDuration
+        let outcome = isIgnored && report.outcome != .success ? .ignored : report.outcome
+        figures.count(outcome)
+        // How a call ended that was let through in an earlier epoch says nothing about this one.
+        guard status.override?.state != .disabled, report.token.map({ $0.epoch == status.verdict.epoch }) ?? true else {
+            return
+        }
+        switch status.verdict.state {
+        case .closed:
+            guard outcome != .ignored else { return }
+            news.count(CallCounts(calls: 1, failures: outcome == .failure ? 1 : 0, slow: isSlow ? 1 : 0), of: caller)
+            guard outcome == .failure else { return }
+            news.note(retryAt: report.retryAfter.map { now + $0 } ?? 0, errorClass: report.errorClass)
+        case .halfOpen:
+            let outcome = isSlow && outcome == .success ? .failure : outcome
+            if let probe = report.token?.probe {
+                news.settle(probe, outcome)
+            } else if !report.isLocal, report.duration <= now - heldSince {
+                news.settle(nil, outcome)
+            }
+        case .open, .forcedOpen, .disabled, .observe: break
+        }
+    }
+}
+
+extension BreakerStatus {
+    /// A caller that is refused comes back this much (ms) after the breaker is due to let calls through, when the nodes
+    /// have the probes.
+    private static let probingTime: UInt64 = 250
+
+    /// Milliseconds until it is worth asking again; nil: calls go through.
+    func timeLeft(monotonic: UInt64, wall: UInt64) -> UInt64? {
+        switch state {
+        case .closed, .disabled, .observe: nil
+        case .halfOpen: Self.probingTime
+        case .open: max(verdict.until, monotonic) - monotonic + Self.probingTime
+        case .forcedOpen: override?.until.map { max($0, wall) - wall + Self.probingTime } ?? settings.openFor
+        }
+    }
+
+    /// The state as callers need it to decide by themselves. On `loop`.
+    func writeState(to json: inout JSONWriter, on loop: EventLoop) {
+        json.object { json in
+            json.member("name", name)
+            json.member("state", state.word)
+            guard let wait = timeLeft(monotonic: loop.monotonicNow, wall: loop.now) else { return }
+            json.member("retryAfter", DurationText.render(.milliseconds(Int64(wait))))
+        }
+    }
+}
+
+/// What callers of one breaker did on one loop since the node started.
+struct BreakerFigures: Sendable {
+    var calls: UInt64 = 0
+    var failures: UInt64 = 0
+    var refused: UInt64 = 0
+
+    mutating func count(_ outcome: CallOutcome) {
+        calls += 1
+        if outcome == .failure { failures += 1 }
+    }
+
+    static func += (left: inout BreakerFigures, right: BreakerFigures) {
+        left.calls += right.calls
+        left.failures += right.failures
+        left.refused += right.refused
+    }
+}

@@ -1,0 +1,106 @@
+import BreakerEngine
+import Host
+import Reactor
+import Web
+
+/// The routes that operators change breakers with. Each change goes through the registry: it is in force on every node
+/// that can be reached before the answer, survives restarts, and is in the audit.
+enum OperatorHandlers {
+    typealias Handler = APIRoute.Handler
+
+    /// `PUT /v1/breakers/{name}`. An empty object takes the settings of its own away.
+    static let set: Handler = { service, exchange, body in
+        guard let name = BreakerName.read(exchange, allowsPrefix: true) else { return }
+        guard let settings = exchange.readJSON(body, BreakerSettings.read) else { return }
+        let text = [UInt8](span: body)
+        let isEmpty = text.filter { !" \t\r\n".utf8.contains($0) } == Array("{}".utf8)
+        let (node, loop) = (service.node, service.loop)
+        service.changeRegistry(BreakerRegistry.settingsKey(name), to: isEmpty ? nil : text, for: exchange) { _ in
+            var json = JSONWriter(capacity: 1_024)
+            if let breaker = BreakerHandlers.loopBreakers(node, loop)[name] {
+                BreakerDocument(breaker, loop).write(to: &json)
+            } else {
+                json.object { json in
+                    json.member("name", name)
+                    json.key("settings")
+                    BreakerDocument.write(settings, to: &json)
+                }
+            }
+            BreakerHandlers.answer(exchange, json.span)
+        }
+    }
+
+    static let reset = change(to: .closed)
+    static let close = change(to: .closed)
+    static let open = change(to: .forcedOpen)
+    static let disable = change(to: .disabled)
+    static let observe = change(to: .observe)
+
+    private static let timeMax: UInt64 = 365 * 86_400_000
+
+    /// `POST /v1/breakers/{name}/open` and its like.
+    private static func change(to state: BreakerState) -> Handler {
+        { service, exchange, body in
+            guard let name = BreakerName.read(exchange) else { return }
+            let read = exchange.readJSON(body, isOptional: true) { fields in
+                let reason = fields.optional("reason", .reason) ?? ""
+                let time = state == .closed ? nil : fields.optional("for", .duration(in: 1_000...timeMax))
+                return (reason: reason, time: time)
+            }
+            guard let (reason, time) = read else { return }
+            let (node, loop) = (service.node, service.loop)
+            change(name, to: state, for: time, reason, service, exchange) {
+                var json = JSONWriter(capacity: 1_024)
+                guard let breaker = BreakerHandlers.loopBreakers(node, loop)[name] else {
+                    return exchange.respond(
+                        .overloaded, "The maximum number of breakers has been reached (breakers.max).")
+                }
+                BreakerDocument(breaker, loop).write(to: &json)
+                BreakerHandlers.answer(exchange, json.span)
+            }
+        }
+    }
+
+    private static func change(
+        _ name: String, to state: BreakerState, for time: UInt64? = nil, _ reason: String, _ service: APIService,
+        _ exchange: HTTPExchange, completion: @escaping @Sendable () -> Void
+    ) {
+        let (value, until) = BreakerRegistry.change(to: state, for: time, now: service.loop.now)
+        service.changeRegistry(
+            BreakerRegistry.stateKey(name), to: value, reason: reason, until: until, for: exchange
+        ) { _ in completion() }
+    }
+
+    // MARK: The interface of web applications
+
+    /// `GET /api/admin/circuit-breakers`
+    static let states: Handler = { service, exchange, _ in answerStates(service.node, service.loop, exchange) }
+
+    /// `POST /api/admin/circuit-breakers`
+    static let act: Handler = { service, exchange, body in
+        let read = exchange.readJSON(body) { fields in
+            let action: Action? = fields.required("action", .word)
+            let name = fields.optional("name", .text("the name of a breaker") { BreakerName.isName($0) ? $0 : nil })
+            let reason = fields.optional("reason", .reason) ?? ""
+            return action == nil ? nil : (name: name, reason: reason)
+        }
+        guard let (name, reason) = read else { return }
+        let (node, loop) = (service.node, service.loop)
+        change(name ?? BreakerRegistry.all, to: .closed, reason, service, exchange) {
+            answerStates(node, loop, exchange)
+        }
+    }
+
+    private enum Action: String, CaseIterable { case reset }
+
+    private static func answerStates(_ node: NodeContext, _ loop: EventLoop, _ exchange: HTTPExchange) {
+        let states = BreakerService.of(node).section("circuitBreakers", on: loop) ?? []
+        BreakerHandlers.answer(exchange, states.span)
+    }
+}
+
+extension JSONShape where Output == String {
+    fileprivate static var reason: JSONShape {
+        .text("at most 500 bytes") { $0.utf8.count <= 500 ? $0 : nil }
+    }
+}

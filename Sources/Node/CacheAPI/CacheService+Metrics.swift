@@ -1,0 +1,73 @@
+import CacheEngine
+import Host
+package import Reactor
+package import Web
+
+extension CacheService {
+    package func gather(on loop: EventLoop, completion: @escaping @Sendable ([MetricFamily]) -> Void) {
+        begin.group.gather(on: loop) { [self] loop in
+            let shard = directory.shards[loop.index].assumeIsolated { $0.statistics }
+            return (shard: shard, snapshots: loop.index == 0 ? snapshotStatistics : nil)
+        } completion: { [directory] readings in
+            let shards = readings.map(\.shard)
+            completion(
+                Self.memory(of: shards, directory.account) + Self.work(of: shards)
+                    + Self.snapshots(readings[0].snapshots))
+        }
+    }
+
+    private static func memory(of shards: [CacheStatistics], _ account: MemoryAccount) -> [MetricFamily] {
+        func sum(_ value: (CacheStatistics) -> Int) -> Int { shards.reduce(0) { $0 + value($1) } }
+        var uses = MetricFamily("tribe_cache_memory_bytes", .gauge, "Memory of the cache's tables, by use.")
+        for (use, bytes) in [
+            ("pages", sum { $0.use.pages }), ("indexes", sum { $0.use.indexes }), ("digests", sum { $0.use.digests }),
+            ("ghosts", sum { $0.use.ghosts }), ("marks", sum { $0.use.marks }), ("blobs", sum { $0.use.blobs }),
+            ("tags", sum { $0.tagBytes }), ("leases", sum { $0.leaseBytes }),
+        ] {
+            uses.add(bytes, ("use", use))
+        }
+        return [
+            MetricFamily("tribe_cache_entries", .gauge, "Entries in the cache.", sum { $0.entries }),
+            MetricFamily("tribe_cache_memory_budget_bytes", .gauge, "Memory that the cache may use.", account.budget),
+            MetricFamily("tribe_cache_memory_used_bytes", .gauge, "Memory that the cache uses.", account.used),
+            uses,
+        ]
+    }
+
+    private static func work(of shards: [CacheStatistics]) -> [MetricFamily] {
+        func counter(_ name: String, _ help: String, _ value: (CacheStatistics) -> UInt64) -> MetricFamily {
+            MetricFamily(name, .counter, help, shards.reduce(0) { $0 + value($1) })
+        }
+        var evictions = MetricFamily("tribe_cache_evictions_total", .counter, "Entries evicted, by queue.")
+        evictions.add(shards.reduce(0) { $0 + $1.evictedFromSmall }, ("queue", "small"))
+        evictions.add(shards.reduce(0) { $0 + $1.evictedFromMain }, ("queue", "main"))
+        return [
+            counter("tribe_cache_hits_total", "Reads that found a fresh value.") { $0.hits },
+            counter("tribe_cache_misses_total", "Reads that found no value.") { $0.misses },
+            counter("tribe_cache_stale_hits_total", "Reads that took a stale value.") { $0.staleHits },
+            evictions,
+            counter("tribe_cache_expirations_total", "Entries that expired.") { $0.expired },
+            counter("tribe_cache_invalidations_total", "Entries invalidated by their tags.") { $0.invalidated },
+            counter("tribe_cache_refusals_total", "Writes refused for lack of memory.") { $0.refused },
+            counter("tribe_cache_evacuated_pages_total", "Memory pages compacted.") { $0.evacuatedPages },
+        ]
+    }
+
+    private static func snapshots(_ statistics: SnapshotStatistics?) -> [MetricFamily] {
+        guard let statistics else { return [] }
+        let failures = MetricFamily(
+            "tribe_snapshot_failures_total", .counter, "Cache snapshots that could not be written.",
+            statistics.failures)
+        guard statistics.time > 0 else { return [failures] }
+        return [
+            failures,
+            MetricFamily("tribe_snapshot_bytes", .gauge, "Size of the last cache snapshot.", statistics.bytes),
+            MetricFamily(
+                "tribe_snapshot_time_seconds", .gauge, "When the last cache snapshot was begun, since 1970.",
+                Double(statistics.time) / 1e3, merging: .highest),
+            MetricFamily(
+                "tribe_snapshot_duration_seconds", .gauge, "How long the last cache snapshot took.",
+                Double(statistics.nanoseconds) / 1e9, merging: .highest),
+        ]
+    }
+}

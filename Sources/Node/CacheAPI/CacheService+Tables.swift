@@ -1,0 +1,62 @@
+import CacheEngine
+package import Host
+import Reactor
+package import Settings
+import Web
+
+// Its rows of the tables of the node.
+extension CacheService {
+    package static let routes: [APIRoute] = keyedRoutes.map(\.route) + otherRoutes
+
+    /// The routes about one key. Other nodes forward these requests here.
+    static let keyedRoutes: [(action: KeyedAction, route: APIRoute)] = [
+        keyed(.get, .get, "/v1/cache/{key}", .getCacheEntry, wait: longPoll),
+        keyed(.put, .put, "/v1/cache/{key}", .putCacheEntry) { $0.cache.account.valueMax },
+        keyed(.delete, .delete, "/v1/cache/{key}", .deleteCacheEntry),
+        keyed(.touch, .post, "/v1/cache/{key}/touch", .touchCacheEntry),
+        keyed(.increment, .post, "/v1/cache/{key}/increment", .incrementCacheEntry),
+        keyed(.giveUpRefresh, .delete, "/v1/cache/{key}/refresh", .giveUpCacheRefresh),
+    ]
+
+    private static func keyed(
+        _ action: KeyedAction, _ method: HTTPMethod, _ pattern: String, _ operation: Operation,
+        bodyMax: @escaping @Sendable (NodeContext) -> Int = { _ in APIRoute.unusedBodyMax },
+        wait: (@Sendable (_ query: Span<UInt8>) -> UInt64)? = nil
+    ) -> (action: KeyedAction, route: APIRoute) {
+        let route = Route<RouteHandler>(method, pattern, operation, .anywhere(action.handler))
+        return (action, APIRoute(route, bodyMax: bodyMax, wait: wait))
+    }
+
+    private static func longPoll(_ query: Span<UInt8>) -> UInt64 {
+        CacheQuery(query, allowed: CacheQuery.Name.allCases).wait
+    }
+
+    private static let otherRoutes: [APIRoute] = [
+        APIRoute(Route(.post, "/v1/cache/batch", .runCacheBatch, .anywhere(CacheBatch.handle))) { _ in
+            APIRoute.batchBodyMax
+        },
+        APIRoute(Route(.get, "/v1/cache", .listCacheKeys, .anywhere(CacheListing.handle))),
+        APIRoute(Route(.get, "/v1/prefixes", .surveyPrefixes, .anywhere(PrefixSurvey.handle))),
+        APIRoute(Route(.get, "/v1/hot-keys", .listHotKeys, .anywhere(HotKeyReport.handle))),
+        APIRoute(Route(.delete, "/v1/cache", .invalidateCache, .anywhere(CacheHandlers.deleteMany))),
+    ]
+
+    package static let settings: [Setting] = [
+        Setting(
+            "cache.memory", \.memory, .size(NodeSettings.memoryMin...NodeSettings.memoryMax, share: true), .live,
+            default: "25% of the machine's or control group's memory",
+            "Memory for the cache, overhead included. A running node can raise it to about twice its first value."),
+        Setting(
+            "cache.eviction", \.eviction, .word([("evict", .evict), ("refuse", .refuse)]), .live,
+            "What happens when the cache is full: evict the entries that are read least, or refuse new ones."),
+        Setting(
+            "cache.valueMax", \.valueMax, .size(1...NodeSettings.valueMaxCeiling), .live,
+            "Largest value. At most 64MiB with a settings file, since values travel between nodes."),
+        Setting(
+            "cache.snapshot.every", \.snapshotInterval, .optionalTime(1_000...30 * 86_400_000), .live,
+            """
+            How often the cache is saved to `dataDir`. It is then also saved when the node stops, and loaded when it \
+            starts.
+            """),
+    ]
+}

@@ -1,0 +1,142 @@
+package import CacheEngine
+package import Cluster
+package import Host
+import Reactor
+import Replication
+package import Settings
+
+/// The cache as a service of its node: what it holds on every loop, and its copy on disk.
+package final class CacheService: NodeService, @unchecked Sendable {
+    // What changes is used on the first loop only.
+
+    package let directory: CacheDirectory
+    /// How far the partitions were that the cache on disk had.
+    let standings: [PartitionID: ReplicaStanding]
+    let begin: ServiceStart
+    private let isDamaged: Bool
+    /// Nil: the node has no data directory.
+    private var snapshots: SnapshotKeeper?
+
+    /// Nil if the node has no peer port.
+    private var replication: NodeReplication?
+    /// The settings as they were last read, without what CONFIG SET has changed.
+    private var settings: NodeSettings
+    private var cluster: NodeCluster { LoopParts.of(begin.group.loops[0]).nodeCluster }
+    /// Invalidates tags on all nodes.
+    private(set) lazy var tags = TagInvalidator(cluster.node) { [unowned self] in
+        let snapshot = cluster.view.snapshot
+        return snapshot.members.filter { $0.id != snapshot.own.id && $0.state != .left }.map(\.id)
+    } ask: { [unowned self] id, payload, time, completion in
+        cluster.ask(id, payload: payload, time: time, completion: completion)
+    }
+
+    package static let questions: [PeerQuestion] = [.hotKeys, .clock, .invalidate]
+    package static let messages: [FrameType] = [.exchange, .replication, .records, .state, .tags]
+
+    package init(_ start: ServiceStart) throws {
+        let settings = start.settings
+        directory = try CacheDirectory(
+            group: start.group, memory: settings.memory, seed: settings.placementSeed, node: settings.clockNode,
+            policy: CacheTable.Policy(settings.eviction), valueMax: settings.valueMax,
+            isReplicated: settings.ownNode != nil)
+        let kept = SnapshotKeeper.load(settings, start.dataDirectory, into: directory, start.logger)
+        (standings, isDamaged) = (kept.standings, kept.isDamaged)
+        begin = start
+        self.settings = settings
+    }
+
+    package func attach(to parts: LoopParts) -> (any LoopPart)? {
+        if parts.loop.index == 0, settings.ownNode != nil {
+            replication = NodeReplication(parts.node, parts.nodeCluster, standings)
+        }
+        return LoopCache(parts, replication: replication)
+    }
+
+    package func start(_ node: NodeContext, _ cluster: NodeCluster) {
+        if let replication {
+            replication.start()
+            cluster.watch(replication)
+        }
+        snapshots = begin.dataDirectory.map {
+            SnapshotKeeper(node, $0, isDue: isDamaged, logger: begin.logger)
+        }
+    }
+
+    /// A value from CONFIG SET stays, unless the same setting has changed now.
+    package func adopt(_ settings: NodeSettings) {
+        if settings.memory != self.settings.memory { directory.account.budget = settings.memory }
+        if settings.valueMax != self.settings.valueMax { directory.account.valueMax = settings.valueMax }
+        if settings.eviction != self.settings.eviction { cluster.node.adopt(settings.eviction) }
+        self.settings = settings
+        snapshots?.adopt(settings.snapshotInterval)
+    }
+
+    package func answer(
+        _ question: PeerQuestion, _ payload: [UInt8], from peer: PeerIdentity, completion: @escaping ([UInt8]) -> Void
+    ) {
+        if question == .hotKeys {
+            HotKeyReport.answerPeer(directory, prefix: payload, completion: completion)
+        } else if question == .invalidate {
+            invalidate(question.payload + payload, completion: completion)
+        } else {
+            let box = LoopBox(completion)
+            cluster.node.readClocks(on: cluster.loop) { box.value(ClockAnswer.encode($0)) }
+        }
+    }
+
+    /// An empty answer: the time is too far ahead to be taken (Cache rule 15).
+    private func invalidate(_ payload: [UInt8], completion: @escaping ([UInt8]) -> Void) {
+        let (node, loop) = (cluster.node, cluster.loop)
+        guard let question = try? TagQuestion(decoding: payload.span),
+            question.time >> 16 <= loop.now + HybridClock.aheadMax
+        else { return completion([]) }
+        let box = LoopBox(completion)
+        node.invalidate(question, on: loop) { box.value([TagQuestion.done]) }
+    }
+
+    package func received(_ type: FrameType, _ payload: [UInt8], from peer: PeerIdentity) {
+        replication?.received(type, payload, from: peer)
+    }
+
+    package func unsent(_ type: FrameType, _ payload: [UInt8], to peer: NodeID) {
+        replication?.unsent(payload, to: peer)
+    }
+
+    package func lost(_ peer: NodeID) { replication?.lost(peer) }
+
+    package func stop(completion: @escaping () -> Void) {
+        guard let snapshots else { return completion() }
+        snapshots.finish(completion: completion)
+    }
+
+    /// On the first loop. Nil: nothing is kept on disk.
+    var snapshotStatistics: SnapshotStatistics? { snapshots?.statistics }
+}
+
+extension NodeContext {
+    package var cache: CacheDirectory { CacheService.of(self).directory }
+
+    /// What a full cache does from now on, on every loop as soon as it hears of it.
+    package func adopt(_ eviction: Eviction) {
+        live.eviction = eviction
+        cache.adopt(CacheTable.Policy(eviction))
+    }
+}
+
+extension CacheTable.Policy {
+    fileprivate init(_ eviction: Eviction) {
+        switch eviction {
+        case .evict: self = .evict
+        case .refuse: self = .refuse
+        }
+    }
+}
+
+extension NodeSettings {
+    /// What the stamps of this node's clock carry, to tell them from those of others: made from its id. Two nodes that
+    /// have the same are told apart by the values (Cache rule 13).
+    fileprivate var clockNode: UInt16 {
+        guard let own = ownNode else { return 0 }
+        return UInt16(truncatingIfNeeded: XXH3.hash(own.id.text.utf8.span, seed: 0))
+    }
+}

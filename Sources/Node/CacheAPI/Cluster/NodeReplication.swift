@@ -1,0 +1,78 @@
+import CacheEngine
+import Cluster
+import Host
+import Reactor
+import Replication
+
+/// What makes a node one of several: on each loop the replicas of its partitions and the coordinator of requests for
+/// them, on the first loop what connects those of all loops with the links. A node without a peer port has none of it.
+final class NodeReplication: ReplicatedPartitions, @unchecked Sendable {
+    // Used on the first loop only, but for `connect`; other threads at most carry the reference back to it.
+
+    private let node: NodeContext
+    private let own: CopyID
+    private let hub: ReplicationHub
+    private let port: ExchangePort
+    private let standings: [PartitionID: ReplicaStanding]
+    /// In the order of the loops. Complete before `start`.
+    private var hosts: [ReplicaHost] = []
+
+    /// On the first loop. `cluster`: on the other side; `standings`: of what the cache holds already.
+    init(_ node: NodeContext, _ cluster: NodeCluster, _ standings: [PartitionID: ReplicaStanding]) {
+        self.standings = standings
+        self.node = node
+        own = CopyID(node: node.identity.peer.id, boot: node.identity.boot)
+        hub = ReplicationHub(loop: node.group.loops[0], own: own, tags: node.cache) { [unowned cluster] in
+            cluster.send($0)
+        }
+        port = ExchangePort(group: node.group) { [unowned cluster] payload, peer, kind in
+            cluster.send([PeerMessage(.exchange, payload, to: peer, over: kind)])
+        }
+    }
+
+    /// The replicas of a loop, and the coordinator of requests for them. On each loop in turn, before any serves.
+    func connect(_ loop: EventLoop) -> (ReplicaHost, Coordinator) {
+        let shard = node.cache.shards[loop.index]
+        let host = ReplicaHost(
+            loop: loop, loopCount: node.group.loops.count, shard: shard, own: own, transport: hub,
+            standings: standings)
+        hosts.append(host)
+        let transport = LoopExchange(port, first: node.group.loops[0])
+        return (host, Coordinator(loop: loop, node: node, replicas: host, transport: transport))
+    }
+
+    /// On the first loop, once every loop is connected.
+    func start() { hub.start(hosts) }
+
+    func holdings(of loop: EventLoop) -> ReplicaHoldings? { hosts[loop.index].holdings }
+
+    /// Who has each partition; nil: nothing is known yet.
+    var partitions: PartitionStates? { hub.partitions }
+
+    /// Rises whenever `partitions` may say something else.
+    var revision: UInt64 { hub.revision }
+
+    // MARK: From the cluster
+
+    func adopt(_ snapshot: ClusterSnapshot) { hub.adopt(snapshot) }
+
+    func received(_ type: FrameType, _ payload: [UInt8], from peer: PeerIdentity) {
+        guard type == .exchange else { return hub.received(type, payload, from: peer) }
+        // What a later version sends and this one cannot read goes unanswered.
+        try? port.received(payload, from: peer.id)
+    }
+
+    func unsent(_ payload: [UInt8], to node: NodeID) { port.unsent(payload, to: node) }
+
+    func lost(_ node: NodeID) { port.lost(node) }
+
+    /// This node is to own nothing, or no longer so.
+    func setLeaving(_ isLeaving: Bool) { hub.setLeaving(isLeaving) }
+
+    /// Somebody else can take what this node has.
+    var hasHeirs: Bool { hub.hasHeirs }
+
+    func close() { hub.close() }
+}
+
+extension ReplicaHost: ReplicaService {}

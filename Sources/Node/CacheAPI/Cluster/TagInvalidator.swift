@@ -1,0 +1,161 @@
+import CacheEngine
+import Cluster
+import Host
+import Reactor
+import Replication
+
+/// Performs what `TagInvalidations` directs. On the first loop, where the links are.
+final class TagInvalidator: @unchecked Sendable {
+    // Used on the first loop only; other threads at most carry the reference back to it.
+
+    typealias Asker = (_ id: NodeID, _ payload: [UInt8], _ time: UInt64, _ completion: @escaping ([UInt8]?) -> Void) ->
+        Void
+
+    private let node: NodeContext
+    private let others: () -> [NodeID]
+    private let ask: Asker
+    private var core = TagInvalidations()
+    private var completions: [UInt64: @Sendable ([NodeID]) -> Void] = [:]
+    private var latest: UInt64 = 0
+
+    /// How long (ms) a member may take for its part in a round.
+    private static let answerTime: UInt64 = 1_000
+
+    private var loop: EventLoop { node.group.loops[0] }
+
+    /// `others`: members that may hold entries.
+    init(_ node: NodeContext, others: @escaping () -> [NodeID], ask: @escaping Asker) {
+        self.node = node
+        self.others = others
+        self.ask = ask
+    }
+
+    /// Voids all entries with this tag that were written before this call, and calls `completion` with the members that
+    /// could not be told. False: too many wait already.
+    func invalidate(_ tag: UInt64, completion: @escaping @Sendable (_ pending: [NodeID]) -> Void) -> Bool {
+        latest += 1
+        guard let directives = core.begin(latest, tag: tag) else { return false }
+        completions[latest] = completion
+        perform(directives)
+        return true
+    }
+
+    private func perform(_ directives: [TagInvalidations.Directive]) {
+        for directive in directives {
+            switch directive {
+            case .readClocks: readClocks()
+            case .tell(let tags, let time, let silent): tell(TagQuestion(time: time, tags: tags), silent)
+            case .finish(let numbers, let pending):
+                for number in numbers { completions.removeValue(forKey: number)?(pending) }
+            }
+        }
+    }
+
+    private func readClocks() {
+        ask(others(), PeerQuestion.clock.payload, read: ClockAnswer.decode) { [self] clocks in
+            node.readClocks(on: loop) { [self] own in
+                perform(core.clocksRead(own: own, members: clocks, now: loop.now))
+            }
+        }
+    }
+
+    /// This node first: who comes to be linked from now on finds it here.
+    private func tell(_ question: TagQuestion, _ silent: [NodeID]) {
+        node.invalidate(question, on: loop) { [self] in
+            for id in silent { ask(id, question.payload, Self.answerTime) { _ in } }
+            ask(others().filter { !silent.contains($0) }, question.payload, read: TagQuestion.isDone) {
+                [self] answers in
+                perform(core.told(missed: answers.filter { $0.value == nil }.map(\.key)))
+            }
+        }
+    }
+
+    /// Calls `completion` with what each of these members has answered in time.
+    private func ask<Answer: Sendable>(
+        _ members: [NodeID], _ payload: [UInt8], read: @escaping ([UInt8]) -> Answer?,
+        completion: @escaping @Sendable ([NodeID: Answer?]) -> Void
+    ) {
+        let collected = Collected<(NodeID, Answer?)>(from: members.count) { answers in
+            completion(Dictionary(uniqueKeysWithValues: answers))
+        }
+        for id in members {
+            ask(id, payload, Self.answerTime) { collected.add([(id, $0.flatMap(read))]) }
+        }
+    }
+}
+
+// MARK: - On the node that is asked
+
+extension NodeContext {
+    /// The highest hybrid time of any loop: whatever this node has stamped so far is not above.
+    func readClocks(on home: EventLoop, completion: @escaping @Sendable (UInt64) -> Void) {
+        let cache = cache
+        group.gather(on: home) { loop in
+            cache.shards[loop.index].clockReading
+        } completion: { readings in
+            completion(readings.max() ?? 0)
+        }
+    }
+
+    /// Calls `completion` on `home` when it is in force on every loop.
+    func invalidate(_ question: TagQuestion, on home: EventLoop, completion: @escaping @Sendable () -> Void) {
+        let (cache, excerpt) = (cache, question.excerpt)
+        group.gather(on: home) { loop in
+            cache.shards[loop.index].assumeIsolated { $0.learn(excerpt) }
+        } completion: { _ in
+            completion()
+        }
+    }
+}
+
+/// The second question: 3 | time 8 | tags 8 each. Answered with one byte.
+struct TagQuestion: Equatable {
+    let time: UInt64
+    let tags: [UInt64]
+
+    static let done: UInt8 = 1
+
+    /// Nil: it is not.
+    static func isDone(_ answer: [UInt8]) -> Bool? { answer.first == done ? true : nil }
+
+    var payload: [UInt8] {
+        var writer = WireWriter(capacity: 9 + tags.count * 8)
+        writer.append(PeerQuestion.invalidate.rawValue)
+        writer.append(time)
+        for tag in tags { writer.append(tag) }
+        return writer.bytes
+    }
+
+    init(time: UInt64, tags: [UInt64]) {
+        self.time = time
+        self.tags = tags
+    }
+
+    init(decoding bytes: Span<UInt8>) throws(WireFault) {
+        var reader = WireReader(bytes)
+        guard try reader.number(UInt8.self) == PeerQuestion.invalidate.rawValue else { throw .invalid }
+        time = try reader.number()
+        var tags: [UInt64] = []
+        while reader.remaining > 0 { tags.append(try reader.number()) }
+        self.tags = tags
+    }
+
+    var excerpt: TagExcerpt {
+        TagExcerpt(next: 0, floor: 0, stamps: tags.map { TagStamp(tag: $0, time: time) })
+    }
+}
+
+/// The answer to the first question: 8 bytes.
+enum ClockAnswer {
+    static func encode(_ time: UInt64) -> [UInt8] {
+        var writer = WireWriter(capacity: 8)
+        writer.append(time)
+        return writer.bytes
+    }
+
+    static func decode(_ bytes: [UInt8]) -> UInt64? {
+        var reader = WireReader(bytes.span)
+        guard let time = try? reader.number(UInt64.self), reader.remaining == 0 else { return nil }
+        return time
+    }
+}

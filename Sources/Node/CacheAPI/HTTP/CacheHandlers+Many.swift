@@ -1,0 +1,77 @@
+import CacheEngine
+import Cluster
+import Host
+import Reactor
+import Web
+
+extension CacheHandlers {
+    /// `DELETE /v1/cache?tag=` / `?prefix=` / `?all=true`: answered when all is done.
+    static let deleteMany: @Sendable (APIService, HTTPExchange, Span<UInt8>) -> Void = {
+        service, exchange, _ in
+        let head = exchange.head
+        let query = CacheQuery(head.query, allowed: [.tag, .prefix, .all])
+        guard query.faults.isEmpty else { return exchange.respond(invalid: query.faults) }
+        if let token = service.boundToken(of: exchange), !mayDelete(query, token) {
+            return exchange.respond(
+                .forbidden, "\(APIService.isBound(token)) It may delete by a prefix that lies within them.")
+        }
+        let isReplicated = service.node.isReplicated(home: service.loop)
+        let work: @Sendable (isolated CacheShard, @escaping @Sendable () -> Void) -> Void
+        switch (query.tag, query.prefix, query.all) {
+        case (let tag?, nil, false): return service.invalidate(tag, exchange)
+        case (nil, let prefix?, false) where !prefix.isEmpty && isReplicated:
+            return sweep(.prefix(prefix), service, exchange)
+        case (nil, nil, true) where isReplicated: return sweep(.database(.zero), service, exchange)
+        case (nil, let prefix?, false) where !prefix.isEmpty:
+            work = { shard, done in shard.removeAll(prefix: prefix, completion: done) }
+        case (nil, nil, true):
+            work = { shard, done in shard.removeAll(of: .zero, completion: done) }
+        default:
+            return exchange.respond(
+                invalid: [Problem.Fault(parameter: "tag", "Exactly one of tag, prefix (not empty) and all=true.")])
+        }
+        service.node.onEveryShard(from: service.loop, work) { exchange.respond(pending: []) }
+    }
+
+    /// At the primary of each partition.
+    private static func sweep(_ aim: PartitionSweep.Aim, _ service: APIService, _ exchange: HTTPExchange) {
+        PartitionSweep(aim, service.node, home: service.loop) { fault in
+            guard let fault else { return exchange.respond(pending: []) }
+            if exchange.isAnswerable { exchange.respond(Problem(fault)) }
+        }.run()
+    }
+
+    /// Whether all that would go is the caller's own. Any key may have a tag.
+    private static func mayDelete(_ query: CacheQuery, _ token: Token) -> Bool {
+        guard query.tag == nil, !query.all, let prefix = query.prefix, let keys = token.keys else { return false }
+        return keys.containAll(beginningWith: prefix.span)
+    }
+}
+
+extension APIService {
+    /// Voids all entries with this tag on every node.
+    fileprivate func invalidate(_ tag: [UInt8], _ exchange: HTTPExchange) {
+        let (home, first, id) = (loop, node.group.loops[0], TagStamps.id(of: tag.span, seed: node.cache.seed))
+        let service = CacheService.of(node)
+        first.executeHereOrThere {
+            let isTaken = service.tags.invalidate(id) { pending in
+                home.executeHereOrThere { exchange.respond(pending: pending) }
+            }
+            guard !isTaken else { return }
+            home.executeHereOrThere {
+                guard exchange.isAnswerable else { return }
+                exchange.respond(.overloaded, "Too many tags are being invalidated.")
+            }
+        }
+    }
+}
+
+extension HTTPExchange {
+    /// `pending`: members that will do it when they are heard again.
+    fileprivate func respond(pending: [NodeID]) {
+        guard isAnswerable else { return }
+        let response = respond(.ok)
+        response.jsonHeaders()
+        response.finish(body: "{\"pending\":[\(pending.map { "\"\($0.text)\"" }.joined(separator: ","))]}\n")
+    }
+}

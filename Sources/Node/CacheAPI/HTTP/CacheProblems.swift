@@ -1,0 +1,24 @@
+import CacheEngine
+import Reactor
+import Web
+
+extension HTTPExchange {
+    func respond(_ fault: CacheFault) {
+        respond(Problem(fault))
+    }
+}
+
+extension Problem {
+    init(_ fault: CacheFault) {
+        switch fault {
+        case .tooLarge:
+            self.init(.outOfMemory, "The entry is larger than the whole cache.")
+        case .full, .noAddressSpace:
+            self.init(.outOfMemory, "The cache is full and could not make room for this entry.")
+        case .notAnInteger:
+            self.init(.notAnInteger, "The value is not the decimal text of a 64-bit integer.")
+        case .overflow:
+            self.init(.integerOverflow, "The result does not fit into 64 bits. The value was not changed.")
+        }
+    }
+}

@@ -1,0 +1,55 @@
+import CacheEngine
+import Host
+import Reactor
+
+/// What is done with one key. Cases, not functions, because a case crosses to another loop for nothing.
+enum KeyedAction: Sendable {
+    case get, put, delete, touch, increment, giveUpRefresh
+
+    /// None of these closures captures anything, so loops share no reference count when they call one.
+    var handler: APIRoute.Handler {
+        switch self {
+        case .get: { LoopCache.of($0.loop).respond(to: $1, body: $2, .get) }
+        case .put: { LoopCache.of($0.loop).respond(to: $1, body: $2, .put) }
+        case .delete: { LoopCache.of($0.loop).respond(to: $1, body: $2, .delete) }
+        case .touch: { LoopCache.of($0.loop).respond(to: $1, body: $2, .touch) }
+        case .increment: { LoopCache.of($0.loop).respond(to: $1, body: $2, .increment) }
+        case .giveUpRefresh: { LoopCache.of($0.loop).respond(to: $1, body: $2, .giveUpRefresh) }
+        }
+    }
+
+    func answer(
+        _ exchange: HTTPExchange, _ key: Span<UInt8>, _ body: Span<UInt8>,
+        on shard: isolated CacheShard, _ node: NodeContext
+    ) {
+        switch self {
+        case .get: CacheHandlers.get(shard, exchange, key)
+        case .put: CacheHandlers.put(shard, node, exchange, key, body)
+        case .delete: CacheHandlers.delete(shard, node, exchange, key)
+        case .touch: CacheHandlers.touch(shard, node, exchange, key, body)
+        case .increment: CacheHandlers.increment(shard, node, exchange, key, body)
+        case .giveUpRefresh: CacheHandlers.giveUp(shard, exchange, key)
+        }
+    }
+}
+
+extension KeyedAction {
+    var isChange: Bool {
+        switch self {
+        case .get, .giveUpRefresh: false
+        case .put, .delete, .touch, .increment: true
+        }
+    }
+}
+
+extension API {
+    /// What a request asks to be done with one key, which `exchange.match` then says where to find; nil: it does not.
+    func keyedAction(of exchange: HTTPExchange) -> KeyedAction? {
+        let head = exchange.head
+        guard case .found(let match) = router.match(head.method, head.path),
+            let action = CacheService.keyedRoutes.first(where: { $0.route === routes[match.route] })?.action
+        else { return nil }
+        exchange.match = match
+        return action
+    }
+}

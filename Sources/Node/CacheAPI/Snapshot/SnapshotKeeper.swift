@@ -1,0 +1,197 @@
+import CacheEngine
+import Cluster
+import Host
+import Logging
+import Reactor
+import Replication
+import Settings
+
+/// Keeps the cache on disk (`cache.snapshot`): reads it before the node serves, writes it now and then, and a last time
+/// when nothing changes any more.
+final class SnapshotKeeper: @unchecked Sendable {
+    // Used on the first loop only; other threads at most carry the reference back to it.
+
+    private let node: NodeContext
+    private let path: String
+    private let logger: Logger
+    private var interval: UInt64?
+    private var timer: LoopTimer?
+    private var run: SnapshotRun?
+    /// To be called when the run has ended.
+    private var afterRun: (() -> Void)?
+    private(set) var statistics = SnapshotStatistics()
+
+    private var loop: EventLoop { node.group.loops[0] }
+
+    /// On the first loop. `isDue`: the first is to be written at once.
+    init(_ node: NodeContext, _ dataDirectory: DataDirectory, isDue: Bool, logger: Logger) {
+        self.node = node
+        self.logger = logger
+        path = dataDirectory.snapshotFile
+        interval = node.settings.snapshotInterval
+        startTimer(isDue: isDue)
+    }
+
+    /// The setting has changed. Without it there is nothing on the disk that a later start could take for recent.
+    func adopt(_ interval: UInt64?) {
+        guard interval != self.interval else { return }
+        let isNew = self.interval == nil
+        self.interval = interval
+        startTimer(isDue: isNew)
+        guard interval == nil else { return }
+        whenIdle { [self] in
+            let (path, logger) = (path, logger)
+            loop.offload {
+                Self.setAside(path, "unused", logger)
+            } completion: {
+            }
+        }
+    }
+
+    /// Writes the last snapshot, if there are to be any, and calls `completion`. Nothing changes any more.
+    func finish(completion: @escaping () -> Void) {
+        timer?.close()
+        timer = nil
+        guard interval != nil else { return completion() }
+        whenIdle { [self] in write(isLast: true, completion: completion) }
+    }
+
+    private func startTimer(isDue: Bool) {
+        timer?.close()
+        timer = nil
+        guard let interval else { return }
+        let timer = LoopTimer(loop: loop) { [unowned self] in
+            if run == nil { write(isLast: false) {} }
+        }
+        timer.start(after: isDue ? 0 : interval, every: interval)
+        self.timer = timer
+    }
+
+    /// Ends what is being written, and calls `next`.
+    private func whenIdle(_ next: @escaping () -> Void) {
+        guard let run else { return next() }
+        afterRun = next
+        run.cancel()
+    }
+
+    private func write(isLast: Bool, completion: @escaping () -> Void) {
+        let began = EventLoop.nanoseconds
+        let header = SnapshotHeader(
+            seed: node.settings.placementSeed, boot: node.identity.boot, time: loop.now, isLast: isLast)
+        let group = node.group
+        run = SnapshotRun(path, header, of: node.cache, on: loop) { partition in
+            LoopCache.of(group.loops[Int(partition.rawValue) % group.loops.count]).replicas?.standing(of: partition)
+        } completion: { [self] outcome in
+            run = nil
+            note(outcome, header, nanoseconds: EventLoop.nanoseconds - began)
+            let next = afterRun
+            afterRun = nil
+            next?()
+            completion()
+        }
+    }
+
+    private func note(_ outcome: SnapshotRun.Outcome, _ header: SnapshotHeader, nanoseconds: UInt64) {
+        switch outcome {
+        case .written(let bytes):
+            statistics.time = header.time
+            statistics.nanoseconds = nanoseconds
+            statistics.bytes = bytes
+            statistics.isFailing = false
+            logger.info(
+                "cache written to disk",
+                metadata: ["bytes": "\(bytes)", "ms": "\(nanoseconds / 1_000_000)", "last": "\(header.isLast)"])
+        case .failed(let reason):
+            statistics.failures += 1
+            statistics.isFailing = true
+            logger.warning("the cache could not be saved: the last snapshot is kept", metadata: ["reason": "\(reason)"])
+        case .cancelled: break
+        }
+    }
+}
+
+/// Of the snapshots that this process has written.
+struct SnapshotStatistics: Sendable {
+    /// When the last one was begun, milliseconds since 1970; 0: there was none.
+    var time: UInt64 = 0
+    var nanoseconds: UInt64 = 0
+    var bytes = 0
+    var failures = 0
+    /// The last one that was tried.
+    var isFailing = false
+}
+
+// MARK: - The start
+
+extension SnapshotKeeper {
+    /// What the node begins with.
+    struct Kept {
+        var standings: [PartitionID: ReplicaStanding] = [:]
+        var isDamaged = false
+    }
+
+    /// Reads the last snapshot into a cache that has served nobody. Whatever is wrong with it is no reason not to
+    /// start. Blocking; on no loop.
+    static func load(
+        _ settings: NodeSettings, _ dataDirectory: DataDirectory?, into cache: CacheDirectory, _ logger: Logger
+    ) -> Kept {
+        guard let dataDirectory else {
+            if settings.snapshotInterval != nil {
+                logger.warning("cache.snapshot.every is set, but without a dataDir nothing is saved")
+            }
+            return Kept()
+        }
+        let path = dataDirectory.snapshotFile
+        DraftFile.removeLeftover(of: path)
+        guard HostFile.status(of: path) != nil else { return Kept() }
+        guard settings.snapshotInterval != nil else {
+            setAside(path, "unused", logger)
+            return Kept()
+        }
+        do {
+            let began = EventLoop.nanoseconds
+            let loading = try SnapshotLoading(
+                SnapshotScanner(of: path), into: cache, formerBoot: dataDirectory.formerBoot)
+            log(loading, milliseconds: (EventLoop.nanoseconds - began) / 1_000_000, logger)
+            if !loading.isWhole { setAside(path, "damaged", logger) }
+            return Kept(standings: loading.standings, isDamaged: !loading.isWhole)
+        } catch SnapshotLoading.Fault.ofAnotherCluster {
+            setAside(path, "foreign", logger)
+        } catch SnapshotLoading.Fault.ofLaterVersion {
+            setAside(path, "later", logger)
+        } catch {
+            logger.warning("the snapshot of the cache cannot be read", metadata: ["reason": "\(error)"])
+            setAside(path, "damaged", logger)
+        }
+        return Kept()
+    }
+
+    private static func log(_ loading: SnapshotLoading, milliseconds: UInt64, _ logger: Logger) {
+        var metadata: Logger.Metadata = ["entries": "\(loading.tally.entries)", "ms": "\(milliseconds)"]
+        if let header = loading.header {
+            let time = min(Int64(clamping: header.time), Timestamp.range.upperBound)
+            metadata["from"] = "\(Timestamp(milliseconds: time).rfc3339.text)"
+        }
+        let left = [
+            ("expired", loading.tally.expired), ("unfitting", loading.tally.unfitting),
+            ("ahead", loading.tally.ahead),
+        ]
+        for (name, count) in left where count > 0 { metadata[name] = "\(count)" }
+        logger.info("cache read from disk", metadata: metadata)
+        if loading.tally.ahead > 0 {
+            logger.warning("the clock was set back: entries from the future were skipped")
+        }
+        guard !loading.isWhole else { return }
+        logger.warning(
+            "the snapshot of the cache is damaged: what could be read was",
+            metadata: ["damagedBytes": "\(loading.damagedBytes)"])
+    }
+
+    /// Gives a snapshot that is not to be read again a name of its own. It is never deleted.
+    private static func setAside(_ path: String, _ reason: String, _ logger: Logger) {
+        guard HostFile.status(of: path) != nil else { return }
+        let other = "\(path).\(reason)-\(HostProcess.wallMilliseconds / 1_000)"
+        HostFile.rename(path, to: other)
+        logger.warning("a snapshot of the cache was renamed and not used", metadata: ["file": "\(other)"])
+    }
+}

@@ -1,0 +1,98 @@
+import CacheEngine
+import Cluster
+import Host
+import Reactor
+
+/// A walk over the entries of all nodes, partition by partition, each read at its primary.
+///
+/// A position is a partition and a hash that all nodes share, so the walk can go on at any node, and after another node
+/// has taken a partition over. An entry that is there from the first step to the last is shown exactly once. Used on
+/// the home loop.
+final class ClusterWalk: EntryWalk, @unchecked Sendable {
+    // Only the home loop touches it; other loops carry the reference back.
+
+    private(set) var stepCount = 0
+    private let node: NodeContext
+    private let home: EventLoop
+    private let isReserved: Bool
+    private let database: DatabaseID
+    private var plan: WalkPlan
+    /// Of the entries that the last step looked at, the part that the filter let through.
+    private var yield = 1.0
+
+    /// Entries that a step is to look at if nobody wants fewer.
+    private static let stepEntries = 4_096
+
+    /// - Parameters:
+    ///   - isOrdered: it may end before all was looked at, to go on later.
+    ///   - isReserved: see `PartitionQuestions.ask`.
+    init(
+        _ node: NodeContext, home: EventLoop, in database: DatabaseID, from position: KeyspacePosition = .start,
+        isOrdered: Bool,
+        isReserved: Bool = false
+    ) {
+        self.node = node
+        self.home = home
+        self.isReserved = isReserved
+        self.database = database
+        plan = WalkPlan(
+            from: position.cursor, in: database, isOrdered: isOrdered, entries: node.entriesAbout(asSeenFrom: home))
+    }
+
+    var position: KeyspacePosition? { plan.position.map { KeyspacePosition(loop: 0, cursor: $0) } }
+
+    func step(
+        _ filter: KeyFilter, _ limits: WalkLimits,
+        received: @escaping @Sendable (Result<WalkFindings, WalkFault>) -> Void
+    ) {
+        stepCount += 1
+        let forRows = Double(min(limits.rows, Self.stepEntries)) / max(yield, 1e-3)
+        let wanted = min(limits.entries, Int(min(forRows, Double(Self.stepEntries))))
+        let works = plan.step(wanted: wanted).map { place in
+            WalkWork(
+                partition: PartitionID(rawValue: UInt16(place.partition)),
+                task: .show(filter, from: place.hash, entriesMax: wanted), database: database)
+        }
+        let ask: @Sendable () -> Void = { [self] in
+            PartitionQuestions.ask(works, node, home: home, isReserved: isReserved) { [self] result in
+                received(result.map { take($0, limits, wanted: wanted) })
+            }
+        }
+        // The first at once; the others in turn with whatever else the loop has to do: all of it may be here.
+        if stepCount == 1 { ask() } else { home.execute(ask) }
+    }
+
+    private func take(_ answers: [WalkAnswer], _ limits: WalkLimits, wanted: Int) -> WalkFindings {
+        var (answers, room) = (answers, limits.rows)
+        for index in answers.indices where plan.isOrdered {
+            answers[index].cut(rowsMax: room)
+            room = max(0, room - answers[index].rows.count)
+        }
+        let used = plan.answered(answers, wanted: limits.rows < .max ? .max : wanted)
+        let findings = answers.prefix(used).reduce(into: WalkFindings()) { findings, answer in
+            findings.rows += answer.rows
+            findings.shown += answer.count
+        }
+        yield = findings.shown == 0 ? 1 : Double(findings.rows.count) / Double(findings.shown)
+        return findings
+    }
+}
+
+extension WalkAnswer {
+    /// Leaves what is more than `rowsMax` for the next time; keys of one hash stay together.
+    mutating func cut(rowsMax: Int) {
+        guard rows.count > rowsMax else { return }
+        let last = rowsMax == 0 ? nil : rows[rowsMax - 1].hash
+        guard let end = rows.indices.dropFirst(rowsMax).first(where: { rows[$0].hash != last }) else { return }
+        next = rows[end].hash
+        rows.removeSubrange(end...)
+    }
+}
+
+extension NodeContext {
+    /// About how many entries all nodes have together, by what one loop of this one holds.
+    func entriesAbout(asSeenFrom loop: EventLoop) -> Int {
+        let shards = cache.shards
+        return shards[loop.index].assumeIsolated { $0.entryCount } * shards.count
+    }
+}

@@ -1,0 +1,75 @@
+import CacheEngine
+import Cluster
+package import Replication
+import Web
+
+/// A walk over all entries, in steps: over those of this node's loops (`KeyspaceWalk`), or of the whole cluster
+/// (`ClusterWalk`). Used on the home loop.
+package protocol EntryWalk: AnyObject, Sendable {
+    /// Nil: all was shown.
+    var position: KeyspacePosition? { get }
+
+    var stepCount: Int { get }
+
+    /// Looks at the next entries and brings what was found to `received`, at home, now or later, once. There must be a
+    /// position.
+    func step(
+        _ filter: KeyFilter, _ limits: WalkLimits,
+        received: @escaping @Sendable (Result<WalkFindings, WalkFault>) -> Void)
+}
+
+/// What one step is to bring at most, or a little more, as keys of one hash stay together.
+package struct WalkLimits: Sendable {
+    /// Entries that the filter lets through.
+    package var rows = Int.max
+    /// Entries looked at.
+    package var entries = Int.max
+
+    package init(rows: Int = Int.max, entries: Int = Int.max) {
+        self.rows = rows
+        self.entries = entries
+    }
+}
+
+package struct WalkFindings: Sendable {
+    package var rows: [WalkRow] = []
+    /// Entries looked at.
+    package var shown = 0
+}
+
+/// An entry that a walk has found.
+package struct WalkRow: Equatable, Sendable {
+    package let key: [UInt8]
+    /// In the order of its partition.
+    let hash: UInt32
+    /// False: whether the pattern matches is still to be found out.
+    package let isDecided: Bool
+    /// Nil: nobody asked.
+    var facts: Facts?
+
+    /// What a row costs apart from its key's bytes while it is collected.
+    package static let overhead = 32
+
+    struct Facts: Equatable, Sendable {
+        let size: Int
+        let version: Version
+        let deadlines: Deadlines
+    }
+}
+
+/// Why a walk ended: a partition was not answered for, so that any answer would lack what it holds.
+package struct WalkFault: Error, Equatable {
+    package let ending: Forwarder.Ending
+}
+
+extension Problem {
+    init(_ fault: WalkFault) {
+        switch fault.ending {
+        case .unanswered, .answered(.reroute), .answered(.refused(.late)), .full, .stale:
+            self.init(
+                .deadline,
+                "Some keys could not be reached in time. If the request deletes keys, others may already be gone.")
+        case .answered, .outside: self.init(fault.ending)
+        }
+    }
+}

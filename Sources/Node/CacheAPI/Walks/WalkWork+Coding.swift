@@ -1,0 +1,188 @@
+import CacheEngine
+import Cluster
+package import Replication
+import Web
+
+// How the work and its answer are written for another node. The partition stands in the head of the request.
+
+extension WalkWork {
+    private enum Tag: UInt8 {
+        case show = 0
+        case count = 1
+        case draw = 2
+        case remove = 3
+        case clear = 4
+        case flush = 5
+        /// Followed by a database number and the task. Left out for database 0.
+        case database = 6
+    }
+
+    package var forwarded: ForwardedWork {
+        var writer = WireWriter(capacity: byteCount + 16)
+        if database != .zero {
+            writer.append(Tag.database.rawValue)
+            writer.append(database.number)
+        }
+        switch task {
+        case .show(let filter, let hash, let entriesMax):
+            writer.append(Tag.show.rawValue)
+            writer.append(hash)
+            writer.append(UInt32(clamping: entriesMax))
+            filter.write(to: &writer)
+        case .count: writer.append(Tag.count.rawValue)
+        case .draw: writer.append(Tag.draw.rawValue)
+        case .remove(let prefix, let hash):
+            writer.append(Tag.remove.rawValue)
+            writer.append(hash)
+            writer.append(key: prefix)
+        case .clear: writer.append(Tag.clear.rawValue)
+        case .flush: writer.append(Tag.flush.rawValue)
+        }
+        return ForwardedWork(kind: .walk, bytes: writer.bytes)
+    }
+
+    init(_ reader: inout WireReader, of partition: PartitionID) throws(WireFault) {
+        var tag = try reader.word(Tag.self)
+        var database = DatabaseID.zero
+        if tag == .database {
+            database = try DatabaseID(&reader)
+            tag = try reader.word()
+        }
+        let task = try Self.task(tag, &reader)
+        self.init(partition: partition, task: task, database: database)
+    }
+
+    private static func task(_ tag: Tag, _ reader: inout WireReader) throws(WireFault) -> Task {
+        switch tag {
+        case .show:
+            let hash = try reader.number(UInt32.self)
+            let entriesMax = Int(try reader.number(UInt32.self))
+            return .show(try KeyFilter.read(&reader), from: hash, entriesMax: entriesMax)
+        case .count: return .count
+        case .draw: return .draw
+        case .remove:
+            let hash = try reader.number(UInt32.self)
+            return .remove(prefix: try reader.key(), from: hash)
+        case .clear: return .clear
+        case .flush: return .flush
+        case .database: throw .invalid
+        }
+    }
+}
+
+extension KeyFilter {
+    /// A longer pattern does not go from node to node: keys come back undecided, and are compared where it is.
+    private static let patternMax = 1 << 10
+
+    fileprivate func write(to writer: inout WireWriter) {
+        writer.append(wantsFacts)
+        writer.append(key: prefix)
+        writer.append(permitted != nil)
+        if let permitted {
+            writer.append(UInt32(permitted.texts.count))
+            for text in permitted.texts { writer.append(key: text) }
+        }
+        writer.append(kinds != nil)
+        if let kinds {
+            writer.append(UInt32(kinds.count))
+            for kind in kinds { writer.append(kind.rawValue) }
+        }
+        let isShort = patternText.count <= Self.patternMax
+        writer.append(pattern != nil && isShort)
+        if pattern != nil, isShort { writer.append(key: patternText) }
+        writer.append(isOpen || pattern != nil && !isShort)
+    }
+
+    fileprivate static func read(_ reader: inout WireReader) throws(WireFault) -> KeyFilter {
+        var filter = KeyFilter()
+        filter.wantsFacts = try reader.flag()
+        filter.prefix = try reader.key()
+        if try reader.flag() { filter.permitted = NamePatterns(try texts(&reader)) }
+        if try reader.flag() { filter.kinds = try kinds(&reader) }
+        if try reader.flag() {
+            let pattern = try reader.key()
+            filter.setPattern(pattern.span)
+        }
+        filter.isOpen = try reader.flag()
+        return filter
+    }
+
+    private static func texts(_ reader: inout WireReader) throws(WireFault) -> [[UInt8]] {
+        let count = try reader.count(max: NamePatterns.countMax)
+        var texts: [[UInt8]] = []
+        for _ in 0..<count { texts.append(try reader.key()) }
+        return texts
+    }
+
+    private static func kinds(_ reader: inout WireReader) throws(WireFault) -> [ValueKind] {
+        let count = try reader.count(max: Int(UInt8.max))
+        var kinds: [ValueKind] = []
+        for _ in 0..<count { kinds.append(try reader.word()) }
+        return kinds
+    }
+}
+
+extension WalkAnswer {
+    var bytes: [UInt8] {
+        var writer = WireWriter(capacity: 32 + rows.reduce(0) { $0 + $1.key.count + 64 })
+        writer.append(UInt64(count))
+        writer.append(next != nil)
+        if let next { writer.append(next) }
+        writer.append(isCut)
+        writer.append(UInt32(rows.count))
+        for row in rows {
+            writer.append(key: row.key)
+            writer.append(row.hash)
+            writer.append(row.isDecided)
+            writer.append(row.facts != nil)
+            guard let facts = row.facts else { continue }
+            writer.append(UInt32(facts.size))
+            writer.append(facts.version.time)
+            writer.append(facts.version.node)
+            writer.append(facts.deadlines.expiresAt)
+            writer.append(facts.deadlines.staleUntil)
+        }
+        return writer.bytes
+    }
+
+    static func read(_ bytes: [UInt8]) throws(WireFault) -> WalkAnswer {
+        var reader = WireReader(bytes.span)
+        var answer = WalkAnswer()
+        answer.count = Int(clamping: try reader.number(UInt64.self))
+        if try reader.flag() { answer.next = try reader.number(UInt32.self) }
+        answer.isCut = try reader.flag()
+        // Each takes more than a byte.
+        let count = try reader.count(max: reader.remaining)
+        for _ in 0..<count { answer.rows.append(try row(&reader)) }
+        try reader.finish()
+        return answer
+    }
+
+    private static func row(_ reader: inout WireReader) throws(WireFault) -> WalkRow {
+        let key = try reader.key()
+        let hash = try reader.number(UInt32.self)
+        let isDecided = try reader.flag()
+        let facts = try reader.flag() ? try facts(&reader) : nil
+        return WalkRow(key: key, hash: hash, isDecided: isDecided, facts: facts)
+    }
+
+    private static func facts(_ reader: inout WireReader) throws(WireFault) -> WalkRow.Facts {
+        let size = Int(try reader.number(UInt32.self))
+        let time = try reader.number(UInt64.self)
+        let version = Version(time: time, node: try reader.number())
+        let expiresAt = try reader.number(UInt64.self)
+        let staleUntil = try reader.number(UInt64.self)
+        guard expiresAt <= Deadlines.latest, staleUntil <= Deadlines.latest,
+            staleUntil == 0 || expiresAt > 0 && staleUntil >= expiresAt
+        else { throw .invalid }
+        return WalkRow.Facts(
+            size: size, version: version, deadlines: Deadlines(expiresAt: expiresAt, staleUntil: staleUntil))
+    }
+}
+
+extension WireWriter {
+    fileprivate mutating func append(key: [UInt8]) {
+        append(UInt32(key.count))
+        append(raw: key)
+    }
+}

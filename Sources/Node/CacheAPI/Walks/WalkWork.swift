@@ -1,0 +1,116 @@
+package import CacheEngine
+package import Cluster
+package import Host
+import Reactor
+
+/// A question about all keys, or a change of them, as far as it concerns one partition. The outcome is a `WalkAnswer`.
+package struct WalkWork: CoordinatedWork {
+    package enum Task: Sendable {
+        /// The entries from that hash on that a filter lets through.
+        case show(KeyFilter, from: UInt32, entriesMax: Int)
+        /// How many there are.
+        case count
+        /// A key by chance.
+        case draw
+        /// Those whose keys begin so, from that hash on.
+        case remove(prefix: [UInt8], from: UInt32)
+        /// Everything, in all databases (Cache rule 24).
+        case clear
+        /// Everything in the database.
+        case flush
+    }
+
+    package let partition: PartitionID
+    package let task: Task
+    package var database = DatabaseID.zero
+
+    package init(partition: PartitionID, task: Task, database: DatabaseID = DatabaseID.zero) {
+        self.partition = partition
+        self.task = task
+        self.database = database
+    }
+
+    /// Entries looked at in one step, slots of indexes, and bytes of keys: some hundred microseconds.
+    package static let entriesMax = 512
+    private static let visits = 4_096
+    private static let bytesMax = 24 << 10
+    /// Bytes compared with a pattern.
+    private static let compareMax = 100_000
+    /// Keys of one hash have to stand in one answer. Chance puts two there; who makes them may go on up to here.
+    private static let answerMax = 16 << 20
+
+    package var isChange: Bool {
+        switch task {
+        case .show, .count, .draw: false
+        case .remove, .clear, .flush: true
+        }
+    }
+
+    package var byteCount: Int {
+        switch task {
+        case .show(let filter, _, _): filter.byteCount
+        case .remove(let prefix, _): prefix.count
+        case .count, .draw, .clear, .flush: 8
+        }
+    }
+
+    /// It names none.
+    package func allKeys(satisfy isMet: (Span<UInt8>) -> Bool) -> Bool { true }
+
+    package func run(
+        on shard: isolated CacheShard, _ node: NodeContext, completion: @escaping @Sendable ([UInt8]) -> Void
+    ) {
+        completion(answer(of: shard).bytes)
+    }
+
+    func answer(of shard: isolated CacheShard) -> WalkAnswer {
+        switch task {
+        case .show(let filter, let hash, let entriesMax):
+            guard shard.entries(of: database, in: partition) > 0 else { return WalkAnswer() }
+            return Self.show(
+                partition, database, filter, from: hash, entriesMax: min(entriesMax, Self.entriesMax), on: shard)
+        case .count: return WalkAnswer(count: shard.entries(of: database, in: partition))
+        case .draw:
+            var random = LoopRandom()
+            let key = shard.randomKey(of: partition, in: database, using: &random)
+            return WalkAnswer(rows: key.map { [WalkRow(key: $0, hash: 0, isDecided: true)] } ?? [])
+        case .remove(let prefix, let hash):
+            let limits = ScanLimits(entries: Self.entriesMax, visits: Self.visits)
+            let part = shard.remove(prefix: prefix, of: partition, from: hash, limits: limits)
+            return WalkAnswer(count: part.count, next: part.next)
+        case .clear: return WalkAnswer(count: shard.clear(partition))
+        case .flush: return WalkAnswer(count: shard.clear(partition, of: database))
+        }
+    }
+
+    private static func show(
+        _ partition: PartitionID, _ database: DatabaseID, _ filter: KeyFilter, from hash: UInt32, entriesMax: Int,
+        on shard: isolated CacheShard
+    ) -> WalkAnswer {
+        var answer = WalkAnswer()
+        var (work, bytes) = (compareMax, 0)
+        let limits = ScanLimits(entries: max(entriesMax, 1), visits: visits)
+        answer.next = shard.walk(partition, from: hash, limits: limits) { entry, hash in
+            answer.count += 1
+            guard DatabaseID(of: entry.key) == database else { return true }
+            if bytes < answerMax, let row = filter.row(of: entry, hash, work: &work) {
+                bytes += row.key.count + WalkRow.overhead
+                answer.rows.append(row)
+            }
+            return bytes < bytesMax && work > 0
+        }
+        answer.isCut = bytes >= answerMax
+        return answer
+    }
+}
+
+/// What one partition answers.
+package struct WalkAnswer: Equatable, Sendable {
+    package var rows: [WalkRow] = []
+    /// Entries that were looked at, removed, or are there.
+    var count = 0
+    /// Where to go on; nil: that was all.
+    var next: UInt32?
+    /// More keys share one hash than an answer can hold.
+    var isCut = false
+}

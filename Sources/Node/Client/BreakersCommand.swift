@@ -1,0 +1,149 @@
+package import ArgumentParser
+import Reactor
+
+/// `tribe breakers`: circuit breakers from the command line.
+package struct BreakersCommand: ParsableCommand {
+    package static let configuration = CommandConfiguration(
+        commandName: "breakers",
+        abstract: "List, open and close circuit breakers.",
+        discussion: """
+            Any node will do: they all have the same breakers. Changes need the role admin.
+
+            EXAMPLES
+              tribe breakers
+              tribe breakers show stripe
+              tribe breakers open stripe --for 30m --reason 'moving to the new API'
+              tribe breakers reset stripe
+              tribe breakers settings stripe minimumCalls=50 openFor=10s
+            """,
+        subcommands: [
+            List.self, Show.self, Reset.self, Open.self, Close.self, Disable.self, Observe.self, Settings.self,
+        ],
+        defaultSubcommand: List.self)
+
+    static func path(_ name: String) -> String { "/v1/breakers/" + NodeClient.percentEncoded(name) }
+
+    /// Asks a node, and prints the breaker that it answers with.
+    static func change(_ name: String, _ action: String, _ body: [UInt8], _ options: ClientOptions) throws {
+        let answer = try options.client().request(
+            "POST", path(name) + "/" + action, headers: [("Content-Type", "application/json")], body: body)
+        try show(answer.body, options)
+    }
+
+    static func show(_ answer: [UInt8], _ options: ClientOptions) throws {
+        guard !options.json else { return Terminal.print(json: answer) }
+        guard let document = try? JSONDocument(answer) else {
+            throw CommandFailure(kind: .negative, message: "the node's answer cannot be read")
+        }
+        HostProcess.writeToStandardOutput(BreakerReport(document.root).text)
+    }
+
+    package init() {}
+}
+
+extension BreakersCommand {
+    struct List: ParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "List all breakers.",
+            discussion: """
+                FAILED: failed calls out of all calls in the window.
+
+                EXAMPLES
+                  tribe breakers
+                  tribe breakers list --json | jq -r .name
+                """)
+
+        @OptionGroup var options: ClientOptions
+
+        func run() throws {
+            try reportingFailures {
+                let client = try options.client()
+                var (rows, cursor) = ([[String]](), String?.none)
+                repeat {
+                    let query = cursor.map { "&cursor=\($0)" } ?? ""
+                    let answer = try client.request("GET", "/v1/breakers?limit=1000\(query)")
+                    let document = try JSONDocument(answer.body, limits: JSONLimits(nodesMax: 1 << 20))
+                    let page = document.root
+                    if var items = page.member("items")?.elements {
+                        while let item = items.next() {
+                            if options.json { Terminal.print(json: Array(item.sourceText.utf8)) }
+                            rows.append(BreakerReport(item).row)
+                        }
+                    }
+                    cursor = page.member("next")?.string
+                } while cursor != nil
+                guard !options.json else { return }
+                let heads = [["STATE", "FAILED", "PROBE IN", "NAME"]]
+                HostProcess.writeToStandardOutput(
+                    rows.isEmpty ? "no breaker has been used yet\n" : Terminal.table(heads + rows))
+            }
+        }
+    }
+
+    struct Show: ParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Show one breaker with its settings.",
+            discussion: """
+                EXAMPLES
+                  tribe breakers show stripe
+                """)
+
+        @Argument(help: "Name of the breaker.")
+        var name: String
+
+        @OptionGroup var options: ClientOptions
+
+        func run() throws {
+            try reportingFailures {
+                try BreakersCommand.show(options.client().request("GET", BreakersCommand.path(name)).body, options)
+            }
+        }
+    }
+
+    struct Settings: ParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Replace the settings of a breaker.",
+            discussion: """
+                Settings you leave out return to their defaults; without any, the breaker's own settings are removed. \
+                A name that ends in * applies to every breaker with that prefix. docs/breakers.md lists the settings.
+
+                EXAMPLES
+                  tribe breakers settings stripe minimumCalls=50 openFor=10s
+                  tribe breakers settings 'mail.*' failureRate=0.2
+                  tribe breakers settings stripe
+                """)
+
+        @Argument(help: "Name of the breaker, or a prefix followed by *.")
+        var name: String
+
+        @Argument(help: ArgumentHelp("Such as openFor=10s.", valueName: "key=value"))
+        var pairs: [String] = []
+
+        @OptionGroup var options: ClientOptions
+
+        func validate() throws {
+            if let wrong = pairs.first(where: { !$0.contains("=") }) {
+                throw ValidationError("'\(wrong)' is not a setting such as openFor=10s")
+            }
+        }
+
+        func run() throws {
+            try reportingFailures {
+                var json = JSONWriter()
+                json.object { json in
+                    for pair in pairs {
+                        let parts = pair.split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false)
+                        json.key(String(parts[0]))
+                        let value = Array(parts[1].utf8)
+                        let isJSON = (try? JSONDocument(value)) != nil
+                        if isJSON { json.raw(value.span) } else { json.string(utf8: value.span) }
+                    }
+                }
+                let headers = [(name: "Content-Type", value: "application/json")]
+                let answer = try options.client().request(
+                    "PUT", BreakersCommand.path(name), headers: headers, body: json.bytes)
+                try BreakersCommand.show(answer.body, options)
+            }
+        }
+    }
+}

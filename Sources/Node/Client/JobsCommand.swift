@@ -1,0 +1,182 @@
+package import ArgumentParser
+import Reactor
+
+/// `tribe jobs`: single jobs from the command line.
+package struct JobsCommand: ParsableCommand {
+    package static let configuration = CommandConfiguration(
+        commandName: "jobs",
+        abstract: "Enqueue, inspect, cancel and retry jobs.",
+        discussion: """
+            EXAMPLES
+              tribe jobs enqueue send_email '{"to":"user@example.com"}'
+              tribe jobs list --state dead
+              tribe jobs show 019b4c2f8a100003
+              tribe jobs retry 019b4c2f8a100003
+            """,
+        subcommands: [
+            Enqueue.self, List.self, Show.self, Cancel.self, Retry.self, Begin.self, Recover.self, Salvage.self,
+        ])
+
+    package init() {}
+}
+
+extension JobsCommand {
+    struct Enqueue: ParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Enqueue a job.",
+            discussion: """
+                Prints the id of the job once it is on disk. The payload is JSON; - reads it from standard input.
+
+                EXAMPLES
+                  tribe jobs enqueue send_email '{"to":"user@example.com"}'
+                  tribe jobs enqueue report --queue slow --delay 10m --priority 1
+                  cat order.json | tribe jobs enqueue import_order -
+                """)
+
+        @Argument(help: "Type of the job.")
+        var type: String
+
+        @Argument(help: "JSON for the worker; - reads standard input. (default: null)")
+        var payload: String?
+
+        @Option(help: ArgumentHelp("Name of the queue. (default: default)", valueName: "name"))
+        var queue: String?
+
+        @Option(help: ArgumentHelp("Delay before the first attempt: 30s, 5m, 24h.", valueName: "duration"))
+        var delay: String?
+
+        @Option(help: ArgumentHelp("Priority from 0 to 9; 9 runs first. (default: 5)", valueName: "number"))
+        var priority: Int?
+
+        @Option(
+            help: ArgumentHelp("Maximum number of attempts. (default: 20)", valueName: "number"))
+        var maxAttempts: Int?
+
+        @Option(help: ArgumentHelp("Do nothing if an unfinished job has this key.", valueName: "key"))
+        var unique: String?
+
+        @Option(
+            name: .customLong("tag"), help: ArgumentHelp("Tag to search by. May be repeated.", valueName: "text"))
+        var tags: [String] = []
+
+        @OptionGroup var options: ClientOptions
+
+        func run() throws {
+            try reportingFailures {
+                let payload = try readPayload()
+                var json = JSONWriter()
+                json.object { json in
+                    json.member("type", type)
+                    if let payload {
+                        json.key("payload")
+                        json.raw(payload.span)
+                    }
+                    for (name, text) in [("queue", queue), ("delay", delay)] {
+                        if let text { json.member(name, text) }
+                    }
+                    if let priority { json.member("priority", priority) }
+                    if let maxAttempts { json.member("maxAttempts", maxAttempts) }
+                    if let unique { json.object("unique") { $0.member("key", unique) } }
+                    if !tags.isEmpty { json.array("tags") { json in for tag in tags { json.string(tag) } } }
+                }
+                let answer = try options.client().send("POST", "/v1/jobs", json.bytes)
+                guard !options.json else { return Terminal.print(json: answer.body) }
+                HostProcess.writeToStandardOutput(JobText.id(inAnswer: try JSONDocument(answer.body)) + "\n")
+            }
+        }
+
+        /// Nil: none is given.
+        private func readPayload() throws -> [UInt8]? {
+            guard let payload else { return nil }
+            var bytes = Array(payload.utf8)
+            if payload == "-" { bytes = try HostFile.contents(of: "/dev/stdin", bytesMax: Self.payloadMax, []) }
+            if let fault = Self.fault(in: bytes) {
+                throw CommandFailure(kind: .usage, message: "the payload is not valid JSON: \(fault)")
+            }
+            return bytes
+        }
+
+        /// The longest that a node may be set up to take.
+        private static let payloadMax = 64 << 20
+
+        private static func fault(in json: [UInt8]) -> JSONFault? {
+            do throws(JSONFault) {
+                _ = try JSONDocument(json, limits: JSONLimits(bytesMax: payloadMax))
+                return nil
+            } catch {
+                return error
+            }
+        }
+    }
+
+    struct Show: ParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Show a job and its attempts.",
+            discussion: """
+                EXAMPLES
+                  tribe jobs show 019b4c2f8a100003
+                  tribe jobs show 019b4c2f8a100003 --wait 30s --json
+                """)
+
+        @Argument(help: "Id of the job.")
+        var id: String
+
+        @Option(help: ArgumentHelp("Wait up to this long for the job to finish; at most 60s.", valueName: "duration"))
+        var wait: String?
+
+        @OptionGroup var options: ClientOptions
+
+        func run() throws {
+            try reportingFailures {
+                let time = try wait.map { try ClientOptions.milliseconds($0, of: "--wait") } ?? 0
+                let query = wait.map { "?wait=" + NodeClient.percentEncoded($0) } ?? ""
+                let path = "/v1/jobs/\(NodeClient.percentEncoded(id))\(query)"
+                let answer = try options.client().ask("GET", path, waitingFor: time)
+                guard answer.status == 200 else { throw NodeClient.failure(answer) }
+                guard !options.json else { return Terminal.print(json: answer.body) }
+                let document = try JSONDocument(answer.body)
+                HostProcess.writeToStandardOutput(JobText.details(document.root))
+            }
+        }
+    }
+
+    struct Cancel: ParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Cancel unfinished jobs.",
+            discussion: """
+                EXAMPLES
+                  tribe jobs cancel 019b4c2f8a100003
+                """)
+
+        @Argument(help: "Ids of the jobs.")
+        var ids: [String]
+
+        @OptionGroup var options: ClientOptions
+
+        func run() throws { try reportingFailures { try JobsCommand.change(ids, "cancel", options) } }
+    }
+
+    struct Retry: ParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Rerun finished jobs, or run scheduled ones now.",
+            discussion: """
+                EXAMPLES
+                  tribe jobs retry 019b4c2f8a100003
+                """)
+
+        @Argument(help: "Ids of the jobs.")
+        var ids: [String]
+
+        @OptionGroup var options: ClientOptions
+
+        func run() throws { try reportingFailures { try JobsCommand.change(ids, "retry", options) } }
+    }
+
+    private static func change(_ ids: [String], _ word: String, _ options: ClientOptions) throws {
+        let client = try options.client()
+        for id in ids {
+            let answer = try client.request("POST", "/v1/jobs/\(NodeClient.percentEncoded(id))/\(word)")
+            if options.json { Terminal.print(json: answer.body) }
+        }
+    }
+}

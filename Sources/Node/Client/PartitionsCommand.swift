@@ -1,0 +1,133 @@
+package import ArgumentParser
+import Reactor
+
+/// `tribe partitions`: who holds what.
+package struct PartitionsCommand: ParsableCommand {
+    package static let configuration = CommandConfiguration(
+        commandName: "partitions",
+        abstract: "Show which nodes hold the partitions of cache and jobs.",
+        discussion: """
+            The cache has 1,024 partitions. PRIMARY OF: partitions whose writes the node orders. COPY OF: partitions \
+            it holds a copy of. TO FILL: copies it has yet to receive. For job partitions, BEHIND counts the log \
+            entries that a copy lacks.
+
+            EXAMPLES
+              tribe partitions
+              tribe partitions --all
+              tribe partitions --moving      only those on their way to another node
+              tribe partitions --json
+            """)
+
+    @Flag(help: "One line per cache partition.")
+    var all = false
+
+    @Flag(help: "One line per partition that is still moving.")
+    var moving = false
+
+    @OptionGroup var options: ClientOptions
+
+    package init() {}
+
+    package func run() throws {
+        try reportingFailures {
+            let answer = try options.client().request("GET", "/v1/cluster/partitions")
+            guard !options.json else {
+                return HostProcess.writeToStandardOutput(answer.line)
+            }
+            guard let report = PartitionsReport(answer.body) else {
+                throw CommandFailure(kind: .negative, message: "the answer to /v1/cluster/partitions cannot be read")
+            }
+            let jobs = JobPartitionsReport(answer.body, movingOnly: moving).text
+            let onlyJobsMove = moving && !jobs.isEmpty && !report.partitions.contains(where: \.isMoving)
+            let cache = onlyJobsMove ? "" : moving ? report.movingLines : all ? report.lines : report.summary
+            // The list of all cache partitions stays one table, for scripts.
+            let tables = all && !moving ? [cache] : [cache, jobs]
+            HostProcess.writeToStandardOutput(tables.filter { !$0.isEmpty }.joined(separator: "\n"))
+        }
+    }
+}
+
+/// Who has each partition.
+struct PartitionsReport: Equatable {
+    struct Partition: Equatable {
+        let number: Int
+        /// Nil: nobody reigns at the moment.
+        let primary: String?
+        let complete: [String]
+        /// Who is to hold all of it, and does not yet.
+        let unfilled: [String]
+        let reign: UInt64
+        let isMoving: Bool
+    }
+
+    /// By number.
+    let partitions: [Partition]
+
+    /// Nil: it is no such document.
+    init?(_ bytes: [UInt8]) {
+        guard let document = try? JSONDocument(bytes),
+            var elements = document.root.member("partitions")?.elements
+        else { return nil }
+        var partitions: [Partition] = []
+        while let element = elements.next() {
+            guard let partition = Partition(element) else { return nil }
+            partitions.append(partition)
+        }
+        self.partitions = partitions
+    }
+
+    /// How many each node holds.
+    var summary: String {
+        let ids = Set(partitions.flatMap { $0.complete + $0.unfilled + ($0.primary.map { [$0] } ?? []) }).sorted()
+        let rows = ids.map { id in
+            [
+                id, "\(partitions.count { $0.primary == id })",
+                "\(partitions.count { $0.primary != id && $0.complete.contains(id) })",
+                "\(partitions.count { $0.unfilled.contains(id) })",
+            ]
+        }
+        let moving = partitions.count(where: \.isMoving)
+        return Terminal.table([["NODE", "PRIMARY OF", "COPY OF", "TO FILL"]] + rows)
+            + (moving == 0 ? "" : "\n\(moving) partitions are not yet where they belong\n")
+    }
+
+    var lines: String { lines(partitions) }
+
+    var movingLines: String {
+        let moving = partitions.filter(\.isMoving)
+        return moving.isEmpty ? "every partition is where it belongs\n" : lines(moving)
+    }
+
+    private func lines(_ partitions: [Partition]) -> String {
+        func names(_ ids: [String]) -> String { ids.isEmpty ? "-" : ids.joined(separator: ",") }
+        let rows = partitions.map { partition in
+            [
+                "\(partition.number)", partition.primary ?? "-",
+                names(partition.complete.filter { $0 != partition.primary }), names(partition.unfilled),
+                "\(partition.reign)",
+            ]
+        }
+        return Terminal.table([["PARTITION", "PRIMARY", "COPIES", "TO FILL", "REIGN"]] + rows)
+    }
+}
+
+extension PartitionsReport.Partition {
+    fileprivate init?(_ value: JSONValue) {
+        func names(_ member: String) -> [String]? {
+            guard var elements = value.member(member)?.elements else { return nil }
+            var names: [String] = []
+            while let name = elements.next() { names.append(name.string ?? "") }
+            return names
+        }
+        guard let number = value.member("id")?.integer(as: Int.self), let copies = names("copies"),
+            let complete = names("complete"), let reign = value.member("reign")?.integer(as: UInt64.self),
+            let isMoving = value.member("moving")?.boolean
+        else { return nil }
+        self.number = number
+        primary = value.member("primary")?.string
+        self.complete = complete
+        unfilled = copies.filter { !complete.contains($0) }
+        self.reign = reign
+        self.isMoving = isMoving
+    }
+}

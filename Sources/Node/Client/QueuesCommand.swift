@@ -1,0 +1,124 @@
+package import ArgumentParser
+import Reactor
+
+/// `tribe queues`: whole queues from the command line.
+package struct QueuesCommand: ParsableCommand {
+    package static let configuration = CommandConfiguration(
+        commandName: "queues",
+        abstract: "List, pause and purge queues, and retry their dead jobs.",
+        discussion: """
+            EXAMPLES
+              tribe queues
+              tribe queues pause mail
+              tribe queues redrive mail --type send_email --dry-run
+            """,
+        subcommands: [List.self, Pause.self, Resume.self, Purge.self, Redrive.self], defaultSubcommand: List.self)
+
+    package init() {}
+}
+
+extension QueuesCommand {
+    struct List: ParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "List queues with job counts.",
+            discussion: """
+                WAITING: jobs ready for a worker. LATER: scheduled jobs and retries. OLDEST: how long the first \
+                waiting job has been ready. --json prints one object per line.
+
+                EXAMPLES
+                  tribe queues list
+                  tribe queues --json | jq 'select(.counts.dead > 0)'
+                """)
+
+        @OptionGroup var options: ClientOptions
+
+        func run() throws {
+            try reportingFailures {
+                var rows = [["QUEUE", "WAITING", "RUNNING", "LATER", "DONE", "DEAD", "OLDEST", ""]]
+                let missing = try options.client().list("/v1/queues", []) { queue in
+                    if options.json {
+                        HostProcess.writeToStandardOutput(queue.sourceText + "\n")
+                    } else {
+                        rows.append(Self.row(queue))
+                    }
+                }
+                if !options.json { HostProcess.writeToStandardOutput(Terminal.table(rows)) }
+                if let missing { HostProcess.writeToStandardError(missing) }
+            }
+        }
+
+        private static func row(_ queue: JSONValue) -> [String] {
+            func count(_ states: String...) -> String {
+                let counts = states.map { queue.member("counts")?.member($0)?.int64 ?? 0 }
+                return CountText.short(counts.reduce(0, +))
+            }
+            let age = queue.member("oldestAge")?.string.flatMap { try? DurationText.parse($0.utf8.span) }
+            return [
+                Terminal.cut(queue.member("name")?.string ?? "", to: 24), count("ready"), count("leased"),
+                count("scheduled", "retrying", "held"), count("completed"), count("dead"),
+                age.map { CountText.age($0.milliseconds) } ?? "-",
+                queue.member("paused")?.boolean == true ? "paused" : "",
+            ]
+        }
+    }
+
+    struct Pause: ParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Stop handing out jobs of a queue. Workers finish the ones they have.",
+            discussion: """
+                EXAMPLES
+                  tribe queues pause mail
+                """)
+
+        @Argument(help: "Name of the queue.")
+        var name: String
+
+        @OptionGroup var options: ClientOptions
+
+        func run() throws { try reportingFailures { try QueuesCommand.change(name, "pause", options) } }
+    }
+
+    struct Resume: ParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Resume a paused queue.",
+            discussion: """
+                EXAMPLES
+                  tribe queues resume mail
+                """)
+
+        @Argument(help: "Name of the queue.")
+        var name: String
+
+        @OptionGroup var options: ClientOptions
+
+        func run() throws { try reportingFailures { try QueuesCommand.change(name, "resume", options) } }
+    }
+
+    private static func change(_ name: String, _ word: String, _ options: ClientOptions) throws {
+        let answer = try options.client().request("POST", path(name, word))
+        if options.json { Terminal.print(json: answer.body) }
+    }
+
+    static func path(_ name: String, _ word: String) -> String {
+        "/v1/queues/\(NodeClient.percentEncoded(name))/\(word)"
+    }
+}
+
+/// Numbers that fit a column.
+enum CountText {
+    /// Exact below 100,000.
+    static func short(_ count: Int64) -> String {
+        switch count {
+        case ..<100_000: "\(count)"
+        case ..<10_000_000: "\(count / 1_000)k"
+        default: "\(count / 1_000_000)M"
+        }
+    }
+
+    /// In its largest unit, cut: 90 s are 1m.
+    static func age(_ milliseconds: Int64) -> String {
+        let units: [(Int64, String)] = [(86_400_000, "d"), (3_600_000, "h"), (60_000, "m"), (1_000, "s")]
+        for (length, name) in units where milliseconds >= length { return "\(milliseconds / length)\(name)" }
+        return "0s"
+    }
+}

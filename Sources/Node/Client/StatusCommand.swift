@@ -1,0 +1,183 @@
+package import ArgumentParser
+package import Host
+import Reactor
+import Replication
+
+/// `tribe status`: how the nodes of a cluster are.
+package struct StatusCommand: ParsableCommand {
+    package static let configuration = CommandConfiguration(
+        commandName: "status",
+        abstract: "Show the nodes of a cluster and any problems.",
+        discussion: """
+            Any node answers for the whole cluster, and names nodes that do not reply within a second. Exits with 0 if \
+            all is well, with 1 if a node is down, not ready or silent, and with 3 if the node you asked does not \
+            answer.
+
+            EXAMPLES
+              tribe status
+              tribe status --url http://10.0.0.5:8080 --json
+              tribe status --wait ready --timeout 30s        wait until this node serves
+              tribe status --wait all --timeout 30s          wait until the whole cluster is healthy
+            """)
+
+    enum Condition: String, ExpressibleByArgument, CaseIterable {
+        case ready, all
+    }
+
+    @Option(help: "Wait until this node or all nodes are ready, at most --timeout.")
+    var wait: Condition?
+
+    @OptionGroup var options: ClientOptions
+
+    private static let waitDefault = "30s"
+    private static let path = "/v1/cluster/status"
+
+    package init() {}
+
+    package func run() throws {
+        try reportingFailures {
+            if let wait { try waitUntil(wait) }
+            let answer = try options.client().request("GET", Self.path)
+            guard let report = StatusReport(answer.body) else {
+                throw CommandFailure(kind: .negative, message: "the answer to \(Self.path) cannot be read")
+            }
+            if options.json {
+                Terminal.print(json: answer.body)
+            } else {
+                HostProcess.writeToStandardOutput(report.text)
+            }
+            if !report.isWell { throw ExitCode(CommandFailure.Kind.negative.rawValue) }
+        }
+    }
+
+    private func waitUntil(_ condition: Condition) throws {
+        var client = try options.client()
+        let wait = try ClientOptions.milliseconds(options.timeout ?? Self.waitDefault, of: "--timeout")
+        // Whether all is well is a question to every node, which has enough to do as it starts.
+        let isMet = try Polling(for: wait, every: condition == .all ? 200 : 10).until { left in
+            client.timeout = left
+            do throws(CommandFailure) {
+                return try self.isMet(condition, client)
+            } catch {
+                guard error.kind == .unreachable else { throw error }
+                return false
+            }
+        }
+        guard isMet else {
+            throw CommandFailure(kind: .unreachable, message: "\(client.base) was not ready in time")
+        }
+    }
+
+    private func isMet(_ condition: Condition, _ client: NodeClient) throws(CommandFailure) -> Bool {
+        switch condition {
+        case .ready: return try client.ask("GET", "/readyz").status == 200
+        case .all:
+            let answer = try client.ask("GET", Self.path)
+            // The node is busy, as one may be that has just started.
+            if answer.status == 503 { return false }
+            guard answer.status == 200 else { throw NodeClient.failure(answer) }
+            return StatusReport(answer.body)?.isWell ?? false
+        }
+    }
+}
+
+/// What a node says of its cluster.
+package struct StatusReport: Equatable {
+    package struct Node: Equatable {
+        package let id: String
+        package let state: String
+        let http: String
+        let resp: String
+        /// Nil: it did not answer.
+        package let figures: NodeFigures?
+        /// Nil: the node that was asked has no others.
+        let partitions: PartitionCensus.Share?
+    }
+
+    let isWell: Bool
+    let issues: [String]
+    package let nodes: [Node]
+    let generation: Int
+    package let rosterHash: String
+    /// Partitions that are not yet where they belong.
+    let moving: Int
+
+    /// Nil: it is no such document.
+    package init?(_ bytes: [UInt8]) {
+        guard let document = try? JSONDocument(bytes) else { return nil }
+        let root = document.root
+        guard let status = root.member("status")?.string, var elements = root.member("nodes")?.elements,
+            let generation = root.member("generation")?.integer(as: Int.self),
+            let rosterHash = root.member("rosterHash")?.string
+        else { return nil }
+        isWell = status == "ok"
+        self.generation = generation
+        self.rosterHash = rosterHash
+        moving = root.member("moving")?.integer(as: Int.self) ?? 0
+        var issues: [String] = []
+        if var texts = root.member("issues")?.elements {
+            while let text = texts.next() { issues.append(text.string ?? "") }
+        }
+        self.issues = issues
+        var nodes: [Node] = []
+        while let node = elements.next() {
+            var figures: NodeFigures?
+            if let value = node.member("figures") { figures = NodeFigures(value) }
+            func text(_ name: String) -> String { node.member(name)?.string ?? "-" }
+            nodes.append(
+                Node(
+                    id: text("id"), state: text("state"), http: text("http"), resp: text("resp"),
+                    figures: figures, partitions: PartitionCensus.Share(node.member("partitions"))))
+        }
+        self.nodes = nodes
+    }
+
+    /// Fits a terminal of 80 columns. Whatever is not here is in the JSON.
+    var text: String {
+        let header = ["NODE", "STATE", "KEYS", "PRIMARY", "COPY", "MEMORY", "UP", "HTTP", "REDIS"]
+        let rows = nodes.map { node in
+            let colour: Terminal.Colour = node.state == "alive" ? .green : .red
+            let port = node.resp.split(separator: ":").last.map(String.init) ?? node.resp
+            return [node.id, Terminal.coloured(node.state, colour)] + Self.cells(node) + [node.http, port]
+        }
+        return Terminal.table([header] + rows) + "\n\(versions), generation \(generation)\n\(verdict)\n"
+    }
+
+    private static func cells(_ node: Node) -> [String] {
+        let shares = node.partitions.map { ["\($0.primaries)", "\($0.copies)"] } ?? ["-", "-"]
+        guard let figures = node.figures else { return ["-"] + shares + ["-", "-"] }
+        let share = figures.memoryUsed * 100 / max(figures.memoryBudget, 1)
+        return ["\(figures.keys)"] + shares + ["\(share)%", uptime(figures.uptimeSeconds)]
+    }
+
+    /// In the largest unit that it has one of.
+    private static func uptime(_ seconds: Int) -> String {
+        let units = [("d", 86_400), ("h", 3_600), ("m", 60)]
+        guard let (name, length) = units.first(where: { seconds >= $0.1 }) else { return "\(seconds)s" }
+        return "\(seconds / length)\(name)"
+    }
+
+    private var versions: String {
+        let versions = Set(nodes.compactMap { $0.figures?.version }).sorted()
+        return "version \(versions.isEmpty ? "unknown" : versions.joined(separator: " and "))"
+    }
+
+    private var verdict: String {
+        guard !isWell else { return Terminal.coloured("all is well", .green) }
+        let lines = issues.enumerated().map { index, issue in
+            Terminal.wrapped(issue, label: index == 0 ? "degraded: " : "          ")
+        }
+        return Terminal.coloured(lines.joined(separator: "\n"), .red)
+    }
+}
+
+extension PartitionCensus.Share {
+    /// Nil: there is none, or a number is missing.
+    fileprivate init?(_ value: JSONValue?) {
+        guard let primaries = value?.member("primary")?.integer(as: Int.self),
+            let copies = value?.member("copy")?.integer(as: Int.self),
+            let unfilled = value?.member("unfilled")?.integer(as: Int.self)
+        else { return nil }
+        self.init(primaries: primaries, copies: copies, unfilled: unfilled)
+    }
+}

@@ -1,0 +1,182 @@
+package import ArgumentParser
+import Reactor
+
+/// `tribe worker`: runs a command for each job.
+package struct WorkerCommand: ParsableCommand {
+    package static let configuration = CommandConfiguration(
+        commandName: "worker",
+        abstract: "Run a command for each job of a queue.",
+        discussion: """
+            The command runs in /bin/sh. It gets the job's JSON payload on standard input and the details in \
+            TRIBE_JOB_ID, TRIBE_JOB_TYPE, TRIBE_JOB_QUEUE, TRIBE_JOB_ATTEMPT and TRIBE_JOB_TOKEN. Exit code 0 \
+            completes the job. Any other code is a failed attempt that is retried later, with the end of standard \
+            error as its reason. The lease is renewed while the command runs. If the job is cancelled, the command \
+            gets SIGTERM, then SIGKILL.
+
+            On SIGTERM or Ctrl-C the worker takes no more jobs, waits for running commands and exits with 0. A second \
+            signal stops the commands too; their jobs go to another worker when the leases expire.
+
+            EXAMPLES
+              tribe worker --queue mail --exec './send-mail'
+              tribe worker --queue urgent --queue default --concurrency 4 --exec 'node work.js'
+              tribe worker --queue import --exec 'jq -r .url | xargs curl -fsS' --discard-code 22
+              tribe worker --queue mail --exec './send-mail' --until-empty
+            """)
+
+    @Option(
+        name: .customLong("queue"),
+        help: ArgumentHelp(
+            "Queue to work on. If repeated, earlier queues come first. (default: default)", valueName: "name"))
+    var queues: [String] = []
+
+    @Option(
+        name: .customLong("type"), help: ArgumentHelp("Only jobs of this type. May be repeated.", valueName: "name"))
+    var types: [String] = []
+
+    @Option(help: ArgumentHelp("Command to run for each job.", valueName: "command"))
+    var exec: String
+
+    @Option(help: ArgumentHelp("Number of commands to run in parallel. (default: 1)", valueName: "number"))
+    var concurrency: Int?
+
+    @Option(
+        help: ArgumentHelp(
+            "Jobs go to another worker after this much silence. (default: 30s)",
+            valueName: "duration"))
+    var lease: String?
+
+    @Option(help: ArgumentHelp("Exit code after which the job is not retried.", valueName: "code"))
+    var discardCode: Int?
+
+    @Option(
+        help: ArgumentHelp("Name of this worker. (default: worker- and its process id)", valueName: "text"))
+    var name: String?
+
+    @Flag(help: "Exit when no jobs are left.")
+    var untilEmpty = false
+
+    @OptionGroup var options: ClientOptions
+
+    private static let concurrencyMax = 1_000
+
+    package init() {}
+
+    package func validate() throws {
+        guard concurrency.map((1...Self.concurrencyMax).contains) ?? true else {
+            throw ValidationError("--concurrency: 1 to \(Self.concurrencyMax)")
+        }
+        guard discardCode.map((1...255).contains) ?? true else { throw ValidationError("--discard-code: 1 to 255") }
+    }
+
+    package func run() throws {
+        try reportingFailures {
+            HostProcess.makeThreadsForFiles()
+            HostProcess.ignoreBrokenPipes()
+            let lease = try ClientOptions.milliseconds(lease ?? "30s", of: "--lease")
+            guard lease >= 1_000 else { throw CommandFailure(kind: .usage, message: "--lease: at least 1s") }
+            var plan = WorkerPlan(command: exec, client: try options.client(), lease: UInt64(lease))
+            plan.queues = queues.isEmpty ? ["default"] : queues
+            plan.types = types
+            plan.concurrency = concurrency ?? 1
+            plan.discardCode = discardCode
+            plan.name = name ?? "worker-\(HostProcess.identifier)"
+            plan.endsWhenEmpty = untilEmpty
+            plan.printsJSON = options.json
+            let code = try JobWorker(plan).run()
+            // An orderly exit would wait for the request for jobs that is under way.
+            HostProcess.endAtOnce(HostProcess.outputFault == nil ? code : CommandFailure.Kind.negative.rawValue)
+        }
+    }
+}
+
+/// What a worker was told.
+struct WorkerPlan: Sendable {
+    let command: String
+    let client: NodeClient
+    /// Milliseconds.
+    let lease: UInt64
+    var queues: [String] = []
+    var types: [String] = []
+    var concurrency = 1
+    var discardCode: Int?
+    var name = ""
+    var endsWhenEmpty = false
+    var printsJSON = false
+
+    init(command: String, client: NodeClient, lease: UInt64) {
+        (self.command, self.client, self.lease) = (command, client, lease)
+    }
+
+    /// How long a request for jobs waits for one, in seconds.
+    static let patience = 20
+
+    /// Asks for up to `max` jobs. Blocks.
+    func leaseJobs(max: Int) -> Result<[WorkerJob], CommandFailure> {
+        let wait = endsWhenEmpty ? 0 : Self.patience
+        var json = JSONWriter()
+        json.object { json in
+            json.array("queues") { json in for queue in queues { json.string(queue) } }
+            if !types.isEmpty { json.array("types") { json in for type in types { json.string(type) } } }
+            json.member("worker", name)
+            json.member("max", max)
+            json.member("lease", "\(lease)ms")
+            json.member("wait", "\(wait)s")
+        }
+        do throws(CommandFailure) {
+            let headers = [(name: "Content-Type", value: "application/json")]
+            let answer = try client.ask(
+                "POST", "/v1/lease", headers: headers, body: json.bytes, waitingFor: wait * 1_000)
+            guard answer.status == 200 else { throw NodeClient.failure(answer) }
+            return .success(try WorkerJob.read(answer.body))
+        } catch {
+            return .failure(error)
+        }
+    }
+
+    /// Settles or extends; the status of the answer, 0 if there was none. Blocks.
+    func report(_ word: String, _ job: WorkerJob, _ members: (inout JSONWriter) -> Void = { _ in }) -> Int {
+        var json = JSONWriter()
+        json.object { json in
+            json.member("token", job.token)
+            members(&json)
+        }
+        let headers = [(name: "Content-Type", value: "application/json")]
+        return (try? client.ask("POST", "/v1/jobs/\(job.id)/\(word)", headers: headers, body: json.bytes).status) ?? 0
+    }
+}
+
+/// A job that the worker has.
+struct WorkerJob: Sendable {
+    let id: String
+    let queue: String
+    let type: String
+    let token: String
+    let attempt: Int
+    let payload: [UInt8]
+
+    /// What the command finds in its environment.
+    var variables: [(name: String, value: String)] {
+        [
+            ("TRIBE_JOB_ID", id), ("TRIBE_JOB_TYPE", type), ("TRIBE_JOB_QUEUE", queue),
+            ("TRIBE_JOB_ATTEMPT", "\(attempt)"), ("TRIBE_JOB_TOKEN", token),
+        ]
+    }
+
+    /// From the answer to a lease.
+    static func read(_ body: [UInt8]) throws(CommandFailure) -> [WorkerJob] {
+        let limits = JSONLimits(nodesMax: 1 << 24, bytesMax: 1 << 30)
+        guard let document = try? JSONDocument(body, limits: limits),
+            var elements = document.root.member("jobs")?.elements
+        else { throw CommandFailure(kind: .negative, message: "the node's answer cannot be read") }
+        var jobs: [WorkerJob] = []
+        while let job = elements.next() {
+            func text(_ name: String) -> String { job.member(name)?.string ?? "" }
+            jobs.append(
+                WorkerJob(
+                    id: text("id"), queue: text("queue"), type: text("type"), token: text("token"),
+                    attempt: Int(job.member("attempt")?.int64 ?? 0),
+                    payload: Array((job.member("payload")?.sourceText ?? "null").utf8)))
+        }
+        return jobs
+    }
+}

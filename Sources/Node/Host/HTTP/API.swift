@@ -1,0 +1,52 @@
+package import Reactor
+import Settings
+package import Web
+
+/// One line of the route table with what answers it.
+package final class APIRoute: Sendable {
+    package typealias Handler = @Sendable (APIService, HTTPExchange, _ body: Span<UInt8>) -> Void
+
+    package let route: Route<RouteHandler>
+    /// Bytes of a body that this route takes; none says no more than a client may send by mistake.
+    let bodyMax: @Sendable (NodeContext) -> Int
+    /// Reads from the query how many milliseconds a long poll adds to the deadline. Nil if the route never waits.
+    let wait: (@Sendable (_ query: Span<UInt8>) -> UInt64)?
+
+    /// A body that a route has no use for is read up to this and forgotten.
+    package static let unusedBodyMax = 64 << 10
+    package static let batchBodyMax = 16 << 20
+
+    package init(
+        _ route: Route<RouteHandler>,
+        bodyMax: @escaping @Sendable (NodeContext) -> Int = { _ in APIRoute.unusedBodyMax },
+        wait: (@Sendable (_ query: Span<UInt8>) -> UInt64)? = nil
+    ) {
+        self.route = route
+        self.wait = wait
+        self.bodyMax = bodyMax
+    }
+}
+
+/// What a route does.
+package enum RouteHandler: Sendable {
+    /// Called on the loop of the connection.
+    case anywhere(APIRoute.Handler)
+    /// The loop's `HTTPFallback` checks and answers the request by its own rules.
+    case fallback
+}
+
+/// The HTTP interface: its table, and the router and the OpenAPI document that are made from it.
+package struct API: Sendable {
+    package let routes: [APIRoute]
+    package let router: Router<Int>
+    /// Sent by reference, from every loop.
+    package let document: Blob
+
+    package init(routes: [APIRoute]) throws(RouterFault) {
+        self.routes = routes
+        router = try Router(
+            routes.enumerated().map { ($0.element.route.method, $0.element.route.pattern, $0.offset) })
+        let document = try OpenAPIDocument(title: "Tribe", version: TribeVersion.text, routes: routes.map(\.route))
+        self.document = Blob(copying: (document.bytes + [UInt8(ascii: "\n")]).span)
+    }
+}

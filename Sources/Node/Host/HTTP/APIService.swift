@@ -1,0 +1,205 @@
+package import Reactor
+package import Web
+
+/// The HTTP interface on one loop: finds the route of each request, checks access, calls its handler, and counts.
+package final class APIService: HTTPService {
+    package let node: NodeContext
+    package let loop: EventLoop
+    package let access: LoopAccess
+    /// Set before the first request.
+    package var fallback: (any HTTPFallback)?
+    private let router: Router<Int>
+    /// Names besides addresses and single labels that `Host` may carry.
+    private var hosts: [String] = []
+    /// What to do by the index of the route, without a look into the table.
+    private let handlers: [RouteHandler]
+
+    /// Who answers a request.
+    private enum Way {
+        case route(Int)
+        case fallback
+    }
+
+    /// By the index of the route: who may.
+    private let accesses: [RouteAccess]
+    /// By the index of the route: balancers and orchestrators ask for it, by whatever name they know the node.
+    private let isProbe: [Bool]
+    /// By the index of the route; the last is for requests of no route.
+    private let recorders: [RouteRecorder]
+
+    init(node: NodeContext, loop: EventLoop, access: LoopAccess) {
+        self.node = node
+        self.access = access
+        accesses = node.api.routes.map { RouteAccess($0.route.operation) }
+        self.loop = loop
+        router = node.api.router
+        isProbe = node.api.routes.map { ["/livez", "/readyz"].contains($0.route.pattern) }
+        handlers = node.api.routes.map(\.route.handler)
+        recorders = (0...node.api.routes.count).map { _ in RouteRecorder() }
+    }
+
+    /// Names that `Host` may carry; see `HostNames`.
+    func adopt(hosts: [String]) { self.hosts = hosts }
+
+    // MARK: HTTPService
+
+    package func admit(_ exchange: HTTPExchange) -> HTTPBodyPlan {
+        switch findWay(of: exchange) {
+        case .route(let index): .collect(max: node.api.routes[index].bodyMax(node))
+        case .fallback: .collect(max: fallback?.bodyMax ?? 0)
+        case nil: .refused
+        }
+    }
+
+    package func respond(to exchange: HTTPExchange, body: Span<UInt8>) {
+        // What was admitted when only the head was there may have lost its right since.
+        if exchange.match != nil, !access.isUnguarded, case .stranger = access.caller(of: exchange) {
+            exchange.match = nil
+        }
+        switch exchange.match.map({ way(of: $0) }) ?? findWay(of: exchange) {
+        case .route(let index): respond(to: exchange, body: body, route: index)
+        case .fallback: respondByFallback(to: exchange, body: body)
+        case nil: break
+        }
+    }
+
+    private func respond(to exchange: HTTPExchange, body: Span<UInt8>, route index: Int) {
+        guard setDeadline(of: exchange, route: index) else { return }
+        guard case .anywhere(let handle) = handlers[index] else {
+            preconditionFailure("route \(index) is the fallback's")
+        }
+        handle(self, exchange, body)
+    }
+
+    package func expire(_ exchange: HTTPExchange) {
+        if let fallback = fallback(of: exchange) { return fallback.expire(exchange) }
+        exchange.respond(
+            .deadline, "The request was not answered within its deadline. It may still have taken effect.")
+    }
+
+    package func refuse(_ exchange: HTTPExchange, _ refusal: HTTPRefusal) {
+        if let fallback = fallback(of: exchange) { return fallback.refuse(exchange, refusal) }
+        exchange.respond(refusal)
+    }
+
+    package func answered(_ exchange: HTTPExchange, status: HTTPStatus, nanoseconds: UInt64) {
+        let route = exchange.match?.route ?? recorders.count - 1
+        recorders[route].record(status: status.code, nanoseconds: nanoseconds)
+    }
+
+    var metrics: RequestMetrics { RequestMetrics(recorders) }
+
+    // MARK: Finding the way
+
+    /// Who answers a request, or nil after having answered that nobody does, or that it may not be asked that way.
+    private func findWay(of exchange: HTTPExchange) -> Way? {
+        let head = exchange.head
+        let answer = router.match(head.method, head.path)
+        if case .found(let match) = answer, case .fallback = handlers[match.route] {
+            guard let fallback else { preconditionFailure("route \(match.route) has no fallback") }
+            exchange.match = match
+            return fallback.admits(exchange, hosts: hosts) ? .fallback : nil
+        }
+        switch answer {
+        case .found(let match):
+            let isOpenProbe = isProbe[match.route] && head.query.isEmpty
+            guard isOpenProbe || BrowserRules.allow(exchange, hosts: hosts) else { return nil }
+            exchange.match = match
+            guard access.isUnguarded || admits(exchange, to: accesses[match.route]) else { return nil }
+            guard head.isWhole else {
+                exchange.respond(Self.partOfABody)
+                return nil
+            }
+            return .route(match.route)
+        case .options, .methodNotAllowed, .notFound:
+            if let fallback, fallback.claims(path: head.path) {
+                return fallback.admits(exchange, hosts: hosts) ? .fallback : nil
+            }
+            guard BrowserRules.allow(exchange, hosts: hosts) else { return nil }
+            if access.isUnguarded || isOpen(head, answer) || identify(exchange) != nil {
+                answerWithoutRoute(exchange, answer)
+            }
+            return nil
+        }
+    }
+
+    private static let partOfABody = Problem(
+        .badRequest, "A PUT replaces the whole value; partial updates are not supported.",
+        faults: [Problem.Fault(header: "Content-Range", "Omit this header and send the whole value.")])
+
+    /// Whether anybody may know what the router says of a request without a route: OPTIONS, and other methods on paths
+    /// that are open.
+    private func isOpen(_ head: HTTPRequestHead, _ answer: RouteAnswer) -> Bool {
+        switch answer {
+        case .options: return true
+        case .found, .notFound: return false
+        case .methodNotAllowed:
+            guard case .found(let match) = router.match(.get, head.path) else { return false }
+            return accesses[match.route].roles.contains(.open)
+        }
+    }
+
+    private func answerWithoutRoute(_ exchange: HTTPExchange, _ answer: RouteAnswer) {
+        switch answer {
+        case .found:
+            preconditionFailure("a request with a route")
+        case .options(let allowed):
+            let response = exchange.respond(.noContent)
+            response.header("Allow", allowed.description)
+            response.finish()
+        case .methodNotAllowed(let allowed):
+            exchange.respondNotAllowed(allowed)
+        case .notFound:
+            exchange.respond(.noSuchRoute, "No route has this path. GET /openapi.json lists all routes.")
+        }
+    }
+
+    private func way(of match: RouteMatch) -> Way {
+        if case .fallback = handlers[match.route] { .fallback } else { .route(match.route) }
+    }
+
+    /// Returns the fallback if the request is one of its own, because it has its own error format.
+    private func fallback(of exchange: HTTPExchange) -> (any HTTPFallback)? {
+        guard let fallback else { return nil }
+        if let match = exchange.match {
+            return if case .fallback = way(of: match) { fallback } else { nil }
+        }
+        let head = exchange.head
+        return fallback.claims(path: head.path) ? fallback : nil
+    }
+
+    private func respondByFallback(to exchange: HTTPExchange, body: Span<UInt8>) {
+        guard let fallback else { preconditionFailure("a request was admitted by a fallback that is gone") }
+        let head = exchange.head
+        if head[.xRequestTimeout] != nil {
+            guard let time = requestTime(of: head) else { return fallback.refuseTimeout(of: exchange) }
+            exchange.expire(after: time)
+        }
+        fallback.respond(to: exchange, body: body)
+    }
+
+    /// The deadline in milliseconds: the node's, or what the caller asks for if that is shorter. Nil: it asks for what
+    /// cannot be read.
+    package func requestTime(of head: HTTPRequestHead) -> UInt64? {
+        let time = node.live.requestTime
+        guard let text = head[.xRequestTimeout] else { return time }
+        guard let asked = try? DurationText.parse(text).milliseconds, asked > 0 else { return nil }
+        return min(time, UInt64(asked))
+    }
+
+    /// Takes the caller's deadline, and adds a long poll's `wait`. False after having answered that the field cannot be
+    /// read.
+    private func setDeadline(of exchange: HTTPExchange, route index: Int) -> Bool {
+        let head = exchange.head
+        let wait = head.query.isEmpty ? nil : node.api.routes[index].wait
+        guard wait != nil || head[.xRequestTimeout] != nil else { return true }
+        guard var time = requestTime(of: head) else {
+            let expected = "A duration such as 2s or 500ms."
+            exchange.respond(invalid: [Problem.Fault(header: "X-Request-Timeout", expected)])
+            return false
+        }
+        if let wait { time += wait(head.query) }
+        exchange.expire(after: time)
+        return true
+    }
+}

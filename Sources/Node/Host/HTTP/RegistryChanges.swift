@@ -1,0 +1,47 @@
+package import Cluster
+package import Reactor
+import Web
+
+extension HTTPExchange {
+    /// Who made a change, for the registry and the audit: the name of the token.
+    package var authorName: String { (caller as? Token)?.name ?? "anonymous" }
+}
+
+extension APIService {
+    /// Changes the registry on behalf of whoever sent the request (see `NodeRegistry.change`). `completion` is called
+    /// on this loop with the members that could not be told; any failure is answered here.
+    package func changeRegistry(
+        _ key: String, to value: [UInt8]?, reason: String = "", until: UInt64? = nil, for exchange: HTTPExchange,
+        completion: @escaping @Sendable (_ pending: [NodeID]) -> Void
+    ) {
+        let (home, first, author) = (loop, node.group.loops[0], exchange.authorName)
+        first.executeHereOrThere {
+            let registry = LoopParts.of(first).nodeCluster.registry
+            registry.change(key, to: value, by: author, reason: reason, until: until) { outcome in
+                home.executeHereOrThere {
+                    guard exchange.isAnswerable else { return }
+                    if case .done(let pending) = outcome { completion(pending) } else { exchange.respond(outcome) }
+                }
+            }
+        }
+    }
+}
+
+extension HTTPExchange {
+    fileprivate func respond(_ outcome: RegistryOutcome) {
+        switch outcome {
+        case .done: preconditionFailure("a change that was made is no problem")
+        case .refused(.keyLength(let max)): respond(.invalidKey, "The name is too long: at most \(max) bytes in total.")
+        case .refused(.valueLength(let max)):
+            respond(.payloadTooLarge, "A setting must not exceed \(ByteSize.render(max)).")
+        case .refused(.textLength(let max)): respond(.payloadTooLarge, "The reason must not exceed \(max) bytes.")
+        case .refused(.ended): respond(.invalidParameter, "The end time is in the past.")
+        case .refused(.full):
+            respond(.storageFull, "The maximum number of settings has been reached: delete some first.")
+        case .overtaken(let author):
+            respond(.conflict, "\(author) changed this at the same time, and their change won.")
+        case .notKept(let reason):
+            respond(.storageFull, "The change is in force, but a restart may lose it: \(reason).")
+        }
+    }
+}

@@ -1,0 +1,128 @@
+import Cluster
+import Reactor
+package import Settings
+import Synchronization
+
+/// What changes while the node runs: settings that a reload or CONFIG SET put in force, as far as somebody looks at
+/// them with each request. Any thread.
+package final class LiveSettings: Sendable {
+    private let slowThreshold = Atomic<Int64>(slowLogMicrosecondsDefault)
+    private let slowLength = Atomic<Int>(slowLogLengthDefault)
+    private let latencyThreshold = Atomic<Int64>(0)
+    private let silentMilliseconds = Atomic<UInt64>(0)
+    private let latestSlowID = Atomic<UInt64>(0)
+
+    private let clients: Atomic<Int>
+    private let output: Atomic<Int>
+    private let upstashBody: Atomic<Int>
+    private let jobPayload: Atomic<Int>
+    private let pipeline: Atomic<Int>
+    private let bodyRate: Atomic<Int>
+    private let requestMilliseconds: Atomic<UInt64>
+    private let drainMilliseconds: Atomic<UInt64>
+    private let drainDelayMilliseconds: Atomic<UInt64>
+    private let copies: Atomic<Int>
+    private let refuses: Atomic<Bool>
+    private let fileGeneration: Atomic<Int>
+
+    static let slowLogMicrosecondsDefault: Int64 = 10_000
+    static let slowLogLengthDefault = 128
+    /// An entry may take 6 KB, and each loop keeps so many.
+    package static let slowLogLengthCeiling = 10_000
+    /// Below this (µs) every command is measured, those too that take constant time.
+    static let measuringAllBelow: Int64 = 1_000
+
+    init(_ settings: NodeSettings) {
+        clients = Atomic(settings.limits.connections)
+        output = Atomic(settings.outputMax)
+        upstashBody = Atomic(settings.upstashBodyMax)
+        jobPayload = Atomic(settings.jobs.payloadMax)
+        pipeline = Atomic(settings.limits.pipelineMax)
+        bodyRate = Atomic(settings.limits.bodyRateMin)
+        requestMilliseconds = Atomic(settings.limits.requestTime)
+        drainMilliseconds = Atomic(settings.limits.drainTime)
+        drainDelayMilliseconds = Atomic(settings.drainDelay)
+        copies = Atomic(settings.replicas)
+        refuses = Atomic(settings.eviction == .refuse)
+        fileGeneration = Atomic(settings.generation)
+    }
+
+    /// Takes over what a reload brings, but for `clientsMax`, which CONFIG SET may have changed.
+    package func adopt(_ settings: NodeSettings) {
+        output.store(settings.outputMax, ordering: .relaxed)
+        upstashBody.store(settings.upstashBodyMax, ordering: .relaxed)
+        jobPayload.store(settings.jobs.payloadMax, ordering: .relaxed)
+        pipeline.store(settings.limits.pipelineMax, ordering: .relaxed)
+        bodyRate.store(settings.limits.bodyRateMin, ordering: .relaxed)
+        requestMilliseconds.store(settings.limits.requestTime, ordering: .relaxed)
+        drainMilliseconds.store(settings.limits.drainTime, ordering: .relaxed)
+        drainDelayMilliseconds.store(settings.drainDelay, ordering: .relaxed)
+        copies.store(settings.replicas, ordering: .relaxed)
+        fileGeneration.store(settings.generation, ordering: .relaxed)
+    }
+
+    /// Takes over a roster that is in force, whichever node it came from.
+    func adopt(_ roster: Roster) {
+        copies.store(roster.replicas, ordering: .relaxed)
+    }
+}
+
+extension LiveSettings {
+    /// Commands that take longer (µs) are slow; below zero: none is.
+    package var slowLogMicroseconds: Int64 {
+        get { slowThreshold.load(ordering: .relaxed) }
+        set { slowThreshold.store(newValue, ordering: .relaxed) }
+    }
+
+    package var slowLogLength: Int {
+        get { slowLength.load(ordering: .relaxed) }
+        set { slowLength.store(newValue, ordering: .relaxed) }
+    }
+
+    /// How long a client of the Redis protocol may be silent before its connection is closed; 0: for ever.
+    package var silenceMax: UInt64 {
+        get { silentMilliseconds.load(ordering: .relaxed) }
+        set { silentMilliseconds.store(newValue, ordering: .relaxed) }
+    }
+
+    /// Stalls of a loop that are at least so long (ms) are kept; zero: none is.
+    package var latencyMilliseconds: Int64 {
+        get { latencyThreshold.load(ordering: .relaxed) }
+        set { latencyThreshold.store(newValue, ordering: .relaxed) }
+    }
+
+    package var measuresAll: Bool { (0..<Self.measuringAllBelow).contains(slowLogMicroseconds) }
+
+    package func makeSlowLogID() -> UInt64 { latestSlowID.add(1, ordering: .relaxed).oldValue }
+
+    /// Connections of the Redis protocol.
+    package var clientsMax: Int {
+        get { clients.load(ordering: .relaxed) }
+        set { clients.store(newValue, ordering: .relaxed) }
+    }
+
+    /// What a full cache does.
+    package var eviction: Eviction {
+        get { refuses.load(ordering: .relaxed) ? .refuse : .evict }
+        set { refuses.store(newValue == .refuse, ordering: .relaxed) }
+    }
+
+    /// `limits.outputMax`, bytes.
+    package var outputMax: Int { output.load(ordering: .relaxed) }
+    /// `limits.upstashBodyMax`, bytes.
+    package var upstashBodyMax: Int { upstashBody.load(ordering: .relaxed) }
+    /// `jobs.payloadMax`, bytes.
+    package var jobPayloadMax: Int { jobPayload.load(ordering: .relaxed) }
+    /// `limits.bodyRateMin`, bytes a second.
+    package var bodyRateMin: Int { bodyRate.load(ordering: .relaxed) }
+    package var pipelineMax: Int { pipeline.load(ordering: .relaxed) }
+    /// `limits.requestTimeout`, milliseconds.
+    package var requestTime: UInt64 { requestMilliseconds.load(ordering: .relaxed) }
+    /// `limits.drainTimeout`, milliseconds.
+    package var drainTime: UInt64 { drainMilliseconds.load(ordering: .relaxed) }
+    /// `limits.drainDelay`, milliseconds.
+    package var drainDelay: UInt64 { drainDelayMilliseconds.load(ordering: .relaxed) }
+    package var replicas: Int { copies.load(ordering: .relaxed) }
+    /// Of the settings file.
+    var generation: Int { fileGeneration.load(ordering: .relaxed) }
+}

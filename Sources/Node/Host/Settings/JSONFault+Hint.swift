@@ -1,8 +1,0 @@
-import Reactor
-
-extension JSONFault {
-    /// What people get wrong in files of JSON that they write themselves.
-    var syntaxHint: String {
-        code == .syntax ? "JSON has no comments, and no comma before a closing bracket" : ""
-    }
-}

@@ -1,0 +1,161 @@
+import Host
+import JobEngine
+import Reactor
+import Web
+
+/// `POST /v1/jobs` and `POST /v1/jobs/batch`.
+enum EnqueueHandlers {
+    /// Payloads of a batch together, unless a single one may be longer.
+    static let batchMax = 4 << 20
+    /// What a body may have beside its payload.
+    private static let envelopeMax = 64 << 10
+
+    static func bodyMax(_ node: NodeContext) -> Int { node.live.jobPayloadMax + envelopeMax }
+
+    static func batchBodyMax(_ node: NodeContext) -> Int {
+        max(batchMax, node.live.jobPayloadMax) + 16 * envelopeMax
+    }
+
+    static let one: APIRoute.Handler = { service, exchange, body in
+        let call = JobCall(service, exchange)
+        guard let repetition = call.repetition(of: body) else { return }
+        let limits = JSONLimits(bytesMax: bodyMax(service.node))
+        guard let job = exchange.readJSON(body, limits: limits, JobBody.read), call.admits([job.queue]),
+            call.fits([job])
+        else { return }
+        let request = EnqueueRequest(queue: job.queue, jobs: [job.job], idempotency: repetition.key)
+        call.run(.enqueue(request), in: call.jobs.partition(of: job.queue)) { answer in
+            guard case .enqueued(let jobs) = answer, let job = jobs.first else { return call.unexpected(answer) }
+            call.answer(job.status) { job.write(to: &$0, hasDisk: call.hasDisk) }
+        }
+    }
+
+    /// The jobs of one queue are enqueued together or not at all; of several queues each stands for itself.
+    static let many: APIRoute.Handler = { service, exchange, body in
+        let call = JobCall(service, exchange)
+        guard let repetition = call.repetition(of: body) else { return }
+        let limits = JSONLimits(bytesMax: batchBodyMax(service.node))
+        let jobs = exchange.readJSON(body, limits: limits) { fields in
+            let jobs = fields.required("jobs", JobBody.jobs)
+            if jobs?.isEmpty ?? false { fields.fault("jobs", "expected at least one job") }
+            return jobs
+        }
+        guard let jobs, call.admits(jobs.map(\.queue)), call.fits(jobs) else { return }
+        let shares = Share.deal(jobs)
+        let outcomes = Collected<Outcome>(from: shares.count) { answer(call, $0) }
+        for share in shares {
+            let request = EnqueueRequest(queue: share.queue, jobs: share.jobs, idempotency: repetition.key)
+            call.jobs.run(
+                .enqueue(request), in: call.jobs.partition(of: share.queue), on: exchange.loop, time: call.time
+            ) { reply in
+                outcomes.add([Outcome(places: share.places, reply: reply)])
+            }
+        }
+    }
+
+    /// The jobs of a batch that go to one queue.
+    private struct Share: Sendable {
+        let queue: String
+        var jobs: [NewJob] = []
+        /// Where they stand in the batch.
+        var places: [Int] = []
+
+        /// In the order in which the queues first appear.
+        static func deal(_ bodies: [JobBody]) -> [Share] {
+            var shares: [Share] = []
+            var known: [String: Int] = [:]
+            for (place, body) in bodies.enumerated() {
+                let index = known[body.queue] ?? shares.count
+                if index == shares.count {
+                    known[body.queue] = index
+                    shares.append(Share(queue: body.queue))
+                }
+                shares[index].jobs.append(body.job)
+                shares[index].places.append(place)
+            }
+            return shares
+        }
+    }
+
+    private struct Outcome: Sendable {
+        let places: [Int]
+        let reply: JobReply
+    }
+
+    /// One result a job, in the order of the batch. When no queue took its jobs, the answer is the problem itself.
+    private static func answer(_ call: JobCall, _ outcomes: [Outcome]) {
+        guard call.exchange.isAnswerable else { return }
+        let problems = outcomes.compactMap { Problem($0.reply) }
+        if problems.count == outcomes.count, let problem = problems.first { return call.exchange.respond(problem) }
+        var results = [[UInt8]](repeating: [], count: outcomes.reduce(0) { $0 + $1.places.count })
+        let requestID = call.exchange.requestID.text
+        for outcome in outcomes {
+            let problem = Problem(outcome.reply)
+            for (index, place) in outcome.places.enumerated() {
+                var json = JSONWriter()
+                json.object { json in
+                    if let problem { return problem.writeResult(to: &json, requestID) }
+                    guard case .answer(.enqueued(let jobs)) = outcome.reply, index < jobs.count else { return }
+                    json.member("status", Int(jobs[index].status.code))
+                    jobs[index].write(to: &json, hasDisk: call.hasDisk)
+                }
+                results[place] = json.bytes
+            }
+        }
+        call.answer(HTTPStatus(202)) { json in
+            json.array("results") { json in for result in results { json.raw(result.span) } }
+        }
+    }
+}
+
+extension Enqueued {
+    /// 202, or 200 for a job that was there already.
+    fileprivate var status: HTTPStatus { HTTPStatus(isDuplicate ? 200 : 202) }
+}
+
+extension Problem {
+    /// As one result among several.
+    func writeResult(to json: inout JSONWriter, _ requestID: String) {
+        json.member("status", Int(entry.status))
+        json.key("problem")
+        write(to: &json, requestID: requestID)
+    }
+}
+
+extension JobCall {
+    /// False after having answered that a payload is too long.
+    fileprivate func fits(_ bodies: [JobBody]) -> Bool {
+        let max = node.live.jobPayloadMax
+        guard let place = bodies.firstIndex(where: { $0.job.payload.count > max }) else { return true }
+        let which = bodies.count == 1 ? "The payload" : "The payload of job \(place)"
+        let length = bodies[place].job.payload.count
+        exchange.respond(
+            .payloadTooLarge, "\(which) has \(length) bytes, of \(ByteSize.render(max)) at most (jobs.payloadMax).")
+        return false
+    }
+
+    /// How the node knows the request again when it is repeated.
+    fileprivate struct Repetition {
+        /// Nil: it does not.
+        var key: IdempotencyKey?
+    }
+
+    /// From `Idempotency-Key` and `?keyFor=`. Nil after having answered what is wrong with them.
+    fileprivate func repetition(of body: Span<UInt8>) -> Repetition? {
+        let head = exchange.head
+        var query = QueryFields(head.query)
+        let keptFor = query.duration("keyFor", in: JobRanges.keyKept)
+        let key: String? = if let text = head[.idempotencyKey] { String(copying: text) } else { nil }
+        if key == nil, keptFor != nil { query.fault("keyFor", "Without an Idempotency-Key there is nothing to keep.") }
+        guard query.finish(exchange) else { return nil }
+        guard let key else { return Repetition() }
+        guard JobName.isValid(key) else {
+            let fault = Problem.Fault(header: "Idempotency-Key", "Text of 1 to \(JobLimits.nameBytesMax) bytes.")
+            exchange.respond(invalid: [fault])
+            return nil
+        }
+        var value = IdempotencyKey(key: key, body: XXH3.hash(body, seed: 0))
+        value.keptFor = keptFor ?? value.keptFor
+        return Repetition(key: value)
+    }
+}

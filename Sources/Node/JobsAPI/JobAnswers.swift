@@ -1,0 +1,113 @@
+import JobEngine
+import Reactor
+import Web
+
+// How jobs, leases and queues look in answers. Payloads, results and progress go out as the bytes that came.
+
+extension Enqueued {
+    func write(to json: inout JSONWriter, hasDisk: Bool) {
+        json.member("id", id.description)
+        if isDuplicate {
+            json.member("duplicate", true)
+        } else {
+            json.member("copies", hasDisk ? copies : 0)
+        }
+    }
+}
+
+extension LeasedJob {
+    func write(to json: inout JSONWriter) {
+        json.object { json in
+            json.member("id", id.description)
+            json.member("queue", queue)
+            json.member("type", type)
+            json.member("payload", json: payload)
+            json.member("attempt", Int(attempt))
+            json.member("maxAttempts", Int(attemptsMax))
+            json.member("token", token.text)
+            json.member("expiresAt", time: expiresAt)
+            json.member("enqueuedAt", time: enqueuedAt)
+            json.member("priority", Int(priority))
+            json.member("tags", texts: tags)
+        }
+    }
+}
+
+extension JobSummary {
+    func write(to json: inout JSONWriter) {
+        json.member("id", id.description)
+        json.member("queue", queue)
+        json.member("type", type)
+        json.member("state", state.word)
+        json.member("priority", Int(priority))
+        json.member("attempt", Int(attempt))
+        json.member("maxAttempts", Int(attemptsMax))
+        json.member("enqueuedAt", time: enqueuedAt)
+        json.member(timeName, time: stateAt)
+        json.member("tags", texts: tags)
+    }
+
+    /// What `stateAt` is the time of.
+    private var timeName: String {
+        switch state {
+        case .scheduled, .retrying: "runAt"
+        case .leased: "expiresAt"
+        case .ready, .held: "readyAt"
+        case .completed, .dead, .cancelled: "finishedAt"
+        }
+    }
+}
+
+extension JobDetails {
+    func write(to json: inout JSONWriter) {
+        summary.write(to: &json)
+        json.member("payload", json: payload)
+        if let progress { json.member("progress", json: progress) }
+        if let result { json.member("result", json: result) }
+        json.array("attempts") { json in for attempt in attempts { attempt.write(to: &json) } }
+    }
+}
+
+extension JobAttempt {
+    fileprivate func write(to json: inout JSONWriter) {
+        json.object { json in
+            json.member("number", Int(number))
+            json.member("outcome", "\(ending)")
+            if !worker.isEmpty { json.member("worker", worker) }
+            json.member("startedAt", time: startedAt)
+            if let endedAt { json.member("endedAt", time: endedAt) }
+            guard let error else { return }
+            json.object("error") { json in
+                json.member("class", error.kind)
+                json.member("message", error.message)
+                json.member("detail", error.detail)
+            }
+        }
+    }
+}
+
+extension QueueFigures {
+    /// `now`: since 1970.
+    func write(to json: inout JSONWriter, now: UInt64) {
+        json.member("name", name)
+        json.member("paused", isPaused)
+        json.object("counts") { json in
+            for state in JobState.allCases { json.member(state.word, count(of: state)) }
+        }
+        if let oldestReadyAt {
+            json.member("oldestAge", duration: now > oldestReadyAt ? now - oldestReadyAt : 0)
+        } else {
+            json.nullMember("oldestAge")
+        }
+        json.object("totals") { json in
+            json.member("enqueued", number: enqueued)
+            json.member("completed", number: completed)
+            json.member("failed", number: failed)
+        }
+        json.object("retention") { json in
+            json.member("count", retention.count)
+            json.member("age", duration: retention.age)
+            json.member("bytes", retention.bytes)
+        }
+    }
+}

@@ -1,0 +1,148 @@
+import JobEngine
+import Reactor
+import Web
+
+// The bodies of the job routes. Members that belong to later versions (`url`, `concurrencyKey`, `breaker`) are unknown
+// ones, and so refused.
+
+/// One job of an enqueue, with the queue that it is for.
+struct JobBody: Sendable {
+    static let queueDefault = "default"
+
+    var queue: String
+    var job: NewJob
+
+    static let shape = JSONShape<JobBody>.object { read(&$0) }
+
+    static let jobs = JSONShape<[JobBody]>.array(of: shape, countMax: JobLimits.jobsPerEntryMax)
+
+    static func read(_ fields: inout JSONFields) -> JobBody? {
+        let type = fields.required("type", .jobName)
+        let payload = fields.optional("payload", .source)
+        let queue = fields.optional("queue", .queueName)
+        var job = NewJob(type: type ?? "", payload: payload ?? Array("null".utf8))
+        job.start = readStart(&fields)
+        job.priority = fields.optional("priority", .integer(in: 0...JobLimits.priorityMax)) ?? job.priority
+        job.attemptsMax = fields.optional("maxAttempts", .integer(in: 1...JobRanges.attemptsMax)) ?? job.attemptsMax
+        job.backoff = fields.optional("backoff", backoff) ?? job.backoff
+        job.timeout = fields.optional("timeout", .duration(in: JobRanges.lease)) ?? job.timeout
+        job.unique = fields.optional("unique", unique)
+        job.tags = fields.optional("tags", .array(of: .jobName, countMax: JobLimits.tagsMax)) ?? []
+        return type.map { _ in JobBody(queue: queue ?? queueDefault, job: job) }
+    }
+
+    private static func readStart(_ fields: inout JSONFields) -> NewJob.Start {
+        let delay = fields.optional("delay", .duration(in: JobRanges.delay))
+        let time = fields.optional("runAt", .time)
+        if delay != nil, time != nil {
+            fields.fault("runAt", "give delay or runAt, not both")
+        } else if let time, time > WallClock.microseconds / 1_000 + JobLimits.waitMax {
+            fields.fault("runAt", "expected a time within \(JobLimits.waitMax / 86_400_000) days from now")
+        }
+        if let time { return .at(time) }
+        return delay.map { $0 > 0 ? .after($0) : .now } ?? .now
+    }
+
+    private static let backoff = JSONShape<Backoff>.object { fields in
+        var backoff = Backoff()
+        backoff.kind = fields.optional("kind", .word as JSONShape<BackoffWord>)?.kind ?? backoff.kind
+        let base = fields.optional("base", .duration(in: JobRanges.backoff))
+        let max = fields.optional("max", .duration(in: JobRanges.backoff))
+        backoff.base = base ?? min(backoff.base, max ?? backoff.base)
+        backoff.max = max ?? Swift.max(backoff.max, backoff.base)
+        if backoff.max < backoff.base { fields.fault("max", "expected at least base") }
+        if let jitter = fields.optional("jitter", .number(in: 0...1)) { backoff.jitter = UInt16(jitter * 1_000) }
+        return backoff
+    }
+
+    private enum BackoffWord: String, CaseIterable {
+        case fixed, linear, exponential
+
+        var kind: Backoff.Kind {
+            switch self {
+            case .fixed: .fixed
+            case .linear: .linear
+            case .exponential: .exponential
+            }
+        }
+    }
+
+    private enum UniqueWord: String, CaseIterable {
+        case started, finished, window
+    }
+
+    private static let unique = JSONShape<UniqueKey>.object { fields in
+        let key = fields.required("key", .jobName)
+        let until = fields.optional("until", .word as JSONShape<UniqueWord>) ?? .finished
+        let window = fields.optional("window", .duration(in: JobRanges.window))
+        guard let key else { return nil }
+        switch until {
+        case .started, .finished:
+            if window != nil { fields.fault("window", "only with \"until\": \"window\"") }
+            return UniqueKey(key: key, until: until == .started ? .started : .finished)
+        case .window:
+            if window == nil { _ = fields.required("window", .duration(in: JobRanges.window)) }
+            return window.map { UniqueKey(key: key, until: .window($0)) }
+        }
+    }
+}
+
+/// What a worker asks for.
+struct LeaseBody: Sendable {
+    var request: LeaseRequest
+    /// How long to wait for a job, in milliseconds.
+    var wait: UInt64
+
+    /// `queue`: from the path; nil: the body has `queues`.
+    static func read(_ fields: inout JSONFields, queue: String?) -> LeaseBody? {
+        var queues = queue.map { [$0] }
+        if queue == nil {
+            queues = fields.required("queues", .array(of: .queueName, countMax: JobLimits.queuesPerLeaseMax))
+            if queues?.isEmpty ?? false { fields.fault("queues", "expected at least one queue") }
+        }
+        var request = LeaseRequest(queues: queues ?? [])
+        request.worker = fields.optional("worker", .jobName) ?? ""
+        request.max = fields.optional("max", .integer(in: 1...JobLimits.jobsPerEntryMax)) ?? 1
+        request.time = fields.optional("lease", .duration(in: JobRanges.lease))
+        request.types = fields.optional("types", .array(of: .jobName, countMax: JobLimits.typesPerLeaseMax)) ?? []
+        let wait = fields.optional("wait", .duration(in: JobRanges.wait)) ?? 0
+        return queues.map { _ in LeaseBody(request: request, wait: wait) }
+    }
+}
+
+/// What the job plane takes, in milliseconds but for the first.
+enum JobRanges {
+    static let attemptsMax: UInt32 = 1_000
+    static let delay = 0...JobLimits.waitMax
+    static let backoff: ClosedRange<UInt64> = 1...30 * 86_400_000
+    static let lease: ClosedRange<UInt64> = 100...86_400_000
+    static let window: ClosedRange<UInt64> = 1...365 * 86_400_000
+    static let keyKept: ClosedRange<UInt64> = 1_000...7 * 86_400_000
+    static let wait: ClosedRange<UInt64> = 0...60_000
+    static let retentionAge = 0...JobLimits.waitMax
+}
+
+extension JSONShape where Output == String {
+    /// A type, key, tag or worker.
+    static var jobName: JSONShape {
+        .text("text of 1 to \(JobLimits.nameBytesMax) bytes without control characters") { text in
+            JobName.isValid(text) ? text : nil
+        }
+    }
+
+    /// A queue: what may stand in a path too.
+    static var queueName: JSONShape {
+        .text("a queue's name: \(JobName.phrase)") { text in JobName.isQueue(text) ? text : nil }
+    }
+}
+
+enum JobName {
+    static let phrase = "1 to \(JobLimits.nameBytesMax) bytes without control characters, and not . or .."
+
+    static func isValid(_ text: String) -> Bool {
+        (1...JobLimits.nameBytesMax).contains(text.utf8.count)
+            && !text.unicodeScalars.contains { $0.properties.generalCategory == .control }
+    }
+
+    static func isQueue(_ text: String) -> Bool { isValid(text) && text != "." && text != ".." }
+}

@@ -1,0 +1,173 @@
+import Cluster
+import Host
+import JobEngine
+import Reactor
+import Web
+
+/// `GET /v1/jobs`: a page of jobs, merged from all partitions unless one queue is asked for.
+///
+/// Every job has one place in the order of its list, whichever partition it is in. So one position is cursor enough:
+/// each partition goes on behind it. A partition may look at a thousand rows, find few jobs that fit, and say how far
+/// it came: what the others found beyond that place waits for the next page.
+enum JobListing {
+    static let limitDefault = 100
+
+    static let handle: APIRoute.Handler = { service, exchange, _ in
+        let call = JobCall(service, exchange)
+        let head = exchange.head
+        var query = QueryFields(head.query)
+        let filter = JobFilter(reading: &query)
+        let limit = query.integer("limit", in: 1...JobLimits.rowsPerPageMax) ?? limitDefault
+        let cursor = query.bytes("cursor")
+        guard query.finish(exchange) else { return }
+        if let queue = filter.queue, !call.admits([queue]) { return }
+        let secret = service.node.sharedCursorSecret
+        let position = cursor.flatMap { JobPosition(cursor: $0, of: filter, secret) }
+        guard cursor == nil || position != nil else {
+            return exchange.respond(.badCursor, "The cursor is none of this cluster, or of a list with other filters.")
+        }
+        let partitions = filter.queue.map { [call.jobs.partition(of: $0)] } ?? call.jobs.partitions
+        let pages = Collected<Page>(from: partitions.count) { pages in
+            answer(call, pages, filter, limit, secret)
+        }
+        for partition in partitions {
+            call.jobs.ask(
+                .list(filter, after: position, limit: limit), in: partition, on: exchange.loop, time: call.time
+            ) { reply in
+                pages.add([Page(partition: partition, reply: reply)])
+            }
+        }
+    }
+
+    private struct Page: Sendable {
+        let partition: JobPartitionID
+        let reply: JobReply
+    }
+
+    private static func answer(
+        _ call: JobCall, _ pages: [Page], _ filter: JobFilter, _ limit: Int, _ secret: HashSecret
+    ) {
+        guard call.exchange.isAnswerable else { return }
+        var merging = JobMerging(filter)
+        var missing = MissingPartitions()
+        for page in pages {
+            if case .answer(.jobs(let jobs, let next)) = page.reply {
+                merging.add(jobs, next: next)
+            } else {
+                missing.add(page.partition, page.reply)
+            }
+        }
+        if missing.count == pages.count { return missing.refuse(call) }
+        let (jobs, next) = merging.page(limit: limit)
+        call.answer { json in
+            json.array("items") { json in
+                for job in jobs where call.permits(job.queue) { json.object { job.write(to: &$0) } }
+            }
+            if let next {
+                json.member("next", next.text(of: filter, secret))
+            } else {
+                json.nullMember("next")
+            }
+            missing.write(to: &json)
+        }
+    }
+}
+
+/// Pages of one list from several partitions, made into one.
+struct JobMerging {
+    private let filter: JobFilter
+    private var jobs: [JobSummary] = []
+    /// The partition that came least far came to here; nil: all are at their end.
+    private var frontier: JobPosition?
+
+    init(_ filter: JobFilter) { self.filter = filter }
+
+    /// `next`: nil: the partition has no more.
+    mutating func add(_ more: [JobSummary], next: JobPosition?) {
+        jobs += more
+        guard let next else { return }
+        frontier = frontier.map { filter.isInOrder(next, $0) ? next : $0 } ?? next
+    }
+
+    /// The jobs of the page, and where the next one begins.
+    func page(limit: Int) -> ([JobSummary], next: JobPosition?) {
+        let sorted = jobs.map { (job: $0, position: filter.position(of: $0)) }
+            .filter { found in frontier.map { !filter.isInOrder($0, found.position) } ?? true }
+            .sorted { filter.isInOrder($0.position, $1.position) }
+        let page = sorted.prefix(limit)
+        let next = sorted.count > limit ? page.last?.position : frontier
+        return (page.map(\.job), next)
+    }
+}
+
+/// Partitions that did not answer a question to all: the answer names them.
+struct MissingPartitions {
+    private var replies: [(partition: JobPartitionID, reply: JobReply)] = []
+
+    var count: Int { replies.count }
+
+    mutating func add(_ partition: JobPartitionID, _ reply: JobReply) { replies.append((partition, reply)) }
+
+    /// None has answered: the client gets the first reason.
+    func refuse(_ call: JobCall) {
+        guard let problem = replies.first.flatMap({ Problem($0.reply) }) else {
+            return call.exchange.respond(.internalError, "The nodes that keep jobs gave answers of another kind.")
+        }
+        call.exchange.respond(problem)
+    }
+
+    /// Nothing when all have answered.
+    func write(to json: inout JSONWriter) {
+        guard !replies.isEmpty else { return }
+        json.array("missing") { json in
+            for (partition, reply) in replies.sorted(by: { $0.partition < $1.partition }) {
+                json.object { json in
+                    json.member("partition", Int(partition.rawValue))
+                    if case .unavailable(let outage, _) = reply, let node = outage.nodes.first {
+                        json.member("node", node.text)
+                    }
+                }
+            }
+        }
+    }
+}
+
+extension JobFilter {
+    init(reading query: inout QueryFields) {
+        self.init()
+        queue = query.text("queue", max: JobLimits.nameBytesMax)
+        state = query.word("state", of: JobState.allCases.map { ($0.word, $0) })
+        type = query.text("type", max: JobLimits.nameBytesMax)
+        tag = query.text("tag", max: JobLimits.nameBytesMax)
+        from = query.time("from")
+        to = query.time("to")
+    }
+
+    /// So that a cursor fits only the list that it was made for.
+    fileprivate var words: String {
+        let times = [from, to].map { $0.map(String.init) ?? "" }
+        return ([queue ?? "", state?.word ?? "", type ?? "", tag ?? ""] + times).joined(separator: "\u{0}")
+    }
+}
+
+extension JobPosition {
+    /// Opaque text: 16 hexadecimal digits of the rank, 16 of the id, and 16 of a keyed check.
+    fileprivate func text(of filter: JobFilter, _ secret: HashSecret) -> String {
+        let place = JobID(rawValue: rank).description + id.description
+        return place + Self.check(place, filter, secret)
+    }
+
+    fileprivate init?(cursor: [UInt8], of filter: JobFilter, _ secret: HashSecret) {
+        let text = String(decoding: cursor, as: UTF8.self)
+        guard cursor.count == 48, let rank = JobID(String(text.prefix(16))),
+            let id = JobID(String(text.dropFirst(16).prefix(16))),
+            text.hasSuffix(Self.check(String(text.prefix(32)), filter, secret))
+        else { return nil }
+        self.init(rank: rank.rawValue, id: id)
+    }
+
+    private static func check(_ place: String, _ filter: JobFilter, _ secret: HashSecret) -> String {
+        let words = place + filter.words
+        return JobID(rawValue: secret.hash(words.utf8.span) >> 1).description
+    }
+}

@@ -1,0 +1,69 @@
+import Cluster
+import JobEngine
+import Web
+
+extension Problem {
+    /// Nil: the reply is an answer.
+    init?(_ reply: JobReply) {
+        switch reply {
+        case .answer(.refused(let refusal)): self.init(refusal)
+        case .answer: return nil
+        case .unavailable(let outage, let mayStand):
+            self.init(
+                outage.unreachable.isEmpty ? .storageFailed : .noQuorum,
+                "Too few copies of this queue are available: \(outage.text).\(Self.standing(mayStand)) "
+                    + "If they are gone for good: tribe jobs recover \(outage.nodes.map(\.text).joined(separator: " "))"
+                    + " --accept-loss")
+        case .late(let mayStand):
+            self.init(.deadline, "The nodes that keep these jobs did not answer in time.\(Self.standing(mayStand))")
+        case .full:
+            self.init(.overloaded, "Too many requests wait for nodes that do not answer.")
+        case .notBegun(let missing):
+            let names =
+                missing.isEmpty
+                ? ""
+                : " Not seen yet: \(missing.map(\.text).joined(separator: ", ")). To begin without: tribe jobs begin"
+                    + missing.map { " --without \($0)" }.joined()
+            self.init(.noQuorum, "Jobs begin once all nodes of the cluster have been up together.\(names)")
+        case .draining:
+            self.init(.draining, "The node is stopping.")
+        }
+    }
+
+    private static func standing(_ mayStand: Bool) -> String {
+        mayStand ? " The change may have been made all the same." : ""
+    }
+
+    init(_ refusal: JobRefusal) {
+        switch refusal {
+        case .notFound: self.init(.notFound, "There is no such job or queue.")
+        case .keyReused: self.init(.idempotencyKeyReused, "This Idempotency-Key came with another body before.")
+        case .conflict: self.init(.conflict, "The job's state does not allow it.")
+        case .storageFull: self.init(.storageFull, "The disk has no room for more jobs (jobs.diskReserve).")
+        case .storageFailed:
+            self.init(.storageFailed, "These jobs cannot be read or written; the log of their node says why.")
+        case .tooManyQueues: self.init(.conflict, "There are as many queues as there may be.")
+        case .busy: self.init(.overloaded, "Too many requests wait for the disk.")
+        }
+    }
+
+    /// Nil: the settlement counts.
+    init?(_ settled: Settled) {
+        switch settled {
+        case .done: return nil
+        case .leaseLost: self.init(.leaseLost, "Another lease of the job was given out, or it was settled otherwise.")
+        case .cancelled: self.init(.jobCancelled, "The job was cancelled.")
+        case .notFound: self.init(.notFound, "There is no such job.")
+        }
+    }
+}
+
+extension JobOutage {
+    fileprivate var text: String {
+        let reasons = [
+            (unreachable, "cannot be reached"),
+            (broken, "cannot use the job file (see tribe partitions; for a damaged file, tribe jobs salvage)"),
+        ]
+        return reasons.filter { !$0.0.isEmpty }.map { "\($0.phrase) \($1)" }.joined(separator: ", and ")
+    }
+}

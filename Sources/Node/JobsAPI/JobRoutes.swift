@@ -1,0 +1,59 @@
+package import Host
+import Reactor
+import Web
+
+// The rows of the route table about jobs.
+extension JobService {
+    package static let routes: [APIRoute] = enqueueRoutes + workerRoutes + jobRoutes + queueRoutes + recoveryRoutes
+
+    private static let recoveryRoutes: [APIRoute] = [
+        APIRoute(Route(.post, "/v1/cluster/jobs/begin", .beginJobs, .anywhere(RecoveryHandlers.begin))),
+        APIRoute(Route(.post, "/v1/cluster/jobs/recover", .recoverJobs, .anywhere(RecoveryHandlers.recover))),
+        APIRoute(Route(.post, "/v1/cluster/jobs/salvage", .salvageJobs, .anywhere(RecoveryHandlers.salvage))),
+    ]
+
+    private static let enqueueRoutes: [APIRoute] = [
+        APIRoute(
+            Route(.post, "/v1/jobs", .enqueueJob, .anywhere(EnqueueHandlers.one)), bodyMax: EnqueueHandlers.bodyMax),
+        APIRoute(
+            Route(.post, "/v1/jobs/batch", .enqueueJobs, .anywhere(EnqueueHandlers.many)),
+            bodyMax: EnqueueHandlers.batchBodyMax),
+    ]
+
+    private static let workerRoutes: [APIRoute] = [
+        APIRoute(Route(.post, "/v1/queues/{queue}/lease", .leaseJobs, .anywhere(WorkerHandlers.leaseFromQueue))),
+        APIRoute(Route(.post, "/v1/lease", .leaseJobsOfQueues, .anywhere(WorkerHandlers.leaseFromQueues))),
+        APIRoute(Route(.post, "/v1/jobs/settle", .settleJobs, .anywhere(WorkerHandlers.settleMany))) { _ in
+            WorkerHandlers.settleBodyMax
+        },
+        settling("complete", .completeJob, WorkerHandlers.complete),
+        settling("fail", .failJob, WorkerHandlers.fail),
+        settling("extend", .extendJob, WorkerHandlers.extend),
+        settling("release", .releaseJob, WorkerHandlers.release),
+    ]
+
+    private static func settling(
+        _ word: String, _ operation: Operation, _ handler: @escaping APIRoute.Handler
+    ) -> APIRoute {
+        APIRoute(Route(.post, "/v1/jobs/{id}/\(word)", operation, .anywhere(handler))) { _ in
+            WorkerHandlers.reportMax
+        }
+    }
+
+    private static let jobRoutes: [APIRoute] = [
+        APIRoute(Route(.get, "/v1/jobs", .listJobs, .anywhere(JobListing.handle))),
+        APIRoute(Route(.get, "/v1/jobs/{id}", .getJob, .anywhere(JobHandlers.get))),
+        APIRoute(Route(.post, "/v1/jobs/{id}/cancel", .cancelJob, .anywhere(JobHandlers.cancel))),
+        APIRoute(Route(.post, "/v1/jobs/{id}/retry", .retryJob, .anywhere(JobHandlers.retry))),
+    ]
+
+    private static let queueRoutes: [APIRoute] = [
+        APIRoute(Route(.get, "/v1/queues", .listQueues, .anywhere(QueueListing.handle))),
+        APIRoute(Route(.get, "/v1/queues/{queue}", .getQueue, .anywhere(QueueHandlers.get))),
+        APIRoute(Route(.put, "/v1/queues/{queue}", .putQueue, .anywhere(QueueHandlers.put))),
+        APIRoute(Route(.post, "/v1/queues/{queue}/pause", .pauseQueue, .anywhere(QueueHandlers.pause))),
+        APIRoute(Route(.post, "/v1/queues/{queue}/resume", .resumeQueue, .anywhere(QueueHandlers.resume))),
+        APIRoute(Route(.post, "/v1/queues/{queue}/purge", .purgeQueue, .anywhere(QueueHandlers.purge))),
+        APIRoute(Route(.post, "/v1/queues/{queue}/redrive", .redriveQueue, .anywhere(QueueHandlers.redrive))),
+    ]
+}

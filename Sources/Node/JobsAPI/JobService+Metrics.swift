@@ -1,0 +1,168 @@
+import Cluster
+import Host
+import JobEngine
+import Raft
+package import Reactor
+package import Web
+
+extension JobService {
+    /// Queues that have figures of their own; the others are counted together, under the name `(others)`.
+    private static let queuesMax = 100
+
+    /// Figures of one value of the label `queue`.
+    private struct Row {
+        let name: String
+        let queues: [QueueFigures]
+    }
+
+    package func gather(on home: EventLoop, completion: @escaping @Sendable ([MetricFamily]) -> Void) {
+        loop.execute { [self] in
+            // At the same moment as the queues, so that readers can tell whether all partitions are among them.
+            let storage = storage
+            collectFigures { [self] queues in
+                let families = self.families(of: queues) + storage
+                home.executeHereOrThere { completion(families) }
+            }
+        }
+    }
+
+    /// Asks the partitions that this node leads for their queues, so that the cluster counts each once.
+    private func collectFigures(completion: @escaping ([QueueFigures]) -> Void) {
+        let partitions = parts?.held.all.filter(\.isLeader).compactMap(\.store) ?? []
+        var (queues, missing): ([QueueFigures], Int) = ([], partitions.count)
+        guard missing > 0 else { return completion([]) }
+        for partition in partitions {
+            partition.peek(.queues) { answer in
+                if case .queues(let more) = answer { queues += more }
+                missing -= 1
+                if missing == 0 { completion(queues) }
+            }
+        }
+    }
+
+    private func families(of queues: [QueueFigures]) -> [MetricFamily] {
+        let ranked = queues.sorted { ($1.weight, $0.name) < ($0.weight, $1.name) }
+        let (named, others) = (ranked.prefix(Self.queuesMax), ranked.dropFirst(Self.queuesMax))
+        var rows = named.map { Row(name: $0.name, queues: [$0]) }
+        if !others.isEmpty { rows.append(Row(name: "(others)", queues: Array(others))) }
+        return Self.sizes(rows, now: loop.now) + Self.totals(rows) + [waiting(Set(named.map(\.name)))]
+    }
+
+    private static func sizes(_ rows: [Row], now: UInt64) -> [MetricFamily] {
+        var jobs = MetricFamily(
+            "tribe_jobs", .gauge, "Jobs of the partitions that this node leads, by queue and state.")
+        var ages = MetricFamily(
+            "tribe_jobs_oldest_ready_seconds", .gauge, "How long the oldest ready job of a queue has been ready.",
+            merging: .highest)
+        var dead = MetricFamily(
+            "tribe_jobs_dead_recently", .gauge, "Jobs that failed for good in the last 5 minutes, up to 1,000.")
+        for row in rows {
+            for state in JobState.allCases {
+                let count = row.queues.reduce(0) { $0 + $1.count(of: state) }
+                jobs.add(count, ("queue", row.name), ("state", state.word))
+            }
+            dead.add(row.queues.reduce(0) { $0 + $1.deadRecently }, ("queue", row.name))
+            let oldest = row.queues.compactMap(\.oldestReadyAt).min()
+            ages.add(oldest.map { Double(max(now, $0) - $0) / 1e3 } ?? 0, ("queue", row.name))
+        }
+        return [jobs, ages, dead]
+    }
+
+    private static func totals(_ rows: [Row]) -> [MetricFamily] {
+        func counter(_ name: String, _ help: String, _ value: (QueueFigures) -> UInt64) -> MetricFamily {
+            var family = MetricFamily(name, .counter, help)
+            for row in rows { family.add(row.queues.reduce(0) { $0 + value($1) }, ("queue", row.name)) }
+            return family
+        }
+        return [
+            counter("tribe_jobs_enqueued_total", "Jobs enqueued.") { $0.enqueued },
+            counter("tribe_jobs_completed_total", "Jobs completed.") { $0.completed },
+            counter("tribe_jobs_failed_total", "Attempts that failed.") { $0.failed },
+        ]
+    }
+
+    private func waiting(_ named: Set<String>) -> MetricFamily {
+        var family = MetricFamily(
+            "tribe_jobs_waiting_workers", .gauge, "Workers of all nodes that wait here for jobs of a queue.")
+        var others = 0
+        for (queue, count) in parts?.leases.waitingWorkers ?? [] {
+            if named.contains(queue) { family.add(count, ("queue", queue)) } else { others += count }
+        }
+        if others > 0 { family.add(others, ("queue", "(others)")) }
+        return family
+    }
+
+    private var storage: [MetricFamily] {
+        let partitions = parts?.held.all ?? []
+        let statistics = partitions.compactMap { $0.store?.statistics }
+        return [
+            MetricFamily(
+                "tribe_jobs_partitions_led", .gauge, "Job partitions that this node leads.",
+                partitions.count(where: \.isLeader)),
+            MetricFamily(
+                "tribe_jobs_partitions_failed", .gauge,
+                "Job partitions of this node whose file or disk needs attention.",
+                partitions.count { $0.report?.trouble != nil }),
+            groups(.noQuorum, "tribe_jobs_partitions_without_quorum", "Job partitions that have lost their majority."),
+            groups(.atRisk, "tribe_jobs_partitions_at_risk", "Job partitions with too few sound copies, or no leader."),
+            MetricFamily(
+                "tribe_jobs_commits_total", .counter, "Transactions of jobs, each synced to the disk once.",
+                statistics.reduce(0) { $0 + $1.commits }),
+            MetricFamily(
+                "tribe_jobs_file_bytes", .gauge, "Size of the job files of this node.",
+                statistics.reduce(0) { $0 + $1.fileBytes }),
+        ]
+    }
+
+    private func groups(_ state: JobGroup.State, _ name: String, _ help: String) -> MetricFamily {
+        var family = MetricFamily(name, .gauge, help, merging: .highest)
+        family.add(parts?.held.groups.count { $0.state == state } ?? 0)
+        return family
+    }
+
+    package var issues: [String] {
+        let groups = parts?.held.groups ?? []
+        let counts = [
+            (groups.count { $0.state == .noQuorum }, "have lost their majority"),
+            (groups.count { $0.state == .atRisk }, "have too few sound copies"),
+            (groups.count { $0.state == .ok && $0.isMoving }, "are not yet where they belong"),
+        ]
+        return counts.filter { $0.0 > 0 }.map { "\($0) job partitions \($1)" }
+    }
+
+    /// For `/v1/cluster/partitions`, which asks on the first loop.
+    package func section(_ name: String, on loop: EventLoop) -> [UInt8]? {
+        guard name == "jobPartitions", loop === self.loop else { return nil }
+        var json = JSONWriter()
+        json.array { json in for group in parts?.held.groups ?? [] { json.object(group.write) } }
+        return json.bytes
+    }
+}
+
+extension JobGroup {
+    fileprivate func write(to json: inout JSONWriter) {
+        json.member("id", Int(id.rawValue))
+        json.member("state", state.rawValue)
+        json.member("leader", orNull: leader?.id.text)
+        json.member("term", Int(copies.values.map(\.term.rawValue).max() ?? 0))
+        json.member("moving", isMoving)
+        json.array("copies") { json in
+            for member in members.all {
+                json.object { json in
+                    json.member("node", member.id.text)
+                    json.member("voter", members.voters.contains(member))
+                    json.key("behind")
+                    if let count = behind(member) { json.integer(count) } else { json.null() }
+                    if let trouble = trouble(of: member) { json.member("trouble", trouble) }
+                }
+            }
+        }
+    }
+}
+
+extension QueueFigures {
+    /// What makes a queue worth a row of its own.
+    fileprivate var weight: Int {
+        count(of: .ready) + count(of: .leased) + count(of: .retrying) + count(of: .scheduled) + count(of: .dead)
+    }
+}

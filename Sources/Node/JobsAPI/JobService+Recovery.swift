@@ -1,0 +1,140 @@
+import Cluster
+import Host
+import JobEngine
+import Logging
+import Raft
+import Reactor
+import Web
+
+/// Partitions that have got a new log.
+struct JobRecovery: Sendable {
+    let partitions: Int
+    /// Those of them that no node had a copy of.
+    let empty: Int
+    var salvaged: [JobSalvage] = []
+}
+
+// What an operator decides when a node never came, or a partition has lost its majority (Job rules 3 and 17). Each call
+// changes the record of founders. On the first loop.
+extension JobService.Parts {
+    typealias RecoveryCompletion = (Result<JobRecovery, Problem>) -> Void
+
+    /// Jobs begin although these nodes have never been up.
+    func begin(without nodes: [NodeID], time: UInt64, completion: @escaping RecoveryCompletion) {
+        guard keeper.plane == nil else {
+            let detail = "Jobs have begun already. If a node has lost its disk: tribe jobs recover."
+            return completion(.failure(Problem(.conflict, detail)))
+        }
+        if let problem = objection(toGivingUp: nodes) { return completion(.failure(problem)) }
+        let there = nodes.filter(isThere)
+        guard there.isEmpty else {
+            let detail = "\(there.phrase) can be reached: jobs begin with it once all others are there."
+            return completion(.failure(Problem(.conflict, detail)))
+        }
+        found([:], without: nodes, JobRecovery(partitions: held.all.count, empty: held.all.count), time, completion)
+    }
+
+    /// Partitions that have no majority without these nodes go on from the best copy that is left, or from none.
+    func recover(_ nodes: [NodeID], time: UInt64, completion: @escaping RecoveryCompletion) {
+        guard keeper.plane != nil else {
+            let detail = "Jobs have not begun, so none are lost. To begin without a node: tribe jobs begin."
+            return completion(.failure(Problem(.conflict, detail)))
+        }
+        if let problem = objection(toGivingUp: nodes) { return completion(.failure(problem)) }
+        let blocked = held.groups.filter { $0.outage?.nodes.contains(where: nodes.contains) == true }
+        let others = Set(blocked.flatMap { $0.outage?.nodes ?? [] }).subtracting(nodes).sorted()
+        guard !blocked.isEmpty, others.isEmpty else {
+            let detail =
+                blocked.isEmpty
+                ? "No queue is waiting for \(nodes.phrase): there is nothing to recover."
+                : "These queues are also waiting for \(others.phrase): repair that first, or name it too."
+            return completion(.failure(Problem(.conflict, detail)))
+        }
+        let founders = blocked.map { ($0.id, $0.bestCopy ?? $0.homes.first(where: isLinked) ?? held.own.id) }
+        let recovery = JobRecovery(partitions: blocked.count, empty: blocked.count { $0.bestCopy == nil })
+        let gone = nodes.filter { !isLinked($0) }
+        found(Dictionary(uniqueKeysWithValues: founders), without: gone, recovery, time, completion)
+    }
+
+    /// Partitions without a sound copy go on from what can be read in this node's damaged files.
+    func salvage(time: UInt64, completion: @escaping RecoveryCompletion) {
+        if let problem = objection(toGivingUp: []) { return completion(.failure(problem)) }
+        let damaged = zip(held.all, held.groups).filter { partition, group in
+            guard case .absent = partition.state, partition.download == nil else { return false }
+            return group.outage != nil && group.bestCopy == nil && partition.file?.damaged != nil
+        }.map(\.0)
+        guard !damaged.isEmpty else {
+            let detail =
+                "\(held.own) has no damaged file that is the last copy of its jobs. Send this to the node that has; "
+                + "if a sound copy is left and queues still wait, use tribe jobs recover."
+            return completion(.failure(Problem(.conflict, detail)))
+        }
+        let files = damaged.compactMap { partition in partition.file.map { ($0, partition.id) } }
+        for partition in damaged { partition.state = .busy }
+        held.loop.offload {
+            Result { try files.map { try JobSalvage($0, $1) } }
+        } completion: { result in
+            for partition in damaged { partition.state = .absent }
+            do {
+                let recovery = JobRecovery(partitions: files.count, empty: 0, salvaged: try result.get())
+                let founders = Dictionary(uniqueKeysWithValues: damaged.map { ($0.id, held.own.id) })
+                found(founders, without: [], recovery, time, completion)
+            } catch {
+                let detail = "The salvage failed: \(error). Restore a backup, or use tribe jobs recover."
+                completion(.failure(Problem(.storageFailed, detail)))
+            }
+        }
+    }
+
+    private func objection(toGivingUp nodes: [NodeID]) -> Problem? {
+        let roster = cluster.view.snapshot.roster
+        let voters = Set(held.groups.flatMap(\.members.voters).map(\.id))
+        let unknown = nodes.filter { roster[$0] == nil && !voters.contains($0) }
+        guard unknown.isEmpty else { return Problem(.notFound, "The roster has no node \(unknown.phrase).") }
+        if let hidden = nodes.first(where: { isThere($0) && !isLinked($0) }) {
+            return Problem(.conflict, "\(hidden) does not answer, but other nodes see it: try again, or stop it first.")
+        }
+        let missing = roster.nodes.map(\.id).filter { !nodes.contains($0) && !isLinked($0) }
+        guard !missing.isEmpty else { return nil }
+        let remedy = nodes.isEmpty ? "remove it from the roster" : "name it too"
+        return Problem(.noQuorum, "\(missing.phrase) can't be reached, and has to agree: start it, or \(remedy).")
+    }
+
+    private func found(
+        _ founders: [JobPartitionID: NodeID], without nodes: [NodeID], _ recovery: JobRecovery, _ time: UInt64,
+        _ completion: @escaping RecoveryCompletion
+    ) {
+        let before = keeper.plane
+        held.logger.warning(
+            "an operator restarts job partitions",
+            metadata: [
+                "partitions": "\(recovery.partitions)", "empty": "\(recovery.empty)", "without": "\(nodes.phrase)",
+            ])
+        keeper.giveUp(Set(nodes), founders: founders, time: time) { isInForce in
+            guard isInForce, let plane = keeper.plane else {
+                let detail = "The other nodes have not agreed in time, or another such change is under way. Try again."
+                return completion(.failure(Problem(.deadline, detail)))
+            }
+            // Another node may have been asked for something else at the same time.
+            let isDone = founders.allSatisfy { plane[$0].log != before?[$0].log && plane[$0].founder.id == $1 }
+            completion(
+                isDone ? .success(recovery) : .failure(Problem(.conflict, "Another change came first. Try again.")))
+        }
+    }
+
+    /// This node, or one that it can ask.
+    private func isLinked(_ id: NodeID) -> Bool { id == held.own.id || keeper.linked.contains(id) }
+
+    /// It can be asked, or other nodes see it.
+    private func isThere(_ id: NodeID) -> Bool { isLinked(id) || cluster.view.snapshot[id]?.isPresent == true }
+}
+
+extension JobGroup {
+    fileprivate var outage: JobOutage? {
+        if case .blocked(let outage) = route { outage } else { nil }
+    }
+}
+
+extension [NodeID] {
+    var phrase: String { map(\.text).joined(separator: ", ") }
+}

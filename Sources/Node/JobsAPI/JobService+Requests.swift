@@ -1,0 +1,137 @@
+package import Cluster
+import Host
+import JobEngine
+import Raft
+import Reactor
+import Settings
+import Synchronization
+
+// What the routes of jobs call. All of it may be called on any loop, and `completion` is called there, once, at the
+// latest when `time` milliseconds are over.
+extension JobService {
+    /// Where the jobs of a queue are kept.
+    func partition(of queue: String) -> JobPartitionID {
+        JobPartitionID(of: queue, count: begin.settings.jobPartitions)
+    }
+
+    var partitions: [JobPartitionID] { JobPartitionID.first(begin.settings.jobPartitions) }
+
+    /// Changes jobs.
+    func run(
+        _ command: JobCommand, in partition: JobPartitionID, on loop: EventLoop, time: UInt64,
+        completion: @escaping @Sendable (JobReply) -> Void
+    ) {
+        // A settlement that comes twice is told apart by its lease.
+        if case .settle = command {
+            return begin({ _ in .command(command, id: nil) }, partition, loop, time, completion)
+        }
+        begin({ .command(command, id: $0.makeRequestID()) }, partition, loop, time, completion)
+    }
+
+    /// Reads jobs.
+    func ask(
+        _ query: JobQuery, in partition: JobPartitionID, on loop: EventLoop, time: UInt64,
+        completion: @escaping @Sendable (JobReply) -> Void
+    ) {
+        begin({ _ in .query(query) }, partition, loop, time, completion)
+    }
+
+    private func begin(
+        _ work: @escaping @Sendable (JobCalls) -> JobCalls.Work, _ partition: JobPartitionID, _ home: EventLoop,
+        _ time: UInt64, _ completion: @escaping @Sendable (JobReply) -> Void
+    ) {
+        loop.execute { [self] in
+            guard let parts else { return home.execute { completion(.draining) } }
+            parts.calls.begin(work(parts.calls), in: partition, time: time) { reply in
+                home.executeHereOrThere { completion(reply) }
+            }
+        }
+    }
+
+    /// Hands out jobs of the first of `request.queues` that has any; the queues may lie in several partitions. Without
+    /// one it waits up to `wait` milliseconds for work, and answers with no jobs after that.
+    func lease(
+        _ request: LeaseRequest, wait: UInt64, on home: EventLoop, time: UInt64,
+        completion: @escaping @Sendable (JobReply) -> Void
+    ) -> LeaseTicket {
+        let ticket = latestTicket.add(1, ordering: .relaxed).newValue
+        loop.execute { [self] in
+            beginSearch(request, ticket: ticket, wait: wait, time: time) { reply in
+                home.executeHereOrThere { completion(reply) }
+            }
+        }
+        return LeaseTicket { [self] in loop.execute { [self] in withdraw(ticket) } }
+    }
+}
+
+// MARK: - Messages of other nodes
+
+extension JobService {
+    package func received(_ type: FrameType, _ payload: [UInt8], from peer: PeerIdentity) {
+        guard let parts, let message = try? JobMessage(reading: payload.span) else { return }
+        switch message.kind {
+        case .command, .query, .lease: carryOut(message, for: peer.id, parts)
+        case .withdrawal: parts.leases.withdraw(WaitingLeases.Asker(node: peer.id, number: message.number))
+        case .answer:
+            let answer = try? JobAnswer(reading: message.body.span.extracting(droppingFirst: 1))
+            let copied = answer?.with(copies: Int(message.body[0]))
+            parts.calls.answered(message.number, copied ?? .refused(.storageFailed), by: peer.id)
+        case .notLeader: parts.calls.answered(message.number, nil, by: peer.id)
+        case .report:
+            if let report = try? JobReport(reading: message.body.span) { parts.held.receive(report, from: peer) }
+        case .copies:
+            for (partition, message) in (try? CopyMessage.all(in: message.body.span)) ?? [] {
+                parts.held[partition]?.receive(message, from: RaftMember(peer))
+            }
+        }
+    }
+
+    private func carryOut(_ message: JobMessage, for peer: NodeID, _ parts: Parts) {
+        let answer: JobStore.Completion = { [number = message.number, partition = message.partition] answer in
+            let body = answer.map { [UInt8($0.copies)] + $0.bytes }
+            let reply = JobMessage(body == nil ? .notLeader : .answer, number: number, partition, body ?? [])
+            parts.cluster.send([JobCalls.message(reply, to: peer)])
+        }
+        guard let partition = parts.held[message.partition] else { return answer(nil) }
+        do throws(WireFault) {
+            switch message.kind {
+            case .command:
+                let entry = try JobEntry(reading: message.body.span)
+                partition.run(entry.command, id: entry.id, completion: answer)
+            case .query: partition.ask(try JobQuery(reading: message.body.span), completion: answer)
+            case .lease:
+                let asker = WaitingLeases.Asker(node: peer, number: message.number)
+                parts.leases.lease(try LeaseCall(reading: message.body.span), asker, completion: answer)
+            case .withdrawal, .answer, .notLeader, .report, .copies: break
+            }
+        } catch {
+            // A later version asks for something that this one doesn't know.
+            answer(.refused(.conflict))
+        }
+    }
+
+    package func unsent(_ type: FrameType, _ payload: [UInt8], to peer: NodeID) {
+        guard let message = try? JobMessage(reading: payload.span) else { return }
+        switch message.kind {
+        case .command, .query, .lease: parts?.calls.unsent(message.number)
+        case .answer, .notLeader: sendLater(payload, to: peer)
+        case .copies: parts?.held.lost(peer, isReset: false)
+        // Jobs that are granted all the same are given back, and the next report comes within a second.
+        case .withdrawal, .report: break
+        }
+    }
+
+    /// The peer reads more slowly than it is answered. Once its link is down it asks again by itself.
+    private func sendLater(_ payload: [UInt8], to peer: NodeID) {
+        guard let parts, parts.cluster.view.snapshot.links[peer] != nil else { return }
+        var timer: LoopTimer?
+        timer = LoopTimer(loop: loop) {
+            timer?.close()
+            timer = nil
+            parts.cluster.send([PeerMessage(.jobs, payload, to: peer)])
+        }
+        timer?.start(after: Self.answerRetryTime)
+    }
+
+    private static let answerRetryTime: UInt64 = 50
+}

@@ -1,0 +1,29 @@
+package import Settings
+
+// Its rows of the settings table.
+extension JobService {
+    package static let settings: [Setting] = [
+        Setting(
+            "jobPartitions", \.jobPartitions, .number(1...256), .fixed,
+            """
+            Files that all queues are divided into. More files spread queues over more nodes, but share fewer disk \
+            syncs.
+            """),
+        Setting(
+            "jobs.payloadMax", \.jobs.payloadMax, .size(1...64 << 20), .live,
+            "Largest payload of a job. Each is written to disk before the job is acknowledged."),
+        Setting(
+            "jobs.retention.count", \.jobs.retentionCount, .number(0...100_000_000), .live,
+            "Finished jobs that a queue keeps. The first of the three limits to be reached applies."),
+        Setting("jobs.retention.age", \.jobs.retentionAge, .time(), .live, "How long a queue keeps finished jobs."),
+        Setting(
+            "jobs.retention.bytes", \.jobs.retentionBytes, .size(0...1 << 50), .live,
+            "Disk space for the finished jobs of a queue."),
+        Setting(
+            "jobs.memory", \.jobs.memory, .size(NodeSettings.memoryMin...NodeSettings.memoryMax, share: true), .live,
+            "Memory for caching the job files. More helps with many long queues."),
+        Setting(
+            "jobs.diskReserve", \.jobs.diskReserve, .size(0...1 << 50), .live,
+            "Disk space that jobs leave free. Below it, new jobs get 503; workers can still finish theirs."),
+    ]
+}

@@ -1,0 +1,180 @@
+import JobEngine
+import Web
+
+// What the routes about jobs take and answer.
+
+extension OpenAPIComponent {
+    static let newJob = OpenAPIComponent("NewJob") { newJobSchema }
+    static let enqueued = OpenAPIComponent("Enqueued") { enqueuedSchema }
+    static let enqueuedJobs = OpenAPIComponent("EnqueuedJobs") { enqueuedJobsSchema }
+    static let leasedJobs = OpenAPIComponent("LeasedJobs") { leasedJobsSchema }
+    static let settlement = OpenAPIComponent("Settlement") { settlementSchema }
+    static let settled = OpenAPIComponent("Settled") { settledSchema }
+    static let settledJobs = OpenAPIComponent("SettledJobs") { settledJobsSchema }
+    static let jobSummary = OpenAPIComponent("JobSummary") { jobSummarySchema }
+    static let job = OpenAPIComponent("Job") { jobSchema }
+
+    static let newJobSchema = Schema.object([
+        .required("type", .string, "The kind of work; workers can filter by it."),
+        .optional("payload", .any, "Input for the worker: any JSON, null by default."),
+        .optional("queue", .string, "Defaults to `default`. A queue is created on first use."),
+        .optional("delay", .component(.duration), "How long it waits before it may run."),
+        .optional("runAt", .formatted("date-time"), "When it may run, in place of a delay."),
+        .optional("priority", .integerWithin(0...9), "9 is first; 5 by default."),
+        .optional("maxAttempts", .integerWithin(1...1_000), "Includes the first attempt; 20 by default."),
+        .optional("backoff", .object(backoff), "How long it waits after a failed attempt."),
+        .optional(
+            "timeout", .component(.duration), "How long an attempt may take before another worker gets the job; 60s."),
+        .optional("unique", .object(unique), "While a job holds the key, no other with it is enqueued."),
+        .optional("tags", .array(.string), "Up to 10 tags to search by."),
+    ])
+
+    private static let backoff: [Schema.Member] = [
+        .optional(
+            "kind", .words(["fixed", "linear", "exponential"]), "How the pauses grow; exponential by default."),
+        .optional("base", .component(.duration), "The first pause; 15s by default."),
+        .optional("max", .component(.duration), "The longest pause; 1h by default."),
+        .optional("jitter", .number, "Random variation of each pause, 0 to 1; 0.2 by default."),
+    ]
+
+    private static let unique: [Schema.Member] = [
+        .required("key", .string, "Unique within the queue."),
+        .optional(
+            "until", .words(["started", "finished", "window"]),
+            "When the key is free again: once a worker has the job, once it has ended, or after the window."),
+        .optional("window", .component(.duration), "With window: how long the key is held."),
+    ]
+
+    private static let jobID = Schema.Member.required("id", .string, "The job; ids sort by the time of enqueueing.")
+
+    private static let enqueuedMembers: [Schema.Member] = [
+        .optional("copies", .integer, "Number of disks that hold the job; 0 with tribe dev."),
+        .optional("duplicate", .boolean, "true: nothing was enqueued, this job holds the unique key."),
+    ]
+
+    static let enqueuedSchema = Schema.object([jobID] + enqueuedMembers)
+
+    static let enqueuedJobsSchema = Schema.object([
+        .required(
+            "results",
+            .array(
+                .object(
+                    [
+                        .required("status", .integerWithin(200...599), "What a single enqueue would have answered."),
+                        .optional("id", .string, "The job."),
+                        refusal,
+                    ] + enqueuedMembers)), "One for each job, in order.")
+    ])
+
+    private static let refusal = Schema.Member.optional("problem", .component(.problem), "Why it failed, if it did.")
+
+    // MARK: Workers
+
+    static let leaseToken = Schema.Member.required(
+        "token", .string, "The token of the lease. A later lease of the job has a greater one, compared as text.")
+
+    static let leasedJobsSchema = Schema.object([
+        .required(
+            "jobs",
+            .array(
+                .object([
+                    jobID,
+                    .required("queue", .string, "Its queue."),
+                    .required("type", .string, "Its type."),
+                    .required("payload", .any, "As it was enqueued, byte for byte."),
+                    .required("attempt", .integer, "1 for the first."),
+                    .required("maxAttempts", .integer, "Maximum number of attempts."),
+                    leaseToken,
+                    .required(
+                        "expiresAt", .formatted("date-time"), "When another worker gets it, unless it is extended."),
+                    .required("enqueuedAt", .formatted("date-time"), "When it was enqueued."),
+                    .required("priority", .integerWithin(0...9), "9 is first."),
+                    .required("tags", .array(.string), "Its tags."),
+                ])), "The jobs leased to the caller.")
+    ])
+
+    static let failureMembers: [Schema.Member] = [
+        .optional("error", .object(error), "What went wrong. Each part is cut to 16 KiB."),
+        .optional("retryIn", .component(.duration), "When to try again, in place of the job's backoff."),
+        .optional("retry", .boolean, "false: this was the last attempt, whatever maxAttempts says."),
+    ]
+
+    private static let error: [Schema.Member] = [
+        .optional("class", .string, "The kind of error."),
+        .optional("message", .string, "The error message."),
+        .optional("detail", .string, "A stack trace, or the end of a log."),
+    ]
+
+    static let extensionMembers: [Schema.Member] = [
+        .optional("lease", .component(.duration), "Counted from now; defaults to the original duration."),
+        .optional("progress", .any, "JSON that GET shows, up to 64 KiB."),
+    ]
+
+    static let settlementSchema = Schema.object(
+        [
+            jobID, leaseToken,
+            .required("outcome", .words(["complete", "fail", "extend", "release"]), "What to do with the job."),
+            .optional("result", .any, "With complete: JSON that is kept with the job, up to 64 KiB."),
+        ] + failureMembers + extensionMembers)
+
+    private static let settledMembers: [Schema.Member] = [
+        .optional("state", stateWords, "The job's new state."),
+        .optional("expiresAt", .formatted("date-time"), "When the lease ends, if it was extended."),
+    ]
+
+    static let settledSchema = Schema.object([jobID] + settledMembers)
+
+    static let settledJobsSchema = Schema.object([
+        .required(
+            "results",
+            .array(
+                .object(
+                    [
+                        jobID,
+                        .required("status", .integerWithin(200...599), "What the single route would have answered."),
+                        refusal,
+                    ]
+                        + settledMembers)), "One for each settlement, in order.")
+    ])
+
+    // MARK: Jobs
+
+    private static let stateWords = Schema.words(JobState.allCases.map(\.word))
+
+    private static let summary: [Schema.Member] = [
+        jobID,
+        .required("queue", .string, "Its queue."),
+        .required("type", .string, "Its type."),
+        .required("state", stateWords, "The job's state."),
+        .required("priority", .integerWithin(0...9), "9 is first."),
+        .required("attempt", .integer, "How many attempts have begun."),
+        .required("maxAttempts", .integer, "Maximum number of attempts."),
+        .required("enqueuedAt", .formatted("date-time"), "When it was enqueued."),
+        .optional("runAt", .formatted("date-time"), "When it may run, if it is delayed."),
+        .optional("readyAt", .formatted("date-time"), "When it became ready, if it is waiting for a worker."),
+        .optional("expiresAt", .formatted("date-time"), "When the lease ends, if it is leased."),
+        .optional("finishedAt", .formatted("date-time"), "When it finished, if it has."),
+        .required("tags", .array(.string), "Its tags."),
+    ]
+
+    static let jobSummarySchema = Schema.object(summary)
+
+    static let jobSchema = Schema.object(
+        summary + [
+            .required("payload", .any, "As it was enqueued, byte for byte."),
+            .optional("progress", .any, "What the worker reported last."),
+            .optional("result", .any, "The result that the worker reported."),
+            .required("attempts", .array(.object(attempt)), "The last ten."),
+        ])
+
+    private static let attempt: [Schema.Member] = [
+        .required("number", .integer, "1 for the first."),
+        .required(
+            "outcome", .words(JobAttempt.Ending.allCases.map { "\($0)" }),
+            "How it ended; lost: the lease ran out without an answer."),
+        .optional("worker", .string, "The worker's name."),
+        .required("startedAt", .formatted("date-time"), "When the worker got the job."),
+        .optional("endedAt", .formatted("date-time"), "When the attempt ended."),
+        .optional("error", .object(error), "What went wrong."),
+    ]
+}

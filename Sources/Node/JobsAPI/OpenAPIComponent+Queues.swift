@@ -1,0 +1,72 @@
+import Web
+
+// What the routes about lists of jobs and about queues answer.
+
+extension OpenAPIComponent {
+    static let jobPage = OpenAPIComponent("JobPage") { jobPageSchema }
+    static let queue = OpenAPIComponent("Queue") { queueSchema }
+    static let queuePage = OpenAPIComponent("QueuePage") { queuePageSchema }
+    static let queueSweep = OpenAPIComponent("QueueSweep") { queueSweepSchema }
+    static let workerPage = OpenAPIComponent("WorkerPage") { workerPageSchema }
+
+    private static func page(of item: OpenAPIComponent) -> Schema {
+        .object([
+            .required("items", .array(.component(item)), "This page."),
+            .required("next", .nullable(.string), "The cursor of the next page; null: this is the last."),
+            .optional(
+                "missing", .array(.object(missingPart)), "Partitions left out because their node did not answer."),
+        ])
+    }
+
+    private static let missingPart: [Schema.Member] = [
+        .required("partition", .integerWithin(0...15), "A part of the queues."),
+        .optional("node", .string, "The node that keeps it, if that cannot be reached."),
+    ]
+
+    static let jobPageSchema = page(of: .jobSummary)
+    static let queuePageSchema = page(of: .queue)
+
+    static let queueSchema = Schema.object([
+        .required("name", .string, "Its name."),
+        .required("paused", .boolean, "Whether the queue is paused."),
+        .required("counts", .dictionary(of: .integer), "Jobs by state."),
+        .required(
+            "oldestAge", .nullable(.component(.duration)),
+            "How long the oldest ready job has waited; null if there is none."),
+        .required("totals", .object(totals), "Totals since the queue was created."),
+        .required("retention", .object(retentionMembers), "How long finished jobs are kept."),
+    ])
+
+    private static let totals: [Schema.Member] = [
+        .required("enqueued", .integer, "Jobs that were enqueued."),
+        .required("completed", .integer, "Jobs that were completed."),
+        .required("failed", .integer, "Attempts that failed."),
+    ]
+
+    static let retentionMembers: [Schema.Member] = [
+        .optional("count", .integer, "Maximum number of jobs; the first limit reached applies."),
+        .optional("age", .component(.duration), "Maximum age."),
+        .optional("bytes", .oneOf([.integer, .string]), "Maximum size: bytes, or text like 64MiB."),
+    ]
+
+    static let workerPageSchema = Schema.object([
+        .required("items", .array(.object(worker)), "The complete list."),
+        .required("next", .null, "There is no other page."),
+        .optional("missing", .array(.string), "Nodes that did not answer."),
+    ])
+
+    private static let worker: [Schema.Member] = [
+        .required("name", .string, "The worker's name."),
+        .required("address", .string, "The address it connects from."),
+        .required("node", .string, "The node it is connected to."),
+        .required("queues", .array(.string), "What it asked for last."),
+        .required("jobs", .integer, "Jobs it has leased since it was first seen."),
+        .required("seenAt", .formatted("date-time"), "When it was last seen."),
+    ]
+
+    static let queueSweepSchema = Schema.object([
+        .required("jobs", .integer, "Number of jobs affected."),
+        .required("more", .boolean, "Whether there are more: ask again."),
+        .optional("dryRun", .boolean, "true: nothing was changed."),
+    ])
+}

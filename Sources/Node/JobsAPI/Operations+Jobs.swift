@@ -1,0 +1,128 @@
+import JobEngine
+import Web
+
+// The routes about jobs, as `/openapi.json` describes them.
+
+extension Operation {
+    static let enqueueJob = Operation(
+        "enqueueJob", "Enqueue a job",
+        detail: "The answer comes once the job is on disk. Workers receive the payload byte for byte.",
+        tag: .jobs, role: .jobs, parameters: repetition,
+        body: .json(.component(.newJob), "The job. Only its type is required."),
+        answers: [
+            Answer(202, "The job is on disk.", [.json(.component(.enqueued))]),
+            Answer(200, "A job with this unique key exists already.", [.json(.component(.enqueued))]),
+        ],
+        problems: [.idempotencyKeyReused, .storageFull] + jobProblems)
+
+    static let enqueueJobs = Operation(
+        "enqueueJobs", "Enqueue several jobs",
+        detail: """
+            The jobs of one queue are enqueued together or not at all. If one of several queues is unavailable, \
+            only its jobs fail.
+            """,
+        tag: .jobs, role: .jobs, parameters: repetition,
+        body: .json(
+            .object([.required("jobs", .array(.component(.newJob)), "1 to \(JobLimits.jobsPerEntryMax) of them.")]),
+            "The jobs."),
+        answers: [Answer(202, "A result for each job, in order.", [.json(.component(.enqueuedJobs))])],
+        problems: [.idempotencyKeyReused, .storageFull] + jobProblems)
+
+    static let leaseJobs = Operation(
+        "leaseJobs", "Lease jobs of a queue",
+        detail: """
+            Each job belongs to the caller until its lease expires. Settle or extend it before that, or another worker \
+            gets it.
+            """,
+        tag: .jobs, role: .jobs, parameters: [queue],
+        body: .json(.object(leaseMembers), "What to lease. Default: one job of any type.", isRequired: false),
+        answers: [Answer(200, "The jobs; empty if none arrived in time.", [.json(.component(.leasedJobs))])],
+        problems: [.invalidKey] + jobProblems)
+
+    static let leaseJobsOfQueues = Operation(
+        "leaseJobsOfQueues", "Lease jobs of the first queue that has any",
+        tag: .jobs, role: .jobs,
+        body: .json(
+            .object([.required("queues", .array(.string), "Queues to try, in order.")] + leaseMembers),
+            "What to lease."),
+        answers: [Answer(200, "The jobs; empty if none arrived in time.", [.json(.component(.leasedJobs))])],
+        problems: jobProblems)
+
+    static let settleJobs = Operation(
+        "settleJobs", "Settle several jobs",
+        tag: .jobs, role: .jobs,
+        body: .json(
+            .object([
+                .required(
+                    "settlements", .array(.component(.settlement)),
+                    "At most \(JobLimits.jobsPerEntryMax), of any queues.")
+            ]), "The settlements."),
+        answers: [Answer(200, "A result for each, in order.", [.json(.component(.settledJobs))])])
+
+    static let completeJob = settling(
+        "completeJob", "Complete a job", [.optional("result", .any, "JSON that is kept with the job, up to 64 KiB.")])
+
+    static let failJob = settling("failJob", "Report a failed attempt", OpenAPIComponent.failureMembers)
+
+    static let extendJob = settling("extendJob", "Extend a lease", OpenAPIComponent.extensionMembers)
+
+    static let releaseJob = settling(
+        "releaseJob", "Return a job", detail: "Another worker gets it, and no attempt is counted.",
+        [.optional("retryIn", .component(.duration), "Delay before it is ready again. Default: none.")])
+
+    private static func settling(
+        _ id: String, _ summary: String, detail: String = "", _ members: [Schema.Member]
+    ) -> Operation {
+        Operation(
+            id, summary, detail: detail, tag: .jobs, role: .jobs, parameters: [job],
+            body: .json(.object([OpenAPIComponent.leaseToken] + members), "The lease and its outcome."),
+            answers: [Answer(200, "The outcome is recorded.", [.json(.component(.settled))])],
+            problems: [.notFound, .leaseLost, .jobCancelled] + jobProblems)
+    }
+
+    static let getJob = Operation(
+        "getJob", "Get a job",
+        tag: .jobs, role: [.read, .jobs],
+        parameters: [
+            job,
+            .query("wait", .component(.duration), "How long to wait for the job to end; at most 60s."),
+        ],
+        answers: [Answer(200, "The job with its last ten attempts.", [.json(.component(.job))])],
+        problems: [.notFound] + jobProblems)
+
+    static let cancelJob = Operation(
+        "cancelJob", "Cancel a job",
+        detail: "The job ends at once. A worker that has it is told when it next settles or extends the lease.",
+        tag: .jobs, role: .jobs, parameters: [job],
+        answers: [Answer(200, "The job as it is now.", [.json(.component(.jobSummary))])],
+        problems: [.notFound, .conflict] + jobProblems)
+
+    static let retryJob = Operation(
+        "retryJob", "Rerun a job, or run it now",
+        detail: "A finished job starts over with all its attempts; a scheduled one becomes ready.",
+        tag: .jobs, role: .jobs, parameters: [job],
+        answers: [Answer(200, "The job as it is now.", [.json(.component(.jobSummary))])],
+        problems: [.notFound, .conflict] + jobProblems)
+
+    // MARK: Shared
+
+    static let jobProblems: [ProblemCode] = [.noQuorum, .storageFailed]
+
+    static let queue = Parameter.path("queue", .string, "The name of the queue, percent-encoded.")
+    private static let job = Parameter.path("id", .string, "The id of the job.")
+
+    private static let repetition: [Parameter] = [
+        .header(
+            "Idempotency-Key", .string,
+            "Repeating a key with the same body returns the first answer and enqueues nothing. Keys are per queue."),
+        .query("keyFor", .component(.duration), "How long the key is remembered: 24h by default, at most 7d."),
+    ]
+
+    private static let leaseMembers: [Schema.Member] = [
+        .optional("worker", .string, "The worker's name."),
+        .optional("max", .integerWithin(1...JobLimits.jobsPerEntryMax), "Maximum number of jobs. Default: 1."),
+        .optional("types", .array(.string), "Only jobs of these types."),
+        .optional("lease", .component(.duration), "Length of the lease. Default: each job's timeout."),
+        .optional("wait", .component(.duration), "How long to wait for a job if there is none; at most 60s."),
+    ]
+}

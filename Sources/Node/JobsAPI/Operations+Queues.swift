@@ -1,0 +1,99 @@
+import JobEngine
+import Web
+
+// The routes about lists of jobs and about queues, as `/openapi.json` describes them.
+
+extension Operation {
+    static let listJobs = Operation(
+        "listJobs", "List jobs",
+        detail: """
+            With state, waiting jobs are listed in the order they will run and finished ones by their end, the latest \
+            first. Otherwise the newest jobs come first.
+            """,
+        tag: .jobs, role: [.read, .jobs],
+        parameters: [
+            .query("queue", .string, "Only jobs of this queue."),
+            .query("state", .words(JobState.allCases.map(\.word)), "Only jobs in this state."),
+            .query("type", .string, "Only jobs of this type."),
+            .query("tag", .string, "Only jobs with this tag."),
+            .query("from", .formatted("date-time"), "Only jobs enqueued at or after this time."),
+            .query("to", .formatted("date-time"), "Only jobs enqueued at or before this time."),
+        ] + page,
+        answers: [
+            Answer(200, "A page; with filters it may be short before the end.", [.json(.component(.jobPage))])
+        ],
+        problems: [.badCursor] + jobProblems)
+
+    static let listQueues = Operation(
+        "listQueues", "List queues",
+        tag: .jobs, role: [.read, .jobs], parameters: page,
+        answers: [Answer(200, "Queues by name, with their figures.", [.json(.component(.queuePage))])],
+        problems: [.badCursor] + jobProblems)
+
+    static let getQueue = Operation(
+        "getQueue", "Get a queue",
+        tag: .jobs, role: [.read, .jobs], parameters: [queue],
+        answers: [Answer(200, "Its figures and settings.", [.json(.component(.queue))])],
+        problems: [.invalidKey, .notFound] + jobProblems)
+
+    static let putQueue = Operation(
+        "putQueue", "Change the settings of a queue",
+        detail: "Members you leave out keep their values.",
+        tag: .jobs, role: .admin, parameters: [queue],
+        body: .json(
+            .object([
+                .optional("retention", .object(OpenAPIComponent.retentionMembers), "How long finished jobs are kept.")
+            ]), "The settings."),
+        answers: [Answer(200, "The queue as it is now.", [.json(.component(.queue))])],
+        problems: [.invalidKey, .conflict] + jobProblems)
+
+    static let pauseQueue = Operation(
+        "pauseQueue", "Pause a queue",
+        detail: "Workers finish the jobs they have, and new jobs can still be enqueued.",
+        tag: .jobs, role: .admin, parameters: [queue],
+        answers: [Answer(200, "The queue as it is now.", [.json(.component(.queue))])],
+        problems: [.invalidKey] + jobProblems)
+
+    static let resumeQueue = Operation(
+        "resumeQueue", "Resume a paused queue",
+        tag: .jobs, role: .admin, parameters: [queue],
+        answers: [Answer(200, "The queue as it is now.", [.json(.component(.queue))])],
+        problems: [.invalidKey] + jobProblems)
+
+    static let purgeQueue = Operation(
+        "purgeQueue", "Delete jobs of a queue",
+        detail: "Jobs that a worker has are kept. If more is true, repeat the request to delete the rest.",
+        tag: .jobs, role: .admin, parameters: [queue],
+        body: .json(
+            .object([
+                .optional(
+                    "states", .array(.words(JobState.allCases.filter { $0 != .leased }.map(\.word))),
+                    "States to delete. Default: scheduled, ready, held and retrying.")
+            ]), "Which jobs.", isRequired: false),
+        answers: [Answer(200, "How many were deleted.", [.json(.component(.queueSweep))])],
+        problems: [.invalidKey, .notFound] + jobProblems)
+
+    static let redriveQueue = Operation(
+        "redriveQueue", "Retry the dead jobs of a queue",
+        detail: "Each starts over with all its attempts. If more is true, repeat the request for the rest.",
+        tag: .jobs, role: [.jobs, .admin], parameters: [queue],
+        body: .json(
+            .object([
+                .optional("filter", .object([.optional("type", .string, "Only jobs of this type.")]), "Which jobs."),
+                .optional("max", .integer, "Maximum number of jobs. Default: all."),
+                .optional("dryRun", .boolean, "true: only count them."),
+            ]), "Which jobs.", isRequired: false),
+        answers: [Answer(200, "How many are ready again.", [.json(.component(.queueSweep))])],
+        problems: [.invalidKey, .notFound] + jobProblems)
+
+    static let listWorkers = Operation(
+        "listWorkers", "List workers",
+        detail: "Workers that asked any node for jobs within the last minute.",
+        tag: .jobs, role: [.read, .jobs],
+        answers: [Answer(200, "Workers by node, most recently seen first.", [.json(.component(.workerPage))])])
+
+    private static let page: [Parameter] = [
+        .query("limit", .integerWithin(1...1_000), "Maximum number of items per page."),
+        .query("cursor", .string, "The value of next from the previous page."),
+    ]
+}

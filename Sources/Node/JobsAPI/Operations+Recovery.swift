@@ -1,0 +1,49 @@
+import Web
+
+// The routes for operators who go on without a node, as `/openapi.json` describes them.
+
+extension Operation {
+    static let beginJobs = Operation(
+        "beginJobs", "Start jobs without nodes that have never been up",
+        detail: """
+            Jobs start by themselves once all nodes of the roster have been up at the same time. Use this if a node \
+            will not arrive soon; it can join later. The answer comes once all other nodes agree.
+            """,
+        tag: .jobs, role: .admin,
+        body: .json(
+            .object([.required("without", .array(.string), "Nodes of the roster that can't be reached.")]),
+            "Whom not to wait for."),
+        answers: [Answer(200, "Jobs have begun.", [.json(begun)])],
+        problems: problems)
+
+    static let recoverJobs = Operation(
+        "recoverJobs", "Restart queues that have lost most of their copies",
+        detail: """
+            They go on from the best copy that is left, or empty if there is none. Other queues are not affected. The \
+            answer comes once all nodes agree.
+            """,
+        tag: .jobs, role: .admin,
+        body: .json(
+            .object([
+                .required("nodes", .array(.string), "Nodes that are gone for good, or have lost their files."),
+                .required("acceptLoss", .boolean, "true: jobs that only they had are lost."),
+            ]), "The nodes to go on without."),
+        answers: [Answer(200, "Their queues take jobs again.", [.json(begun)])],
+        problems: problems)
+
+    static let salvageJobs = Operation(
+        "salvageJobs", "Restart queues from the damaged files of this node",
+        detail: "For partitions without a sound copy. Keeps the jobs that can still be read, and the damaged files.",
+        tag: .jobs, role: .admin,
+        answers: [Answer(200, "The queues take jobs again.", [.json(begun)])],
+        problems: problems + [.storageFailed])
+
+    private static let begun = Schema.object([
+        .required("partitions", .integer, "Job partitions that were started."),
+        .required("empty", .integer, "Those of them that start without jobs."),
+        .optional("salvaged", .integer, "Jobs that were read from damaged files."),
+        .optional("lost", .integer, "Jobs in them that are known to be lost."),
+    ])
+
+    private static let problems: [ProblemCode] = [.notFound, .conflict, .noQuorum, .draining, .deadline]
+}

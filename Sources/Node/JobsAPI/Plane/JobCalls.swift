@@ -1,0 +1,234 @@
+import Cluster
+import JobEngine
+import Raft
+import Reactor
+
+/// The requests of this node's clients about jobs: has each carried out by the node that leads its partition, which may
+/// be this one, and answers it once. Used on the first loop; `JobRequestTable` decides.
+final class JobCalls {
+    enum Work {
+        case command(JobCommand, id: WriteID?)
+        case query(JobQuery)
+        case lease(LeaseCall)
+    }
+
+    private struct Call {
+        let partition: JobPartitionID
+        let work: Work
+        let began: UInt64
+        /// Nil: see `lease`.
+        let completion: (JobReply?) -> Void
+    }
+
+    private var table = JobRequestTable()
+    private var calls: [UInt64: Call] = [:]
+    /// Above all numbers of earlier starts of this node.
+    private let firstNumber: UInt64
+    private var latestNumber: UInt64
+    /// Leases that nobody waits for any more, and that may be granted all the same.
+    private var recalled: Set<UInt64> = []
+    private let own: NodeID
+    /// Of this start: with a number it makes the id of a request.
+    private let sender: UInt64
+    private var latestRequest: UInt64 = 0
+    private let held: HeldPartitions
+    private let leases: WaitingLeases
+    private let loop: EventLoop
+    private let send: ([PeerMessage]) -> Void
+    /// Nodes without which jobs can't begin.
+    var missing: [NodeID] = []
+    private var timer: LoopTimer?
+    private var isTicking = false
+
+    /// What is forgotten comes back to others when its lease ends.
+    private static let recalledMax = 100_000
+    /// Milliseconds between two looks at deadlines.
+    private static let tickTime: UInt64 = 25
+    /// What is longer goes over the bulk link, where it holds up no heartbeat.
+    private static let controlMax = 32 << 10
+
+    init(_ held: HeldPartitions, _ leases: WaitingLeases, send: @escaping ([PeerMessage]) -> Void) {
+        (own, loop, self.held, self.leases, self.send) = (held.own.id, held.loop, held, leases, send)
+        var random = LoopRandom()
+        sender = random.next() | 1
+        firstNumber = loop.now << 20
+        latestNumber = firstNumber
+        timer = LoopTimer(loop: loop) { [unowned self] in tick() }
+    }
+
+    func leader(of partition: JobPartitionID) -> NodeID? { table.route(of: partition).leader }
+
+    func makeRequestID() -> WriteID {
+        latestRequest += 1
+        return WriteID(high: sender, low: latestRequest)
+    }
+
+    func close() {
+        timer?.close()
+        timer = nil
+    }
+}
+
+// MARK: - Calls
+
+extension JobCalls {
+    /// `completion` is called on this loop, at the latest when `time` milliseconds are over.
+    func begin(_ work: Work, in partition: JobPartitionID, time: UInt64, completion: @escaping (JobReply) -> Void) {
+        _ = begin(work, partition, time, isPatient: false) { $0.map(completion) }
+    }
+
+    /// Returns the call's number. No reply: its partitions no longer have one leader, so the caller has to split it.
+    func lease(_ call: LeaseCall, time: UInt64, completion: @escaping (JobReply?) -> Void) -> UInt64 {
+        begin(.lease(call), call.parts[0].partition, time, isPatient: call.waits, completion)
+    }
+
+    private func begin(
+        _ work: Work, _ partition: JobPartitionID, _ time: UInt64, isPatient: Bool,
+        _ completion: @escaping (JobReply?) -> Void
+    ) -> UInt64 {
+        latestNumber += 1
+        let bytes =
+            switch work {
+            case .command(let command, _): command.byteCount
+            case .query, .lease: 500
+            }
+        let now = loop.monotonicNow
+        calls[latestNumber] = Call(partition: partition, work: work, began: now, completion: completion)
+        let number = latestNumber
+        perform(
+            table.begin(number, partition, bytes: bytes, deadline: now + time, isPatient: isPatient, at: now))
+        startTicking()
+        return number
+    }
+
+    /// Its caller waits no longer. Jobs that it gets all the same are given back.
+    func withdraw(_ number: UInt64) {
+        perform(table.withdraw(number))
+        forget(number)
+    }
+
+    /// A lease may be granted after its end, or after that of the process that asked for it.
+    @discardableResult
+    private func forget(_ number: UInt64) -> Call? {
+        guard let call = calls.removeValue(forKey: number) else { return nil }
+        guard case .lease = call.work else { return call }
+        recalled.insert(number)
+        if recalled.count > Self.recalledMax { recalled = Set(recalled.sorted().suffix(Self.recalledMax / 2)) }
+        return call
+    }
+
+    private func recall(_ number: UInt64, from node: NodeID) {
+        guard let call = calls[number], case .lease = call.work else { return }
+        if node == own { return leases.withdraw(WaitingLeases.Asker(node: own, number: number)) }
+        send([PeerMessage(.jobs, JobMessage(.withdrawal, number: number, call.partition).bytes, to: node)])
+    }
+
+    private func perform(_ directives: [JobRequestDirective]) {
+        for directive in directives {
+            switch directive {
+            case .send(let number, let node): dispatch(number, to: node)
+            case .recall(let number, let node): recall(number, from: node)
+            case .end(let number, let end):
+                guard let call = forget(number) else { continue }
+                call.completion(reply(end))
+            }
+        }
+    }
+
+    private func reply(_ end: JobRequestEnd) -> JobReply {
+        switch end {
+        case .unavailable(let outage, let mayStand): .unavailable(outage, mayStand: mayStand)
+        case .late(let mayStand): table.routes.isEmpty ? .notBegun(missing: missing) : .late(mayStand: mayStand)
+        case .full: .full
+        }
+    }
+
+    private func dispatch(_ number: UInt64, to node: NodeID) {
+        guard let call = calls[number] else { return }
+        if node == own { return runHere(number, call) }
+        let (kind, body): (JobMessage.Kind, [UInt8]) =
+            switch call.work {
+            case .command(let command, let id): (.command, JobEntry(command, id: id).bytes)
+            case .query(let query): (.query, query.bytes)
+            case .lease(var lease):
+                (
+                    .lease,
+                    {
+                        lease.waited = UInt32(clamping: loop.monotonicNow - call.began)
+                        return lease.bytes
+                    }()
+                )
+            }
+        guard body.count <= JobMessage.entryBytesMax else {
+            if table.answered(number, by: node) { calls.removeValue(forKey: number)?.completion(.full) }
+            return
+        }
+        send([Self.message(JobMessage(kind, number: number, call.partition, body), to: node)])
+    }
+
+    static func message(_ message: JobMessage, to node: NodeID) -> PeerMessage {
+        PeerMessage(.jobs, message.bytes, to: node, over: message.body.count > controlMax ? .bulk : .control)
+    }
+
+    private func runHere(_ number: UInt64, _ call: Call) {
+        let completion: JobStore.Completion = { [self] in answered(number, $0, by: own) }
+        switch call.work {
+        case .command(let command, let id): held[call.partition]?.run(command, id: id, completion: completion)
+        case .query(let query): held[call.partition]?.ask(query, completion: completion)
+        case .lease(let lease):
+            leases.lease(lease, WaitingLeases.Asker(node: own, number: number), completion: completion)
+        }
+    }
+}
+
+// MARK: - What comes back
+
+extension JobCalls {
+    /// - Parameter answer: nil: the node doesn't lead the partition.
+    func answered(_ number: UInt64, _ answer: JobAnswer?, by node: NodeID) {
+        guard let answer else { return table.turnedDown(number, by: node, at: loop.monotonicNow) }
+        guard table.answered(number, by: node), let call = calls.removeValue(forKey: number) else {
+            if recalled.remove(number) != nil || number <= firstNumber { giveBack(answer) }
+            return
+        }
+        call.completion(.answer(answer))
+    }
+
+    /// Nobody waits for these jobs any more: others are to have them at once (Job rule 31).
+    func giveBack(_ answer: JobAnswer) {
+        guard case .leased(let jobs) = answer, let first = jobs.first else { return }
+        let partition = JobPartitionID(rawValue: UInt16(first.id.partition))
+        begin(.command(.settle(jobs.map(\.givenBack)), id: nil), in: partition, time: 10_000) { _ in }
+    }
+
+    /// A request did not leave.
+    func unsent(_ number: UInt64) { table.unsent(number, at: loop.monotonicNow) }
+
+    func lost(_ node: NodeID) { table.lost(node, at: loop.monotonicNow) }
+
+    func changed(_ routes: [JobRoute]) {
+        guard routes != table.routes else { return }
+        let split = calls.filter { _, call in
+            guard case .lease(let lease) = call.work else { return false }
+            let leader = routes[Int(call.partition.rawValue)].leader
+            return lease.parts.contains {
+                $0.partition != call.partition && (leader == nil || routes[Int($0.partition.rawValue)].leader != leader)
+            }
+        }
+        for number in split.keys { withdraw(number) }
+        perform(table.changed(routes))
+        for (_, call) in split.sorted(by: { $0.key < $1.key }) { call.completion(nil) }
+    }
+
+    private func startTicking() {
+        guard !isTicking, !table.isEmpty else { return }
+        isTicking = true
+        timer?.start(after: Self.tickTime)
+    }
+
+    private func tick() {
+        isTicking = false
+        perform(table.tick(at: loop.monotonicNow))
+        startTicking()
+    }
+}

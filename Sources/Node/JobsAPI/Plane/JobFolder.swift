@@ -1,0 +1,149 @@
+import Cluster
+import JobEngine
+import Reactor
+
+/// What a node keeps on its disk about jobs: the record of founders, and which logs it has founded. On the first loop;
+/// files are written in libuv's pool, one after the other.
+final class JobFolder {
+    private struct Contents: Hashable, Sendable {
+        var record = JobGenesis.Record()
+        /// The log of each partition that had a file here before jobs were replicated.
+        var unreplicated: [UInt16: UInt64] = [:]
+        /// The last log of each partition that began here.
+        var founded: [UInt16: UInt64] = [:]
+    }
+
+    /// Nil: jobs are in memory.
+    private let folder: String?
+    private let loop: EventLoop
+    private var contents: Contents
+    /// The record in force, once it is on the disk.
+    private(set) var keptPlane: JobPlane?
+    private var isWriting = false
+    private var waiting: [(HostFile.Fault?) -> Void] = []
+
+    private static let format: UInt8 = 2
+    private static let bytesMax = 1 << 20
+
+    /// Reads the record; blocking. `folder`: nil keeps nothing.
+    init(_ folder: String?, loop: EventLoop) throws(HostFile.Fault) {
+        (self.folder, self.loop) = (folder, loop)
+        contents = Contents()
+        guard let file, HostFile.status(of: file) != nil else { return }
+        let bytes = try HostFile.contents(of: file, bytesMax: Self.bytesMax)
+        do throws(WireFault) {
+            contents = try Self.read(bytes.span)
+            keptPlane = contents.record.plane
+        } catch {
+            // Without it an empty queue could stand in for a full one, so it is no reason to begin anew.
+            throw HostFile.Fault(path: file, reason: "it is damaged, or a later release wrote it")
+        }
+    }
+
+    private var file: String? { folder.map { "\($0)/jobs" } }
+
+    var record: JobGenesis.Record { contents.record }
+
+    // MARK: Files of partitions
+
+    func file(of id: JobPartitionID) -> JobFile? {
+        let number = (id.rawValue < 10 ? "0" : "") + String(id.rawValue)
+        return folder.map { JobFile(path: "\($0)/jobs-\(number).sqlite") }
+    }
+
+    /// What the founder of a log may do with its file.
+    func purpose(of id: JobPartitionID, log: UInt64) -> JobOpening.Purpose {
+        contents.founded[id.rawValue] == log ? .resume : contents.unreplicated[id.rawValue] == log ? .upgrade : .found
+    }
+
+    /// Calls `completion` once that is on the disk, or with the reason why it isn't.
+    func noteFounded(_ id: JobPartitionID, log: UInt64, completion: @escaping (HostFile.Fault?) -> Void) {
+        contents.founded[id.rawValue] = log
+        save { [self] failure in
+            if failure != nil { contents.founded[id.rawValue] = nil }
+            completion(failure)
+        }
+    }
+
+    // MARK: The record
+
+    func keep(_ record: JobGenesis.Record, completion: @escaping (HostFile.Fault?) -> Void) {
+        contents.record = record
+        save { [self] failure in
+            if failure == nil { keptPlane = record.plane }
+            completion(failure)
+        }
+    }
+
+    private func save(completion: @escaping (HostFile.Fault?) -> Void) {
+        guard file != nil else { return completion(nil) }
+        waiting.append(completion)
+        if !isWriting { write() }
+    }
+
+    private func write() {
+        guard let file, !waiting.isEmpty else { return }
+        let (bytes, served) = (Self.bytes(of: contents), waiting)
+        (isWriting, waiting) = (true, [])
+        loop.offload {
+            do throws(HostFile.Fault) {
+                try HostFile.replace(file, with: bytes)
+                return HostFile.Fault?.none
+            } catch {
+                return error
+            }
+        } completion: { [self] failure in
+            isWriting = false
+            for completion in served { completion(failure) }
+            write()
+        }
+    }
+
+    // MARK: On the disk: format 1 | checksum 8 | plane | draft | unreplicated logs | founded logs
+
+    private static func bytes(of contents: Contents) -> [UInt8] {
+        var body = WireWriter(capacity: 1_024)
+        for plane in [contents.record.plane, contents.record.draft] {
+            body.append(plane != nil)
+            if let plane { body.append(plane) }
+        }
+        for logs in [contents.unreplicated, contents.founded] {
+            body.append(UInt16(logs.count))
+            for (partition, log) in logs.sorted(by: { $0.key < $1.key }) {
+                body.append(partition)
+                body.append(log)
+            }
+        }
+        var writer = WireWriter(capacity: body.bytes.count + 9)
+        writer.append(format)
+        writer.append(XXH3.hash(body.bytes.span, seed: 0))
+        writer.append(raw: body.bytes)
+        return writer.bytes
+    }
+
+    private static func read(_ bytes: Span<UInt8>) throws(WireFault) -> Contents {
+        var reader = WireReader(bytes)
+        let format: UInt8 = try reader.number()
+        guard 1...Self.format ~= format else { throw .invalid }
+        let checksum: UInt64 = try reader.number()
+        guard bytes.count > 9, XXH3.hash(bytes.extracting(9...), seed: 0) == checksum else { throw .invalid }
+        var contents = Contents()
+        if try reader.flag() { contents.record.plane = try reader.jobPlane() }
+        if try reader.flag() { contents.record.draft = try reader.jobPlane() }
+        contents.unreplicated = try logs(&reader)
+        // Format 1 goes on with a list of nodes, which is no longer needed.
+        guard format > 1 else { return contents }
+        contents.founded = try logs(&reader)
+        try reader.finish()
+        return contents
+    }
+
+    private static func logs(_ reader: inout WireReader) throws(WireFault) -> [UInt16: UInt64] {
+        var logs: [UInt16: UInt64] = [:]
+        for _ in 0..<(try reader.number(UInt16.self)) {
+            let partition: UInt16 = try reader.number()
+            logs[partition] = try reader.number()
+        }
+        return logs
+    }
+}

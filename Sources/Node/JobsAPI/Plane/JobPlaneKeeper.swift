@@ -1,0 +1,143 @@
+import Cluster
+import JobEngine
+import Logging
+import Reactor
+
+/// Keeps the record of where job partitions begin, and agrees with the other nodes on it. Used on the first loop;
+/// `JobGenesis` decides.
+final class JobPlaneKeeper {
+    private var core: JobGenesis
+    private let folder: JobFolder
+    private let loop: EventLoop
+    private let logger: Logger
+    private var random = LoopRandom()
+    private var timer: LoopTimer?
+    private var ticks = 0
+    /// The last attempt to save the record has failed.
+    private var needsSave = false
+    private(set) var linked: [NodeID] = []
+    private var change: Change?
+    /// Nodes that are being told of a record that has come into force.
+    private var telling = 0
+    private let ask: (NodeID, [UInt8], @escaping ([UInt8]?) -> Void) -> Void
+    /// Another record is on the disk.
+    private let onChange: () -> Void
+
+    /// Milliseconds between two attempts to begin, or to learn that jobs have begun.
+    private static let retryTime: UInt64 = 1_000
+    /// A cluster that starts as a whole is up by then.
+    private static let ticksUntilMissed = 10
+
+    /// What an operator has asked for, until it is in force.
+    private struct Change {
+        let before: UInt32
+        let end: UInt64
+        let completion: (Bool) -> Void
+    }
+
+    init(
+        _ core: JobGenesis, _ folder: JobFolder, loop: EventLoop, logger: Logger,
+        ask: @escaping (NodeID, [UInt8], @escaping ([UInt8]?) -> Void) -> Void,
+        onChange: @escaping () -> Void
+    ) {
+        (self.core, self.folder, self.loop, self.logger) = (core, folder, loop, logger)
+        (self.ask, self.onChange) = (ask, onChange)
+        timer = LoopTimer(loop: loop) { [unowned self] in tick() }
+        timer?.start(after: Self.retryTime, every: Self.retryTime)
+    }
+
+    var plane: JobPlane? { core.plane }
+    var missing: [NodeID] { core.missing }
+
+    func close() {
+        timer?.close()
+        timer = nil
+    }
+
+    private func tick() {
+        if needsSave { keep { _ in } }
+        perform(core.advance(using: &random))
+        ticks += 1
+        endChange()
+        if ticks == Self.ticksUntilMissed, !missing.isEmpty {
+            let names = missing.map(\.text)
+            logger.warning(
+                "jobs have not begun: they wait until all nodes have been up together",
+                metadata: [
+                    "missing": "\(names.joined(separator: " "))",
+                    "remedy":
+                        "start them, or run: tribe jobs begin --without \(names.joined(separator: " --without "))",
+                ])
+        }
+    }
+
+    func clusterChanged(_ roster: Roster, linked: [NodeID: NodeUID]) {
+        self.linked = linked.keys.sorted()
+        perform(core.changed(roster, linked: linked, using: &random))
+    }
+
+    /// Another node asks. An empty answer: the question is of a later version.
+    func answer(_ payload: [UInt8], completion: @escaping ([UInt8]) -> Void) {
+        guard let question = try? JobPlaneQuestion(reading: payload.span) else { return completion([]) }
+        let (answer, directives) = core.answer(question)
+        guard directives.contains(.keep) else {
+            perform(directives)
+            return completion(answer.bytes)
+        }
+        keep { completion($0 == nil ? answer.bytes : JobPlaneAnswer.no.bytes) }
+        perform(directives.filter { $0 != .keep })
+    }
+
+    /// An operator gives nodes up; see `JobGenesis.giveUp`. Calls `completion` once another record is in force and all
+    /// nodes have heard of it, or with false when `time` milliseconds are over. One such change is under way at a time.
+    func giveUp(
+        _ nodes: Set<NodeID>, founders: [JobPartitionID: NodeID], time: UInt64, completion: @escaping (Bool) -> Void
+    ) {
+        guard change == nil else { return completion(false) }
+        change = Change(before: plane?.revision ?? 0, end: loop.monotonicNow + time, completion: completion)
+        perform(core.giveUp(nodes, founders: founders, using: &random))
+    }
+
+    private func endChange() {
+        guard let change else { return }
+        let isInForce = plane?.revision ?? 0 > change.before
+        guard isInForce && telling == 0 && core.isKept || loop.monotonicNow >= change.end else { return }
+        self.change = nil
+        if !isInForce { core.stopGivingUp() }
+        change.completion(isInForce)
+    }
+
+    private func perform(_ directives: [JobGenesisDirective]) {
+        for directive in directives {
+            switch directive {
+            case .keep: keep { _ in }
+            case .ask(let node, let question):
+                let tells = if case .begun = question { 1 } else { 0 }
+                telling += tells
+                ask(node, question.bytes) { [self] bytes in
+                    telling -= tells
+                    let answer = bytes.flatMap { try? JobPlaneAnswer(reading: $0.span) }
+                    perform(core.answered(node, question, answer, using: &random))
+                    endChange()
+                }
+            case .changed:
+                if let plane { logger.info("jobs have begun", metadata: ["revision": "\(plane.revision)"]) }
+            }
+        }
+    }
+
+    private func keep(completion: @escaping (HostFile.Fault?) -> Void) {
+        let record = core.record
+        folder.keep(record) { [self] failure in
+            if let failure, !needsSave {
+                logger.error("the record of job partitions cannot be saved", metadata: ["reason": "\(failure)"])
+            }
+            if failure == nil { core.kept(record) }
+            needsSave = failure != nil
+            onChange()
+            completion(failure)
+            perform(core.advance(using: &random))
+            endChange()
+        }
+    }
+}

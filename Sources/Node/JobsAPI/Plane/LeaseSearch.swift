@@ -1,0 +1,116 @@
+import Cluster
+import JobEngine
+import Reactor
+
+/// A lease over queues that may lie on several nodes (Job rule 31): asks these in the order of the queues, then waits
+/// at all of them. The first that has jobs wins; what others grant meanwhile is given back. Used on the first loop.
+final class LeaseSearch {
+    private let calls: JobCalls
+    /// Of the wait for work; 0: it doesn't wait.
+    private let deadline: UInt64
+    private let time: UInt64
+    private let loop: EventLoop
+    /// In the order of the queues, neighbours of one partition together.
+    private var parts: [LeaseCall.Part] = []
+    /// Its calls; those that are over do no harm here.
+    private var numbers: [UInt64] = []
+    /// Calls that wait for work.
+    private var waiting = 0
+    private var completion: ((JobReply) -> Void)?
+    /// What became of a request that got no answer.
+    private var failure: JobReply?
+    /// A node has no jobs.
+    private var isAnswered = false
+
+    /// `wait`: for work, in milliseconds; `time`: for an answer of a node, beside that.
+    init(
+        _ request: LeaseRequest, wait: UInt64, time: UInt64, _ calls: JobCalls, loop: EventLoop,
+        partition: (String) -> JobPartitionID, completion: @escaping (JobReply) -> Void
+    ) {
+        (self.calls, self.time, self.loop, self.completion) = (calls, time, loop, completion)
+        deadline = wait > 0 ? loop.monotonicNow + wait : 0
+        var empty = request
+        empty.queues = []
+        for queue in request.queues {
+            if parts.last?.partition != partition(queue) { parts.append(LeaseCall.Part(partition(queue), empty)) }
+            parts[parts.count - 1].request.queues.append(queue)
+        }
+    }
+
+    func start() {
+        if deadline > 0, byLeader(parts).count == 1 { waitForWork(parts) } else { ask(parts[...]) }
+    }
+
+    func withdraw() {
+        completion = nil
+        for number in numbers { calls.withdraw(number) }
+        numbers = []
+    }
+
+    /// The node is about to stop: nobody waits for work any more.
+    func endWaiting() { if deadline > 0 { end(.answer(.leased([]))) } }
+
+    private func end(_ reply: JobReply) {
+        guard let completion else { return }
+        withdraw()
+        completion(reply)
+    }
+
+    /// One node that can't be reached is no reason to say that there is no work on the others.
+    private func endWithoutJobs() { end(isAnswered ? .answer(.leased([])) : failure ?? .answer(.leased([]))) }
+
+    /// The first parts that one node leads, without waiting; then the rest.
+    private func ask(_ rest: ArraySlice<LeaseCall.Part>) {
+        guard completion != nil else { return }
+        guard let first = rest.first else {
+            return deadline > loop.monotonicNow ? waitForWork(parts) : endWithoutJobs()
+        }
+        let step = rest.prefix { haveOneLeader(first, $0) }
+        let call = LeaseCall(id: calls.makeRequestID(), waits: false, parts: Array(step))
+        let number = calls.lease(call, time: time) { [self] reply in
+            guard let reply else { return ask(rest) }
+            note(reply)
+            ask(rest.dropFirst(step.count))
+        }
+        numbers.append(number)
+    }
+
+    /// At all nodes at once.
+    private func waitForWork(_ parts: [LeaseCall.Part]) {
+        let shares = byLeader(parts)
+        waiting += shares.count
+        for (place, share) in shares.enumerated() where completion != nil {
+            let call = LeaseCall(
+                id: calls.makeRequestID(), waits: true, nodes: UInt16(shares.count), place: UInt16(place), parts: share)
+            let number = calls.lease(call, time: deadline - min(deadline, loop.monotonicNow)) { [self] reply in
+                waiting -= 1
+                guard let reply else { return waitForWork(share) }
+                if case .late = reply { isAnswered = true } else { note(reply) }
+                if waiting == 0 { endWithoutJobs() }
+            }
+            numbers.append(number)
+        }
+    }
+
+    private func note(_ reply: JobReply) {
+        guard case .answer(.leased(let jobs)) = reply else {
+            failure = failure ?? reply
+            return
+        }
+        if jobs.isEmpty { isAnswered = true } else { end(reply) }
+    }
+
+    private func byLeader(_ parts: [LeaseCall.Part]) -> [[LeaseCall.Part]] {
+        parts.reduce(into: []) { shares, part in
+            guard let place = shares.firstIndex(where: { haveOneLeader($0[0], part) }) else {
+                return shares.append([part])
+            }
+            shares[place].append(part)
+        }
+    }
+
+    private func haveOneLeader(_ one: LeaseCall.Part, _ other: LeaseCall.Part) -> Bool {
+        let leader = calls.leader(of: one.partition)
+        return one.partition == other.partition || leader != nil && leader == calls.leader(of: other.partition)
+    }
+}

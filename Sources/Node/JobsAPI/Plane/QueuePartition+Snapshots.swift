@@ -1,0 +1,96 @@
+import JobEngine
+import Logging
+import Raft
+import Reactor
+
+// Messages of other copies, and the snapshots among them, which replace the file (Job rule 38).
+extension QueuePartition {
+    /// The snapshot that is arriving.
+    struct Download {
+        let sender: RaftMember
+        let transfer: UInt64
+        let snapshot: IncomingSnapshot
+        var offset: UInt64 = 0
+        /// When the next part is overdue. Nil: the disk is at work.
+        var deadline: UInt64?
+    }
+
+    /// Milliseconds.
+    private static let partTime: UInt64 = 60_000
+
+    func receive(_ message: CopyMessage, from member: RaftMember) {
+        if case .part(let part) = message { return take(part, from: member) }
+        if let store { return store.receive(message, from: member) }
+        guard case .absent = state, case .raft(let raft) = message, case .append = raft.body, raft.log == origin?.log
+        else { return }
+        host.send(.noCopy(log: raft.log), of: id, to: member)
+    }
+
+    func expireDownload() {
+        if let deadline = download?.deadline, deadline <= host.loop.monotonicNow { discardDownload() }
+    }
+
+    private func take(_ part: SnapshotPart, from sender: RaftMember) {
+        let answer = { [self] in host.send(.receipt(transfer: part.transfer, $0), of: id, to: sender) }
+        if let refusal = refusal(of: part) { return answer(refusal) }
+        guard let file, download == nil || download?.deadline != nil else { return answer(.declined) }
+        if part.offset == 0 {
+            let snapshot = download?.snapshot ?? IncomingSnapshot(of: file, id)
+            download = Download(sender: sender, transfer: part.transfer, snapshot: snapshot)
+        }
+        guard let download, (download.sender, download.transfer) == (sender, part.transfer),
+            download.offset == part.offset
+        else { return answer(.declined) }
+        self.download?.deadline = nil
+        host.loop.offload { [snapshot = download.snapshot] in
+            Result { () throws(JobStoreFault) in try snapshot.append(part) }
+        } completion: { [self] result in
+            if case .failure(let fault) = result {
+                if !fault.isDamage { complain("\(fault)") }
+                discardDownload()
+                return answer(fault.isDamage ? .damaged : .declined)
+            }
+            guard !part.isLast else { return install(download, part, answer) }
+            self.download?.offset += UInt64(part.bytes.count)
+            self.download?.deadline = host.loop.monotonicNow + Self.partTime
+            answer(.next)
+        }
+    }
+
+    /// Nil: the snapshot is wanted.
+    private func refusal(of part: SnapshotPart) -> SnapshotReceipt? {
+        guard part.log == origin?.log else { return .declined }
+        return switch state {
+        case .open, .absent: part.refusal(by: host.own, store?.raft)
+        case .closed, .unused, .busy, .closing: .declined
+        }
+    }
+
+    private func install(_ download: Download, _ part: SnapshotPart, _ answer: @escaping (SnapshotReceipt) -> Void) {
+        // Entries may have arrived while the file was checked.
+        if let refusal = refusal(of: part) {
+            discardDownload()
+            return answer(refusal)
+        }
+        let promise = part.promise(from: download.sender, store?.raft)
+        close { [self] in
+            host.loop.offload { [snapshot = download.snapshot] in
+                Result { () throws(JobStoreFault) in try snapshot.install(promise: promise) }
+            } completion: { [self] result in
+                discardDownload()
+                if case .failure(let fault) = result {
+                    fail(fault)
+                    return answer(.declined)
+                }
+                log(.debug, "job partition was copied to this node", ["from": "\(download.sender)"])
+                open(.resume) { answer(.installed) }
+            }
+        }
+    }
+
+    private func discardDownload() {
+        guard let snapshot = download?.snapshot else { return }
+        download?.deadline = nil
+        host.loop.offload(snapshot.discard) { [self] in download = nil }
+    }
+}

@@ -1,0 +1,259 @@
+import Cluster
+import JobEngine
+import Logging
+import Raft
+import Reactor
+
+/// This node's copy of one job partition, or the lack of one: opens the file, opens it again after a fault, replaces it
+/// with a leader's snapshot, and removes it when the group has moved on. Used on the first loop.
+final class QueuePartition {
+    enum State {
+        /// To be opened at this monotonic time.
+        case closed(until: UInt64)
+        /// A node without others makes the file with the first job.
+        case unused
+        /// There is no file. A leader may send one.
+        case absent
+        /// The file is being opened or replaced.
+        case busy
+        case open(JobStore)
+        case closing(then: () -> Void)
+    }
+
+    let id: JobPartitionID
+    unowned let host: HeldPartitions
+    /// Nil: jobs are in memory.
+    let file: JobFile?
+    var state = State.closed(until: 0) { didSet { host.reviewSoon() } }
+    /// Of the log that `state` is about. Nil: jobs have not begun.
+    private(set) var origin: JobPlane.Partition?
+    var download: Download?
+    /// What an operator should know about the file.
+    private var trouble: String?
+    /// Its snapshot failed another node's checks.
+    private var isSuspect = false
+    private var shortage: String?
+    /// Since the last transaction that worked.
+    private var failures: UInt64 = 0
+    private var openedAt: UInt64 = 0
+    private var whenStopped: (() -> Void)?
+
+    /// Milliseconds until a file is opened again, for each failure in a row.
+    private static let retryTime: UInt64 = 1_000
+    private static let retryTimeMax: UInt64 = 5_000
+    /// A file that had failed counts as sound after a write, or after so long without one.
+    private static let probation: UInt64 = 5_000
+
+    init(_ id: JobPartitionID, _ host: HeldPartitions) {
+        (self.id, self.host, file) = (id, host, host.folder.file(of: id))
+    }
+
+    var store: JobStore? {
+        if case .open(let store) = state { store } else { nil }
+    }
+
+    var isLeader: Bool {
+        if case .unused = state { true } else { store?.raft.role == .leader }
+    }
+
+    /// Nil: it has no copy, and misses none.
+    var report: JobReport.Copy? {
+        guard let origin else { return nil }
+        var copy = JobReport.Copy(log: origin.log, failures > 0 ? .failed : .opening)
+        copy.trouble = trouble ?? shortage
+        switch state {
+        case .closed, .busy, .closing: break
+        case .absent:
+            guard trouble != nil else { return nil }
+            copy.state = .missing
+        case .unused:
+            (copy.state, copy.isLeader, copy.isSettled) = (.open, true, true)
+            (copy.members, copy.behind) = (RaftMembers(voters: [host.own]), [0])
+        case .open(let store):
+            let raft = store.raft
+            (copy.state, copy.isLeader, copy.isSettled) = (.open, raft.role == .leader, raft.isSettled)
+            (copy.term, copy.last, copy.members) = (raft.promise.term, raft.log.last, raft.members)
+            if copy.isLeader { copy.behind = raft.members.all.map(raft.behind) }
+        }
+        return copy
+    }
+
+    // MARK: Requests
+
+    func run(_ command: JobCommand, id: WriteID?, completion: @escaping JobStore.Completion) {
+        if let store { return store.submit(command, id: id, completion: completion) }
+        guard case .unused = state else { return completion(nil) }
+        let answer = command.answerWithoutJobs
+        // The request is sent again as soon as the new file has a leader.
+        if answer == nil { open(.found) }
+        completion(answer)
+    }
+
+    func ask(_ query: JobQuery, completion: @escaping JobStore.Completion) {
+        if let store { return store.ask(query, completion: completion) }
+        completion(isLeader ? query.answerWithoutJobs : nil)
+    }
+}
+
+// MARK: - The file
+
+extension QueuePartition {
+    /// Takes the next step towards the copy that the record calls for. After each change, and once a second.
+    func advance() {
+        expireDownload()
+        let wanted = host.isStopping ? nil : host.plane?[id]
+        switch state {
+        case .busy, .closing: break
+        case .open(let store):
+            if wanted != origin { return close { [self] in state = .closed(until: 0) } }
+            noteHealth(store.statistics)
+        case .closed, .unused, .absent:
+            if wanted != origin { (origin, state, trouble, failures) = (wanted, .closed(until: 0), nil, 0) }
+            guard let origin else { return whenStopped.take()?() ?? () }
+            if case .unused = state, !host.isAlone { open(.found) }
+            if case .closed(let time) = state, time <= host.loop.monotonicNow { look(origin) }
+        }
+    }
+
+    func stop(completion: @escaping () -> Void) {
+        whenStopped = completion
+        advance()
+    }
+
+    /// Its group has other members now.
+    func remove() {
+        if case .absent = state { trouble = nil }
+        guard store != nil, let file else { return }
+        close { [self] in
+            host.loop.offload(file.remove) { [self] in
+                (state, trouble, failures) = (.absent, nil, 0)
+                log(.info, "job partition has moved to other nodes")
+            }
+        }
+    }
+
+    /// `next` finds the state `busy`, and has to move on from it.
+    func close(then next: @escaping () -> Void) {
+        guard let store else {
+            state = .busy
+            return next()
+        }
+        state = .closing(then: next)
+        store.close()
+    }
+
+    private func look(_ origin: JobPlane.Partition) {
+        let purpose = origin.founder == host.own ? host.folder.purpose(of: id, log: origin.log) : .resume
+        if purpose == .found, host.isAlone, file?.exists != true { state = .unused } else { open(purpose) }
+    }
+
+    func open(_ purpose: JobOpening.Purpose, completion: @escaping () -> Void = {}) {
+        guard let origin else { preconditionFailure("partition \(id.rawValue) is opened without a log") }
+        state = .busy
+        let opening = JobOpening(purpose, file, id, log: origin.log, own: host.own)
+        JobStore.open(opening, host.storeSettings, loop: host.loop) { [self] result in
+            defer { completion() }
+            switch result {
+            case .failure(let fault): fail(fault)
+            case .success(let store) where purpose == .resume: start(store)
+            case .success(let store):
+                // Only then may anybody count on its jobs: a log must not be founded twice.
+                host.folder.noteFounded(id, log: origin.log) { [self] failure in
+                    start(store)
+                    if let failure { close { [self] in fail(.file(path: failure.path, reason: failure.reason)) } }
+                }
+            }
+        }
+    }
+
+    private func start(_ store: JobStore) {
+        (state, isSuspect, openedAt) = (.open(store), false, host.loop.monotonicNow)
+        store.start { [self] event in
+            switch event {
+            case .send(let message, let member): host.send(message, of: id, to: member)
+            case .ready(let jobs): host.onReady(jobs)
+            case .changed: host.reviewSoon()
+            case .fault(let fault): suspect("copies contradict each other: \(fault)")
+            case .snapshotRejected: suspect("another node found this copy damaged")
+            case .ended(let fault):
+                guard case .closing(let next) = state else { return fail(fault ?? .missing) }
+                state = .busy
+                next()
+            }
+        }
+    }
+}
+
+// MARK: - Trouble
+
+extension QueuePartition {
+    func fail(_ fault: JobStoreFault) {
+        shortage = nil
+        switch fault {
+        case .missing:
+            (state, failures) = (.absent, 0)
+            if host.isAlone { complain("\(fault)", "restore a backup, or go on without its jobs: tribe jobs recover") }
+        case .givenUp(let path):
+            (state, failures) = (.absent, 0)
+            log(.warning, "jobs that were given up are still on this disk; they are not used", ["file": "\(path)"])
+        case .setAside:
+            (state, failures) = (.absent, 0)
+            complain("\(fault)", "check the disk. Another node sends a new copy; if none has one: tribe jobs salvage")
+        case .database, .file, .laterVersion, .foreign, .thread:
+            failures += 1
+            state = .closed(until: host.loop.monotonicNow + min(failures * Self.retryTime, Self.retryTimeMax))
+            complain("\(fault)")
+        }
+    }
+
+    /// Says it once, however often it happens.
+    func complain(_ reason: String, _ remedy: String = "free disk space or repair the disk; the node keeps trying") {
+        let isKnown = trouble == reason || failures > 1
+        trouble = reason
+        if !isKnown { log(.error, "jobs can't be kept", ["reason": "\(reason)", "remedy": "\(remedy)"]) }
+    }
+
+    private func suspect(_ reason: String) {
+        guard !isSuspect else { return }
+        isSuspect = true
+        complain(reason, "stop this node, rename \(file?.path ?? "") to end in .damaged, and start it again")
+    }
+
+    private func noteHealth(_ statistics: JobStoreStatistics) {
+        let isProven = statistics.commits > 0 || host.loop.monotonicNow >= openedAt + Self.probation
+        if trouble != nil, !isSuspect, failures == 0 || isProven {
+            (trouble, failures) = (nil, 0)
+            log(.info, "jobs can be kept again")
+        }
+        guard shortage != statistics.shortage else { return }
+        shortage = statistics.shortage
+        guard let shortage else { return }
+        log(.warning, "no room for new jobs on this node", ["reason": "\(shortage)", "remedy": "free disk space"])
+    }
+
+    func log(_ level: Logger.Level, _ message: Logger.Message, _ metadata: Logger.Metadata = [:]) {
+        host.logger.log(level: level, message, metadata: metadata.merging(["partition": "\(id.rawValue)"]) { $1 })
+    }
+}
+
+extension JobCommand {
+    /// What a partition answers that never had a job; nil: it needs its file.
+    fileprivate var answerWithoutJobs: JobAnswer? {
+        switch self {
+        case .enqueue, .configure: nil
+        case .lease: .leased([])
+        case .settle(let settlements): .settled(settlements.map { _ in .notFound })
+        case .cancel, .retry, .purge, .redrive: .refused(.notFound)
+        }
+    }
+}
+
+extension JobQuery {
+    fileprivate var answerWithoutJobs: JobAnswer {
+        switch self {
+        case .job, .queue: .refused(.notFound)
+        case .list: .jobs([], next: nil)
+        case .queues: .queues([])
+        }
+    }
+}

@@ -1,0 +1,134 @@
+import Cluster
+import JobEngine
+import Reactor
+
+/// The workers of all nodes that ask for jobs of the partitions that this node leads. Used on the first loop.
+final class WaitingLeases {
+    /// Whose lease it is: the node that asks, and its number there.
+    struct Asker: Hashable {
+        let node: NodeID
+        let number: UInt64
+    }
+
+    private struct Wait {
+        let call: LeaseCall
+        let asker: Asker
+        let completion: JobStore.Completion
+        /// A partition is being asked for jobs.
+        var isLooking = false
+    }
+
+    private let partitions: HeldPartitions
+    /// As of the last `dismissMisplaced`.
+    private var led: Set<JobPartitionID> = []
+    private var desk = LeaseDesk()
+    private var waits: [UInt64: Wait] = [:]
+    private var ids: [Asker: UInt64] = [:]
+    private var latestID: UInt64 = 0
+    /// Withdrawn while a partition was asked: what it grants is given back.
+    private var abandoned: Set<UInt64> = []
+    private let loop: EventLoop
+
+    init(_ partitions: HeldPartitions) { (self.partitions, loop) = (partitions, partitions.loop) }
+
+    func wake(_ ready: [ReadyJobs]) {
+        for id in desk.wake(ready) { look(id, in: 0) }
+    }
+
+    /// Sends back the workers that wait for a partition that this node no longer leads (Job rule 30).
+    func dismissMisplaced() {
+        let before = led
+        led = Set(partitions.all.filter(\.isLeader).map(\.id))
+        guard !before.isSubset(of: led) else { return }
+        for (id, wait) in waits where !wait.isLooking && !leadsAll(wait.call) { remove(id)?.completion(nil) }
+    }
+
+    private func leadsAll(_ call: LeaseCall) -> Bool {
+        call.parts.allSatisfy { partitions[$0.partition]?.isLeader == true }
+    }
+
+    /// Workers that wait for jobs, by queue.
+    var waitingWorkers: [(queue: String, count: Int)] { desk.queues.map { ($0, desk.count(of: $0)) } }
+}
+
+// MARK: - Leases
+
+extension WaitingLeases {
+    /// Hands out jobs of the first part that has any. A call that waits is answered once there are some, or not at all:
+    /// the asking node keeps the time.
+    func lease(_ call: LeaseCall, _ asker: Asker, completion: @escaping JobStore.Completion) {
+        // It was sent again, and is answered in any case.
+        guard ids[asker] == nil else { return }
+        latestID += 1
+        let id = latestID
+        let waits = call.waits && !desk.isFull
+        var call = call
+        call.waits = waits
+        self.waits[id] = Wait(call: call, asker: asker, completion: completion)
+        ids[asker] = id
+        if waits {
+            let requests = call.parts.map(\.request)
+            let waiter = LeaseDesk.Waiter(
+                queues: requests.flatMap(\.queues), types: requests[0].types, max: requests[0].max,
+                since: loop.monotonicNow - min(loop.monotonicNow, UInt64(call.waited)), nodes: Int(call.nodes),
+                place: Int(call.place))
+            desk.enter(id, waiter)
+        }
+        look(id, in: 0)
+    }
+
+    /// Nobody waits for it any more.
+    func withdraw(_ asker: Asker) {
+        if let id = ids[asker], remove(id)?.isLooking == true { abandoned.insert(id) }
+    }
+
+    /// Nobody waits any more at nodes that are gone. One whose link breaks stays: it sends its leases again, and finds
+    /// them here.
+    func keepWaiting(_ isPresent: (NodeID) -> Bool) {
+        for asker in ids.keys where !isPresent(asker.node) { withdraw(asker) }
+    }
+
+    private func remove(_ id: UInt64) -> Wait? {
+        guard let wait = waits.removeValue(forKey: id) else { return nil }
+        ids[wait.asker] = nil
+        desk.leave(id)
+        return wait
+    }
+
+    /// Looks for jobs in one part of the call after the other.
+    private func look(_ id: UInt64, in place: Int) {
+        guard let call = waits[id]?.call else { return }
+        let part = call.parts[place]
+        waits[id]?.isLooking = true
+        guard let partition = partitions[part.partition] else { return looked(id, place, nil) }
+        partition.run(.lease(part.request), id: call.id) { [self] in looked(id, place, $0) }
+    }
+
+    private func looked(_ id: UInt64, _ place: Int, _ answer: JobAnswer?) {
+        waits[id]?.isLooking = false
+        let isAbandoned = abandoned.remove(id) != nil
+        let call = waits[id]?.call
+        let isLast = place + 1 == call?.parts.count
+        switch answer {
+        case .leased(let jobs) where !jobs.isEmpty:
+            if isAbandoned { return giveBack(jobs) }
+            remove(id)?.completion(answer)
+        case _ where answer == nil || call.map(leadsAll) == false: remove(id)?.completion(nil)
+        case .leased where isLast && call?.waits == true:
+            if desk.wait(id) { look(id, in: 0) }
+        case _ where isLast: remove(id)?.completion(answer)
+        default: look(id, in: place + 1)
+        }
+    }
+
+    /// Its worker has gone: others get the jobs at once, and it was no attempt (Job rule 31).
+    private func giveBack(_ jobs: [LeasedJob]) {
+        guard let first = jobs.first else { return }
+        let partition = JobPartitionID(rawValue: UInt16(first.id.partition))
+        partitions[partition]?.run(.settle(jobs.map(\.givenBack)), id: nil) { _ in }
+    }
+}
+
+extension LeasedJob {
+    var givenBack: Settlement { Settlement(id: id, token: token, outcome: .release(after: nil)) }
+}

@@ -1,0 +1,142 @@
+import Host
+import JobEngine
+import Reactor
+import Settings
+import Web
+
+/// Routes about queues: their figures, their settings, and what operators do with all jobs of one.
+enum QueueHandlers {
+    static let get: APIRoute.Handler = { service, exchange, _ in
+        let call = JobCall(service, exchange)
+        guard let queue = call.queueInPath() else { return }
+        call.ask(.queue(queue), in: call.jobs.partition(of: queue)) { answer(call, $0) }
+    }
+
+    // MARK: Settings
+
+    static let pause: APIRoute.Handler = { service, exchange, _ in setPaused(JobCall(service, exchange), true) }
+    static let resume: APIRoute.Handler = { service, exchange, _ in setPaused(JobCall(service, exchange), false) }
+
+    private static func setPaused(_ call: JobCall, _ isPaused: Bool) {
+        guard let queue = call.queueInPath() else { return }
+        var change = QueueChange()
+        change.isPaused = isPaused
+        configure(queue, change, call)
+    }
+
+    /// What the body leaves out stays as it is, or as `jobs.retention` says for a queue that is new.
+    static let put: APIRoute.Handler = { service, exchange, body in
+        let call = JobCall(service, exchange)
+        guard let queue = call.queueInPath() else { return }
+        guard let asked = exchange.readJSON(body, { $0.optional("retention", RetentionBody.shape) ?? RetentionBody() })
+        else { return }
+        let partition = call.jobs.partition(of: queue)
+        call.jobs.ask(.queue(queue), in: partition, on: exchange.loop, time: call.time) { reply in
+            var present = JobRetention(call.node.settings.jobs)
+            if case .answer(.queues(let queues)) = reply, let queue = queues.first { present = queue.retention }
+            var change = QueueChange()
+            change.retention = asked.retention(over: present)
+            if exchange.isAnswerable { configure(queue, change, call) }
+        }
+    }
+
+    private static func configure(_ queue: String, _ change: QueueChange, _ call: JobCall) {
+        call.run(.configure(queue: queue, change), in: call.jobs.partition(of: queue)) { answer(call, $0) }
+    }
+
+    private static func answer(_ call: JobCall, _ answer: JobAnswer) {
+        guard case .queues(let queues) = answer, let queue = queues.first else { return call.unexpected(answer) }
+        call.answer { queue.write(to: &$0, now: call.exchange.loop.now) }
+    }
+
+    // MARK: All jobs of a queue
+
+    static let purge: APIRoute.Handler = { service, exchange, body in
+        let call = JobCall(service, exchange)
+        guard let queue = call.queueInPath() else { return }
+        let states = exchange.readJSON(body, isOptional: true) { fields in
+            fields.optional("states", .array(of: .word, countMax: PurgedState.allCases.count))
+                ?? [PurgedState.scheduled, .ready, .held, .retrying]
+        }
+        guard let states else { return }
+        QueueSweep(call, queue) { _ in .purge(queue: queue, states: states.map(\.state)) }.step()
+    }
+
+    /// Those that no worker has.
+    private enum PurgedState: String, CaseIterable {
+        case scheduled, ready, held, retrying, completed, dead, cancelled
+
+        var state: JobState {
+            switch self {
+            case .scheduled: .scheduled
+            case .ready: .ready
+            case .held: .held
+            case .retrying: .retrying
+            case .completed: .completed
+            case .dead: .dead
+            case .cancelled: .cancelled
+            }
+        }
+    }
+
+    static let redrive: APIRoute.Handler = { service, exchange, body in
+        let call = JobCall(service, exchange)
+        guard let queue = call.queueInPath() else { return }
+        guard let asked = exchange.readJSON(body, isOptional: true, RedriveBody.read) else { return }
+        guard !asked.isDryRun else { return DeadCount(call, queue, asked).step(after: nil) }
+        QueueSweep(call, queue, max: asked.max) { .redrive(queue: queue, type: asked.type, max: $0) }.step()
+    }
+}
+
+/// What becomes of dead jobs.
+struct RedriveBody: Sendable {
+    var type: String?
+    var max = Int.max
+    var isDryRun = false
+
+    static func read(_ fields: inout JSONFields) -> RedriveBody? {
+        var body = RedriveBody()
+        body.type = fields.optional("filter", .object { fields in fields.optional("type", .jobName) ?? "" })
+            .flatMap { $0.isEmpty ? nil : $0 }
+        body.max = fields.optional("max", .integer(in: 1...1_000_000_000)) ?? body.max
+        body.isDryRun = fields.optional("dryRun", .boolean) ?? false
+        return body
+    }
+}
+
+struct RetentionBody: Sendable {
+    var count: Int?
+    var age: UInt64?
+    var bytes: Int?
+
+    static let shape = JSONShape<RetentionBody>.object { fields in
+        var body = RetentionBody()
+        body.count = fields.optional("count", .integer(in: 0...100_000_000))
+        body.age = fields.optional("age", .duration(in: JobRanges.retentionAge))
+        body.bytes = fields.optional("bytes", .size(in: 0...1 << 50))
+        return body
+    }
+
+    func retention(over present: JobRetention) -> JobRetention {
+        JobRetention(count: count ?? present.count, age: age ?? present.age, bytes: bytes ?? present.bytes)
+    }
+}
+
+extension JobRetention {
+    init(_ settings: JobSettings) {
+        self.init(count: settings.retentionCount, age: settings.retentionAge, bytes: settings.retentionBytes)
+    }
+}
+
+extension JSONShape where Output == Int {
+    /// Bytes: a number, or text with a unit.
+    static func size(in range: ClosedRange<Int>) -> JSONShape {
+        JSONShape { value, faults in
+            let size = value.string.flatMap { try? ByteSize.parse($0.utf8.span) } ?? value.integer(as: Int.self)
+            if let size, range.contains(size) { return size }
+            let bounds = "\(ByteSize.render(range.lowerBound)) to \(ByteSize.render(range.upperBound))"
+            faults.add(.invalidValue, at: value, "expected a size such as \"64MiB\", \(bounds), got \(value.excerpt)")
+            return nil
+        }
+    }
+}

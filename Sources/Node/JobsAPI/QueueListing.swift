@@ -1,0 +1,83 @@
+import Cluster
+import Host
+import JobEngine
+import Reactor
+import Web
+
+/// `GET /v1/queues`: the queues of all partitions, by name.
+enum QueueListing {
+    static let handle: APIRoute.Handler = { service, exchange, _ in
+        let call = JobCall(service, exchange)
+        let head = exchange.head
+        var query = QueryFields(head.query)
+        let limit = query.integer("limit", in: 1...JobLimits.rowsPerPageMax) ?? JobLimits.rowsPerPageMax
+        let cursor = query.bytes("cursor")
+        guard query.finish(exchange) else { return }
+        let secret = service.node.sharedCursorSecret
+        let last = cursor.flatMap { name(in: $0, secret) }
+        guard cursor == nil || last != nil else {
+            return exchange.respond(.badCursor, "The cursor is none of this cluster.")
+        }
+        let partitions = call.jobs.partitions
+        let pages = Collected<Page>(from: partitions.count) { pages in
+            answer(call, pages, after: last, limit, secret)
+        }
+        for partition in partitions {
+            call.jobs.ask(.queues, in: partition, on: exchange.loop, time: call.time) { reply in
+                pages.add([Page(partition: partition, reply: reply)])
+            }
+        }
+    }
+
+    private struct Page: Sendable {
+        let partition: JobPartitionID
+        let reply: JobReply
+    }
+
+    private static func answer(
+        _ call: JobCall, _ pages: [Page], after last: String?, _ limit: Int, _ secret: HashSecret
+    ) {
+        guard call.exchange.isAnswerable else { return }
+        var missing = MissingPartitions()
+        var found: [QueueFigures] = []
+        for page in pages {
+            if case .answer(.queues(let queues)) = page.reply {
+                found += queues.filter { queue in call.permits(queue.name) && last.map { queue.name > $0 } ?? true }
+            } else {
+                missing.add(page.partition, page.reply)
+            }
+        }
+        if missing.count == pages.count { return missing.refuse(call) }
+        found.sort { $0.name < $1.name }
+        let page = found.prefix(limit)
+        call.answer { json in
+            json.array("items") { json in
+                for queue in page { json.object { queue.write(to: &$0, now: call.exchange.loop.now) } }
+            }
+            if let last = page.last, found.count > limit {
+                json.member("next", cursor(of: last.name, secret))
+            } else {
+                json.nullMember("next")
+            }
+            missing.write(to: &json)
+        }
+    }
+
+    /// A keyed check, then the name in hexadecimal digits.
+    private static func cursor(of name: String, _ secret: HashSecret) -> String {
+        let digits = name.utf8.flatMap { [Hex.digit($0 >> 4), Hex.digit($0)] }
+        return JobID(rawValue: secret.hash(name.utf8.span) >> 1).description + String(decoding: digits, as: UTF8.self)
+    }
+
+    private static func name(in cursor: [UInt8], _ secret: HashSecret) -> String? {
+        guard cursor.count > 16, cursor.count.isMultiple(of: 2) else { return nil }
+        var bytes: [UInt8] = []
+        for index in stride(from: 16, to: cursor.count, by: 2) {
+            guard let high = Hex.value(cursor[index]), let low = Hex.value(cursor[index + 1]) else { return nil }
+            bytes.append(high << 4 | low)
+        }
+        guard let name = String(validating: bytes, as: UTF8.self), Array(self.cursor(of: name, secret).utf8) == cursor
+        else { return nil }
+        return name
+    }
+}

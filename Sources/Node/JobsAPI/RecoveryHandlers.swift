@@ -1,0 +1,76 @@
+import Cluster
+import Host
+import JobEngine
+import Reactor
+import Web
+
+/// Routes for operators who go on without a node, or without the jobs that were on its disk.
+enum RecoveryHandlers {
+    static let begin: APIRoute.Handler = { service, exchange, body in
+        let call = JobCall(service, exchange)
+        guard let nodes = exchange.readJSON(body, { readNodes("without", &$0) }) else { return }
+        act(call) { $0.begin(without: nodes, time: call.time, completion: $1) }
+    }
+
+    static let recover: APIRoute.Handler = { service, exchange, body in
+        let call = JobCall(service, exchange)
+        let nodes = exchange.readJSON(body) { fields in
+            let nodes = readNodes("nodes", &fields)
+            if fields.required("acceptLoss", .boolean) == false {
+                fields.fault("acceptLoss", "expected true: jobs that only these nodes had are lost")
+            }
+            return nodes
+        }
+        guard let nodes else { return }
+        act(call) { $0.recover(nodes, time: call.time, completion: $1) }
+    }
+
+    static let salvage: APIRoute.Handler = { service, exchange, _ in
+        let call = JobCall(service, exchange)
+        act(call, within: salvageTime) { $0.salvage(time: call.time, completion: $1) }
+    }
+
+    private static func readNodes(_ name: String, _ fields: inout JSONFields) -> [NodeID]? {
+        let nodes = fields.required(name, .array(of: .text("the id of a node") { NodeID($0) }, countMax: nodesMax))
+        if nodes?.isEmpty ?? false { fields.fault(name, "expected at least one node") }
+        return nodes
+    }
+
+    private static let nodesMax = 100
+    /// Milliseconds that an answer may take beyond the time that the nodes have to agree.
+    private static let answerTime: UInt64 = 5_000
+    /// The same where whole files are copied first.
+    private static let salvageTime: UInt64 = 3_600_000
+
+    /// Runs `action` on the first loop.
+    private static func act(
+        _ call: JobCall, within time: UInt64 = answerTime,
+        _ action: @escaping @Sendable (JobService.Parts, @escaping JobService.Parts.RecoveryCompletion) -> Void
+    ) {
+        guard !call.isBound else {
+            return call.exchange.respond(
+                .forbidden, "The token is bound to some queues, and this is about all of them.")
+        }
+        call.exchange.expire(after: call.time + time)
+        let (jobs, home) = (call.jobs, call.exchange.loop)
+        jobs.loop.execute {
+            guard let parts = jobs.parts else { preconditionFailure("a request before the start") }
+            action(parts) { result in home.executeHereOrThere { answer(call, result) } }
+        }
+    }
+
+    private static func answer(_ call: JobCall, _ result: Result<JobRecovery, Problem>) {
+        guard call.exchange.isAnswerable else { return }
+        switch result {
+        case .success(let recovery):
+            call.answer { json in
+                json.member("partitions", recovery.partitions)
+                json.member("empty", recovery.empty)
+                guard !recovery.salvaged.isEmpty else { return }
+                json.member("salvaged", recovery.salvaged.reduce(0) { $0 + $1.jobs })
+                json.member("lost", recovery.salvaged.reduce(0) { $0 + $1.lost })
+            }
+        case .failure(let problem): call.exchange.respond(problem)
+        }
+    }
+}

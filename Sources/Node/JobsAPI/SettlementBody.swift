@@ -1,0 +1,98 @@
+import JobEngine
+import Reactor
+import Web
+
+/// How a worker settles a job, alone or among others.
+enum SettlementBody {
+    enum Word: String, CaseIterable {
+        case complete, fail, extend, release
+    }
+
+    static let shape = JSONShape<Settlement>.object { fields in
+        let id = fields.required("id", .jobID)
+        let word: Word? = fields.required("outcome", .word)
+        guard let word else {
+            // So that members which belong to one of the outcomes are no faults beside it.
+            for name in ["token", "result", "error", "retryIn", "retry", "lease", "progress"] {
+                _ = fields.value(name)
+            }
+            return nil
+        }
+        guard let report = read(&fields, word), let id else { return nil }
+        return Settlement(id: id, token: report.token, outcome: report.outcome)
+    }
+
+    /// The members that go with an outcome.
+    static func read(
+        _ fields: inout JSONFields, _ word: Word
+    ) -> (token: JobToken, outcome: Settlement.Outcome)? {
+        let token = fields.required("token", .jobToken)
+        let outcome: Settlement.Outcome
+        switch word {
+        case .complete: outcome = .complete(result: fields.optional("result", .shortSource))
+        case .fail:
+            let error = fields.optional("error", error) ?? JobError()
+            let retryIn = fields.optional("retryIn", .duration(in: JobRanges.delay))
+            let isFinal = fields.optional("retry", .boolean) == false
+            if isFinal, retryIn != nil { fields.fault("retryIn", "not together with \"retry\": false") }
+            outcome = .fail(error, retryIn: retryIn, isFinal: isFinal)
+        case .extend:
+            let lease = fields.optional("lease", .duration(in: JobRanges.lease))
+            outcome = .extend(lease: lease, progress: fields.optional("progress", .shortSource))
+        case .release: outcome = .release(after: fields.optional("retryIn", .duration(in: JobRanges.delay)))
+        }
+        return token.map { ($0, outcome) }
+    }
+
+    private static let error = JSONShape<JobError>.object { fields in
+        let kind = fields.optional("class", .errorText)
+        let message = fields.optional("message", .errorText)
+        let detail = fields.optional("detail", .errorText)
+        return JobError(kind: kind ?? "", message: message ?? "", detail: detail ?? "")
+    }
+}
+
+extension JSONShape where Output == String {
+    /// Cut to what is kept: an error's stack trace is no reason to refuse the report.
+    fileprivate static var errorText: JSONShape {
+        JSONShape { value, faults in
+            guard let text = JSONShape.string.read(value, faults) else { return nil }
+            guard text.utf8.count > JobLimits.errorBytesMax else { return text }
+            var end = text.utf8.index(text.startIndex, offsetBy: JobLimits.errorBytesMax)
+            while end.samePosition(in: text.unicodeScalars) == nil { end = text.utf8.index(before: end) }
+            return String(text[..<end])
+        }
+    }
+}
+
+extension JSONShape where Output == [UInt8] {
+    /// Any JSON of a result's or progress' length, as it is in the source.
+    fileprivate static var shortSource: JSONShape {
+        JSONShape { value, faults in
+            guard value.span.count <= JobLimits.resultBytesMax else {
+                let most = ByteSize.render(JobLimits.resultBytesMax)
+                faults.add(.tooLong, at: value, "expected JSON of at most \(most), got \(value.span.count) bytes")
+                return nil
+            }
+            return JSONShape.source.read(value, faults)
+        }
+    }
+}
+
+extension JSONShape where Output == JobID {
+    static var jobID: JSONShape { .text("the id of a job") { JobID($0) } }
+}
+
+extension JSONShape where Output == JobToken {
+    static var jobToken: JSONShape { .text("the token of a lease") { JobToken($0) } }
+}
+
+extension JobToken {
+    /// 16 hexadecimal digits: a later lease of a queue has the greater text.
+    var text: String { JobID(rawValue: rawValue).description }
+
+    init?(_ text: String) {
+        guard let digits = JobID(text) else { return nil }
+        self.init(rawValue: digits.rawValue)
+    }
+}

@@ -1,0 +1,187 @@
+import Cluster
+import Host
+import JobEngine
+import Reactor
+import Web
+
+/// What workers call: they lease jobs, and settle them.
+enum WorkerHandlers {
+    static let leaseFromQueue: APIRoute.Handler = { service, exchange, body in
+        let call = JobCall(service, exchange)
+        guard let queue = call.queueInPath() else { return }
+        lease(call, body, queue)
+    }
+
+    static let leaseFromQueues: APIRoute.Handler = { service, exchange, body in
+        lease(JobCall(service, exchange), body, nil)
+    }
+
+    private static func lease(_ call: JobCall, _ body: Span<UInt8>, _ queue: String?) {
+        let exchange = call.exchange
+        let lease = exchange.readJSON(body, isOptional: queue != nil) { LeaseBody.read(&$0, queue: queue) }
+        guard let lease, call.admits(lease.request.queues) else { return }
+        exchange.expire(after: call.time + lease.wait)
+        let (workers, address) = (WorkerService.of(call.node), exchange.peerAddress)
+        workers.note(lease.request, from: address, jobs: 0, on: exchange.loop)
+        let ticket = call.jobs.lease(lease.request, wait: lease.wait, on: exchange.loop, time: call.time) { reply in
+            guard exchange.isAnswerable else { return giveBack(reply, call) }
+            call.take(reply) { answer in
+                guard case .leased(let jobs) = answer else { return call.unexpected(answer) }
+                workers.note(lease.request, from: address, jobs: jobs.count, on: exchange.loop)
+                call.answer { json in
+                    json.array("jobs") { json in for job in jobs { job.write(to: &json) } }
+                }
+            }
+        }
+        exchange.whenClientLeaves {
+            ticket.withdraw()
+            // It may have shut its own end alone, and read on.
+            call.answer { $0.array("jobs") { _ in } }
+        }
+    }
+
+    /// The client has gone in the moment in which it got its jobs: others can have them at once.
+    private static func giveBack(_ reply: JobReply, _ call: JobCall) {
+        guard case .answer(.leased(let jobs)) = reply, !jobs.isEmpty else { return }
+        for (partition, jobs) in Dictionary(grouping: jobs, by: { call.home(of: $0.id) }) {
+            let settlements = jobs.map { Settlement(id: $0.id, token: $0.token, outcome: .release(after: nil)) }
+            call.jobs.run(.settle(settlements), in: partition, on: call.exchange.loop, time: call.time) { _ in }
+        }
+    }
+
+    // MARK: Settling
+
+    static let complete: APIRoute.Handler = { settle($0, $1, $2, .complete) }
+    static let fail: APIRoute.Handler = { settle($0, $1, $2, .fail) }
+    static let extend: APIRoute.Handler = { settle($0, $1, $2, .extend) }
+    static let release: APIRoute.Handler = { settle($0, $1, $2, .release) }
+
+    private static func settle(
+        _ service: APIService, _ exchange: HTTPExchange, _ body: Span<UInt8>, _ word: SettlementBody.Word
+    ) {
+        let call = JobCall(service, exchange)
+        guard let id = call.jobInPath() else { return }
+        guard let report = exchange.readJSON(body, { SettlementBody.read(&$0, word) }) else { return }
+        let settlement = Settlement(id: id, token: report.token, outcome: report.outcome)
+        call.admit(id) {
+            call.run(.settle([settlement]), in: call.home(of: id)) { answer in
+                guard case .settled(let outcomes) = answer, let outcome = outcomes.first else {
+                    return call.unexpected(answer)
+                }
+                if let problem = Problem(outcome) { return exchange.respond(problem) }
+                call.answer { json in
+                    json.member("id", id.description)
+                    outcome.write(to: &json)
+                }
+            }
+        }
+    }
+
+    /// Settles jobs of any queue; each has a result of its own, in order.
+    static let settleMany: APIRoute.Handler = { service, exchange, body in
+        let call = JobCall(service, exchange)
+        let limits = JSONLimits(bytesMax: settleBodyMax)
+        let settlements = exchange.readJSON(body, limits: limits) { fields in
+            fields.required("settlements", .array(of: SettlementBody.shape, countMax: JobLimits.jobsPerEntryMax))
+        }
+        guard let settlements else { return }
+        call.findForbidden(settlements.map(\.id)) { forbidden in
+            settle(settlements, except: forbidden, call)
+        }
+    }
+
+    static let settleBodyMax = 16 << 20
+    /// Of the body of a single settlement: a result, or an error with its stack trace, which may be long before it is
+    /// cut.
+    static let reportMax = 1 << 20
+
+    private static func settle(_ settlements: [Settlement], except forbidden: Set<JobID>, _ call: JobCall) {
+        let requestID = call.exchange.requestID.text
+        var shares: [JobPartitionID: [Int]] = [:]
+        for (place, settlement) in settlements.enumerated() where !forbidden.contains(settlement.id) {
+            shares[call.home(of: settlement.id), default: []].append(place)
+        }
+        let results = Collected<Result>(from: shares.count + 1) { results in
+            let inOrder = results.sorted { $0.place < $1.place }
+            call.answer { json in
+                json.array("results") { json in for result in inOrder { json.raw(result.json.span) } }
+            }
+        }
+        for (partition, places) in shares {
+            let share = places.map { settlements[$0] }
+            call.jobs.run(.settle(share), in: partition, on: call.exchange.loop, time: call.time) { reply in
+                results.add(
+                    places.enumerated().map { index, place in
+                        Result(place, settlements[place].id, reply, index, requestID)
+                    })
+            }
+        }
+        let problem = Problem(.forbidden, "The token is not bound to the queue of this job.")
+        results.add(
+            settlements.indices.filter { forbidden.contains(settlements[$0].id) }.map { place in
+                Result(place, settlements[place].id, problem, requestID)
+            })
+    }
+
+    /// One result of several, written already.
+    private struct Result: Sendable {
+        let place: Int
+        let json: [UInt8]
+
+        init(_ place: Int, _ id: JobID, _ problem: Problem, _ requestID: String) {
+            self.init(place, id) { problem.writeResult(to: &$0, requestID) }
+        }
+
+        /// `index`: of the job in the reply.
+        init(_ place: Int, _ id: JobID, _ reply: JobReply, _ index: Int, _ requestID: String) {
+            guard case .answer(.settled(let outcomes)) = reply, index < outcomes.count else {
+                let missing = Problem(.internalError, "The answer has no result for this job.")
+                self.init(place, id, Problem(reply) ?? missing, requestID)
+                return
+            }
+            self.init(place, id) { json in
+                if let problem = Problem(outcomes[index]) { return problem.writeResult(to: &json, requestID) }
+                json.member("status", 200)
+                outcomes[index].write(to: &json)
+            }
+        }
+
+        private init(_ place: Int, _ id: JobID, _ members: (inout JSONWriter) -> Void) {
+            self.place = place
+            var writer = JSONWriter()
+            writer.object { json in
+                json.member("id", id.description)
+                members(&json)
+            }
+            json = writer.bytes
+        }
+    }
+}
+
+extension Settled {
+    fileprivate func write(to json: inout JSONWriter) {
+        guard case .done(let state, let expiresAt) = self else { return }
+        json.member("state", state.word)
+        if let expiresAt { json.member("expiresAt", time: expiresAt) }
+    }
+}
+
+extension JobCall {
+    /// Which of these jobs are in queues that the caller may not have. Asks only for callers that are bound to some.
+    fileprivate func findForbidden(_ ids: [JobID], _ body: @escaping @Sendable (Set<JobID>) -> Void) {
+        let ids = isBound ? Array(Set(ids)) : []
+        guard !ids.isEmpty else { return body([]) }
+        let found = Collected<JobID>(from: ids.count) { body(Set($0)) }
+        for id in ids {
+            jobs.ask(.job(id), in: home(of: id), on: exchange.loop, time: time) { reply in
+                // A job that nobody can tell about now is settled by nobody now.
+                guard case .answer(.job(let details)) = reply else { return found.add(isMissing(reply) ? [] : [id]) }
+                found.add(permits(details.summary.queue) ? [] : [id])
+            }
+        }
+    }
+
+    private func isMissing(_ reply: JobReply) -> Bool {
+        if case .answer(.refused(.notFound)) = reply { true } else { false }
+    }
+}

@@ -1,0 +1,74 @@
+import JobEngine
+import Reactor
+import Web
+
+/// Workers that asked for jobs on one loop within the last minute. Used on that loop.
+final class WorkerRegister: @unchecked Sendable {
+    // Only its loop touches it.
+
+    private var workers: [Name: Worker] = [:]
+
+    private struct Name: Hashable {
+        let text: String
+        let address: String
+    }
+
+    private struct Worker {
+        var queues: [String]
+        /// Jobs that it got since it was first seen.
+        var jobs = 0
+        /// Since 1970.
+        var seenAt: UInt64
+    }
+
+    static let memory: UInt64 = 60_000
+    private static let workersMax = 10_000
+    /// What a node tells others of: an answer has 64 KiB at most.
+    private static let bytesMax = 56 << 10
+
+    /// A worker asks, or has got `jobs`.
+    func note(_ request: LeaseRequest, from address: String, jobs: Int, at now: UInt64) {
+        let name = Name(text: request.worker, address: address)
+        if workers[name] == nil, workers.count >= Self.workersMax {
+            forget(before: now)
+            guard workers.count < Self.workersMax else { return }
+        }
+        workers[name, default: Worker(queues: [], seenAt: now)].queues = request.queues
+        workers[name]?.jobs += jobs
+        workers[name]?.seenAt = now
+    }
+
+    private func forget(before now: UInt64) { workers = workers.filter { $0.value.seenAt + Self.memory > now } }
+
+    /// One JSON object each, the last seen first.
+    func list(node: String, at now: UInt64) -> [[UInt8]] {
+        forget(before: now)
+        let sorted = workers.sorted { ($0.value.seenAt, $0.key.text) > ($1.value.seenAt, $1.key.text) }
+        return sorted.map { name, worker in
+            var json = JSONWriter()
+            json.object { json in
+                json.member("name", name.text)
+                json.member("address", name.address)
+                json.member("node", node)
+                json.member("queues", texts: worker.queues)
+                json.member("jobs", worker.jobs)
+                json.member("seenAt", time: worker.seenAt)
+            }
+            return json.bytes
+        }
+    }
+
+    /// As one node answers another: an array of as many as fit.
+    static func answer(_ workers: [[UInt8]]) -> [UInt8] {
+        var json = JSONWriter()
+        var room = bytesMax
+        json.array { json in
+            for worker in workers {
+                room -= worker.count + 1
+                guard room > 0 else { return }
+                json.raw(worker.span)
+            }
+        }
+        return json.bytes
+    }
+}

@@ -1,0 +1,266 @@
+package import Cluster
+package import Host
+import Logging
+import Reactor
+package import Settings
+import Web
+
+/// Watches the figures of the cluster and tells people when something is wrong.
+///
+/// One node evaluates: the living member with the lowest id, in a split one on each side. Everything it knows of alerts
+/// is in the registry, where the next one finds it.
+package final class AlertService: NodeService, @unchecked Sendable {
+    // Used on the first loop only; handlers of other loops go there.
+
+    private let loop: EventLoop
+    private let logger: Logger
+    private var settings: AlertSettings
+    private let clusterName: String
+    /// Nil until the node runs.
+    private var node: NodeContext?
+    private var cluster: NodeCluster?
+    private var client: HTTPClient?
+    private var evaluation: LoopTimer?
+    /// Attempts to send again.
+    private var retry: LoopTimer?
+    /// The members that are present, and since when (monotonic) that has been so.
+    private var present: (ids: [NodeID], since: UInt64) = ([], 0)
+
+    private var book = AlertBook()
+    private var targets: [AlertTarget] = []
+    private var queues: [String: AlertQueue] = [:]
+    private var isEvaluating = false
+    /// The rules have changed while an evaluation was under way.
+    private var isDue = false
+    /// Of the rules and silences that were evaluated last.
+    private var versions: [RegistryVersion] = []
+    private var wasEvaluator = false
+    /// Monotonic milliseconds.
+    private var heartbeatAt: UInt64 = 0
+
+    /// Milliseconds.
+    private static let interval: UInt64 = 10_000
+    private static let heartbeatInterval: UInt64 = 60_000
+    /// A node that has just returned answers before it has opened its queues. For this long, a missing series does not
+    /// end an alert.
+    private static let settlingTime: UInt64 = 8_000
+    /// Until the registries of two nodes are alike, about.
+    private static let comparingTime: UInt64 = 100
+
+    package init(_ start: ServiceStart) {
+        loop = start.group.loops[0]
+        logger = start.logger
+        settings = start.settings.alerts
+        clusterName = start.settings.cluster
+    }
+
+    package func start(_ node: NodeContext, _ cluster: NodeCluster) {
+        (self.node, self.cluster) = (node, cluster)
+        client = HTTPClient(loop: loop)
+        retry = LoopTimer(loop: loop) { [unowned self] in send() }
+        let evaluation = LoopTimer(loop: loop) { [unowned self] in evaluate() }
+        evaluation.start(after: Self.interval, every: Self.interval)
+        self.evaluation = evaluation
+    }
+
+    package func adopt(_ settings: NodeSettings) { self.settings = settings.alerts }
+
+    package func drain() {
+        evaluation?.close()
+        retry?.close()
+        (evaluation, retry) = (nil, nil)
+    }
+
+    package func stop(completion: @escaping () -> Void) {
+        client?.close()
+        completion()
+    }
+
+    /// A new rule counts at once.
+    package func registryChanged(_ view: RegistryView) {
+        let versions = view.entries(prefix: "alerts/").map(\.version)
+        guard versions != self.versions else { return }
+        self.versions = versions
+        evaluateSoon()
+    }
+
+    /// So does the end of the node that evaluated before.
+    package func clusterChanged(_ view: ClusterView) {
+        let ids = view.snapshot.members.filter(\.isPresent).map(\.id)
+        if ids != present.ids { present = (ids, loop.monotonicNow) }
+        let isEvaluator = Self.evaluator(in: view) == view.snapshot.own.id
+        guard isEvaluator != wasEvaluator else { return }
+        wasEvaluator = isEvaluator
+        queues = [:]
+        if isEvaluator { evaluateSoon() }
+    }
+
+    private func evaluateSoon() {
+        if isEvaluating { isDue = true } else { evaluation?.start(after: 0, every: Self.interval) }
+    }
+
+    /// Nil: this node does not know the others yet.
+    static func evaluator(in view: ClusterView) -> NodeID? {
+        guard view.snapshot.isJoined else { return nil }
+        return view.snapshot.members.filter { $0.isPresent && view.snapshot.takesPart($0.id) }.map(\.id).min()
+    }
+
+    private var isEvaluator: Bool {
+        guard let cluster else { return false }
+        return Self.evaluator(in: cluster.view) == cluster.view.snapshot.own.id
+    }
+
+    // MARK: Evaluating
+
+    private func evaluate() {
+        guard let node, let cluster, !isEvaluating, isEvaluator else { return }
+        // A node that was away still has the alerts of that time, and would tell of their end again.
+        guard cluster.registry.peers?.isComparing != true else {
+            evaluation?.start(after: Self.comparingTime, every: Self.interval)
+            return
+        }
+        isEvaluating = true
+        let settings = settings
+        loop.offload {
+            AlertTarget.all(of: settings)
+        } completion: { [self] targets in
+            self.targets = targets
+            ClusterFigures.gather(node) { [self] in judge($0, node, cluster) }
+        }
+    }
+
+    private func judge(_ answers: ClusterFigures, _ node: NodeContext, _ cluster: NodeCluster) {
+        let (now, view) = (Moment(monotonic: loop.monotonicNow, wall: loop.now), cluster.registry.view)
+        var random = SystemRandom()
+        // During an election nobody reports the partition's queues.
+        let led = answers.families.first { $0.name == "tribe_jobs_partitions_led" }?.samples.first?.value.number ?? 0
+        let hasAllQueues = led == 0 || led >= Double(node.settings.jobPartitions)
+        let input = AlertBook.Input(
+            rules: AlertDocument.rules(in: view).map(\.rule),
+            figures: AlertFigures.read(answers.families, cluster.view.snapshot.members),
+            isComplete: answers.missing.isEmpty && hasAllQueues && now.monotonic >= present.since + Self.settlingTime,
+            silences: AlertDocument.silences(in: view),
+            targets: targets.map(\.name), repeatInterval: settings.repeatInterval,
+            message: UUIDText.v4(using: &random).text, own: node.identity.peer.id, now: now)
+        store(book.evaluate(input, AlertDocument.alerts(in: view))) { [self] in
+            isEvaluating = false
+            send()
+            beat()
+            if isDue {
+                isDue = false
+                evaluateSoon()
+            }
+        }
+    }
+
+    /// Writes to the registry; `completion` is called when it is there.
+    private func store(_ directives: [AlertBook.Directive], completion: @escaping () -> Void = {}) {
+        guard let cluster, !directives.isEmpty else { return completion() }
+        let before = AlertDocument.alerts(in: cluster.registry.view)
+        var missing = directives.count
+        for directive in directives {
+            let (alert, value): (Alert, [UInt8]?) =
+                switch directive {
+                case .store(let alert): (alert, alert.json)
+                case .remove(let alert): (alert, nil)
+                }
+            log(alert, isGone: value == nil, before: before.first { $0.key == alert.key })
+            cluster.registry.change(alert.registryKey, to: value, by: "tribe") { [logger] outcome in
+                if case .refused(let refusal) = outcome {
+                    logger.error("an alert could not be stored", metadata: ["reason": "\(refusal)"])
+                }
+                missing -= 1
+                if missing == 0 { completion() }
+            }
+        }
+    }
+
+    private func log(_ alert: Alert, isGone: Bool, before: Alert?) {
+        let (wasFiring, isFiring) = (before.map { $0.endedAt == nil } ?? false, !isGone && alert.endedAt == nil)
+        guard wasFiring != isFiring else { return }
+        var metadata: Logger.Metadata = ["rule": "\(alert.key.rule)", "summary": "\(alert.summary)"]
+        for label in alert.key.labels { metadata["label.\(label.name)"] = "\(label.value)" }
+        if isFiring { metadata["value"] = "\(alert.value)" }
+        logger.log(level: isFiring ? .warning : .info, isFiring ? "alert" : "alert is over", metadata: metadata)
+    }
+
+    // MARK: Sending
+
+    /// Sends what the registry says is owed. Each target has its own queue, so that none waits for another.
+    private func send() {
+        guard let cluster, isEvaluator else { return }
+        let alerts = AlertDocument.alerts(in: cluster.registry.view)
+        for target in targets {
+            for message in AlertBook.messages(for: target.name, in: alerts) {
+                queues[target.name, default: AlertQueue()].add(message)
+            }
+            send(to: target)
+        }
+    }
+
+    private func send(to target: AlertTarget) {
+        guard let client, let node, let message = queues[target.name]?.next(now: loop.monotonicNow) else { return }
+        let request = target.request(message, cluster: clusterName, node: "http://\(node.httpAddress)/")
+        client.send(request) { [self] outcome in
+            let now = loop.monotonicNow
+            if let failure = outcome.alertFailure {
+                logger.warning(
+                    "an alert notification was not delivered",
+                    metadata: ["by": "\(target.name)", "reason": "\(failure)"])
+            }
+            if let sent = queues[target.name]?.finish(AlertQueue.Answer(outcome), now: now) {
+                store(AlertBook.delivered(sent, to: target.name, AlertDocument.alerts(in: cluster?.registry.view)))
+                send(to: target)
+            } else if let wait = queues.values.filter(\.isFailing).map(\.pausedUntil).filter({ $0 > now }).min() {
+                retry?.start(after: wait - now)
+            }
+        }
+    }
+
+    /// Tells whoever watches this watcher that alerts are evaluated and messages get out.
+    private func beat() {
+        let now = loop.monotonicNow
+        guard let url = settings.heartbeatURL, now >= heartbeatAt, !queues.values.contains(where: \.isFailing) else {
+            return
+        }
+        heartbeatAt = now + Self.heartbeatInterval
+        var request = HTTPTransfer.Request("GET", url)
+        (request.alias, request.timeout) = ("alerts.heartbeatURL", AlertTarget.answerTime)
+        request.bodyMax = AlertTarget.answerBytesMax
+        client?.send(request) { [logger] outcome in
+            guard let failure = outcome.alertFailure else { return }
+            logger.warning("the heartbeat request failed", metadata: ["reason": "\(failure)"])
+        }
+    }
+
+    // MARK: Testing
+
+    /// What came of a message to one target; `failure` nil: it was taken.
+    typealias TestResult = (target: String, failure: String?)
+
+    /// Sends a message to each target at once, within the time that a request has. `completion` is called on the first
+    /// loop.
+    func test(by author: String, completion: @escaping @Sendable ([TestResult]) -> Void) {
+        guard let node, let client else { return completion([]) }
+        var random = SystemRandom()
+        let message = AlertMessage(test: UUIDText.v4(using: &random).text, by: author, node.identity.peer.id, loop.now)
+        let settings = settings
+        loop.offload {
+            AlertTarget.all(of: settings)
+        } completion: { [self] targets in
+            var results: [TestResult] = []
+            if targets.isEmpty { completion([]) }
+            for target in targets {
+                var request = target.request(message, cluster: clusterName, node: "http://\(node.httpAddress)/")
+                request.timeout = Self.testTime
+                client.send(request) { outcome in
+                    results.append((target.name, outcome.alertFailure))
+                    if results.count == targets.count { completion(results.sorted { $0.target < $1.target }) }
+                }
+            }
+        }
+    }
+
+    /// Milliseconds.
+    private static let testTime = 4_000
+}

@@ -1,0 +1,86 @@
+import Reactor
+import Settings
+
+/// Where messages of alerts go.
+package struct AlertTarget: Equatable, Sendable {
+    enum Kind: Equatable, Sendable {
+        case slack
+        /// Anything that takes what Alertmanager sends.
+        case webhook
+    }
+
+    let kind: Kind
+    /// For logs, documents and the registry: the URL is a secret.
+    let name: String
+    let url: String
+
+    private static let fileBytesMax = 4_096
+
+    /// All that the settings name. Reads the file of the Slack webhook, so that a new URL counts: not on a loop.
+    static func all(of settings: AlertSettings) -> [AlertTarget] {
+        var targets: [AlertTarget] = []
+        if let url = settings.slackWebhookURL ?? settings.slackWebhookFile.flatMap(slackURL) {
+            targets.append(AlertTarget(kind: .slack, name: "slack", url: url))
+        }
+        for url in settings.webhookURLs {
+            let digits = String(XXH3.hash(url.utf8.span, seed: 0) >> 40, radix: 16)
+            let name = "webhook-" + digits
+            if !targets.contains(where: { $0.name == name }) {
+                targets.append(AlertTarget(kind: .webhook, name: name, url: url))
+            }
+        }
+        return targets
+    }
+
+    /// The first line of the file; nil: it is no URL.
+    package static func slackURL(inFile path: String) -> String? {
+        guard let bytes = try? HostFile.contents(of: path, bytesMax: fileBytesMax) else { return nil }
+        let line = String(decoding: bytes, as: UTF8.self).prefix { !$0.isNewline }
+        return SettingForm<String>.isURL(String(line)) ? String(line) : nil
+    }
+
+    func request(_ message: AlertMessage, cluster: String, node: String) -> HTTPTransfer.Request {
+        var request = HTTPTransfer.Request("POST", url)
+        request.alias = name
+        request.timeout = Self.answerTime
+        request.bodyMax = Self.answerBytesMax
+        // A target that gets a message twice can tell by its id.
+        request.headers = [("Content-Type", "application/json"), ("webhook-id", message.id)]
+        request.body =
+            switch kind {
+            case .slack: message.slack(cluster: cluster)
+            case .webhook: message.alertmanager(cluster: cluster, node: node)
+            }
+        return request
+    }
+
+    /// Milliseconds that a target has to answer.
+    static let answerTime = 10_000
+    static let answerBytesMax = 64 << 10
+}
+
+extension AlertQueue.Answer {
+    init(_ outcome: HTTPClient.Outcome) {
+        guard case .success(let response) = outcome else {
+            self = .refused(retryAfter: nil)
+            return
+        }
+        guard !(200..<300).contains(response.status) else {
+            self = .taken
+            return
+        }
+        // Dates, the other form of the field, are rare and not worth a parser.
+        let seconds = response.header("Retry-After").flatMap { UInt64($0) }
+        self = .refused(retryAfter: seconds.map { min($0, AlertQueue.retryAfterMax) * 1_000 })
+    }
+}
+
+extension HTTPClient.Outcome {
+    /// What went wrong, for a log line; nil: nothing.
+    var alertFailure: String? {
+        switch self {
+        case .success(let response): (200..<300).contains(response.status) ? nil : "status \(response.status)"
+        case .failure(let fault): "\(fault)"
+        }
+    }
+}

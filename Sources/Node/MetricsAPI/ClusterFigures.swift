@@ -1,0 +1,135 @@
+import Cluster
+import Host
+import MetricsEngine
+import Reactor
+import Web
+
+/// The figures of all nodes together. Any node gives the same.
+struct ClusterFigures: Sendable {
+    /// Of those that answered, this node among them.
+    var nodes: [NodeID: NodeVitals] = [:]
+    /// Members that did not answer in time, or are not there; in the order of their ids.
+    var missing: [NodeID] = []
+    /// The last minute of all applications.
+    var application = ApplicationFigures()
+    /// The values of each metric, merged as its family says. Those of applications are among them.
+    var families: [MetricFamily] = []
+    /// What this node finds wrong with the cluster, in words.
+    let conditions: [String]
+
+    /// How long (ms) members have to answer.
+    static let answerTime: UInt64 = 300
+
+    /// Asks all members at once. `completion` is called on the first loop, once all have answered or after `time`
+    /// milliseconds. From any loop. `parts`: without `.series` there are no metrics of single routes, operations and
+    /// names; without `.users` there is no number of active users.
+    static func gather(
+        _ node: NodeContext, parts: NodeReport.Parts = .everything, time: UInt64 = answerTime,
+        completion: @escaping @Sendable (ClusterFigures) -> Void
+    ) {
+        let first = node.group.loops[0]
+        first.executeHereOrThere {
+            let cluster = LoopParts.of(first).nodeCluster
+            let both = Both { own, others in
+                completion(ClusterFigures(of: cluster.view.snapshot, own: own, others: others))
+            }
+            MetricsService.of(node).report(parts) { both.own = $0 }
+            MemberDocuments(cluster: cluster)
+                .fetch(.init(kind: .report, argument: [parts.rawValue]), time: time) { documents in
+                    both.others = documents.compactMapValues { try? NodeReport(reading: $0) }
+                }
+        }
+    }
+
+    /// Of a node, or of the fullest.
+    static func memory(_ usage: Double) -> MetricFamily {
+        MetricFamily(
+            "tribe_memory_usage_ratio", .gauge, "Memory use relative to the limit of the machine or container, 0 to 1.",
+            usage,
+            merging: .highest)
+    }
+
+    /// Waits for this node's own report and for those of the others. Used on the first loop.
+    private final class Both {
+        var own: NodeReport? { didSet { finish() } }
+        var others: [NodeID: NodeReport]? { didSet { finish() } }
+        private let completion: (NodeReport, [NodeID: NodeReport]) -> Void
+
+        init(completion: @escaping (NodeReport, [NodeID: NodeReport]) -> Void) { self.completion = completion }
+
+        private func finish() {
+            if let own, let others { completion(own, others) }
+        }
+    }
+}
+
+extension ClusterFigures {
+    init(of snapshot: ClusterSnapshot, own: NodeReport, others: [NodeID: NodeReport]) {
+        conditions = snapshot.conditions.map(\.1)
+        var reports = others
+        reports[snapshot.own.id] = own
+        missing = snapshot.members.map(\.id).filter { reports[$0] == nil }.sorted()
+        nodes = reports.mapValues(\.vitals)
+        // In the order of their ids, so that sums are the same at every node to the last digit.
+        let ordered = reports.sorted { $0.key < $1.key }.map(\.value)
+        for report in ordered { application += report.application }
+        families = MetricFamily.merged(ordered.map(\.families))
+        families += ApplicationFamilies(application, SeriesFigures.merged(ordered.map(\.series))).all
+        families.append(Self.memory(nodes.values.map(\.memoryUsage).max() ?? 0))
+        families.append(
+            MetricFamily("tribe_members_missing", .gauge, "Members whose metrics are missing.", missing.count))
+    }
+}
+
+extension MetricFamily {
+    /// The metrics of several nodes as one, in the order in which they first come.
+    static func merged(_ all: [[MetricFamily]]) -> [MetricFamily] {
+        var merged: [MetricFamily] = []
+        var places: [String: Int] = [:]
+        var samples: [[[String]: Int]] = []
+        for family in all.joined() {
+            guard let place = places[family.name] else {
+                places[family.name] = merged.count
+                merged.append(family)
+                let keys = family.samples.enumerated().map { ($1.key, $0) }
+                samples.append(Dictionary(keys) { first, _ in first })
+                continue
+            }
+            for sample in family.samples {
+                if let index = samples[place][sample.key] {
+                    merged[place].samples[index].merge(sample, family.merging)
+                } else {
+                    samples[place][sample.key] = merged[place].samples.count
+                    merged[place].samples.append(sample)
+                }
+            }
+        }
+        return merged
+    }
+
+    /// The first value of the metric `name` with these labels among others.
+    static func value(_ name: String, _ labels: (String, String)..., in families: [MetricFamily]) -> Double? {
+        families.first { $0.name == name }?.samples.first { sample in
+            labels.allSatisfy { label in sample.labels.contains { $0 == label } }
+        }?.value.number
+    }
+}
+
+extension MetricFamily.Sample {
+    fileprivate var key: [String] { labels.flatMap { [$0.0, $0.1] } }
+
+    fileprivate mutating func merge(_ other: Self, _ merging: MetricFamily.Merging) {
+        value = value.merged(with: other.value, merging)
+    }
+}
+
+extension MetricFamily.Value {
+    fileprivate func merged(with other: Self, _ merging: MetricFamily.Merging) -> Self {
+        switch (self, other, merging) {
+        case (.integer(let left), .integer(let right), .sum): .integer(left &+ right)
+        case (.integer(let left), .integer(let right), .highest): .integer(max(left, right))
+        case (_, _, .sum): .real(number + other.number)
+        case (_, _, .highest): .real(max(number, other.number))
+        }
+    }
+}

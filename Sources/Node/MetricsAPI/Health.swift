@@ -1,0 +1,168 @@
+import Cluster
+import MetricsEngine
+import Reactor
+import Web
+
+/// How well the cluster and its applications are: 100 less a penalty for each thing that is wrong. All nodes have the
+/// same figures, so all come to the same result. docs/metrics.md has the penalties as a table.
+struct Health: Equatable, Sendable {
+    enum Status: String, CaseIterable, Sendable {
+        case healthy, degraded, unhealthy
+    }
+
+    struct Check: Equatable, Sendable {
+        enum State: String, CaseIterable, Sendable {
+            case ok, warning, failing
+        }
+
+        let name: String
+        var state = State.ok
+        var penalty = 0
+        /// In plain words, for people.
+        var issues: [String] = []
+
+        /// Something is not as it should be. `max`: of all warnings of this check.
+        mutating func warn(_ penalty: Int, max limit: Int = 100, _ issue: String) {
+            if state == .ok { state = .warning }
+            self.penalty = min(self.penalty + penalty, limit)
+            issues.append(issue)
+        }
+
+        mutating func fail(_ penalty: Int, _ issue: String) {
+            state = .failing
+            self.penalty = max(self.penalty, penalty)
+            issues.append(issue)
+        }
+    }
+
+    let checks: [Check]
+
+    /// The score while any check fails, at best.
+    private static let failingMax = 60
+
+    init(_ figures: ClusterFigures) {
+        checks = [
+            Self.nodes(figures), Self.memory(figures), Self.errors(figures), Self.responseTime(figures),
+            Self.breakers(figures), Self.jobs(figures), Self.cluster(figures),
+        ]
+    }
+
+    var score: Int {
+        let score = max(0, 100 - checks.reduce(0) { $0 + $1.penalty })
+        return checks.contains { $0.state == .failing } ? min(score, Self.failingMax) : score
+    }
+
+    var status: Status {
+        switch score {
+        case 90...: .healthy
+        case 50..<90: .degraded
+        default: .unhealthy
+        }
+    }
+
+    var issues: [String] { checks.flatMap(\.issues) }
+}
+
+// MARK: - Checks
+
+extension Health {
+    private static func nodes(_ figures: ClusterFigures) -> Check {
+        var check = Check(name: "nodes")
+        for id in figures.missing { check.warn(15, max: 30, "\(id) does not answer") }
+        if figures.missing.count > figures.nodes.count { check.fail(60, "more than half of the nodes do not answer") }
+        return check
+    }
+
+    private static func memory(_ figures: ClusterFigures) -> Check {
+        var check = Check(name: "memory")
+        for (id, vitals) in figures.nodes.sorted(by: { $0.key < $1.key }) where vitals.memoryUsage > 0.9 {
+            let issue = "\(id) uses \(percent(vitals.memoryUsage)) of its memory"
+            if vitals.memoryUsage > 0.97 { check.fail(40, issue) } else { check.warn(15, max: 15, issue) }
+        }
+        return check
+    }
+
+    private static func errors(_ figures: ClusterFigures) -> Check {
+        var check = Check(name: "errors")
+        // Of a handful of requests one failure says little.
+        let (requests, rate) = (figures.application.requests, figures.application.errorRate)
+        guard requests.count >= 20, rate > 0.05 else { return check }
+        let issue = "\(percent(rate)) of all requests fail"
+        if rate > 0.5 { check.fail(60, issue) } else { check.warn(20, issue) }
+        return check
+    }
+
+    private static func responseTime(_ figures: ClusterFigures) -> Check {
+        var check = Check(name: "responseTime")
+        let milliseconds = figures.application.requests.average / 1_000
+        guard milliseconds > 1_000 else { return check }
+        let issue = "requests take \(Int(milliseconds)) ms on average"
+        if milliseconds > 5_000 { check.fail(40, issue) } else { check.warn(15, issue) }
+        return check
+    }
+
+    private static func breakers(_ figures: ClusterFigures) -> Check {
+        var check = Check(name: "circuitBreakers")
+        for sample in samples("tribe_breaker_open", figures) where sample.value.number > 0 {
+            check.warn(10, max: 30, "the circuit breaker \(sample.firstLabel) is open")
+        }
+        return check
+    }
+
+    private static func jobs(_ figures: ClusterFigures) -> Check {
+        var check = Check(name: "jobs")
+        for sample in samples("tribe_jobs_partitions_failed", figures) where sample.value.number > 0 {
+            check.warn(15, max: 15, "a node has trouble with its job files or its disk: see tribe partitions")
+        }
+        for sample in samples("tribe_jobs_oldest_ready_seconds", figures) where sample.value.number > 300 {
+            let minutes = Int(sample.value.number / 60)
+            let issue = "a job of the queue \(sample.firstLabel) has been waiting for \(minutes) minutes"
+            if minutes >= 60 { check.fail(40, issue) } else { check.warn(15, max: 15, issue) }
+        }
+        for sample in samples("tribe_jobs_partitions_without_quorum", figures) where sample.value.number > 0 {
+            check.fail(40, "\(Int(sample.value.number)) job partitions have stopped: too few copies are available")
+        }
+        return check
+    }
+
+    private static func cluster(_ figures: ClusterFigures) -> Check {
+        var check = Check(name: "cluster")
+        for condition in figures.conditions { check.warn(10, max: 20, condition) }
+        return check
+    }
+
+    private static func samples(_ name: String, _ figures: ClusterFigures) -> [MetricFamily.Sample] {
+        figures.families.first { $0.name == name }?.samples ?? []
+    }
+
+    private static func percent(_ rate: Double) -> String { "\(Int((rate * 100).rounded()))%" }
+}
+
+extension MetricFamily.Sample {
+    fileprivate var firstLabel: String { labels.first?.1 ?? "" }
+}
+
+// MARK: - JSON
+
+extension Health {
+    /// What everybody may know.
+    func writeVerdict(to json: inout JSONWriter) {
+        json.member("status", status.rawValue)
+        json.member("score", score)
+    }
+
+    func writeIssues(to json: inout JSONWriter) {
+        json.array("issues") { json in for issue in issues { json.string(issue) } }
+    }
+
+    func writeChecks(to json: inout JSONWriter) {
+        json.object("checks") { json in
+            for check in checks {
+                json.object(check.name) { json in
+                    json.member("status", check.state.rawValue)
+                    json.member("penalty", check.penalty)
+                }
+            }
+        }
+    }
+}

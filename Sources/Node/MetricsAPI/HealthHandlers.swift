@@ -1,0 +1,38 @@
+import Host
+import Reactor
+import Web
+
+/// `GET /api/health`. Everybody may ask, and balancers do so often: the answer is ready, and asks nobody.
+enum HealthHandlers {
+    static let health: APIRoute.Handler = { service, exchange, _ in
+        let home = service.loop
+        let showsDetails = mayKnowDetails(service, exchange)
+        MetricsService.of(service.node).health { health in
+            home.executeHereOrThere {
+                guard exchange.isAnswerable else { return }
+                answer(exchange, health, showsDetails: showsDetails)
+            }
+        }
+    }
+
+    private static func mayKnowDetails(_ service: APIService, _ exchange: HTTPExchange) -> Bool {
+        guard !service.access.isUnguarded else { return true }
+        guard case .token(let token) = service.access.requester(of: exchange) else { return false }
+        return token.roles.satisfy([.read, .admin])
+    }
+
+    private static func answer(_ exchange: HTTPExchange, _ health: Health, showsDetails: Bool) {
+        var json = JSONWriter()
+        json.object { json in
+            health.writeVerdict(to: &json)
+            guard showsDetails else { return }
+            health.writeIssues(to: &json)
+            health.writeChecks(to: &json)
+        }
+        let isUnhealthy = health.status == .unhealthy
+        let response = exchange.respond(isUnhealthy ? HTTPStatus(503) : .ok)
+        response.jsonHeaders()
+        if isUnhealthy { response.header("Retry-After", "\(MetricsService.watchInterval / 1_000)") }
+        response.finish(body: json.span)
+    }
+}

@@ -1,0 +1,72 @@
+import Cluster
+import Host
+import MetricsEngine
+import Reactor
+import Web
+
+/// `GET /v1/metrics/history`: an hour of what applications reported to any node, or 14 days of a dashboard series.
+struct HistoryReport: Sendable {
+    let points: [HistoryPoint]
+    let isTimed: Bool
+    /// Members whose values are not included.
+    let missing: [NodeID]
+
+    static let handle: APIRoute.Handler = { service, exchange, _ in
+        let head = exchange.head
+        let query = HistoryQuery(head.query)
+        guard query.faults.isEmpty else { return exchange.respond(invalid: query.faults) }
+        let home = service.loop
+        gather(service.node, query) { report in
+            home.executeHereOrThere {
+                guard exchange.isAnswerable else { return }
+                var json = JSONWriter()
+                report.write(to: &json)
+                MetricsHandlers.answer(exchange, json.span)
+            }
+        }
+    }
+
+    /// `completion` is called on any thread.
+    private static func gather(
+        _ node: NodeContext, _ query: HistoryQuery, completion: @escaping @Sendable (HistoryReport) -> Void
+    ) {
+        if let line = query.line {
+            return MetricsService.of(node).history(of: line, from: query.from) { points in
+                let merged = HistoryPoint.merged(points.filter { query.times.contains($0.time) }, step: query.step)
+                completion(HistoryReport(points: merged, isTimed: false, missing: []))
+            }
+        }
+        MemberDocuments.gather(node, .init(kind: .history, argument: query.series)) { own, others, missing in
+            let documents = [own] + others
+            let points = documents.flatMap { (try? Self.points(reading: $0)) ?? [] }
+            let merged = HistoryPoint.merged(points.filter { query.times.contains($0.time) }, step: query.step)
+            completion(HistoryReport(points: merged, isTimed: query.selection.isTimed, missing: missing))
+        }
+    }
+
+    private static func points(reading bytes: [UInt8]) throws(WireFault) -> [HistoryPoint] {
+        var reader = WireReader(bytes.span)
+        return try HistoryPoint.read(from: &reader)
+    }
+
+    private func write(to json: inout JSONWriter) {
+        json.object { json in
+            json.array("items") { json in
+                for point in points {
+                    json.object { json in
+                        json.member("time", time: point.time)
+                        json.member("count", Int(clamping: point.tally.count))
+                        json.member("errors", Int(clamping: point.tally.errors))
+                        json.key("average")
+                        json.double(isTimed ? (point.tally.average).rounded() / 1_000 : point.tally.average)
+                        json.key("sum")
+                        json.double(isTimed ? point.tally.sum / 1_000 : point.tally.sum)
+                    }
+                }
+            }
+            json.key("next")
+            json.null()
+            json.array("missing") { json in for id in missing { json.string(id.text) } }
+        }
+    }
+}

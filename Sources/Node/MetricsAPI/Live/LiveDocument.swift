@@ -1,0 +1,150 @@
+import Cluster
+import Host
+import Reactor
+import Replication
+import Settings
+import Web
+
+/// The state of the whole cluster as JSON, as the dashboard gets it every second.
+///
+/// `metrics` has the same members as in `GET /api/admin/metrics`. Members that end in `Total` count since the nodes
+/// started; clients subtract two documents to get a rate.
+struct LiveDocument {
+    let figures: ClusterFigures
+    let health: Health
+    let view: ClusterView
+    let registry: RegistryView
+    /// Milliseconds since 1970.
+    let time: UInt64
+
+    func write(to json: inout JSONWriter) {
+        json.object { json in
+            json.member("time", time: time)
+            json.member("node", view.snapshot.own.id.text)
+            json.member("cluster", view.snapshot.roster.cluster)
+            json.member("version", TribeVersion.text)
+            json.object("health", writeHealth)
+            json.object("metrics", MetricsSummary(figures, breakers: nil).writeMetrics)
+            json.object("cache", writeCache)
+            json.array("queues", writeQueues)
+            json.array("breakers", writeBreakers)
+            json.array("members") { json in for member in view.snapshot.members { write(member, to: &json) } }
+            json.member("moving", view.partitions.census?.moving ?? 0)
+            json.array("alerts") { AlertDocument.writeAlerts(registry, to: &$0) }
+        }
+    }
+
+    private func writeHealth(to json: inout JSONWriter) {
+        health.writeVerdict(to: &json)
+        json.array("issues") { json in
+            for check in health.checks {
+                for issue in check.issues {
+                    json.object { json in
+                        json.member("check", check.name)
+                        json.member("state", check.state.rawValue)
+                        json.member("text", issue)
+                    }
+                }
+            }
+        }
+    }
+
+    private func write(_ member: Member, to json: inout JSONWriter) {
+        json.object { json in
+            json.member("id", member.id.text)
+            json.member("state", member.state.word)
+            json.member("answers", figures.nodes[member.id] != nil)
+            guard let vitals = figures.nodes[member.id] else { return }
+            json.member("memoryUsed", vitals.residentBytes)
+            json.member("memoryLimit", vitals.memoryLimit)
+        }
+    }
+
+    private func writeCache(to json: inout JSONWriter) {
+        json.member("readsPerMinute", figures.cacheReads)
+        for (name, family) in [
+            ("entries", "tribe_cache_entries"), ("memoryUsed", "tribe_cache_memory_used_bytes"),
+            ("memoryBudget", "tribe_cache_memory_budget_bytes"), ("hits", "tribe_cache_hits_total"),
+            ("misses", "tribe_cache_misses_total"), ("evictions", "tribe_cache_evictions_total"),
+            ("expirations", "tribe_cache_expirations_total"), ("invalidations", "tribe_cache_invalidations_total"),
+        ] {
+            let values = samples(family).map(\.value.number)
+            json.member(name, Int(values.reduce(0, +)))
+        }
+    }
+
+    private func writeQueues(to json: inout JSONWriter) {
+        var table = FigureTable()
+        for sample in samples("tribe_jobs") where sample.labels.count == 2 {
+            table.set(sample.labels[1].1, of: sample.labels[0].1, to: sample.value)
+        }
+        for (name, family) in [
+            ("oldestSeconds", "tribe_jobs_oldest_ready_seconds"), ("deadRecently", "tribe_jobs_dead_recently"),
+            ("enqueuedTotal", "tribe_jobs_enqueued_total"), ("completedTotal", "tribe_jobs_completed_total"),
+            ("failedTotal", "tribe_jobs_failed_total"), ("waitingWorkers", "tribe_jobs_waiting_workers"),
+        ] {
+            table.add(samples(family), as: name)
+        }
+        table.write(to: &json)
+    }
+
+    private func writeBreakers(to json: inout JSONWriter) {
+        var table = FigureTable()
+        for sample in samples("tribe_breaker_state") where sample.labels.count == 2 {
+            table.set(word: sample.labels[1].1, of: sample.labels[0].1, as: "state")
+        }
+        for (name, family) in [
+            ("callsTotal", "tribe_breaker_calls_total"), ("failuresTotal", "tribe_breaker_failures_total"),
+            ("deniedTotal", "tribe_breaker_denied_total"), ("openedTotal", "tribe_breaker_opened_total"),
+        ] {
+            table.add(samples(family), as: name)
+        }
+        table.write(to: &json)
+    }
+
+    private func samples(_ name: String) -> [MetricFamily.Sample] {
+        figures.families.first { $0.name == name }?.samples ?? []
+    }
+}
+
+/// Several metrics that share a label, joined into one row per label value.
+private struct FigureTable {
+    private var rows: [String: [String: Cell]] = [:]
+
+    private enum Cell {
+        case value(MetricFamily.Value)
+        case word(String)
+    }
+
+    mutating func set(_ column: String, of row: String, to value: MetricFamily.Value) {
+        rows[row, default: [:]][column] = .value(value)
+    }
+
+    mutating func set(word: String, of row: String, as column: String) {
+        rows[row, default: [:]][column] = .word(word)
+    }
+
+    /// Ignores samples whose first label names no existing row.
+    mutating func add(_ samples: [MetricFamily.Sample], as column: String) {
+        for sample in samples {
+            guard let row = sample.labels.first?.1 else { continue }
+            rows[row]?[column] = .value(sample.value)
+        }
+    }
+
+    func write(to json: inout JSONWriter) {
+        for (name, row) in rows.sorted(by: { $0.key < $1.key }) {
+            json.object { json in
+                json.member("name", name)
+                for (column, cell) in row.sorted(by: { $0.key < $1.key }) {
+                    json.key(column)
+                    switch cell {
+                    case .word(let word): json.string(word)
+                    case .value(.integer(let number)): json.integer(number)
+                    case .value(.real(let number)): json.double(number)
+                    }
+                }
+            }
+        }
+    }
+}

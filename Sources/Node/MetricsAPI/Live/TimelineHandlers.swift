@@ -1,0 +1,63 @@
+import Host
+import Reactor
+import Web
+
+/// `GET /v1/metrics/timeline`: the data of all plots in one answer.
+enum TimelineHandlers {
+    static let handle: APIRoute.Handler = { service, exchange, _ in
+        let head = exchange.head
+        var query = QueryFields(head.query)
+        let range = query.word("range", of: TimelineRange.allCases.map { ($0.rawValue, $0) }) ?? .hour
+        guard query.finish(exchange) else { return }
+        let home = service.loop
+        MetricsService.of(service.node).timeline(of: range) { json in
+            home.executeHereOrThere {
+                guard exchange.isAnswerable else { return }
+                MetricsHandlers.answer(exchange, json.span)
+            }
+        }
+    }
+}
+
+enum TimelineRange: String, CaseIterable, Sendable {
+    case hour = "1h"
+    case day = "1d"
+    case week = "7d"
+    case fortnight = "14d"
+}
+
+/// Several lines with values at the same, regular intervals.
+struct TimelinePlot: Sendable {
+    /// Start of the first interval, in milliseconds since 1970.
+    let from: UInt64
+    /// Length of an interval in milliseconds.
+    let step: UInt64
+    let lines: [(name: String, values: [Double?])]
+
+    var json: [UInt8] {
+        var json = JSONWriter(capacity: 32_768)
+        write(to: &json)
+        return json.bytes
+    }
+
+    private func write(to json: inout JSONWriter) {
+        json.object { json in
+            json.member("from", time: from)
+            json.member("step", duration: step)
+            json.object("lines") { json in
+                for line in lines {
+                    json.array(line.name) { json in
+                        for value in line.values {
+                            guard let value else {
+                                json.null()
+                                continue
+                            }
+                            // No plot can show more digits.
+                            json.double((value * 1e4).rounded() / 1e4)
+                        }
+                    }
+                }
+            }
+        }
+    }
+}

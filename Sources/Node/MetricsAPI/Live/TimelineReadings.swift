@@ -1,0 +1,105 @@
+import Cluster
+import MetricsEngine
+import Web
+
+/// Selects the values that the timeline records every second.
+///
+/// Nodes, queues and breakers have lines of their own, such as `memory:n1`, `queue:mail` and `breaker:stripe`. Each
+/// kind is limited, so that none of them crowds out the others.
+struct TimelineReadings {
+    private var former: Totals?
+
+    private static let nodesMax = 20
+    private static let queuesMax = 25
+    private static let breakersMax = 35
+
+    /// Counters since the nodes started, and the nodes that they cover.
+    private struct Totals {
+        let nodes: [NodeID]
+        /// Job partitions with a leader.
+        let led: Double
+        /// Monotonic milliseconds.
+        let time: UInt64
+        let enqueued: Double
+        let completed: Double
+        let failed: Double
+    }
+
+    mutating func take(_ figures: ClusterFigures, _ health: Health, at monotonic: UInt64) -> [Timeline.Reading] {
+        Self.ofApplication(figures) + Self.ofServices(figures) + jobRates(figures, at: monotonic)
+            + [Timeline.Reading("score", Double(health.score))]
+    }
+
+    private static func ofApplication(_ figures: ClusterFigures) -> [Timeline.Reading] {
+        let application = figures.application
+        var readings = [
+            Timeline.Reading("requests", Double(application.requests.count)),
+            Timeline.Reading("errors", Double(application.errorsPerMinute)),
+        ]
+        // Without requests there is no response time.
+        if application.requests.count > 0 {
+            readings.append(Timeline.Reading("responseTime", application.requests.average / 1e3))
+            readings.append(Timeline.Reading("p95ResponseTime", application.durations.percentile(0.95) / 1e3))
+        }
+        return readings
+    }
+
+    private static func ofServices(_ figures: ClusterFigures) -> [Timeline.Reading] {
+        func samples(_ name: String) -> [MetricFamily.Sample] {
+            figures.families.first { $0.name == name }?.samples ?? []
+        }
+        func sum(_ samples: [MetricFamily.Sample]) -> Double { samples.reduce(0) { $0 + $1.value.number } }
+        let jobs = samples("tribe_jobs")
+        let ready = jobs.filter { $0.labels.last?.1 == "ready" }
+        let dead = jobs.filter { $0.labels.last?.1 == "dead" }
+        var readings = [
+            Timeline.Reading("cacheReads", Double(figures.cacheReads)),
+            Timeline.Reading("cacheEntries", sum(samples("tribe_cache_entries"))),
+            Timeline.Reading("cacheMemory", sum(samples("tribe_cache_memory_used_bytes"))),
+            Timeline.Reading("jobsReady", sum(ready)),
+            Timeline.Reading("jobsDead", sum(dead)),
+        ]
+        if figures.cacheReads > 0 { readings.append(Timeline.Reading("cacheHitRate", figures.cacheHitRate)) }
+        for (id, vitals) in figures.nodes.sorted(by: { $0.key < $1.key }).prefix(nodesMax) {
+            readings.append(Timeline.Reading("memory:\(id)", vitals.memoryUsage))
+        }
+        for sample in ready.prefix(queuesMax) {
+            readings.append(Timeline.Reading("queue:\(sample.labels[0].1)", sample.value.number))
+        }
+        for sample in samples("tribe_breaker_state").prefix(breakersMax) where sample.labels.count == 2 {
+            let severity = severity(ofBreakerState: sample.labels[1].1)
+            readings.append(Timeline.Reading("breaker:\(sample.labels[0].1)", severity, .highest))
+        }
+        return readings
+    }
+
+    /// 2: refuses calls, 1: lets a few through, 0: lets all through.
+    private static func severity(ofBreakerState word: String) -> Double {
+        switch word {
+        case "open", "forced_open": 2
+        case "half_open": 1
+        default: 0
+        }
+    }
+
+    /// Per minute. Totals jump when a node or a leader comes or goes, so that second is skipped.
+    private mutating func jobRates(_ figures: ClusterFigures, at monotonic: UInt64) -> [Timeline.Reading] {
+        func total(_ name: String) -> Double {
+            figures.families.first { $0.name == name }?.samples.reduce(0) { $0 + $1.value.number } ?? 0
+        }
+        let totals = Totals(
+            nodes: figures.nodes.keys.sorted(), led: total("tribe_jobs_partitions_led"), time: monotonic,
+            enqueued: total("tribe_jobs_enqueued_total"),
+            completed: total("tribe_jobs_completed_total"), failed: total("tribe_jobs_failed_total"))
+        defer { former = totals }
+        guard let former, former.nodes == totals.nodes, former.led == totals.led, totals.time > former.time else {
+            return []
+        }
+        let minutes = Double(totals.time - former.time) / 60_000
+        return [
+            Timeline.Reading("jobsEnqueued", max(0, totals.enqueued - former.enqueued) / minutes),
+            Timeline.Reading("jobsCompleted", max(0, totals.completed - former.completed) / minutes),
+            Timeline.Reading("jobsFailed", max(0, totals.failed - former.failed) / minutes),
+        ]
+    }
+}

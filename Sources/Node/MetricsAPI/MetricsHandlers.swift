@@ -1,0 +1,72 @@
+import Host
+import Reactor
+import Web
+
+/// The routes of what applications report, and of the node's metrics.
+enum MetricsHandlers {
+    static let events: APIRoute.Handler = { service, exchange, body in
+        let metrics = MetricsService.of(service.node)
+        let events = exchange.readJSON(body) { fields in
+            fields.required(
+                "events",
+                .array(of: MetricEvents.shape(userSeed: metrics.userSeed), countMax: MetricEvents.countMax))
+        }
+        guard let events else { return }
+        metrics.record(events, from: service.loop) {
+            guard exchange.isAnswerable else { return }
+            var json = JSONWriter()
+            json.object { $0.member("accepted", events.count) }
+            answer(exchange, json.span, status: HTTPStatus(202))
+        }
+    }
+
+    static let summary: APIRoute.Handler = { service, exchange, _ in
+        let (node, home) = (service.node, service.loop)
+        ClusterFigures.gather(node, parts: .users) { figures in
+            home.executeHereOrThere {
+                guard exchange.isAnswerable else { return }
+                var json = JSONWriter()
+                MetricsSummary(figures, breakers: node.services.section("circuitBreakers", on: home)).write(to: &json)
+                answer(exchange, json.span)
+            }
+        }
+    }
+
+    static func answer(_ exchange: HTTPExchange, _ json: Span<UInt8>, status: HTTPStatus = .ok) {
+        let response = exchange.respond(status)
+        response.jsonHeaders()
+        response.finish(body: json)
+    }
+
+    // MARK: Prometheus
+
+    /// With `scope=cluster` the figures of services are those of all nodes. The process, loops, routes and links are
+    /// this node's own.
+    static let page: APIRoute.Handler = { service, exchange, _ in
+        let head = exchange.head
+        let isOfCluster = head.query.isEqual(to: "scope=cluster")
+        guard head.query.isEmpty || isOfCluster else {
+            return exchange.respond(invalid: [Problem.Fault(parameter: "?", "Known: scope=cluster.")])
+        }
+        let (node, home) = (service.node, service.loop)
+        LoopReading.gather(node, on: home) { readings in
+            guard isOfCluster else {
+                return node.services.gather(on: home) { answerPage(exchange, node, readings, $0) }
+            }
+            ClusterFigures.gather(node) { figures in
+                home.executeHereOrThere { answerPage(exchange, node, readings, figures.families) }
+            }
+        }
+    }
+
+    private static func answerPage(
+        _ exchange: HTTPExchange, _ node: NodeContext, _ readings: [LoopReading], _ families: [MetricFamily]
+    ) {
+        guard exchange.isAnswerable else { return }
+        let cluster = LoopParts.of(exchange.loop).cluster.view
+        let response = exchange.respond(.ok)
+        response.headers("Content-Type: text/plain; version=0.0.4\r\nCache-Control: no-store\r\n")
+        response.headers("X-Content-Type-Options: nosniff\r\n")
+        response.finish(body: MetricsPage(node: node, readings: readings, cluster: cluster, services: families).text)
+    }
+}

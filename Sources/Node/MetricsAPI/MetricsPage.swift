@@ -1,0 +1,146 @@
+import Cluster
+import Histogram
+import Host
+import Reactor
+import Settings
+import Web
+
+/// The node's own metrics for `/metrics`.
+struct MetricsPage {
+    let node: NodeContext
+    let readings: [LoopReading]
+    let cluster: ClusterView
+    /// Of all services.
+    let services: [MetricFamily]
+
+    /// Upper bounds of the latency histogram in microseconds: 100 µs to 10 s.
+    private static let bounds: [UInt64] = [
+        100, 250, 500, 1_000, 2_500, 5_000, 10_000, 25_000, 50_000, 100_000, 250_000, 500_000, 1_000_000, 2_500_000,
+        5_000_000, 10_000_000,
+    ]
+
+    var text: String {
+        var page = PrometheusText()
+        writeProcess(to: &page)
+        writeRequests(to: &page)
+        writeLoops(to: &page)
+        for family in ownFamilies { page.write(family) }
+        writeAccess(to: &page)
+        writeHandshakes(to: &page)
+        for family in services { page.write(family) }
+        writeCluster(to: &page)
+        return page.text
+    }
+
+    private func writeProcess(to page: inout PrometheusText) {
+        page.family("tribe_build_info", .gauge, "The version of the program; always 1.")
+        page.sample("tribe_build_info", [("version", TribeVersion.text), ("node", node.identity.id)], 1)
+        page.single("tribe_uptime_seconds", .gauge, "Time since the node started.", node.uptimeSeconds)
+        page.single("tribe_draining", .gauge, "1 while the node drains.", node.isDraining ? 1 : 0)
+        let processor = HostProcess.processorSeconds
+        page.family("process_cpu_seconds_total", .counter, "Processor time, user and system.")
+        page.sample("process_cpu_seconds_total", [], processor.user + processor.system)
+        page.single("process_resident_memory_bytes", .gauge, "Resident memory.", HostProcess.residentBytes)
+        page.single(
+            "tribe_log_lines_dropped_total", .counter, "Log lines dropped because nobody read them.",
+            LogWriter.droppedTotal)
+        page.single("process_max_fds", .gauge, "Limit of open files.", node.descriptors.limit)
+    }
+
+    private func writeRequests(to page: inout PrometheusText) {
+        var all = readings[0].requests
+        for reading in readings.dropFirst() { all.add(reading.requests) }
+        let rows = all.routes.enumerated().compactMap { index, metrics in
+            metrics.map { (labels: labels(ofRoute: index), metrics: $0) }
+        }
+        page.family("tribe_http_requests_total", .counter, "Responses by route and status class.")
+        for row in rows {
+            for hundreds in 1...5 where row.metrics.answers[hundreds] > 0 {
+                page.sample(
+                    "tribe_http_requests_total", row.labels + [("status", "\(hundreds)xx")],
+                    row.metrics.answers[hundreds])
+            }
+        }
+        let name = "tribe_http_request_duration_seconds"
+        page.family(name, .histogram, "Time from the complete request head to the answer, by route.")
+        for row in rows { write(row.metrics, row.labels, name, to: &page) }
+    }
+
+    private func labels(ofRoute index: Int) -> [(String, String)] {
+        guard index < node.api.routes.count else { return [("method", ""), ("route", "none")] }
+        let route = node.api.routes[index].route
+        return [("method", route.method.name), ("route", route.pattern)]
+    }
+
+    private func write(
+        _ metrics: RouteMetrics, _ labels: [(String, String)], _ name: String, to page: inout PrometheusText
+    ) {
+        for bound in Self.bounds {
+            page.sample(
+                name + "_bucket", labels + [("le", "\(Double(bound) / 1e6)")],
+                metrics.microseconds.count(within: 0...bound))
+        }
+        page.sample(name + "_bucket", labels + [("le", "+Inf")], metrics.microseconds.totalCount)
+        page.sample(name + "_sum", labels, Double(metrics.microsecondsTotal) / 1e6)
+        page.sample(name + "_count", labels, metrics.microseconds.totalCount)
+    }
+
+    private func writeLoops(to page: inout PrometheusText) {
+        write("tribe_connections", .gauge, "Open connections by loop.", to: &page) { $0.connections }
+        write("tribe_loop_turns_total", .counter, "Event loop iterations.", to: &page) { $0.loop.turns }
+        write("tribe_loop_stalls_total", .counter, "Times the loop was blocked for over 500 ms.", to: &page) {
+            $0.loop.stalls
+        }
+        page.family("tribe_loop_lag_seconds_total", .counter, "Total delay of the loop's timer.")
+        for (index, reading) in readings.enumerated() {
+            page.sample(
+                "tribe_loop_lag_seconds_total", [("loop", "\(index)")], Double(reading.loop.latenessTotal) / 1e3)
+        }
+        write("tribe_loop_lag_samples_total", .counter, "Number of delays in tribe_loop_lag_seconds_total.", to: &page)
+        {
+            $0.loop.latenessSamples
+        }
+        page.family("tribe_loop_lag_max_seconds", .gauge, "Longest delay of the loop's timer since the start.")
+        for (index, reading) in readings.enumerated() {
+            page.sample("tribe_loop_lag_max_seconds", [("loop", "\(index)")], Double(reading.loop.latenessMax) / 1e3)
+        }
+    }
+
+    private func write(
+        _ name: String, _ kind: PrometheusText.Kind, _ help: String, to page: inout PrometheusText,
+        _ value: (LoopReading) -> some BinaryInteger
+    ) {
+        page.family(name, kind, help)
+        for (index, reading) in readings.enumerated() {
+            page.sample(name, [("loop", "\(index)")], value(reading))
+        }
+    }
+
+    private func writeHandshakes(to page: inout PrometheusText) {
+        let counts: [(outcome: String, count: (TLSHandshakes) -> UInt64)] = [
+            ("full", \.full), ("resumed", \.resumed), ("failed", \.failed),
+        ]
+        page.family("tribe_tls_handshakes_total", .counter, "TLS handshakes with clients.")
+        for (outcome, count) in counts {
+            page.sample(
+                "tribe_tls_handshakes_total", [("outcome", outcome)],
+                readings.reduce(0) { $0 + count($1.loop.handshakes) })
+        }
+    }
+
+    /// The families that services report for each loop, with the node's own samples in them.
+    private var ownFamilies: [MetricFamily] {
+        var (dropped, conditions) = (MetricFamily.droppedClients, MetricFamily.conditions)
+        dropped.add(readings.reduce(0) { $0 + $1.loop.slowReaders }, ("reason", "slow"))
+        for condition in ClusterCondition.allCases {
+            let holds = cluster.snapshot.conditions.contains { $0.0 == condition }
+            conditions.add(holds ? 1 : 0, ("name", condition.rawValue))
+        }
+        return MetricFamily.merged([[dropped, conditions]] + readings.map(\.families))
+    }
+
+    private func writeAccess(to page: inout PrometheusText) {
+        page.single(
+            "tribe_failed_logins_total", .counter, "Attempts to log in with an invalid token.", node.failedLogins.total)
+    }
+}

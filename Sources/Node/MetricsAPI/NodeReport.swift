@@ -1,0 +1,146 @@
+import Cluster
+import MetricsEngine
+import Web
+
+/// What a node tells other nodes of its figures.
+struct NodeReport: Sendable {
+    var vitals = NodeVitals()
+    var application = ApplicationFigures()
+    /// Empty unless it was asked for.
+    var series: [SeriesFigures] = []
+    /// Of all services but this one, whose figures are made from the members above once they are merged.
+    var families: [MetricFamily] = []
+
+    /// What may be left out, because it is long.
+    struct Parts: OptionSet, Sendable {
+        let rawValue: UInt8
+
+        static let users = Parts(rawValue: 1)
+        static let series = Parts(rawValue: 2)
+        static let everything: Parts = [.users, .series]
+    }
+}
+
+/// How a node itself is.
+struct NodeVitals: Equatable, Sendable {
+    /// Bytes in RAM, of those that the node may have.
+    var residentBytes = 0
+    var memoryLimit = 0
+    /// Reads of its cache in the last minute.
+    var cacheHits = 0
+    var cacheMisses = 0
+
+    /// 0 to 1.
+    var memoryUsage: Double { memoryLimit == 0 ? 0 : Double(residentBytes) / Double(memoryLimit) }
+}
+
+// MARK: - Between nodes
+
+extension NodeReport {
+    /// Parts with a number and a length each, so that a node passes over those that only later versions know.
+    private enum Part: UInt8 {
+        case vitals = 1
+        case application = 2
+        case series = 3
+        case families = 4
+    }
+
+    func bytes(_ parts: Parts) -> [UInt8] {
+        var writer = WireWriter()
+        func append(_ part: Part, _ write: (inout WireWriter) -> Void) {
+            writer.append(part.rawValue)
+            writer.append(sized: write)
+        }
+        append(.vitals) { writer in
+            for number in [vitals.residentBytes, vitals.memoryLimit, vitals.cacheHits, vitals.cacheMisses] {
+                writer.append(UInt64(number))
+            }
+        }
+        append(.application) { application.write(to: &$0, withUsers: parts.contains(.users)) }
+        if parts.contains(.series) { append(.series) { SeriesFigures.write(series, to: &$0) } }
+        append(.families) { writer in for family in families { family.write(to: &writer) } }
+        return writer.bytes
+    }
+
+    init(reading bytes: [UInt8]) throws(WireFault) {
+        var reader = WireReader(bytes.span)
+        while reader.remaining > 0 {
+            let part = Part(rawValue: try reader.number())
+            let length = Int(try reader.number(UInt32.self))
+            var content = WireReader(try reader.span(length))
+            switch part {
+            case .vitals:
+                vitals.residentBytes = try content.addend()
+                vitals.memoryLimit = try content.addend()
+                vitals.cacheHits = try content.addend()
+                vitals.cacheMisses = try content.addend()
+            case .application: application = try ApplicationFigures(reading: &content)
+            case .series: series = try SeriesFigures.read(from: &content)
+            case .families: while content.remaining > 0 { families.append(try MetricFamily(reading: &content)) }
+            case nil: break
+            }
+        }
+    }
+}
+
+extension WireReader {
+    /// A number of which those of all nodes can be added up.
+    fileprivate mutating func addend() throws(WireFault) -> Int { Int(min(try number(UInt64.self), 1 << 50)) }
+}
+
+extension MetricFamily {
+    fileprivate func write(to writer: inout WireWriter) {
+        for text in [name, kind.rawValue, help] { writer.append(short: text) }
+        writer.append(merging == .highest)
+        writer.append(UInt32(samples.count))
+        for sample in samples {
+            writer.append(UInt8(sample.labels.count))
+            for label in sample.labels {
+                writer.append(short: label.0)
+                writer.append(short: label.1)
+            }
+            switch sample.value {
+            case .integer(let value):
+                writer.append(false)
+                writer.append(UInt64(bitPattern: Int64(value)))
+            case .real(let value):
+                writer.append(true)
+                writer.append(value.bitPattern)
+            }
+        }
+    }
+
+    fileprivate init(reading reader: inout WireReader) throws(WireFault) {
+        let name = try reader.shortText()
+        guard let kind = PrometheusText.Kind(rawValue: try reader.shortText()) else { throw .invalid }
+        let help = try reader.shortText()
+        self.init(name, kind, help, merging: try reader.flag() ? .highest : .sum)
+        for _ in 0..<(try reader.number(UInt32.self)) {
+            var labels: [(String, String)] = []
+            for _ in 0..<(try reader.number(UInt8.self)) {
+                labels.append((try reader.shortText(), try reader.shortText()))
+            }
+            let isReal = try reader.flag()
+            let bits = try reader.number(UInt64.self)
+            samples.append(
+                Sample(
+                    labels: labels,
+                    value: isReal ? .real(Double(bitPattern: bits)) : .integer(Int(Int64(bitPattern: bits)))))
+        }
+    }
+}
+
+extension WireWriter {
+    /// Of at most 64 KiB; the rest is cut off.
+    fileprivate mutating func append(short text: String) {
+        let bytes = Array(text.utf8.prefix(Int(UInt16.max)))
+        append(UInt16(bytes.count))
+        append(raw: bytes)
+    }
+}
+
+extension WireReader {
+    fileprivate mutating func shortText() throws(WireFault) -> String {
+        String(decoding: try raw(Int(try number(UInt16.self))), as: UTF8.self)
+    }
+}

@@ -1,0 +1,144 @@
+import ArgumentParser
+import Client
+import Cluster
+import Host
+import Reactor
+import Settings
+
+/// `tribe doctor`: looks for what would keep a node from running well here.
+struct DoctorCommand: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "doctor",
+        abstract: "Check limits, memory, clock, ports and libraries of this machine.",
+        discussion: """
+            Starts nothing, and says how to fix each problem. With --node it also tries to reach the other nodes. \
+            Exits with 0 if there are no errors (warnings are fine), else with 1. Run it as the same user, and in the \
+            same unit or container, as the node. Stop the node first: a port it holds counts as an error.
+
+            EXAMPLES
+              tribe doctor                                         for `tribe dev`
+              tribe doctor --config cluster.json --node n1         for `tribe start`
+              tribe doctor --json
+            """)
+
+    @Option(help: ArgumentHelp("The settings file. (default: none, as with `tribe dev`)", valueName: "file"))
+    var config: String?
+
+    @Option(help: ArgumentHelp("Id of the node in the file.", valueName: "id"))
+    var node: String?
+
+    @OptionGroup var settings: SettingFlags
+
+    @Flag(help: "Print JSON, for programs.")
+    var json = false
+
+    func run() throws {
+        let reading = SettingsReader(sources: settings.sources(file: config, nodeID: node)).read()
+        try reading.exitIfWrong()
+        let settings = reading.settings
+        let doctor = Doctor(settings, on: try HostFacts(lookingFor: settings))
+        if json {
+            Terminal.print(doctor.write)
+        } else {
+            HostProcess.writeToStandardOutput(doctor.text)
+        }
+        if !doctor.isWell { throw ExitCode(CommandFailure.Kind.negative.rawValue) }
+    }
+}
+
+extension HostFacts {
+    init(lookingFor settings: NodeSettings) throws {
+        descriptorMax = HostProcess.descriptorMax
+        memoryLimit = HostProcess.memoryLimit
+        cores = HostProcess.coreCount
+        refusesOvercommit = HostProcess.refusesOvercommit
+        wallMilliseconds = HostProcess.wallMilliseconds
+        isClockSynchronised = HostProcess.isClockSynchronised
+        libraries = LibraryVersions.all
+        secretFault = settings.secretFile.flatMap { path in
+            do {
+                _ = try PeerSecrets.read(path)
+                return nil
+            } catch {
+                return "\(error)"
+            }
+        }
+        do {
+            let addresses = try ListeningAddresses(of: settings)
+            ownName = addresses.ownName
+            let all = [addresses.http, addresses.resp, addresses.peer].compactMap(\.self)
+            portFaults = zip(settings.listeningAddresses, all).compactMap { text, address in
+                do throws(UVError) {
+                    try address.tryListening()
+                    return nil
+                } catch {
+                    return (text, "\(error)")
+                }
+            }
+        } catch {
+            portFaults = settings.listeningAddresses.map { ($0, "\(error)") }
+        }
+        guard let own = settings.ownNode else { return }
+        peers = try Self.probe(Array(settings.roster.filter { $0.id != own.id }.prefix(Self.peersMax)), own, settings)
+    }
+
+    private static let peersMax = 50
+    /// Milliseconds for all peers to answer.
+    private static let peerTime = 4_000
+
+    private static func probe(
+        _ nodes: [RosterNode], _ own: RosterNode, _ settings: NodeSettings
+    ) throws -> [(id: NodeID, fault: String?)] {
+        HostProcess.ignoreBrokenPipes()
+        let secrets = settings.secretFile.flatMap { try? PeerSecrets.read($0).texts }
+        let loop = try EventLoop(index: 0)
+        defer { loop.stopAndJoin() }
+        let probe = try loop.wait {
+            try PeerProbe(loop: loop, own: own.id, cluster: settings.cluster, secrets: secrets, nodes: nodes)
+        }
+        _ = Polling(for: peerTime).until { _ in loop.wait { probe.outcomes.count } == nodes.count }
+        let outcomes = loop.wait {
+            probe.close()
+            return probe.outcomes
+        }
+        return nodes.enumerated().map { index, node in
+            (node.id, outcomes[index, default: .dial(.timedOut)]?.likelyCause(at: node))
+        }
+    }
+}
+
+extension Doctor {
+    var text: String {
+        findings.map { finding in
+            let mark =
+                switch finding.severity {
+                case .ok: Terminal.coloured("ok     ", .green)
+                case .warning: Terminal.coloured("warning", .yellow)
+                case .fault: Terminal.coloured("FAULT  ", .red)
+                }
+            let subject = finding.subject + String(repeating: " ", count: max(0, 12 - finding.subject.count))
+            let fix = finding.fix.isEmpty ? "" : "         \(finding.fix)\n"
+            return "\(mark)  \(subject) \(finding.detail)\n" + fix
+        }.joined()
+    }
+
+    func write(to json: inout JSONWriter) {
+        json.key("ok")
+        json.bool(isWell)
+        json.key("findings")
+        json.array { json in
+            for finding in findings {
+                json.object { json in
+                    let fields = [
+                        ("severity", finding.severity.rawValue), ("subject", finding.subject),
+                        ("detail", finding.detail), ("fix", finding.fix),
+                    ]
+                    for (name, value) in fields where !value.isEmpty {
+                        json.key(name)
+                        json.string(value)
+                    }
+                }
+            }
+        }
+    }
+}

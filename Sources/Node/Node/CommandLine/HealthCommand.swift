@@ -1,0 +1,77 @@
+import ArgumentParser
+import Client
+import Host
+import Reactor
+import Settings
+
+/// `tribe health`: the health check of a container.
+struct HealthCommand: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "health",
+        abstract: "Exit with 0 if the node on this machine is ready.",
+        discussion: """
+            Made for container health checks: it needs no address and no token. It finds the node among the running \
+            processes, reads its settings and asks its /readyz. Exits with 1 if the node is not ready, and with 3 if \
+            there is none or it does not answer.
+
+            EXAMPLES
+              tribe health
+              tribe health --node n1
+            """)
+
+    @Option(help: ArgumentHelp("Only the node with this id. (default: all nodes on this machine)", valueName: "id"))
+    var node: String?
+
+    /// Milliseconds: below what a container's health check usually has.
+    private static let timeout = 1_500
+
+    func run() throws {
+        try reportingFailures {
+            let nodes = HostProcess.commandLines
+                .compactMap { RunningNode(process: $0.process, arguments: $0.arguments) }
+                .filter { node == nil || $0.id == node }
+            guard !nodes.isEmpty else {
+                throw CommandFailure(kind: .unreachable, message: "no node is running on this machine")
+            }
+            for node in nodes {
+                var client = NodeClient(base: node.url)
+                client.timeout = Self.timeout
+                client.checksCertificate = false
+                let answer = try client.ask("GET", "/readyz")
+                let word = String(decoding: answer.body, as: UTF8.self).split(separator: "\n").first ?? ""
+                guard answer.status == 200 else {
+                    throw CommandFailure(kind: .negative, message: "\(node.url) is not ready: \(word)")
+                }
+            }
+        }
+    }
+}
+
+/// A process that is a node, as its command line tells.
+struct RunningNode: Equatable {
+    let id: String
+    /// Where it takes HTTP.
+    let url: String
+
+    /// Nil: it is something else, or its settings can no longer be read.
+    init?(process: Int32, arguments: [String]) {
+        guard let program = arguments.first, HostFile.name(of: program) == "tribe",
+            let command = try? TribeCommand.parseAsRoot(Array(arguments.dropFirst())),
+            let node = command as? any NodeCommand
+        else { return nil }
+        var sources = node.sources
+        if let file = sources.file, !file.hasPrefix("/") { sources.file = "/proc/\(process)/cwd/\(file)" }
+        let settings = SettingsReader(sources: sources).read().settings
+        guard let address = try? ListeningAddresses(of: settings) else { return nil }
+        // A name that is loopback here stands for all addresses, this one among them.
+        let host = address.ownName.map { "\($0.address):\(address.http.port)" } ?? address.http.description
+        id = settings.nodeID
+        url = "\(settings.tls.files == nil ? "http" : "https")://\(host)"
+    }
+}
+
+/// A command that is a node.
+protocol NodeCommand {
+    /// What it reads its settings from.
+    var sources: SettingsSources { get }
+}

@@ -1,0 +1,112 @@
+import ArgumentParser
+import Reactor
+import Web
+
+/// `tribe token`: tokens for those who use a node.
+struct TokenCommand: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "token", abstract: "Create access tokens.",
+        discussion: """
+            EXAMPLES
+              tribe token new web --roles read,write
+              tribe token new mailer --roles jobs --queues 'mail*'
+            """,
+        subcommands: [TokenNewCommand.self])
+}
+
+/// `tribe token new`: makes a token. It is shown once and stored nowhere; the tokens file holds only its digest.
+struct TokenNewCommand: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "new",
+        abstract: "Create a token and its entry for the tokens file.",
+        discussion: """
+            The first line is the token, for the client; it is not stored anywhere. The second line is its entry for \
+            the array in the tokens file, which holds only a digest. To replace a token, add the new entry first and \
+            remove the old one once all clients have changed.
+
+            EXAMPLES
+              tribe token new web --roles read,write
+              tribe token new mailer --roles jobs --queues 'mail*'
+              tribe token new shop --roles read,write --keys 'shop:*' --rate 100 --burst 200
+            """)
+
+    @Argument(help: "Name of the client: 1 to 64 of a-z, A-Z, 0-9, '.', '_' and '-'.")
+    var name: String
+
+    @Option(help: "Comma-separated roles: read, write, jobs, admin, scripts.")
+    var roles: String
+
+    @Option(help: "Comma-separated patterns of the keys and channels it may use. (default: all)")
+    var keys: String?
+
+    @Option(help: "Comma-separated patterns of the queues it may use. (default: all)")
+    var queues: String?
+
+    @Option(help: "Requests or commands per second. (default: no limit)")
+    var rate: Int?
+
+    @Option(help: "Requests allowed at once after a pause. (default: twice the rate)")
+    var burst: Int?
+
+    @Flag(help: "Print JSON, for programs.")
+    var json = false
+
+    func run() throws {
+        var random = SystemRandom()
+        let token = Self.makeToken(using: &random)
+        let entry = Self.line(try entry(for: token))
+        // As the node would read it: one that it refuses is not printed.
+        do throws(TokenFaults) {
+            _ = try TokenTable.entries(in: "[\(entry)]".utf8.span)
+        } catch {
+            throw ValidationError(error.faults.map(\.message).joined(separator: "\n"))
+        }
+        let text = json ? "{\"token\":\"\(token)\",\"entry\":\(entry)}" : "\(token)\n\(entry)"
+        HostProcess.writeToStandardOutput(text + "\n")
+    }
+
+    private func entry(for token: String) throws -> TokenEntry {
+        let names = try Self.list(roles).map { word in
+            guard let role = RoleName(rawValue: word) else {
+                throw ValidationError("'\(word)' is not a role: read, write, jobs, admin or scripts")
+            }
+            return role
+        }
+        guard burst == nil || rate != nil else { throw ValidationError("--burst needs --rate") }
+        let limit = rate.map { rate in RateLimit(perSecond: rate, burst: burst ?? min(rate, RateLimit.max / 2) * 2) }
+        return TokenEntry(
+            name: name, digest: SHA256Digest(of: token.utf8.span), roles: names, keys: keys.map(Self.list),
+            queues: queues.map(Self.list), rate: limit)
+    }
+
+    private static func list(_ text: String) -> [String] { text.split(separator: ",").map(String.init) }
+
+    /// `tribe_` and 32 random bytes in base64url (RFC 4648 §5) without padding.
+    static func makeToken(using random: inout SystemRandom) -> String {
+        let bytes = (0..<32).map { _ in UInt8.random(in: .min ... .max, using: &random) }
+        let text = String(decoding: Base64.encode(bytes.span), as: UTF8.self)
+        return "tribe_" + text.filter { $0 != "=" }.map { $0 == "+" ? "-" : $0 == "/" ? "_" : String($0) }.joined()
+    }
+
+    static func line(_ entry: TokenEntry) -> String {
+        var writer = JSONWriter()
+        writer.object { writer in
+            writer.member("name", entry.name)
+            writer.member("sha256", entry.digest.hex)
+            writer.array("roles") { writer in for role in entry.roles { writer.string(role.rawValue) } }
+            if let keys = entry.keys {
+                writer.array("keys") { writer in for key in keys { writer.string(key) } }
+            }
+            if let queues = entry.queues {
+                writer.array("queues") { writer in for queue in queues { writer.string(queue) } }
+            }
+            if let rate = entry.rate {
+                writer.object("rate") { writer in
+                    writer.member("perSecond", rate.perSecond)
+                    writer.member("burst", rate.burst)
+                }
+            }
+        }
+        return String(decoding: writer.bytes, as: UTF8.self)
+    }
+}

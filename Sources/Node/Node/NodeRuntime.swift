@@ -1,0 +1,192 @@
+import CacheAPI
+import CacheEngine
+import Host
+import Logging
+import Reactor
+import Settings
+
+/// A running node: puts the parts together, and takes them apart when it is told to stop.
+final class NodeRuntime: Sendable {
+    let context: NodeContext
+    private let server: HTTPServer
+    private let tls: NodeTLS
+    private let logger: Logger
+    private let end = ExitSignal()
+
+    /// Held while the node runs.
+    private let dataDirectory: DataDirectory?
+
+    /// Starts everything; requests are served when this returns. Throws what stops a node from starting.
+    /// `files`: what the settings name; nil: nothing is named.
+    init(settings: NodeSettings, files: NamedFiles? = nil, logger: Logger) throws {
+        HostProcess.ignoreBrokenPipes()
+        HostProcess.ignoreHangups()
+        HostProcess.returnLargeBlocks()
+        let descriptors = DescriptorShares(limit: HostProcess.raiseDescriptorLimit(), loops: settings.loops)
+        var settings = settings
+        settings.limits = Self.fit(settings.limits, descriptors, logger: logger)
+        let addresses = try ListeningAddresses(of: settings)
+        if let ownName = addresses.ownName {
+            logger.warning(
+                "the node's own name is a loopback address on this machine: listening on all addresses",
+                metadata: ["host": "\(ownName.host)", "address": "\(ownName.address)", "fix": "see /etc/hosts"])
+        }
+        dataDirectory = try settings.dataDir.map { path in
+            try DataDirectory(of: settings, ServiceList.settings, at: path)
+        }
+        let identity = dataDirectory?.identity ?? .random(id: settings.nodeID)
+        // Before anything runs that would have to be taken apart again: a port may be taken.
+        let claim = try PortClaim(addresses.http)
+        let respClaim = try PortClaim(addresses.resp)
+        let peerClaim = try addresses.peer.map { try PortClaim($0) }
+        let group = try LoopGroup(count: settings.loops)
+        let services = try NodeServices(
+            ServiceList.types,
+            ServiceStart(
+                settings: settings, identity: identity, group: group, dataDirectory: dataDirectory,
+                respClaim: respClaim, logger: logger))
+        let api = try API(routes: ServiceList.routes)
+        let context = NodeContext(
+            settings: settings, identity: identity, group: group, services: services, api: api,
+            descriptors: descriptors, httpAddress: addresses.announced(claim.address),
+            respAddress: addresses.announced(respClaim.address), tokens: files?.tokens)
+        self.context = context
+        self.logger = logger
+        self.respAddress = respClaim.address
+        let nodeCluster = NodeCluster(context, dataDirectory, logger: logger)
+        for loop in group.loops {
+            loop.wait {
+                LoopParts(node: context, loop: loop, nodeCluster: loop.index == 0 ? nodeCluster : nil).adopt(files?.tls)
+            }
+        }
+        group.loops[0].wait {
+            for service in services.all { service.start(context, nodeCluster) }
+            nodeCluster.registry.start(nodeCluster)
+        }
+        for loop in group.loops {
+            try loop.wait { for part in LoopParts.of(loop).services { try part.listen() } }
+        }
+        let server = try HTTPServer(
+            group: group, claim: claim, limits: settings.limits, tls: files?.tls, budget: context.cache.account
+        ) { loop in
+            LoopParts.of(loop).api
+        }
+        self.server = server
+        tls = NodeTLS(group: group, server: server, context: files?.tls, logger: logger)
+        try startCluster(peerClaim, secrets: files?.secrets)
+    }
+
+    /// Finds the other nodes. Without a settings file there are none.
+    private func startCluster(_ claim: PortClaim?, secrets: PeerSecrets?) throws {
+        try dataDirectory?.noteJoining()
+        guard let claim else { return }
+        let kept = dataDirectory?.keptRoster()
+        let loop = context.group.loops[0]
+        try loop.wait {
+            try LoopParts.of(loop).nodeCluster.start(kept: kept, claim: claim, secrets: secrets)
+        }
+    }
+
+    /// `limits` with so many connections as there are descriptors for, and a warning if a tenth is missing.
+    static func fit(_ limits: HTTPServerLimits, _ descriptors: DescriptorShares, logger: Logger?) -> HTTPServerLimits {
+        var limits = limits
+        let (asked, room) = (limits.connections, descriptors.connections)
+        limits.turnedAway = descriptors.turnedAway
+        limits.connections = min(asked, room)
+        if room < asked - asked / 10 {
+            logger?.warning(
+                "fewer connections than asked for: raise the hard limit of open files (ulimit -Hn)",
+                metadata: ["asked": "\(asked)", "connections": "\(room)"])
+        }
+        return limits
+    }
+
+    var httpAddress: SocketAddress { server.address }
+    let respAddress: SocketAddress
+
+    /// From now on SIGTERM and SIGINT drain the node, and a second one ends it at once. Says then that it listens:
+    /// whoever waits for that may stop it.
+    func announce() {
+        let loop = context.group.loops[0]
+        loop.wait { [self] in
+            for name in [LoopSignal.Name.terminate, .interrupt] {
+                _ = LoopSignal(loop: loop, name: name) { self.stop() }
+            }
+        }
+        let settings = context.settings
+        logger.info(
+            "listening",
+            metadata: [
+                "http": "\(server.address)", "resp": "\(respAddress)", "node": "\(context.identity.id)",
+                "loops": "\(settings.loops)",
+                "memory": "\(settings.memory)", "version": "\(TribeVersion.text)",
+            ])
+    }
+
+    /// From now on the settings can be read anew: by the route, by SIGHUP, and when a file of theirs changes.
+    func keepSettings(_ reading: SettingsReading, _ reader: SettingsReader) {
+        logger.warnOfIdle(reader.table.all.filter { reading.origins[$0.key] != nil })
+        let loop = context.group.loops[0]
+        loop.wait { [self] in
+            let keeper = SettingsKeeper(
+                reading, reader, node: context, server: server, tls: tls, logger: logger)
+            SystemService.of(context).settingsKeeper = keeper
+            _ = LoopSignal(loop: loop, name: .hangup) { keeper.reload(cause: "SIGHUP") { _ in } }
+        }
+    }
+
+    /// Waits until the node has stopped; the exit code of the process.
+    func waitForEnd() -> Int32 { end.wait() }
+
+    /// Says that the node is about to go (`/readyz`, and each answer) while it goes on serving: for `drainDelay`, so
+    /// that a balancer takes it off before anybody is refused, and until other nodes have what only this one has
+    /// (Cache rule 18), for `drainTimeout` at most. Then drains. A second time it ends the node at once.
+    private func stop() {
+        guard context.beginDrain() else {
+            logger.warning("second signal: stopping at once")
+            return end.signal(code: 1)
+        }
+        // Nothing is read anew from now on.
+        SystemService.of(context).settingsKeeper?.close()
+        let delay = context.live.drainDelay
+        logger.info("draining", metadata: ["delay": "\(DurationText.render(.milliseconds(Int64(delay))))"])
+        server.announceDrain()
+        let waits = Collected<Void>(from: 2) { [self] _ in drain() }
+        let timer = LoopTimer(loop: context.group.loops[0]) { waits.add([]) }
+        timer.start(after: delay)
+        let limit = max(delay, context.live.drainTime)
+        LoopParts.of(context.group.loops[0]).nodeCluster.handOver(within: limit) { waits.add([]) }
+    }
+
+    /// Closes the ports and ends the node when what was under way is finished.
+    private func drain() {
+        for service in context.services.all { service.drain() }
+        // Both at once: a request that is answered from now on is the last of its connection.
+        let cuts = Collected<Int>(from: 2) { [self] cuts in
+            let cut = cuts.reduce(0, +)
+            if cut == 0 {
+                logger.info("drained")
+            } else {
+                logger.warning("connections were cut: the drain took too long", metadata: ["cut": "\(cut)"])
+            }
+            let parts = LoopParts.of(context.group.loops[0])
+            // Only now: requests under way were done by other nodes.
+            parts.nodeCluster.leave { [self] in
+                // From here on nothing changes any more.
+                context.services.stop { [self] in end.signal(code: 0) }
+            }
+        }
+        server.drain { cuts.add([$0]) }
+        drainLoops { cuts.add([$0]) }
+    }
+
+    /// Ends the connections of services on every loop; `completion` is called on the first.
+    private func drainLoops(completion: @escaping @Sendable (_ cut: Int) -> Void) {
+        let first = context.group.loops[0]
+        let time = context.live.drainTime
+        let cuts = Collected<Int>(from: context.group.loops.count) { completion($0.reduce(0, +)) }
+        for loop in context.group.loops {
+            loop.execute { LoopParts.of(loop).drain(time: time) { cut in first.execute { cuts.add([cut]) } } }
+        }
+    }
+}

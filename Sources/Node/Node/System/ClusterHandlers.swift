@@ -1,0 +1,94 @@
+import Cluster
+import Host
+import Reactor
+import Web
+
+/// The routes about the cluster, as this node sees it.
+enum ClusterHandlers {
+    static let members: APIRoute.Handler = { service, exchange, _ in
+        var json = JSONWriter()
+        ClusterDocument(LoopParts.of(service.loop).cluster.view).writeMembers(to: &json)
+        answer(exchange, json.span)
+    }
+
+    /// The records are on the first loop.
+    static let partitions: APIRoute.Handler = { service, exchange, _ in
+        let (home, first) = (service.loop, service.node.group.loops[0])
+        first.executeHereOrThere {
+            let cluster = LoopParts.of(first).nodeCluster
+            let (view, states) = (cluster.view, cluster.replication?.partitions)
+            let jobs = cluster.node.services.section("jobPartitions", on: first)
+            home.executeHereOrThere {
+                guard exchange.isAnswerable else { return }
+                var json = JSONWriter()
+                ClusterDocument(view).writePartitions(states, jobs: jobs, to: &json)
+                answer(exchange, json.span)
+            }
+        }
+    }
+
+    /// Asks all members on the first loop.
+    static let status: APIRoute.Handler = { service, exchange, _ in
+        let (home, first) = (service.loop, service.node.group.loops[0])
+        first.executeHereOrThere {
+            LoopParts.of(first).nodeCluster.gatherFigures { status in
+                home.executeHereOrThere {
+                    guard exchange.isAnswerable else { return }
+                    var json = JSONWriter()
+                    status.write(to: &json)
+                    answer(exchange, json.span)
+                }
+            }
+        }
+    }
+
+    static let events: APIRoute.Handler = { service, exchange, _ in
+        let cluster = LoopParts.of(service.loop).cluster
+        cluster.events.answer(
+            exchange, isDraining: service.node.isDraining, snapshot: ClusterDocument(cluster.view).membersText)
+    }
+
+    static let drain: APIRoute.Handler = { service, exchange, _ in drain(service, exchange, true) }
+    static let undrain: APIRoute.Handler = { service, exchange, _ in drain(service, exchange, false) }
+
+    private static func drain(_ service: APIService, _ exchange: HTTPExchange, _ isLeaving: Bool) {
+        let (home, first) = (service.loop, service.node.group.loops[0])
+        guard let match = exchange.match else { preconditionFailure("a node's route without a match") }
+        let head = exchange.head
+        let name = String(copying: head.path.extracting(match.parameters[0]))
+        guard let id = NodeID(name), LoopParts.of(home).cluster.view.snapshot.roster[id] != nil else {
+            return exchange.respond(.notFound, "The roster has no such node.")
+        }
+        first.executeHereOrThere {
+            LoopParts.of(first).nodeCluster.drain(id, isLeaving) { answer in
+                home.executeHereOrThere {
+                    guard exchange.isAnswerable else { return }
+                    tell(exchange, id, isLeaving, answer)
+                }
+            }
+        }
+    }
+
+    private static func tell(
+        _ exchange: HTTPExchange, _ id: NodeID, _ isLeaving: Bool, _ answer: NodeCluster.DrainAnswer?
+    ) {
+        switch answer {
+        case .done:
+            var json = JSONWriter()
+            json.object { json in
+                json.member("id", id.text)
+                json.member("draining", isLeaving)
+            }
+            self.answer(exchange, json.span)
+        case .alone: exchange.respond(.conflict, "No other node could take over the data of \(id).")
+        case .stopping: exchange.respond(.draining, "\(id) is stopping.")
+        case nil: exchange.respond(.deadline, "\(id) has not answered.")
+        }
+    }
+
+    static func answer(_ exchange: HTTPExchange, _ json: Span<UInt8>) {
+        let response = exchange.respond(.ok)
+        response.headers("Content-Type: application/json\r\nCache-Control: no-store\r\n")
+        response.finish(json: json)
+    }
+}

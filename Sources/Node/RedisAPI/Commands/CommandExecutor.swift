@@ -1,0 +1,165 @@
+import CacheAPI
+import CacheEngine
+import Cluster
+import Host
+import Reactor
+import Web
+
+/// Runs commands for the fronts of one loop: here, on the loop that owns the key, or over several. Used on its loop.
+final class CommandExecutor: @unchecked Sendable {
+    // Used on its loop only; other threads at most carry the reference back to it.
+
+    let node: NodeContext
+    let redis: RedisService
+    let cache: CacheDirectory
+    let loop: EventLoop
+    let table = CommandTable.shared
+    let shard: CacheShard
+    let keyspace: ShardKeyspace
+    let statistics: CommandStatistics
+    let slowLog = SlowLog()
+    let latencyLog = LatencyLog()
+    private(set) lazy var scripts = ScriptRunner(executor: self)
+    /// One loop owns all keys.
+    let isAlone: Bool
+    /// Nil: this node has no replicas. Set before the first command.
+    var coordinator: Coordinator?
+
+    init(node: NodeContext, loop: EventLoop) {
+        self.node = node
+        (redis, cache) = (node.redis, node.cache)
+        self.loop = loop
+        shard = cache.shards[loop.index]
+        keyspace = shard.keyspace
+        statistics = CommandStatistics(rows: table.rows.count)
+        isAlone = cache.shards.count == 1
+    }
+
+    /// The one loop that owns every key of a command.
+    enum Place: Equatable {
+        case loop(Int)
+        /// Its keys are on different loops.
+        case several
+    }
+
+    func place(
+        of keys: StrideThrough<Int>, in arguments: Arguments
+    ) throws(CommandError) -> Place {
+        var owner: Int?
+        var isSpread = false
+        // Every key is looked at, also when it is known that there are several loops: none may be too long.
+        for index in keys {
+            let key = arguments[index]
+            guard CacheKey.fits(key) else { throw .keyTooLong }
+            guard !isAlone else { continue }
+            let loop = cache.loopIndex(of: key)
+            if let owner, owner != loop { isSpread = true }
+            owner = loop
+        }
+        return isSpread ? .several : .loop(owner ?? loop.index)
+    }
+
+    /// Runs a command of the kinds that need no connection and calls `completion` here, now or later, once.
+    func run(
+        _ command: Command, _ list: ArgumentList, _ requester: Requester,
+        completion: @escaping @Sendable (Reply) -> Void
+    ) {
+        let bound = bind(QueuedCommand(command: command, list: list, database: requester.database), requester.caller)
+        let (command, list) = (bound.command, bound.list)
+        switch command.handler {
+        case .keyed, .get, .set:
+            runKeyed(command, list, completion: completion)
+        case .local(let handler):
+            completion(Self.reply { () throws(CommandError) in try handler(context(requester), list.arguments) })
+        case .node(let handler):
+            handler(context(requester), list, completion)
+        case .control, .container:
+            preconditionFailure("'\(command.name)' needs a connection")
+        }
+    }
+
+    /// `database`: of a queued command, which may differ from the one that its transaction started in.
+    func context(_ requester: Requester, in database: DatabaseID? = nil) -> CommandContext {
+        CommandContext(
+            node: node, loop: loop, client: requester.client, caller: requester.caller,
+            database: database ?? requester.database)
+    }
+
+    static func reply(_ body: () throws(CommandError) -> Reply) -> Reply {
+        do throws(CommandError) {
+            return try body()
+        } catch {
+            return .error(error)
+        }
+    }
+
+    /// Runs a command that is bound to its database already.
+    func runKeyed(_ command: Command, _ list: ArgumentList, completion: @escaping @Sendable (Reply) -> Void) {
+        guard coordinator != nil else { return runOverLoops(command, list, completion: completion) }
+        let isRead = command.flags.contains(.readonly)
+        runAtPrimaries(command, list, isRead: isRead, completion: completion)
+    }
+
+    /// Runs a command on the loops of this node.
+    func runOverLoops(_ command: Command, _ list: ArgumentList, completion: @escaping @Sendable (Reply) -> Void) {
+        let transaction = Transaction(
+            [QueuedCommand(command: command, list: list)], watched: [], Requester(caller: .anybody), executor: self)
+        transaction.run { outcome in
+            switch outcome {
+            case .done(let replies, let charge):
+                // Whoever writes a reply charges it, and not beside this.
+                charge.release()
+                completion(replies[0])
+            case .refused(let error): completion(.error(error))
+            case .watchedKeyChanged: preconditionFailure("no key was watched")
+            }
+        }
+    }
+}
+
+extension CommandExecutor {
+    /// Reads the versions of `keys`, each on its loop, and calls `completion` here, now or later, once.
+    func versions(of keys: [[UInt8]], completion: @escaping @Sendable ([WatchedKey]) -> Void) {
+        let byLoop = Dictionary(grouping: keys) { cache.loopIndex(of: $0.span) }
+        let found = Collected<WatchedKey>(from: byLoop.count, completion: completion)
+        for (owner, keys) in byLoop {
+            let (shard, home) = (cache.shards[owner], loop)
+            shard.loop.executeHereOrThere {
+                shard.assumeIsolated { shard in
+                    shard.whenFree(Array(Set(keys.map { shard.partition(of: $0.span) }))) { shard in
+                        let keyspace = shard.keyspace
+                        let versions = keys.map { WatchedKey($0, in: keyspace) }
+                        home.executeHereOrThere { found.add(versions) }
+                    }
+                }
+            }
+        }
+    }
+}
+
+/// For whom commands are run. What he may was looked at; it is what some commands show him that depends on it.
+struct Requester: Sendable {
+    /// Nil for a front that has no connections of its own.
+    let client: ClientSession?
+    let caller: Caller
+    let database: DatabaseID
+
+    init(_ client: ClientSession) {
+        self.client = client
+        caller = client.caller
+        database = client.database
+    }
+
+    init(caller: Caller) {
+        client = nil
+        self.caller = caller
+        database = .zero
+    }
+}
+
+/// A command with its words, to be run later.
+struct QueuedCommand: Sendable {
+    let command: Command
+    let list: ArgumentList
+    var database = DatabaseID.zero
+}

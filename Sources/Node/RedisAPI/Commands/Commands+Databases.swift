@@ -1,0 +1,49 @@
+import CacheEngine
+import Cluster
+import Reactor
+import Web
+
+extension CommandTable {
+    static let databaseCommands: [Command] = [
+        Command(
+            "move", arity: 3, [.write, .fast, .crossesDatabases], keys: .one, .generic, since: "1.0.0",
+            "Moves a key to another database.", .keyed(DatabaseCommands.move)),
+        Command(
+            "swapdb", arity: 3, [.write, .keyspace], roles: .admin, .server, since: "4.0.0", complexity: "O(N)",
+            "Swaps two databases.", .node(DatabaseCommands.swap)),
+    ]
+}
+
+enum DatabaseCommands {
+    /// Binding turns every valid MOVE into a `Transfer`, so only invalid ones arrive here.
+    static let move: KeyedHandler = { _, arguments throws(CommandError) in
+        _ = try arguments.database(2)
+        throw .sameObjects
+    }
+
+    static let swap: NodeHandler = { context, list, completion in
+        let executor = LoopRedis.of(context.loop).executor
+        do throws(CommandError) {
+            let numbers = (try number(list.arguments, 1, "first"), try number(list.arguments, 2, "second"))
+            guard let first = DatabaseID(exactly: numbers.0), let second = DatabaseID(exactly: numbers.1) else {
+                throw .noSuchDatabase
+            }
+            guard first != second else { return completion(.ok) }
+            try executor.checkAvailable(first == .zero ? second : first)
+            guard context.isInTransaction || executor.hasOthers else {
+                // On a single node this comes back as a transaction with all keys reserved, which makes it atomic.
+                return executor.runOverLoops(try executor.table.resolve(list.arguments), list, completion: completion)
+            }
+            DatabaseSwap(first, second, context, completion: completion).run()
+        } catch {
+            completion(.error(error))
+        }
+    }
+
+    private static func number(_ arguments: Arguments, _ index: Int, _ ordinal: String) throws(CommandError) -> Int64 {
+        guard let number = DecimalText.parse(arguments[index]), Int32(exactly: number) != nil else {
+            throw CommandError("ERR invalid \(ordinal) DB index")
+        }
+        return number
+    }
+}

@@ -1,0 +1,38 @@
+import CacheEngine
+import Cluster
+
+/// A key as it was when a client began to watch it.
+struct WatchedKey: Sendable {
+    let key: [UInt8]
+    /// Nil: it was absent.
+    let version: Version?
+    /// If it was absent: the time of the latest version on its loop. Nil from a primary of an older release.
+    let absentAt: UInt64?
+
+    /// No real version has this bit before the year 6429.
+    private static let absentBit: UInt64 = 1 << 63
+
+    init(_ key: [UInt8], in keys: ShardKeyspace) {
+        self.key = key
+        version = keys.facts(of: key.span)?.version
+        absentAt = version == nil ? keys.moment : nil
+    }
+
+    init(_ key: [UInt8], stamp: Version?) {
+        self.key = key
+        if let stamp, stamp.time & Self.absentBit != 0 {
+            (version, absentAt) = (nil, stamp.time & ~Self.absentBit)
+        } else {
+            (version, absentAt) = (stamp, nil)
+        }
+    }
+
+    /// What nodes send each other. It has the form of a version so that older releases can pass it on; as primaries
+    /// they find no such version and abort the transaction, which is safe.
+    var stamp: Version? { version ?? absentAt.map { Version(time: $0 | Self.absentBit, node: 0) } }
+
+    /// Comparing versions misses a key that was created and removed again.
+    func mayHaveComeAndGone(in keys: ShardKeyspace) -> Bool {
+        absentAt.map { keys.mayHaveGone(key.span, since: $0) } ?? false
+    }
+}

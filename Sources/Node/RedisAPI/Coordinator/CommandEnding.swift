@@ -1,0 +1,75 @@
+import CacheAPI
+import Cluster
+import Replication
+
+/// What clients of commands are told of a request that nobody did, in the words that clients of Redis clusters know:
+/// those that `CLUSTERDOWN` and `TRYAGAIN` have tried again are requests that were not done.
+extension CommandError {
+    static let crossSlot = CommandError("CROSSSLOT Keys in request don't hash to the same slot")
+    static let noPrimary = CommandError("CLUSTERDOWN No node could answer for this key in time. Nothing was done")
+    static let stoodStill = CommandError("CLUSTERDOWN This node was stalled. Nothing was done")
+    static let outside = CommandError(
+        "CLUSTERDOWN The other nodes have refused this node: try another. Nothing was done")
+    static let tooBusy = CommandError("TRYAGAIN Too many requests for this key are under way. Nothing was done")
+    static let outcomeUnknown = CommandError(
+        "ERR the request timed out, but may have taken effect")
+    static let outcomeForgotten = CommandError(
+        "ERR the request was retried and its result is no longer known. It may have taken effect")
+    static let notEnoughCopies = CommandError(
+        "NOREPLICAS Too few nodes confirmed the write, but it may have taken effect")
+    static let tooLongForPeers = CommandError(
+        "ERR the request is too large to forward to the node that owns this key")
+    static let peerUnreadable = CommandError(
+        "ERR the node that has this key runs another version and did not understand the request")
+
+    /// Of a command over keys of several partitions.
+    static func doneInPart(_ error: CommandError) -> CommandError {
+        CommandError("ERR the command succeeded for only some keys. For the others: \(error.text)")
+    }
+}
+
+extension Reply {
+    init(_ ending: Forwarder.Ending) {
+        switch ending {
+        case .answered(.done(let outcome)):
+            do throws(WireFault) { self = try ReplyCodec.decode(outcome.bytes) } catch {
+                self = .error(.peerUnreadable)
+            }
+        case .answered(.refused(let refusal)): self = .error(CommandError(refusal))
+        case .answered(.reroute), .unanswered(mayStand: false): self = .error(.noPrimary)
+        case .unanswered(mayStand: true): self = .error(.outcomeUnknown)
+        case .full: self = .error(.tooBusy)
+        case .stale: self = .error(.stoodStill)
+        case .outside: self = .error(.outside)
+        }
+    }
+}
+
+extension CommandError {
+    init(_ refusal: ForwardRefusal) {
+        switch refusal {
+        case .notEnoughCopies, .tooFewNodes: self = .notEnoughCopies
+        case .forgotten: self = .outcomeForgotten
+        case .late: self = .noPrimary
+        case .full: self = .tooBusy
+        case .unreadable: self = .peerUnreadable
+        case .tooLong: self = .tooLongForPeers
+        }
+    }
+}
+
+extension CommandError {
+    init(_ fault: WalkFault) {
+        switch fault.ending {
+        // That nothing was done is true of one partition: others may have been emptied.
+        case .unanswered, .answered(.reroute), .answered(.refused(.late)), .full, .stale:
+            self.init("CLUSTERDOWN No node could answer for some of the keys in time")
+        case .answered, .outside:
+            guard case .error(let error) = Reply(fault.ending) else {
+                self = .peerUnreadable
+                return
+            }
+            self = error
+        }
+    }
+}

@@ -1,0 +1,141 @@
+import CacheAPI
+import CacheEngine
+import Cluster
+import Host
+import Reactor
+import Replication
+
+// Commands on a node that has replicas: each goes to the primary of its keys' partition. Those that do with every key
+// the same go in parts to the primaries of several; all others have their keys in one partition once there is more than
+// one node.
+
+extension CommandExecutor {
+    /// Whether a command may be under way with others of its client. Long ones are done by themselves: between nodes
+    /// they take another way than short ones, which would overtake them.
+    static func isShort(_ arguments: Arguments) -> Bool {
+        arguments.byteCount + 4 * arguments.count <= ExchangeCodec.shortMax / 2 - 16
+    }
+
+    /// Whether a command over these keys, all of them on this loop, may be run here and now.
+    func mayRunHere(_ command: Command, _ keys: StrideThrough<Int>, _ arguments: Arguments) -> Bool {
+        guard let coordinator else { return true }
+        guard command.flags.contains(.readonly) else { return false }
+        let partitions = keys.map { shard.partition(of: arguments[$0]) }
+        let isWhole = CommandSplit.joining(of: command) != nil || partitions.allSatisfy { $0 == partitions.first }
+        return (isWhole || coordinator.replicas.isAlone) && partitions.allSatisfy { coordinator.mayRead($0) }
+    }
+
+    /// `isRead`: a copy may answer while the primary is suspect.
+    func runAtPrimaries(
+        _ command: Command, _ list: ArgumentList, isRead: Bool, completion: @escaping @Sendable (Reply) -> Void
+    ) {
+        let partitions = command.partitions(of: list.arguments) { shard.partition(of: $0) }
+        if partitions.count == 1, let partition = partitions.first {
+            submit(partition, isRead: isRead, CommandWork(command, list)) { completion(Reply($0)) }
+        } else if partitions.isEmpty || coordinator?.replicas.isAlone ?? true {
+            runOverLoops(command, list, completion: completion)
+        } else {
+            runInParts(command, list, isRead: isRead, completion: completion)
+        }
+    }
+
+    private func runInParts(
+        _ command: Command, _ list: ArgumentList, isRead: Bool, completion: @escaping @Sendable (Reply) -> Void
+    ) {
+        let split: CommandSplit?
+        do throws(CommandError) {
+            split = try CommandSplit(command, list) { shard.partition(of: $0) }
+        } catch {
+            return completion(.error(error))
+        }
+        guard let split else { return completion(.error(command.crossSlot)) }
+        let replies = SplitReplies(split, completion: completion)
+        for (index, share) in split.shares.enumerated() {
+            submit(share.partition, isRead: isRead, CommandWork(command, share.words)) {
+                replies.add(Reply($0), of: index)
+            }
+        }
+    }
+
+    /// Has `work` done by the primary of `partition` and calls `completion` here, later, once.
+    func submit(
+        _ partition: PartitionID, isRead: Bool, _ work: any CoordinatedWork,
+        completion: @escaping @Sendable (Forwarder.Ending) -> Void
+    ) {
+        let (owner, home) = (node.group.loops[cache.loopIndex(of: partition)], loop)
+        let time = node.live.requestTime
+        owner.executeHereOrThere {
+            guard let coordinator = LoopRedis.of(owner).executor.coordinator else {
+                preconditionFailure("loop \(owner.index) has no replicas")
+            }
+            coordinator.submit(partition, isRead: isRead, time: time, work) { ending in
+                home.executeHereOrThere { completion(ending) }
+            }
+        }
+    }
+}
+
+// MARK: - Transactions
+
+extension CommandExecutor {
+    /// Runs commands as one, with nothing in between, if the watched keys have these versions; on a node with others as
+    /// `TransactionPlan` says. Calls `completion` here, now or later, once, with the time (ns) that each command took;
+    /// 0: it was not measured.
+    func transact(
+        _ commands: [QueuedCommand], _ watched: [WatchedKey], _ requester: Requester,
+        completion: @escaping PartedTransaction.Completion
+    ) {
+        let commands = commands.map { bind($0, requester.caller) }
+        let isAboutKeys = !watched.isEmpty || commands.contains { $0.command.isKeyed || $0.command.asksEveryNode }
+        guard isAboutKeys, hasOthers else {
+            let work = Transaction(commands, watched: watched, requester, executor: self)
+            return work.run { completion($0, work.times) }
+        }
+        do throws(CommandError) {
+            let plan = try TransactionPlan(commands, watched) { shard.partition(of: $0) }
+            PartedTransaction(commands, watched, plan, requester, executor: self, completion: completion).run()
+        } catch {
+            completion(.refused(error), [])
+        }
+    }
+
+    var hasOthers: Bool { coordinator.map { !$0.replicas.isAlone } ?? false }
+
+    /// Refuses a command that EXEC could not do, when it is queued. `watched`: any of the watched keys.
+    func checkQueueing(_ bound: @autoclosure () -> QueuedCommand, watched: WatchedKey?) throws(CommandError) {
+        guard hasOthers else { return }
+        let bound = bound()
+        let (command, list) = (bound.command, bound.list)
+        let arguments = list.arguments
+        let partitions = command.partitions(of: arguments) { shard.partition(of: $0) }
+        guard partitions.count <= 1 || CommandSplit.joining(of: command) != nil else { throw command.crossSlot }
+        guard let watched else { return }
+        let partition = shard.partition(of: watched.key.span)
+        guard !command.asksEveryNode, partitions.allSatisfy({ $0 == partition }) else { throw .watchedApart }
+    }
+
+    /// Reads the versions of `keys`, for WATCH, and calls `completion` here, now or later, once. `watched`: any of the
+    /// keys that are watched already.
+    func watch(
+        _ keys: [[UInt8]], watched: WatchedKey?,
+        completion: @escaping @Sendable (Result<[WatchedKey], CommandError>) -> Void
+    ) {
+        guard hasOthers else { return versions(of: keys) { completion(.success($0)) } }
+        let partitions = Set((keys + (watched.map { [$0.key] } ?? [])).map { shard.partition(of: $0.span) })
+        guard partitions.count == 1, let partition = partitions.first else { return completion(.failure(.crossSlot)) }
+        submit(partition, isRead: false, WatchWork(keys)) { ending in
+            completion(Self.watched(keys, ending))
+        }
+    }
+
+    private static func watched(_ keys: [[UInt8]], _ ending: Forwarder.Ending) -> Result<[WatchedKey], CommandError> {
+        guard case .answered(.done(let outcome)) = ending else {
+            if case .error(let error) = Reply(ending) { return .failure(error) }
+            return .failure(.peerUnreadable)
+        }
+        guard let versions = try? WatchWork.versions(outcome.bytes, count: keys.count) else {
+            return .failure(.peerUnreadable)
+        }
+        return .success(zip(keys, versions).map { WatchedKey($0, stamp: $1) })
+    }
+}

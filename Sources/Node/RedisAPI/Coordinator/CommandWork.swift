@@ -1,0 +1,240 @@
+import CacheAPI
+import CacheEngine
+import Cluster
+import Host
+import Reactor
+import Replication
+
+/// Commands about keys of one partition, done one after the other with nothing in between: one command, or what stood
+/// between MULTI and EXEC. What they change is one record (Cache rule 16).
+///
+/// The outcome is a `Reply`: of the one command, or the array of all, or a null array if a watched key has changed.
+struct CommandWork: CoordinatedWork {
+    private let commands: [QueuedCommand]
+    private let watched: [WatchedKey]
+    private let isTransaction: Bool
+    private let local: LocalReply?
+    let isChange: Bool
+
+    /// Words of all commands together, and commands.
+    private static let countMax = 1 << 20
+
+    /// `local`: takes the reply if this is done on this node. Of a command that changes nothing.
+    init(_ command: Command, _ list: ArgumentList, answering local: LocalReply? = nil) {
+        self.init(
+            [QueuedCommand(command: command, list: list)], watched: [], isTransaction: false, answering: local)
+    }
+
+    init(transaction commands: [QueuedCommand], watched: [WatchedKey]) {
+        self.init(commands, watched: watched, isTransaction: true)
+    }
+
+    private init(
+        _ commands: [QueuedCommand], watched: [WatchedKey], isTransaction: Bool, answering local: LocalReply? = nil
+    ) {
+        self.local = local
+        self.commands = commands
+        self.watched = watched
+        self.isTransaction = isTransaction
+        isChange = commands.contains { !$0.command.flags.contains(.readonly) }
+    }
+
+    /// Commands about one key are sent in one go; all others are under way alone.
+    var orderedKey: UInt64? {
+        guard !isTransaction, let list = commands.first?.list, list.arguments.count > 1 else { return nil }
+        return Self.orderedKey(list.arguments)
+    }
+
+    static func orderedKey(_ arguments: Arguments) -> UInt64 { XXH3.hash(arguments[1], seed: 0) }
+
+    var byteCount: Int { commands.reduce(0) { $0 + $1.list.arguments.byteCount } }
+
+    func allKeys(satisfy isMet: (Span<UInt8>) -> Bool) -> Bool {
+        watched.allSatisfy { isMet($0.key.span) }
+            && commands.allSatisfy { queued in
+                let arguments = queued.list.arguments
+                return queued.command.keys.places(in: arguments).allSatisfy {
+                    queued.command.isBlank(arguments[$0]) || isMet(arguments[$0])
+                }
+            }
+    }
+
+    func run(
+        on shard: isolated CacheShard, _ node: NodeContext, completion: @escaping @Sendable ([UInt8]) -> Void
+    ) {
+        let reply = reply(of: shard.keyspace, node.cache.account)
+        guard let local else { return completion(Self.bounded(reply)) }
+        local.keep(reply)
+        completion([])
+    }
+
+    private func reply(of keys: ShardKeyspace, _ account: MemoryAccount) -> Reply {
+        for watched in watched {
+            let version = keys.facts(of: watched.key.span)?.version
+            guard version == watched.version, !watched.mayHaveComeAndGone(in: keys) else { return .nullArray }
+        }
+        guard isTransaction else { return reply(to: commands[0], keys) }
+        let charge = ReplyCharge(account)
+        // What is longer than the error that would stand for it needs room beside as many errors as may follow.
+        let replacement = Reply.error(.noRoomForReply)
+        let least = ReplyCodec.byteCount(of: replacement)
+        var room = ExchangeCodec.bodyMax - ReplyCodec.byteCount(of: .array([])) - commands.count * least
+        return .array(
+            commands.map { queued in
+                let reply = charge.keep(reply(to: queued, keys))
+                let more = ReplyCodec.byteCount(of: reply) - least
+                guard more > 0 else { return reply }
+                guard more <= room else { return replacement }
+                room -= more
+                return reply
+            })
+    }
+
+    private func reply(to queued: QueuedCommand, _ keys: any Keyspace) -> Reply {
+        CommandExecutor.reply { () throws(CommandError) in
+            try queued.command.keyedHandler(keys, queued.list.arguments)
+        }
+    }
+
+    private static func bounded(_ reply: Reply) -> [UInt8] {
+        let isTooLong = ReplyCodec.byteCount(of: reply) > ExchangeCodec.bodyMax
+        return ReplyCodec.encode(isTooLong ? .error(.replyTooLarge) : reply)
+    }
+}
+
+extension CommandWork {
+    var forwarded: ForwardedWork {
+        var writer = WireWriter(capacity: byteCount + 64)
+        writer.append(isTransaction)
+        writer.append(UInt32(watched.count))
+        for watched in watched {
+            writer.append(UInt32(watched.key.count))
+            writer.append(raw: watched.key)
+            writer.append(watched.stamp)
+        }
+        writer.append(UInt32(commands.count))
+        for queued in commands {
+            let list = queued.listForPeer
+            let arguments = list.arguments
+            writer.append(UInt32(arguments.count))
+            for index in 0..<arguments.count {
+                writer.append(UInt32(arguments[index].count))
+                writer.append(span: arguments[index])
+            }
+        }
+        return ForwardedWork(kind: .commands, bytes: writer.bytes)
+    }
+
+    /// Commands that this version does not have, or that are not about keys, are faults.
+    init(_ reader: inout WireReader) throws(WireFault) {
+        let isTransaction = try reader.flag()
+        var watched: [WatchedKey] = []
+        for _ in 0..<(try reader.count(max: WatchedKeys.countMax)) {
+            let key = try reader.key()
+            watched.append(WatchedKey(key, stamp: try reader.optionalVersion()))
+        }
+        var commands: [QueuedCommand] = []
+        for _ in 0..<(try reader.count(max: Self.countMax)) {
+            var list = ArgumentList()
+            for _ in 0..<(try reader.count(max: Self.countMax)) {
+                list.append(try reader.span(Int(try reader.number(UInt32.self))))
+            }
+            commands.append(QueuedCommand(command: try Self.command(list), list: list))
+        }
+        guard isTransaction || commands.count == 1 && watched.isEmpty else { throw .invalid }
+        self.init(commands, watched: watched, isTransaction: isTransaction)
+    }
+
+    private static func command(_ list: ArgumentList) throws(WireFault) -> Command {
+        let arguments = list.arguments
+        guard arguments.count > 0,
+            let found = CommandTable.shared.command(named: arguments[0])
+                ?? CommandTable.hidden.command(named: arguments[0]),
+            let command = try? CommandTable.resolve(found, arguments), command.isKeyed,
+            command.keys.places(in: arguments).allSatisfy({ CacheKey.fits(arguments[$0]) })
+        else { throw .invalid }
+        return command
+    }
+}
+
+/// What a read has come to on this node: not written down and read again, so that a long value is not copied.
+final class LocalReply: @unchecked Sendable {
+    // Used on the loop of the partition only.
+
+    private var kept: Reply?
+
+    func keep(_ reply: Reply) { kept = reply }
+
+    /// Nil: `ending` is none of a read that was done here.
+    func reply(_ ending: Forwarder.Ending) -> Reply? {
+        defer { kept = nil }
+        guard case .answered(.done(let outcome)) = ending, outcome.bytes.isEmpty else { return nil }
+        return kept
+    }
+}
+
+/// The `WatchedKey.stamp` of keys of one partition, as the primary has them.
+struct WatchWork: CoordinatedWork {
+    private let keys: [[UInt8]]
+
+    init(_ keys: [[UInt8]]) {
+        self.keys = keys
+    }
+
+    var isChange: Bool { false }
+
+    var byteCount: Int { keys.reduce(0) { $0 + $1.count } }
+
+    func allKeys(satisfy isMet: (Span<UInt8>) -> Bool) -> Bool { keys.allSatisfy { isMet($0.span) } }
+
+    func run(
+        on shard: isolated CacheShard, _ node: NodeContext, completion: @escaping @Sendable ([UInt8]) -> Void
+    ) {
+        let keyspace = shard.keyspace
+        var writer = WireWriter()
+        for key in keys { writer.append(WatchedKey(key, in: keyspace).stamp) }
+        completion(writer.bytes)
+    }
+
+    /// The outcome of the work on so many keys.
+    static func versions(_ outcome: [UInt8], count: Int) throws(WireFault) -> [Version?] {
+        var reader = WireReader(outcome.span)
+        var versions: [Version?] = []
+        for _ in 0..<count { versions.append(try reader.optionalVersion()) }
+        try reader.finish()
+        return versions
+    }
+
+    var forwarded: ForwardedWork {
+        var writer = WireWriter(capacity: byteCount + 64)
+        writer.append(UInt32(keys.count))
+        for key in keys {
+            writer.append(UInt32(key.count))
+            writer.append(raw: key)
+        }
+        return ForwardedWork(kind: .versions, bytes: writer.bytes)
+    }
+
+    init(_ reader: inout WireReader) throws(WireFault) {
+        var keys: [[UInt8]] = []
+        for _ in 0..<(try reader.count(max: WatchedKeys.countMax)) { keys.append(try reader.key()) }
+        self.keys = keys
+    }
+}
+
+extension WireWriter {
+    mutating func append(_ version: Version?) {
+        append(version != nil)
+        guard let version else { return }
+        append(version.time)
+        append(version.node)
+    }
+}
+
+extension WireReader {
+    mutating func optionalVersion() throws(WireFault) -> Version? {
+        guard try flag() else { return nil }
+        let time = try number(UInt64.self)
+        return Version(time: time, node: try number())
+    }
+}

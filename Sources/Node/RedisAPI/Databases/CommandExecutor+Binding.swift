@@ -1,0 +1,91 @@
+import CacheAPI
+import CacheEngine
+import Cluster
+import Reactor
+import Web
+
+// Clients send names, and their connection says which database they mean. *Binding* rewrites a command so that it no
+// longer depends on the connection: names become keys (`DatabaseID`). Routing, handlers and other nodes then need not
+// know about databases. Access checks, statistics and MONITOR see the command as the client sent it.
+
+extension CommandExecutor {
+    /// Why the command cannot be bound to `database`. Fronts ask this before they run or queue it.
+    func refusal(of command: Command, _ arguments: Arguments, in database: DatabaseID) -> CommandError? {
+        for place in command.keys.places(in: arguments) where DatabaseID.isReserved(arguments[place]) {
+            return .reservedKey
+        }
+        guard database != .zero || command.target(of: arguments) ?? .zero != .zero else { return nil }
+        guard !command.keys.isNone || command.flags.contains(.keyspace) else { return nil }
+        return node.hasDatabases(home: loop) ? nil : .databasesNeedUpgrade
+    }
+
+    func checkAvailable(_ database: DatabaseID) throws(CommandError) {
+        guard database == .zero || node.hasDatabases(home: loop) else { throw .databasesNeedUpgrade }
+    }
+
+    func bind(_ queued: QueuedCommand, _ caller: Caller) -> QueuedCommand {
+        let (command, list, database) = (queued.command, queued.list, queued.database)
+        guard command.needsBinding(in: database, caller) else { return queued }
+        let arguments = list.arguments
+        if command.keys.isCounted { return ScriptScope.bind(queued, caller) }
+        guard let transfer = Transfer(command, arguments, from: database) else {
+            return QueuedCommand(command: command, list: command.words(arguments, in: database), database: database)
+        }
+        let (source, target) = (transfer.source, transfer.target)
+        let isApart = hasOthers && shard.partition(of: source.span) != shard.partition(of: target.span)
+        return transfer.call(isApart ? TransferCommands.inSteps : TransferCommands.atOnce)
+    }
+}
+
+extension Command {
+    /// False if the command can run with the words that the client sent.
+    func needsBinding(in database: DatabaseID, _ caller: Caller) -> Bool {
+        if database != .zero { return !keys.isNone }
+        return flags.contains(.crossesDatabases) || keys.isCounted && ScriptScope.restricts(caller)
+    }
+
+    /// The words with keys of `database` in place of names.
+    func words(_ arguments: Arguments, in database: DatabaseID) -> ArgumentList {
+        var words = ArgumentList()
+        for place in keys.places(in: arguments) {
+            while words.count < place { words.append(word: words.count, of: arguments) }
+            words.append(bytes: database.key(for: arguments[place]))
+        }
+        while words.count < arguments.count { words.append(word: words.count, of: arguments) }
+        return words
+    }
+
+    /// The database that MOVE or COPY names. Nil if there is none or the call is malformed, which its handler reports.
+    func target(of arguments: Arguments) -> DatabaseID? {
+        guard flags.contains(.crossesDatabases) else { return nil }
+        if name == "move" { return try? arguments.database(2) }
+        return try? KeyCommands.copyOptions(arguments).database
+    }
+}
+
+extension CommandTable {
+    /// Commands that binding produces. Nodes send them to each other; clients cannot call them.
+    static let hidden = CommandTable(TransferCommands.keyed + ScriptScope.commands)
+}
+
+extension Command {
+    /// A command that clients cannot call, so it needs no roles and no description.
+    static func hidden(
+        _ name: String, arity: Int, _ flags: CommandFlags, keys: KeyPositions, _ handler: CommandHandler
+    ) -> Command {
+        Command(name, arity: arity, flags, keys: keys, roles: [], .generic, since: "", complexity: "O(N)", "", handler)
+    }
+
+    /// A call of this command with these words after its name.
+    func call(_ words: [[UInt8]]) -> QueuedCommand {
+        QueuedCommand(command: self, list: ArgumentList([Array(name.utf8)] + words))
+    }
+}
+
+extension CommandError {
+    static let noSuchDatabase = CommandError("ERR DB index is out of range")
+    static let sameObjects = CommandError("ERR source and destination objects are the same")
+    static let reservedKey = CommandError("ERR the first 8 bytes of this key are reserved for databases")
+    static let databasesNeedUpgrade = CommandError("ERR only database 0 is available until all nodes are upgraded")
+    static let selectRateLimited = CommandError("ERR SELECT exceeded the rate limit of this token: send it again")
+}

@@ -1,0 +1,53 @@
+import CacheAPI
+import Cluster
+import Host
+import Reactor
+import Settings
+import Web
+
+/// The Redis protocol and the Upstash front on one loop. Used on its loop.
+final class LoopRedis: LoopPart {
+    let access: LoopAccess
+    let executor: CommandExecutor
+    let upstash: UpstashFront
+    let pubsub: PubSubHub
+    let resp: RESPLoopServer
+    /// Of the databases that RANDOMKEY was called in.
+    var partitionSizes: [DatabaseID: PartitionSizes] = [:]
+
+    init(_ parts: LoopParts) {
+        access = parts.access
+        executor = CommandExecutor(node: parts.node, loop: parts.loop)
+        upstash = UpstashFront(executor: executor, access: access)
+        pubsub = PubSubHub(node: parts.node, loop: parts.loop)
+        resp = RESPLoopServer(executor: executor, access: access, connections: executor.redis.connections)
+        parts.api.fallback = upstash
+        if let coordinator = parts[LoopCache.self].coordinator { coordinate(by: coordinator) }
+    }
+
+    static func of(_ loop: EventLoop) -> LoopRedis { LoopParts.of(loop)[LoopRedis.self] }
+
+    /// From now on commands about keys go by way of `coordinator`. Before the first of them.
+    func coordinate(by coordinator: Coordinator) {
+        executor.coordinator = coordinator
+        coordinator.commands = ForwardedCommands()
+    }
+
+    func listen() throws { try resp.listen(on: executor.redis.claim) }
+
+    func adopt(_ settings: NodeSettings) { resp.adoptSettings() }
+
+    func adopt(_ tls: TLSContext?) { resp.tls = tls }
+
+    func tokensChanged() {
+        resp.reviewCallers()
+        upstash.reviewStreams()
+    }
+
+    func look(lateness: UInt64) { resp.look(lateness: lateness) }
+
+    func drain(time: UInt64, completion: @escaping (_ cut: Int) -> Void) {
+        upstash.endEvents()
+        resp.drain(time: time, completion: completion)
+    }
+}

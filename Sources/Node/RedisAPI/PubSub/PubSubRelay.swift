@@ -1,0 +1,121 @@
+import Cluster
+import Host
+import Reactor
+
+/// What is published on this node goes to the subscribers of all others, and theirs comes here (Cache rule 25). On the
+/// first loop, where the links are.
+///
+/// A message goes once to each linked member, over the control link, whose frames of this class leave in their order.
+/// It is not told whether anybody subscribes there: a member that said so would be late for the first message after a
+/// SUBSCRIBE. What a member reads too slowly for is lost to it, as to a subscriber who is not there.
+final class PubSubRelay: @unchecked Sendable {
+    // Used on the first loop only; other threads at most carry the reference back to it.
+
+    private let node: NodeContext
+    private let others: () -> [NodeID]
+    private let send: ([PeerMessage]) -> Void
+    /// Of this turn.
+    private var outbox = PublishedFrame(number: 0)
+    private var isEnding = false
+    /// The last frame that each start of a member has sent. One that comes later with a lower number was overtaken
+    /// while a link was replaced, and is dropped, so that nobody sees an old message behind a new one.
+    private var heard: [NodeID: (boot: BootID, number: UInt64)] = [:]
+
+    private var loop: EventLoop { node.group.loops[0] }
+
+    /// `others`: members that are linked.
+    init(_ node: NodeContext, others: @escaping () -> [NodeID], send: @escaping ([PeerMessage]) -> Void) {
+        self.node = node
+        self.others = others
+        self.send = send
+    }
+
+    // MARK: To others
+
+    /// Leaves at the end of the turn.
+    func post(_ message: PublishedMessage) {
+        guard PublishedFrame.size(of: message) <= PublishedFrame.bytesMax else { return }
+        if !outbox.hasRoom(for: message) { flush() }
+        outbox.append(message)
+        guard !isEnding else { return }
+        isEnding = true
+        loop.atEndOfTurn { [self] in
+            isEnding = false
+            flush()
+        }
+    }
+
+    private func flush() {
+        guard !outbox.isEmpty else { return }
+        let payload = outbox.bytes
+        outbox = PublishedFrame(number: outbox.number + 1)
+        send(others().map { PeerMessage(.publish, payload, to: $0) })
+    }
+
+    // MARK: From others
+
+    func received(_ payload: [UInt8], from peer: PeerIdentity) {
+        let budget = node.redis.pubsub.backlog
+        guard let (number, messages) = try? PublishedFrame.decode(payload.span, budget: budget) else { return }
+        if let last = heard[peer.id], last.boot == peer.boot, last.number >= number { return }
+        heard[peer.id] = (peer.boot, number)
+        for message in messages { PubSubHub.of(loop).deliverFromPeer(message) }
+    }
+}
+
+/// Published messages as they go from node to node: a number that rises with each frame of a sender, then for each
+/// message the lengths of channel and payload, and both.
+struct PublishedFrame {
+    let number: UInt64
+    private var writer: WireWriter
+    private static let headerSize = 8
+
+    /// More than one message in a frame only up to here: such a frame leaves in one piece.
+    private static let gatheredMax = 60 << 10
+    static var bytesMax: Int { PeerMessage.bytesMax(.publish) - headerSize }
+
+    init(number: UInt64) {
+        self.number = number
+        writer = WireWriter(capacity: 256)
+        writer.append(number)
+    }
+
+    var bytes: [UInt8] { writer.bytes }
+
+    var isEmpty: Bool { writer.bytes.count == Self.headerSize }
+
+    static func size(of message: PublishedMessage) -> Int { 8 + message.channel.count + message.payloadCount }
+
+    func hasRoom(for message: PublishedMessage) -> Bool {
+        isEmpty || writer.bytes.count + Self.size(of: message) <= Self.gatheredMax
+    }
+
+    mutating func append(_ message: PublishedMessage) {
+        writer.append(UInt32(message.channel.count))
+        writer.append(UInt32(message.payloadCount))
+        writer.append(raw: message.channel)
+        switch message.payload {
+        case .bytes(let bytes): writer.append(raw: bytes)
+        case .shared(let blob): writer.append(span: blob.span)
+        }
+    }
+
+    /// Messages that there is no room for are left out.
+    static func decode(
+        _ bytes: Span<UInt8>, budget: any MemoryBudget
+    ) throws(WireFault) -> (number: UInt64, messages: [PublishedMessage]) {
+        var reader = WireReader(bytes)
+        let number = try reader.number(UInt64.self)
+        var messages: [PublishedMessage] = []
+        while reader.remaining > 0 {
+            let channelCount = Int(try reader.number(UInt32.self))
+            let payloadCount = Int(try reader.number(UInt32.self))
+            let channel = try reader.raw(channelCount)
+            let payload = try reader.span(payloadCount)
+            if let message = PublishedMessage(channel: channel.span, payload: payload, budget: budget) {
+                messages.append(message)
+            }
+        }
+        return (number, messages)
+    }
+}

@@ -1,0 +1,101 @@
+import CacheEngine
+import Reactor
+
+// Commands that are not about one key, or not just run.
+
+extension RESPConnection {
+    func runFully(_ found: Command, _ arguments: Arguments) -> Bool {
+        let command: Command
+        do throws(CommandError) {
+            command = try CommandTable.resolve(found, arguments)
+        } catch {
+            refuse(found, error)
+            return true
+        }
+        let row = server.executor.table.row(of: command)
+        if command !== found, let refusal = session.caller.refusal(of: command, arguments) {
+            reject(refusal, row)
+            return true
+        }
+        if let refusal = refusal(of: command) {
+            reject(refusal, row)
+            return true
+        }
+        if let refusal = executor.refusal(of: command, arguments, in: session.nextDatabase) {
+            reject(refusal, row)
+            return true
+        }
+        if server.holds(command, session) {
+            server.hold(self)
+            return false
+        }
+        switch command.handler {
+        case .local, .keyed, .get, .set, .node:
+            if session.transaction != nil { return queue(command, row, arguments) }
+        case .control, .container:
+            break
+        }
+        latestRow = row
+        guard start(begin(command, row), arguments) else { return false }
+        server.count(row)
+        if server.executor.redis.pubsub.hasMonitors { showToMonitors(command, arguments) }
+        return true
+    }
+
+    private func start(_ call: CommandCall, _ arguments: Arguments) -> Bool {
+        switch call.command.handler {
+        case .local(let handler):
+            let context = executor.context(Requester(session))
+            let reply = CommandExecutor.reply { () throws(CommandError) in try handler(context, arguments) }
+            note(call, reply, arguments)
+            replyInTurn { $0.write(reply) }
+            return true
+        case .keyed, .get, .set, .node:
+            return runAlone(call, arguments)
+        case .control(let control):
+            guard !hasOrder else { return false }
+            run(control, call, arguments)
+            return true
+        case .container:
+            preconditionFailure("a container was resolved")
+        }
+    }
+
+    /// Runs a command by itself: when all before it are answered, and before all behind it. False: not yet.
+    func runAlone(_ call: CommandCall, _ arguments: Arguments) -> Bool {
+        guard !hasOrder else { return false }
+        let command = call.command
+        do throws(CommandError) {
+            let keys = command.keys.places(in: arguments)
+            let place = try executor.place(of: keys, in: arguments)
+            if coordinator == nil, command.isKeyed, place == .loop(executor.loop.index), !isReserved(keys, arguments),
+                !command.needsBinding(in: database, session.caller)
+            {
+                let (handler, keyspace) = (command.keyedHandler, executor.keyspace)
+                let found = CommandExecutor.reply { () throws(CommandError) in try handler(keyspace, arguments) }
+                let reply = charged(found)
+                note(call, reply, arguments)
+                replyInTurn { $0.write(reply) }
+                return true
+            }
+        } catch {
+            server.statistics.countFailure(error, of: call.row)
+            replyInTurn { $0.error(error.text) }
+            return true
+        }
+        wait { connection in
+            let list = ArgumentList(arguments)
+            connection.executor.run(command, list, Requester(connection.session)) { found in
+                let reply = connection.charged(found)
+                connection.note(call, reply, list.arguments)
+                connection.answerAwaited { $0.write(reply) }
+            }
+        }
+        return true
+    }
+
+    private func isReserved(_ keys: StrideThrough<Int>, _ arguments: Arguments) -> Bool {
+        guard executor.shard.hasReservations else { return false }
+        return keys.contains { executor.shard.isReserved(arguments[$0]) }
+    }
+}

@@ -1,0 +1,218 @@
+import CacheAPI
+import CacheEngine
+import Cluster
+import Host
+import Reactor
+import Web
+
+// Commands about one key on a node that has replicas: what this loop may not do at once goes to the coordinator of the
+// loop that the key belongs to.
+
+extension RESPConnection {
+    /// Where a command may be done as on a node that is by itself, or be answered with others of this turn: it changes
+    /// nothing, and its key is one of this loop. Not while a write is under way: it may be one of the same key, which a
+    /// copy would show as it stood before.
+    @inline(never)
+    func wayOfRead(_ plan: CommandPlan, _ partition: PartitionID, _ coordinator: Coordinator) -> ReadWay {
+        guard plan.has(.readonly), !hasWritesUnderWay,
+            executor.cache.loopIndex(of: partition) == executor.loop.index
+        else { return .unknown }
+        return coordinator.wayOfRead(partition, isLocal: session.readsCopies)
+    }
+
+    @inline(never)
+    func runAtPrimary(
+        _ plan: CommandPlan, _ place: Int, _ partition: PartitionID, _ way: ReadWay, _ arguments: Arguments
+    ) -> Bool {
+        // Reads that take long are done one at a time: many at once would keep a loop from everybody else.
+        guard CommandExecutor.isShort(arguments), !plan.isMeasured || !plan.has(.readonly) else {
+            return runAlone(begin(executor.table.commands[place], place), arguments)
+        }
+        let isRead = plan.has(.readonly) && !hasWritesUnderWay
+        if !plan.has(.readonly) { hasWritesUnderWay = true }
+        let number = order.appendWaiting()
+        hasOrder = true
+        let owner = executor.cache.loopIndex(of: partition)
+        guard owner == executor.loop.index, let coordinator else {
+            let batch = primaryBatches[owner] ?? PrimaryBatch(self, for: executor.node.group.loops[owner])
+            primaryBatches[owner] = batch
+            hasBatches = true
+            batch.append(arguments, place: place, partition, isRead: isRead, number: number)
+            return true
+        }
+        let tag = number << Self.placeBits | place
+        if case .at(let peer) = way, coordinator.ask(peer, partition, arguments, version, for: self, tag: tag) {
+            return true
+        }
+        coordinator.submit(
+            partition, isRead: isRead, place, ArgumentList(arguments), version, for: self, tag: tag)
+        return true
+    }
+
+    func sendPrimaryBatches() {
+        for owner in primaryBatches.indices {
+            guard let batch = primaryBatches[owner] else { continue }
+            primaryBatches[owner] = nil
+            let loop = executor.node.group.loops[owner]
+            loop.executeHereOrThere {
+                guard let coordinator = LoopRedis.of(loop).executor.coordinator else {
+                    preconditionFailure("loop \(loop.index) has no replicas")
+                }
+                batch.run(by: coordinator)
+            }
+        }
+    }
+
+    /// Replies to commands of a batch.
+    func received(_ replies: PrimaryBatch.Replies) {
+        for failure in replies.failures { server.statistics.countFailure(failure.error, of: failure.place) }
+        guard connection.isOpen else { return }
+        for part in replies.parts {
+            if mayKeep(part.end.copied(since: part.start), of: part.place) {
+                order.fulfil(part.number, replies.output, from: part.start, to: part.end)
+            } else {
+                hold(part.number, writeOutOfMemory)
+            }
+        }
+        releaseReplies()
+    }
+}
+
+extension RESPConnection: CommandAsker {
+    /// A tag is the number of a reply and, in its lowest bits, the place of its command.
+    private static var placeBits: Int { 16 }
+
+    func answered(_ tag: Int, error: CommandError?, copied: Int, _ write: (OutputBuffer) -> Void) {
+        let (number, place) = (tag >> Self.placeBits, tag & (1 << Self.placeBits - 1))
+        if let error { server.statistics.countFailure(error, of: place) }
+        guard connection.isOpen else { return }
+        if !mayKeep(copied, of: place) {
+            hold(number, writeOutOfMemory)
+        } else if order.takesNext(number) {
+            write(connection.output)
+        } else {
+            hold(number, write)
+        }
+        releaseReplies()
+    }
+
+    private func hold(_ number: Int, _ write: (OutputBuffer) -> Void) {
+        let buffer = bufferForHeld
+        let start = buffer.mark
+        write(buffer)
+        order.fulfil(number, buffer, from: start, to: buffer.mark)
+    }
+
+    private func writeOutOfMemory(to buffer: OutputBuffer) {
+        RESPWriter(buffer, version).error(CommandError.outOfMemory.text)
+    }
+}
+
+extension CommandError {
+    /// Nil: `reply`, as a client gets it, is none.
+    init?(reply: Span<UInt8>) {
+        guard reply.count > 3, reply[0] == UInt8(ascii: "-") else { return nil }
+        self.init(String(copying: reply.extracting(1..<reply.count - 2)))
+    }
+}
+
+/// Commands of one connection for one loop, which arrived together, each for the primary of its key. Their replies go
+/// home as they come, those of one turn together.
+final class PrimaryBatch: CommandAsker, @unchecked Sendable {
+    // Filled on the home loop, then used on the other; the loops' inboxes order the accesses.
+
+    private struct Item {
+        let place: Int
+        let number: Int
+        let partition: PartitionID
+        let isRead: Bool
+    }
+
+    /// Those that have come in one turn.
+    final class Replies: @unchecked Sendable {
+        // Filled on one loop, then read at home; the loops' inboxes order the accesses.
+
+        let output = OutputBuffer()
+        var parts: [(number: Int, place: Int, start: OutputMark, end: OutputMark)] = []
+        var failures: [(place: Int, error: CommandError)] = []
+    }
+
+    private let connection: RESPConnection
+    private let loop: EventLoop
+    private let version: RESPVersion
+    private let readsCopies: Bool
+    private var arguments = ArgumentBatch()
+    private var items: [Item] = []
+    /// Nil: none wait to go home.
+    private var replies: Replies?
+
+    init(_ connection: RESPConnection, for loop: EventLoop) {
+        self.connection = connection
+        self.loop = loop
+        version = connection.session.version
+        readsCopies = connection.session.readsCopies
+    }
+
+    func append(_ arguments: Arguments, place: Int, _ partition: PartitionID, isRead: Bool, number: Int) {
+        self.arguments.append(arguments)
+        items.append(Item(place: place, number: number, partition: partition, isRead: isRead))
+    }
+
+    /// Sees to all commands, on the loop of their keys.
+    func run(by coordinator: Coordinator) {
+        for (index, item) in items.enumerated() {
+            guard item.isRead else {
+                submit(index, to: coordinator)
+                continue
+            }
+            switch coordinator.wayOfRead(item.partition, isLocal: readsCopies) {
+            case .here:
+                let (table, arguments, keys) = (CommandTable.shared, arguments, coordinator.shard.keyspace)
+                let reply = CommandExecutor.reply { () throws(CommandError) in
+                    try table.keyedHandlers[item.place](keys, arguments[index])
+                }
+                answer(index, reply)
+            case .at(let peer):
+                if !coordinator.ask(peer, item.partition, arguments[index], version, for: self, tag: index) {
+                    submit(index, to: coordinator)
+                }
+            case .unknown: submit(index, to: coordinator)
+            }
+        }
+    }
+
+    private func submit(_ index: Int, to coordinator: Coordinator) {
+        let item = items[index]
+        coordinator.submit(
+            item.partition, isRead: item.isRead, item.place, ArgumentList(arguments[index]), version, for: self,
+            tag: index)
+    }
+
+    private func answer(_ index: Int, _ reply: Reply) {
+        answer(index) { RESPWriter($0, version).write(reply) }
+        if case .error(let error) = reply { replies?.failures.append((items[index].place, error)) }
+    }
+
+    func answered(_ index: Int, error: CommandError?, copied _: Int, _ write: (OutputBuffer) -> Void) {
+        answer(index, write)
+        if let error { replies?.failures.append((items[index].place, error)) }
+    }
+
+    private func answer(_ index: Int, _ write: (OutputBuffer) -> Void) {
+        let replies = self.replies ?? Replies()
+        if self.replies == nil {
+            self.replies = replies
+            // At the end of the turn, when others may have come.
+            loop.atEndOfTurn { [self] in goHome() }
+        }
+        let start = replies.output.mark
+        write(replies.output)
+        replies.parts.append((items[index].number, items[index].place, start, replies.output.mark))
+    }
+
+    private func goHome() {
+        guard let replies else { return }
+        self.replies = nil
+        connection.connection.loop.executeHereOrThere { [connection] in connection.received(replies) }
+    }
+}

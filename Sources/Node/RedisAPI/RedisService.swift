@@ -1,0 +1,66 @@
+import CacheAPI
+import CacheEngine
+package import Cluster
+package import Host
+import Reactor
+package import Settings
+import Synchronization
+import Web
+
+/// The Redis protocol and the Upstash front as a service of the node: the state that all their loops share.
+package final class RedisService: NodeService, @unchecked Sendable {
+    // `relay` is used on the first loop only; the rest is safe on any thread.
+
+    let pubsub: PubSubState
+    let scripts = ScriptControl()
+    private let first: EventLoop
+    private let latestClientID = Atomic<UInt64>(0)
+    private let writesByUpstash = Atomic<UInt64>(0)
+    let claim: PortClaim
+    /// Connections on all loops.
+    let connections = SharedCount()
+    private var cluster: NodeCluster { LoopParts.of(first).nodeCluster }
+    /// Messages from and to subscribers on other nodes.
+    private(set) lazy var relay = PubSubRelay(cluster.node) { [unowned self] in
+        cluster.view.snapshot.links.keys.sorted()
+    } send: { [unowned self] in
+        cluster.send($0)
+    }
+
+    package static let messages: [FrameType] = [.publish]
+
+    /// Besides these the Upstash front has every path whose first segment is a command, and takes other methods too.
+    package static let routes: [APIRoute] = [
+        APIRoute(Route(.post, "/", .runCommand, .fallback)) { $0.live.upstashBodyMax },
+        APIRoute(Route(.post, "/pipeline", .runPipeline, .fallback)) { $0.live.upstashBodyMax },
+        APIRoute(Route(.post, "/multi-exec", .runTransaction, .fallback)) { $0.live.upstashBodyMax },
+    ]
+
+    package init(_ start: ServiceStart) {
+        first = start.group.loops[0]
+        claim = start.respClaim
+        pubsub = PubSubState(
+            settings: start.settings, loops: start.group.loops.count,
+            account: start.earlier[CacheService.self].directory.account)
+    }
+
+    package func attach(to parts: LoopParts) -> (any LoopPart)? { LoopRedis(parts) }
+
+    package func adopt(_ settings: NodeSettings) { pubsub.backlog.bytesMax = settings.pushBacklogMax }
+
+    package func received(_ type: FrameType, _ payload: [UInt8], from peer: PeerIdentity) {
+        relay.received(payload, from: peer)
+    }
+
+    /// A number for a new client of the Redis protocol, never used again.
+    func makeClientID() -> UInt64 { latestClientID.add(1, ordering: .relaxed).newValue }
+
+    /// Writes through the Upstash front so far: what its sync tokens tell apart.
+    var upstashWrites: UInt64 { writesByUpstash.load(ordering: .relaxed) }
+
+    func countUpstashWrite() { writesByUpstash.add(1, ordering: .relaxed) }
+}
+
+extension NodeContext {
+    var redis: RedisService { RedisService.of(self) }
+}

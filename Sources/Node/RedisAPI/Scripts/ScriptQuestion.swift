@@ -1,0 +1,56 @@
+import CacheAPI
+import Cluster
+import Reactor
+
+/// What nodes ask each other about scripts. The answer is one byte: 1 for yes, 0 for no.
+enum ScriptQuestion {
+    /// A part of a script to load. The answer says whether to send the next part.
+    case load(Part)
+    case flush
+    /// The answer says whether a script was running.
+    case kill
+
+    struct Part {
+        /// The digest of the whole text, as 40 digits.
+        let digits: [UInt8]
+        let offset: Int
+        let isLast: Bool
+        let text: [UInt8]
+
+        /// Half of what a request can carry.
+        static let bytesMax = 32 << 10
+    }
+
+    private enum Tag: UInt8 {
+        case load = 1
+        case flush, kill
+    }
+
+    var bytes: [UInt8] {
+        switch self {
+        case .flush: return [Tag.flush.rawValue]
+        case .kill: return [Tag.kill.rawValue]
+        case .load(let part):
+            var writer = WireWriter()
+            writer.append(Tag.load.rawValue)
+            writer.append(raw: part.digits)
+            writer.append(UInt32(part.offset))
+            writer.append(part.isLast)
+            writer.append(raw: part.text)
+            return writer.bytes
+        }
+    }
+
+    init(_ bytes: [UInt8]) throws(WireFault) {
+        var reader = WireReader(bytes.span)
+        switch try reader.word(Tag.self) {
+        case .flush: self = .flush
+        case .kill: self = .kill
+        case .load:
+            let digits = try reader.raw(2 * SHA1Digest.count)
+            let offset = try reader.count(max: Script.bytesMax)
+            let isLast = try reader.flag()
+            self = .load(Part(digits: digits, offset: offset, isLast: isLast, text: try reader.raw(reader.remaining)))
+        }
+    }
+}

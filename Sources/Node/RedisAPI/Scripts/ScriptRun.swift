@@ -1,0 +1,143 @@
+import CacheEngine
+import Cluster
+import Reactor
+import Web
+
+/// Runs the commands that the current script calls, and remembers how to undo them. Each loop reuses one.
+///
+/// A script may use the keys it declares. It may use others only if a rule puts them in the same place: they share a
+/// group or a hash tag with a declared key, or the node has one loop and no peers. Comparing partitions instead would
+/// let some names work by chance.
+final class ScriptRun {
+    private unowned let executor: CommandExecutor
+    private var scope = ScriptScope()
+    /// Nil between scripts.
+    private var keyspace: (any Keyspace)?
+    private var declared = ArgumentList()
+    private var mayUseUndeclared = false
+    /// What each key held before the script first wrote to it. Most write one key, which needs no hashing.
+    private var firstReplaced: (key: [UInt8], entry: StoredEntry?)?
+    private var replaced: [[UInt8]: StoredEntry?] = [:]
+    /// Calls of PUBLISH, which wait until the script is over.
+    private var messages: [ArgumentList] = []
+    /// Of `replaced` and `messages`.
+    private var heldBytes = 0
+
+    static let heldBytesMax = 64 << 20
+    /// Bytes of bookkeeping for one replaced entry or message.
+    private static let heldOverhead = 160
+    /// Containers with more elements than this are not reused.
+    private static let reusedMax = 16
+    /// Commands without keys that reveal and change nothing.
+    private static let localNames: Set<String> = ["time", "echo", "ping"]
+
+    init(executor: CommandExecutor) { self.executor = executor }
+
+    func begin(
+        _ flags: Script.Flags, _ scope: ScriptScope, names: Range<Int>, of arguments: Arguments,
+        on keyspace: any Keyspace
+    ) {
+        self.scope = scope
+        self.keyspace = keyspace
+        if flags.contains(.noWrites) { self.scope.isReadOnly = true }
+        // A gathered keyspace has copies of the declared keys and nothing else.
+        let isInPlace = type(of: keyspace) == ShardKeyspace.self
+        mayUseUndeclared = isInPlace && !scope.isConfined && !flags.contains(.declaresAllKeys)
+        // An empty name does not count for routing, so its partition may be on another node.
+        for place in names where !arguments[place].isEmpty || executor.coordinator == nil {
+            declared.append(arguments[place])
+        }
+    }
+
+    func undo() {
+        if let (key, entry) = firstReplaced { keyspace?.restore(key.span, entry) }
+        for (key, entry) in replaced { keyspace?.restore(key.span, entry) }
+        messages = []
+    }
+
+    func end() {
+        if !messages.isEmpty {
+            let (messages, context) = (messages, context)
+            context.loop.execute { for message in messages { PubSubCommands.publish(context, message) { _ in } } }
+            self.messages = []
+        }
+        if declared.count > Self.reusedMax { declared = ArgumentList() } else { declared.removeAll() }
+        if !replaced.isEmpty { replaced.removeAll(keepingCapacity: replaced.count <= Self.reusedMax) }
+        (keyspace, firstReplaced, heldBytes) = (nil, nil, 0)
+    }
+
+    func reply(to words: Arguments) throws(CommandError) -> Reply {
+        let command = try Self.command(words)
+        guard !command.flags.contains(.noScript) else { throw .notInScripts }
+        guard scope.roles.satisfy(command.roles) else { throw .noPermission(toRun: command) }
+        guard !scope.isReadOnly || command.flags.isDisjoint(with: [.write, .mayReplicate]) else {
+            throw .writeInReadOnlyScript
+        }
+        switch command.handler {
+        case .keyed, .get, .set:
+            guard command.target(of: words) ?? scope.database == scope.database else { throw .notInScripts }
+            for place in command.keys.places(in: words) { try check(words[place]) }
+            guard scope.database != .zero else { return try run(command, words) }
+            let bound = command.words(words, in: scope.database)
+            return try run(command, bound.arguments)
+        case .local(let handler) where Self.localNames.contains(command.name): return try handler(context, words)
+        case .node where command.name == "publish":
+            guard !scope.isConfined else { throw .noPermissionForChannel }
+            try hold(words.byteCount)
+            messages.append(ArgumentList(words))
+            return .integer(0)
+        case .node where command.name == "keys" || command.name == "scan":
+            guard mayUseUndeclared, hasWholeDatabase else { throw .searchInScript }
+            let search = ScriptSearch(shard: executor.shard, database: scope.database, host: executor.scripts)
+            return try command.name == "keys" ? search.keys(words) : search.scan(words)
+        case .local, .node, .control, .container: throw .notInScripts
+        }
+    }
+
+    private var context: CommandContext { executor.context(Requester(caller: .anybody)) }
+
+    private var hasWholeDatabase: Bool { scope.database.isGroup || executor.isAlone && executor.coordinator == nil }
+
+    private static func command(_ words: Arguments) throws(CommandError) -> Command {
+        guard let found = CommandTable.shared.command(named: words[0]) else { throw .unknownToScripts }
+        do throws(CommandError) {
+            return try CommandTable.resolve(found, words)
+        } catch {
+            throw error.text.hasPrefix("ERR unknown subcommand") ? CommandError.unknownToScripts : .wrongCountInScript
+        }
+    }
+
+    private func check(_ name: Span<UInt8>) throws(CommandError) {
+        let list = declared
+        let names = list.arguments
+        for index in 0..<names.count where names[index].isEqual(to: name) { return }
+        guard name.count <= CacheKey.lengthMax else { throw .keyTooLong }
+        guard !DatabaseID.isReserved(name) else { throw .reservedKey }
+        guard mayUseUndeclared else { throw scope.isConfined ? CommandError.noPermissionForKey : .keyNotDeclared }
+        if hasWholeDatabase { return }
+        let tag = PartitionID.hashTag(of: name)
+        for index in 0..<names.count where PartitionID.hashTag(of: names[index]).isEqual(to: tag) { return }
+        throw .keyNotDeclared
+    }
+
+    private func run(_ command: Command, _ words: Arguments) throws(CommandError) -> Reply {
+        guard let keyspace else { preconditionFailure("no script is running") }
+        for place in command.keys.places(in: words) where command.flags.contains(.write) {
+            let key = words.bytes(place)
+            guard firstReplaced?.key != key, replaced.index(forKey: key) == nil else { continue }
+            let entry = keyspace.copy(of: words[place], isCounted: false)
+            // Blobs are not copied, and stay charged to the cache.
+            let copied = if case .bytes(let bytes)? = entry?.value { bytes.count } else { 0 }
+            try hold(key.count + copied)
+            if firstReplaced == nil { firstReplaced = (key, entry) } else { replaced.updateValue(entry, forKey: key) }
+        }
+        let reply = try command.keyedHandler(keyspace, words)
+        guard reply.weight <= ScriptRunner.bytesMax else { throw .replyTooLarge }
+        return reply
+    }
+
+    private func hold(_ bytes: Int) throws(CommandError) {
+        guard heldBytes + bytes <= Self.heldBytesMax else { throw .scriptHoldsTooMuch }
+        heldBytes += bytes + Self.heldOverhead
+    }
+}

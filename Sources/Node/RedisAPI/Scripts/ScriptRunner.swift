@@ -1,0 +1,229 @@
+import CacheEngine
+import Cluster
+import Host
+import Logging
+import Reactor
+
+/// Runs the scripts of one loop.
+///
+/// A script runs in place, like one command, wherever its keys are. `ScriptRun` decides what it may touch. What it
+/// changes is replicated as if commands had changed it; other nodes never run it.
+///
+/// While it runs the loop does nothing else. So it has two seconds: a node that says nothing for longer is taken for
+/// dead. When it is ended from outside, the entries that it has changed get back what they held before its first write.
+final class ScriptRunner {
+    private let node: NodeContext
+    private let loop: EventLoop
+    private var texts = ScriptTexts() { didSet { latest = nil } }
+    /// The last one that was found by name. Comparing digits is cheaper than parsing and hashing them.
+    private var latest: Script?
+    /// Nil: no script has run yet, or the last one left something behind.
+    private var lua: LuaState?
+    private let run: ScriptRun
+    /// Since when Lua takes long, and what `ScriptControl` said then; nil: it does not.
+    private var watch: (start: UInt64, kills: Int)?
+    private var isKilled = false
+    /// `mustEnd` has been true.
+    private var isOverdue = false
+    private let logger = Logger(label: "tribe")
+
+    /// Nanoseconds.
+    static let timeMax: UInt64 = 2_000_000_000
+    /// Of all that scripts have in memory on one loop.
+    static let bytesMax = 64 << 20
+
+    init(executor: CommandExecutor) {
+        node = executor.node
+        loop = executor.loop
+        run = ScriptRun(executor: executor)
+    }
+
+    static func of(_ loop: EventLoop) -> ScriptRunner { LoopRedis.of(loop).executor.scripts }
+
+    /// That of the loop whose thread this is.
+    static var current: ScriptRunner {
+        guard let loop = EventLoop.current else { preconditionFailure("scripts run on loops") }
+        return of(loop)
+    }
+}
+
+// MARK: - Running
+
+extension ScriptRunner {
+    /// Does what EVAL or one of its kin asks for.
+    func evaluate(
+        _ arguments: Arguments, _ scope: ScriptScope, on keyspace: any Keyspace
+    ) throws(CommandError) -> Reply {
+        guard !scope.isByName || arguments[1].count == 2 * SHA1Digest.count else { throw .noScript }
+        let places = try Self.keyPlaces(arguments)
+        let script = try scope.isByName ? known(arguments[1]) : see(arguments[1])
+        let declaresWrites = script.flags.contains(.hasHeader) && !script.flags.contains(.noWrites)
+        guard !scope.isReadOnly || !declaresWrites else { throw .scriptMayWrite }
+        let lua = try state()
+        run.begin(script.flags, scope, names: places, of: arguments, on: keyspace)
+        let (text, digits) = (script.text, script.digits)
+        let ending = lua.run(
+            text.span.extracting(script.headerCount...), name: digits.span, arguments, from: places.lowerBound,
+            keyCount: places.count)
+        defer { run.end() }
+        do throws(CommandError) {
+            return Reply(try result(of: ending))
+        } catch {
+            run.undo()
+            throw error
+        }
+    }
+
+    /// What a script has returned. Throws if it was ended from outside.
+    private func result(of ending: LuaState.Ending) throws(CommandError) -> LuaValue {
+        defer {
+            if watch != nil { node.redis.scripts.end() }
+            (watch, isKilled, isOverdue) = (nil, false, false)
+        }
+        // A script that ran out of time inside a command may have finished before Lua looked again.
+        let ending = isOverdue ? .interrupted : ending
+        switch ending {
+        case .value(let value):
+            if lua?.isStained == true { lua = nil }
+            return value
+        case .interrupted:
+            lua = nil
+            throw isKilled ? CommandError.scriptKilled : .scriptTooLong
+        case .outOfMemory:
+            lua = nil
+            throw .scriptTooLarge
+        }
+    }
+
+    static func keyPlaces(_ arguments: Arguments) throws(CommandError) -> Range<Int> {
+        let count = try arguments.integer(2)
+        guard count >= 0 else { throw CommandError("ERR Number of keys can't be negative") }
+        guard count <= arguments.count - 3 else {
+            throw CommandError("ERR Number of keys can't be greater than number of args")
+        }
+        return 3..<3 + Int(count)
+    }
+
+    private func state() throws(CommandError) -> LuaState {
+        if let lua { return lua }
+        guard let made = LuaState(host: self, bytesMax: Self.bytesMax) else { throw .outOfMemory }
+        lua = made
+        return made
+    }
+}
+
+extension ScriptRunner: LuaHost {
+    var mustEnd: Bool {
+        guard let watch = self.watch else {
+            self.watch = (EventLoop.nanoseconds, node.redis.scripts.begin())
+            return false
+        }
+        isKilled = node.redis.scripts.isKilled(since: watch.kills)
+        isOverdue = isKilled || EventLoop.nanoseconds - watch.start > Self.timeMax
+        return isOverdue
+    }
+
+    func log(level: Int, _ text: String) {
+        let levels: [Logger.Level] = [.debug, .info, .notice, .warning]
+        logger.log(level: levels[level], "a script says: \(text)")
+    }
+
+    func call(_ words: Arguments) -> LuaValue {
+        do throws(CommandError) {
+            return LuaValue(try run.reply(to: words))
+        } catch {
+            return .error(Array(error.text.utf8))
+        }
+    }
+}
+
+// MARK: - Texts
+
+extension ScriptRunner {
+    func knows(_ digits: Span<UInt8>) -> Bool { ScriptName(digits).flatMap { texts[$0] } != nil }
+
+    func known(_ digits: Span<UInt8>) throws(CommandError) -> Script {
+        if let latest {
+            let known = latest.digits
+            if known.span.isEqual(to: digits) { return latest }
+        }
+        guard let name = ScriptName(digits), let script = texts[name] else { throw .noScript }
+        latest = script
+        return script
+    }
+
+    /// The script with this text, which EVALSHA finds from now on if it can be read.
+    private func see(_ text: Span<UInt8>) throws(CommandError) -> Script {
+        let digest = SHA1Digest(of: text)
+        if let script = texts[ScriptName(digest)] { return script }
+        let script = try read(text, digest)
+        tell(script)
+        return script
+    }
+
+    func read(_ text: Span<UInt8>, _ digest: SHA1Digest) throws(CommandError) -> Script {
+        let script = try Script(text, digest: digest)
+        let (body, digits) = (script.text, script.digits)
+        let lua = try state()
+        let value = try result(
+            of: lua.compile(body.span.extracting(script.headerCount...), name: digits.span))
+        if case .error(let text) = value { throw CommandError(String(decoding: text, as: UTF8.self)) }
+        return script
+    }
+
+    /// Has all loops of this node know it.
+    private func tell(_ script: Script) {
+        guard texts.see(script) else { return }
+        for other in node.group.loops where other !== loop {
+            other.execute { _ = ScriptRunner.of(other).texts.see(script) }
+        }
+    }
+
+    func hasRoom(for script: Script) -> Bool { texts.hasRoom(for: script) }
+
+    var allLoaded: [Script] { texts.allLoaded }
+
+    func load(_ script: Script) { texts.load(script) }
+
+    func forgetAll() {
+        texts = ScriptTexts()
+        lua = nil
+    }
+
+    /// For each command that names a script, the one that takes its text.
+    private static let commandsWithText = [
+        "evalsha": "eval", "evalsha_ro": "eval_ro", "scoped-evalsha": "scoped-eval",
+        "scoped-evalsha_ro": "scoped-eval_ro",
+    ]
+
+    /// The words of EVAL or its kin for a node that may not know the script: with the text, if this one does.
+    func wordsForPeer(_ list: ArgumentList) -> ArgumentList {
+        let arguments = list.arguments
+        guard let command = Self.commandsWithText[arguments.text(0).lowercased()] else {
+            _ = try? see(arguments[1])
+            return list
+        }
+        guard let script = try? known(arguments[1]) else { return list }
+        var words = ArgumentList([Array(command.utf8), script.text])
+        for index in 2..<arguments.count { words.append(word: index, of: arguments) }
+        return words
+    }
+}
+
+extension QueuedCommand {
+    /// Its words as another node gets them.
+    var listForPeer: ArgumentList { command.keys.isCounted ? ScriptRunner.current.wordsForPeer(list) : list }
+}
+
+extension Command {
+    /// Whether it may change entries: scripts say so only when they run.
+    var mayWrite: Bool { flags.contains(.write) || keys.isCounted && !flags.contains(.readonly) }
+
+    /// Libraries name an empty key for what they do not use.
+    func isBlank(_ key: Span<UInt8>) -> Bool {
+        keys.isCounted && DatabaseID.name(of: key).isEmpty && !DatabaseID(of: key).isGroup
+    }
+
+    /// Why it cannot be done if its keys are in several partitions.
+    var crossSlot: CommandError { keys.isCounted ? .scriptCrossSlot : .crossSlot }
+}

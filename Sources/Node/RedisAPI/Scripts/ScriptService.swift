@@ -1,0 +1,121 @@
+import CacheAPI
+import CacheEngine
+package import Cluster
+package import Host
+import Reactor
+
+/// Applies SCRIPT LOAD, FLUSH and KILL to all nodes, so that EVALSHA works wherever a client connects.
+///
+/// Every node keeps every loaded text, which saves a lookup on another node before each script. A node that starts or
+/// reconnects is sent the texts by all of its peers. This is best effort: if a text is missing, the client gets
+/// NOSCRIPT and sends it again, as it has to after a restart of Redis.
+package final class ScriptService: NodeService, @unchecked Sendable {
+    // Used on the first loop only.
+
+    package static let questions: [PeerQuestion] = [.scripts]
+
+    private let loop: EventLoop
+    /// The link on which each peer was sent the loaded scripts.
+    private var links: [NodeID: UInt64] = [:]
+    /// Texts whose last part has not arrived, by digest.
+    private var arriving: [[UInt8]: [UInt8]] = [:]
+
+    private static let arrivingMax = 16
+
+    package init(_ start: ServiceStart) { loop = start.group.loops[0] }
+
+    private var cluster: NodeCluster { LoopParts.of(loop).nodeCluster }
+
+    func load(_ script: Script, completion: @escaping () -> Void) {
+        let countdown = Countdown(from: links.count + 1, action: completion)
+        for peer in links.keys { send(script, to: peer) { _ in countdown.arrive() } }
+        onEveryLoop({ $0.load(script) }, completion: countdown.arrive)
+    }
+
+    func flush(completion: @escaping () -> Void) {
+        let countdown = Countdown(from: links.count + 1, action: completion)
+        for peer in links.keys { ask(peer, .flush) { _ in countdown.arrive() } }
+        onEveryLoop({ $0.forgetAll() }, completion: countdown.arrive)
+    }
+
+    func killOnPeers(completion: @escaping (_ wasRunning: Bool) -> Void) {
+        var wasRunning = false
+        let countdown = Countdown(from: links.count) { completion(wasRunning) }
+        for peer in links.keys {
+            ask(peer, .kill) { answer in
+                if answer == true { wasRunning = true }
+                countdown.arrive()
+            }
+        }
+    }
+
+    package func clusterChanged(_ view: ClusterView) {
+        let before = links
+        links = view.snapshot.links
+        for (peer, link) in links where before[peer] != link { sendAll(ScriptRunner.current.allLoaded[...], to: peer) }
+    }
+
+    package func answer(
+        _ question: PeerQuestion, _ payload: [UInt8], from peer: PeerIdentity, completion: @escaping ([UInt8]) -> Void
+    ) {
+        guard let question = try? ScriptQuestion(payload) else { return completion([]) }
+        switch question {
+        case .kill: completion([cluster.node.redis.scripts.kill() ? 1 : 0])
+        case .flush: onEveryLoop({ $0.forgetAll() }, completion: { completion([1]) })
+        case .load(let part):
+            guard let script = assemble(part) else { return completion([arriving[part.digits] == nil ? 0 : 1]) }
+            guard ScriptRunner.current.hasRoom(for: script) else { return completion([0]) }
+            onEveryLoop({ $0.load(script) }, completion: { completion([0]) })
+        }
+    }
+
+    /// The script, once all of it is here. Several peers may be sending the same parts.
+    private func assemble(_ part: ScriptQuestion.Part) -> Script? {
+        let digits = part.digits
+        var text = arriving.removeValue(forKey: digits) ?? []
+        if let known = try? ScriptRunner.current.known(digits.span) { return known }
+        guard part.offset <= text.count else { return nil }
+        if part.offset == text.count { text += part.text }
+        if part.isLast { return try? Script(text.span, digest: SHA1Digest(of: text.span)) }
+        if arriving.count >= Self.arrivingMax { arriving = [:] }
+        arriving[digits] = text
+        return nil
+    }
+
+    /// One at a time, until the peer stops answering or the scripts are flushed.
+    private func sendAll(_ scripts: ArraySlice<Script>, to peer: NodeID) {
+        guard let script = scripts.first else { return }
+        let digits = script.digits
+        guard ScriptRunner.current.knows(digits.span) else { return }
+        send(script, to: peer) { [self] isAnswered in
+            if isAnswered { sendAll(scripts.dropFirst(), to: peer) }
+        }
+    }
+
+    private func send(
+        _ script: Script, from offset: Int = 0, to peer: NodeID, completion: @escaping (_ isAnswered: Bool) -> Void
+    ) {
+        let end = min(offset + ScriptQuestion.Part.bytesMax, script.text.count)
+        let part = ScriptQuestion.Part(
+            digits: script.digits, offset: offset, isLast: end == script.text.count,
+            text: Array(script.text[offset..<end]))
+        ask(peer, .load(part)) { [self] wantsMore in
+            guard wantsMore == true, !part.isLast else { return completion(wantsMore != nil) }
+            send(script, from: end, to: peer, completion: completion)
+        }
+    }
+
+    /// Nil: the peer did not answer in time, or does not know the question.
+    private func ask(_ peer: NodeID, _ question: ScriptQuestion, completion: @escaping (Bool?) -> Void) {
+        cluster.ask(peer, .scripts, question.bytes) { answer in completion(answer?.first.map { $0 == 1 }) }
+    }
+
+    private func onEveryLoop(_ work: @escaping @Sendable (ScriptRunner) -> Void, completion: @escaping () -> Void) {
+        cluster.node.onEveryShard(from: loop) { shard, done in
+            work(ScriptRunner.of(shard.loop))
+            done()
+        } completion: {
+            completion()
+        }
+    }
+}

@@ -1,0 +1,77 @@
+import Web
+
+// The fixed paths of the Upstash front, as `/openapi.json` describes them.
+
+extension Operation {
+    static let runCommand = Operation(
+        "runCommand", "Run a Redis command",
+        detail: """
+            A command as a JSON array: ["SET","key","value"]. It can also be written as a path, /set/key/value; a body \
+            then comes after the words of the path and before those of the query.
+            """,
+        tag: .commands, role: .authenticated, parameters: formats,
+        body: .json(words, "A command and its arguments. Numbers are passed on exactly as written."),
+        answers: [Answer(200, "What it answered.", [.json(result), raw], headers: [syncToken])] + errors,
+        hasProblems: false)
+
+    static let runPipeline = Operation(
+        "runPipeline", "Run several Redis commands in order",
+        detail: """
+            This is not a transaction: other clients can change keys in between, and a failed command does not stop \
+            the rest.
+            """,
+        tag: .commands, role: .authenticated, parameters: formats,
+        body: .json(.array(words), "Commands with their arguments."),
+        answers: [
+            Answer(
+                200, "The replies, in order.", [.json(.array(.oneOf([result, fault]))), raw],
+                headers: [syncToken])
+        ] + errors,
+        hasProblems: false)
+
+    static let runTransaction = Operation(
+        "runTransaction", "Run Redis commands as a transaction",
+        detail: "Either every command is accepted or none is. The answer is always JSON.",
+        tag: .commands, role: .authenticated, parameters: [formats[0], formats[2]],
+        body: .json(.array(words), "Commands with their arguments."),
+        answers: [
+            Answer(
+                200, "The replies, in order.", [.json(.array(.oneOf([result, fault])))],
+                headers: [syncToken])
+        ] + errors,
+        hasProblems: false)
+
+    private static let words = Schema.array(.oneOf([.string, .number, .boolean]))
+    private static let result = Schema.object([
+        .required(
+            "result", .component(.commandResult),
+            "As in RESP2: floating-point numbers are strings, and maps are arrays.")
+    ])
+    private static let fault = Schema.object([.required("error", .string, "The Redis error message.")])
+    private static let raw = Content(type: "application/octet-stream", schema: .bytes)
+    private static let syncToken = Header("Upstash-Sync-Token", "Changes with each write.")
+
+    private static let formats: [Parameter] = [
+        .header("Upstash-Encoding", .words(["base64"]), "Strings are returned in base64."),
+        .header(
+            "Upstash-Response-Format", .words(["json", "resp2"]), "resp2: the raw Redis protocol reply."),
+        .header("Upstash-Sync-Token", .string, "The last token received. Reads include the writes before it."),
+    ]
+
+    private static let errors: [Answer] = [
+        Answer(400, "The command cannot be run, or failed.", [.json(fault)], headers: [syncToken]),
+        Answer(401, "No token, or a wrong one.", [.json(fault)]),
+        Answer(403, "A cross-origin request.", [.json(fault)]),
+        Answer(408, "The body arrived too slowly.", [.json(fault)]),
+        Answer(422, "A field cannot be read.", [.json(fault)]),
+        Answer(
+            503, "Out of memory, or timed out.", [.json(fault)],
+            headers: [Header("Retry-After", "Seconds to wait before another attempt.", .integer)]),
+    ]
+}
+
+extension OpenAPIComponent {
+    static let commandResult: OpenAPIComponent = OpenAPIComponent("CommandResult") {
+        .oneOf([.string, .integer64, .null, .array(.component(.commandResult))])
+    }
+}

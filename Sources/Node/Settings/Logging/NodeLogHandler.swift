@@ -1,0 +1,54 @@
+package import Logging
+import Reactor
+
+/// Log lines on standard error: for a person if that is a terminal, else one JSON object a line.
+package struct NodeLogHandler: LogHandler {
+    package enum Style: String, Sendable {
+        case text
+        case json
+
+        /// What suits whoever reads standard error.
+        package static var standard: Style { HostProcess.isTerminal(descriptor: 2) ? .text : .json }
+    }
+
+    package var logLevel = Logger.Level.info
+    package var metadata: Logger.Metadata = [:]
+    private let style: Style
+    private let write: @Sendable (String) -> Void
+
+    package init(style: Style, write: @escaping @Sendable (String) -> Void = HostProcess.writeToStandardError) {
+        self.style = style
+        self.write = write
+    }
+
+    package subscript(metadataKey key: String) -> Logger.Metadata.Value? {
+        get { metadata[key] }
+        set { metadata[key] = newValue }
+    }
+
+    package func log(event: LogEvent) {
+        let all = metadata.merging(event.metadata ?? [:]) { _, new in new }.sorted { $0.key < $1.key }
+        write(
+            style.line(
+                event.level, event.message.description, all.map { (key: $0.key, value: $0.value.description) }))
+    }
+}
+
+extension NodeLogHandler.Style {
+    package func line(_ level: Logger.Level, _ message: String, _ metadata: [(key: String, value: String)]) -> String {
+        let time = Timestamp(milliseconds: HostProcess.wallMilliseconds).rfc3339.text
+        switch self {
+        case .text:
+            return "\(time) \(level) \(message)\(metadata.map { " \($0.key)=\($0.value)" }.joined())\n"
+        case .json:
+            var line = JSONWriter()
+            line.object { line in
+                line.member("time", time)
+                line.member("level", level.rawValue)
+                line.member("message", message)
+                for (key, value) in metadata { line.member(key, value) }
+            }
+            return String(decoding: line.bytes, as: UTF8.self) + "\n"
+        }
+    }
+}

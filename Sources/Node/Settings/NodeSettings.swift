@@ -1,0 +1,146 @@
+package import Cluster
+package import Reactor
+
+/// What a node was told to be: one value of each key of the settings table, and what the command line adds.
+///
+/// Sizes are bytes and times milliseconds. A new one has the defaults.
+package struct NodeSettings: Sendable {
+    // MARK: Who and where
+
+    package var nodeID = "dev"
+    /// A developer's own node (`tribe dev`): it has DEBUG.
+    package var isDevelopment = false
+    /// The name that seeds the placement of keys.
+    package var cluster = "dev"
+    /// Raised with every change of the file.
+    package var generation = 0
+    /// The nodes of the cluster, this one among them; none: this one is alone.
+    package var roster: [RosterNode] = []
+    package var http = "127.0.0.1:8080"
+    /// Where the Redis protocol is spoken.
+    package var resp = "127.0.0.1:6380"
+
+    // MARK: The node itself
+
+    package var loops = HostProcess.coreCount
+    /// Nil: nothing is written to disk.
+    package var dataDir: String?
+    package var secretFile: String?
+    package var tokensFile: String?
+    /// Listens beyond loopback without tokens or secret.
+    package var insecure = false
+    package var tls = TLSSettings()
+    /// Besides addresses, names without dots, and those of the roster and the certificate.
+    package var hostNames: [String] = []
+
+    // MARK: The cluster
+
+    /// Copies of an entry in all, the primary included.
+    package var replicas = 2
+    var partitions = 1_024
+    package var jobPartitions = 16
+    package var jobReplicas = 3
+    package var membership = MembershipSettings()
+
+    // MARK: The cache
+
+    /// Everything counted, of all loops.
+    package var memory = max(HostProcess.memoryLimit / 4, Self.memoryMin)
+    package var eviction = Eviction.evict
+    /// Of the largest value.
+    package var valueMax = 64 << 20
+    /// Between two snapshots on disk; nil: there are none.
+    package var snapshotInterval: UInt64?
+
+    // MARK: Limits
+
+    package var limits = HTTPServerLimits()
+    /// What a client may leave unread beyond one reply, whatever that reply's size.
+    package var outputMax = 64 << 20
+    /// Of a request's body on the Upstash front. More lets larger values and pipelines in.
+    package var upstashBodyMax = 10_000_000
+    /// How long a node that was told to stop says so and goes on serving before it closes its ports.
+    package var drainDelay: UInt64 = 0
+
+    // MARK: Jobs, breakers, metrics, alerts
+
+    package var jobs = JobSettings()
+    package var breakersMax = 10_000
+    package var seriesMax = 2_000
+    package var alerts = AlertSettings()
+
+    static let loopsMax = 256
+    /// Less than this holds the tables of the partitions and little else.
+    package static let memoryMin = 16 << 20
+    /// More than any machine has, and little enough to be multiplied.
+    package static let memoryMax = 1 << 50
+    /// A value's length is kept in 32 bits.
+    package static let valueMaxCeiling = 1 << 30
+    /// What goes from node to node in one message.
+    static let replicatedValueMax = 64 << 20
+    /// A node with peers takes no value that they could not have a copy of.
+    package var valueMaxLimit: Int { roster.isEmpty ? Self.valueMaxCeiling : Self.replicatedValueMax }
+}
+
+extension NodeSettings {
+    package var placementSeed: PlacementSeed { PlacementSeed(clusterName: cluster) }
+
+    /// Messages that all subscribers and monitors together may leave unread: one may use all that it has and get the
+    /// largest message on top.
+    package var pushBacklogMax: Int { 2 * max(outputMax, valueMax) }
+
+    /// This node in the roster.
+    package var ownNode: RosterNode? { roster.first { $0.id.text == nodeID } }
+
+    /// Hosts of the roster that are names.
+    package var rosterHostNames: [String] { roster.map(\.host).filter { !SocketAddress.isNumeric(host: $0) } }
+}
+
+extension Roster {
+    /// Hosts that are names.
+    package var hostNames: [String] { nodes.map(\.host).filter { !SocketAddress.isNumeric(host: $0) } }
+}
+
+/// `cache.eviction`: what happens to a write when the cache is full.
+package enum Eviction: CaseIterable, Sendable {
+    case evict
+    case refuse
+}
+
+/// `tls`: the certificate of HTTP and of the Redis protocol. Paths.
+package struct TLSSettings: Equatable, Sendable {
+    var certificate: String?
+    var key: String?
+    package var versionMin = TLSVersion.tls12
+
+    /// Nil: connections are plain.
+    package var files: TLSCertificateFiles? {
+        guard let certificate, let key else { return nil }
+        return TLSCertificateFiles(certificate: certificate, key: key)
+    }
+}
+
+/// `jobs`
+package struct JobSettings: Equatable, Sendable {
+    package var payloadMax = 1 << 20
+    /// Of settled jobs, per queue; the first limit that is reached counts.
+    package var retentionCount = 100_000
+    package var retentionAge: UInt64 = 7 * 86_400_000
+    package var retentionBytes = 1 << 30
+    /// Of all job files' pages.
+    package var memory = 64 << 20
+    /// Of the disk, that jobs leave free.
+    package var diskReserve = 256 << 20
+    /// Networks that webhooks may reach beside public addresses.
+    var pushAllow: [String] = []
+}
+
+/// `alerts`. The URLs are secrets: whoever has one may write to what is behind it.
+package struct AlertSettings: Equatable, Sendable {
+    package var slackWebhookFile: String?
+    package var slackWebhookURL: String?
+    package var webhookURLs: [String] = []
+    package var heartbeatURL: String?
+    /// After so long an alert that is still firing is sent again.
+    package var repeatInterval: UInt64 = 4 * 3_600_000
+}

@@ -1,0 +1,71 @@
+import Reactor
+
+/// The secrets that peers know each other by (`secretFile`): one a line, the newest first. All are accepted, the first
+/// is shown; so one is replaced by writing its successor above it on every node, then taking it away.
+package struct PeerSecrets: Equatable, Sendable {
+    /// Not empty. Newest first.
+    let secrets: [[UInt8]]
+
+    /// As TLS takes them.
+    package var texts: [String] { secrets.map { String(decoding: $0, as: UTF8.self) } }
+
+    static let bytesMax = 16 << 10
+    static let secretsMax = 8
+    /// 128 bits in hexadecimal digits.
+    static let lengthMin = 32
+    /// What TLS takes as a pre-shared key.
+    static let lengthMax = 256
+
+    package enum Fault: Error, Equatable, CustomStringConvertible {
+        /// It cannot be read, or others than its owner may read it.
+        case file(String)
+        case none(path: String)
+        case tooMany(path: String)
+        case badLength(path: String, line: Int)
+
+        package var description: String {
+            switch self {
+            case .file(let fault): fault
+            case .none(let path): "'\(path)' has no secret"
+            case .tooMany(let path): "'\(path)' has more than \(secretsMax) secrets"
+            case .badLength(let path, let line):
+                "'\(path)', line \(line): a secret has \(lengthMin) to \(lengthMax) characters"
+            }
+        }
+    }
+
+    /// Reads the file. Blocking. What editors add is no part of a secret: a byte order mark, blanks around it, carriage
+    /// returns, empty lines.
+    package static func read(_ path: String) throws(Fault) -> PeerSecrets {
+        let text: [UInt8]
+        do throws(HostFile.Fault) {
+            text = try HostFile.text(of: path, bytesMax: bytesMax, [.regular, .ownerOnly])
+        } catch {
+            throw .file("\(error)")
+        }
+        return try PeerSecrets(text, path: path)
+    }
+
+    init(_ text: [UInt8], path: String) throws(Fault) {
+        var secrets: [[UInt8]] = []
+        let lines = text.split(separator: UInt8(ascii: "\n"), omittingEmptySubsequences: false)
+        for (index, line) in lines.enumerated() {
+            let secret = Self.trimmed(line)
+            guard !secret.isEmpty else { continue }
+            guard (Self.lengthMin...Self.lengthMax).contains(secret.count) else {
+                throw .badLength(path: path, line: index + 1)
+            }
+            secrets.append(Array(secret))
+        }
+        guard !secrets.isEmpty else { throw .none(path: path) }
+        guard secrets.count <= Self.secretsMax else { throw .tooMany(path: path) }
+        self.secrets = secrets
+    }
+
+    private static func trimmed(_ line: ArraySlice<UInt8>) -> ArraySlice<UInt8> {
+        func isBlank(_ byte: UInt8) -> Bool { byte == UInt8(ascii: " ") || byte == 0x09 || byte == 0x0D }
+        guard let first = line.firstIndex(where: { !isBlank($0) }), let last = line.lastIndex(where: { !isBlank($0) })
+        else { return [] }
+        return line[first...last]
+    }
+}

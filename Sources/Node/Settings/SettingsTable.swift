@@ -1,0 +1,103 @@
+/// Every key of the settings, in the order of the manual.
+///
+/// This is the one description of what can be set: a key that is not here is a fault wherever it stands, and one that
+/// is here is read from all sources, checked, shown, reloaded and described.
+package struct SettingsTable: Sendable {
+    package let all: [Setting]
+    private let byKey: [String: Setting]
+
+    /// `services` are the rows that the node's services add.
+    package init(services: [Setting]) {
+        all = Self.cluster + Self.node + Self.security + services + Self.limits + Self.jobs + Self.membership
+        byKey = Dictionary(uniqueKeysWithValues: all.map { ($0.key, $0) })
+    }
+
+    package subscript(_ key: String) -> Setting {
+        guard let setting = byKey[key] else { preconditionFailure("no setting is called \(key)") }
+        return setting
+    }
+
+    func named(_ key: String) -> Setting? { byKey[key] }
+
+    /// A secret that is set by a variable of its own, and not by the file.
+    package static let slackKey = "alerts.slackWebhookURL"
+
+    private static let cluster: [Setting] = [
+        Setting(
+            "cluster", \.cluster, .name(lengthMax: 64), .restart, default: "none; `dev` with `tribe dev`",
+            is: .required,
+            "Name of the cluster. All nodes must have the same one. It also determines where keys are stored."
+        ),
+        Setting(
+            "generation", \.generation, .number(0...Int(UInt32.max)), .live, default: "none", is: .required,
+            "Version of this file. Raise it with every change: the highest one spreads to all nodes."),
+        Setting(
+            "nodes", \.roster, .roster, .live, default: "none", from: .file, is: .required,
+            """
+            The nodes: `id` (1 to 32 of a to z, 0 to 9, -), `host` (the address to listen on, and for others to \
+            connect to), the ports `peer`, `http` and `resp`, and optionally `zone` and `weight` (0.01 to 100, \
+            default 1). A node must restart to use a new host or port of its own.
+            """),
+        Setting(
+            "replicas", \.replicas, .number(1...5), .live,
+            "Copies of each cache entry, including the first. More copies survive more failures and need more memory."),
+        Setting(
+            "partitions", \.partitions, .number(1_024...1_024), .fixed,
+            "Cache partitions. Keys belong to them for good."),
+        Setting(
+            "jobReplicas", \.jobReplicas, .number(1...5), .fixed,
+            "Copies of each job: 3 survive one loss, 5 survive two and make every write wait for three disks."),
+    ]
+
+    private static let node: [Setting] = [
+        Setting(
+            "dataDir", \.dataDir, .optionalPath, .restart, default: "`data/{id}`; none with `tribe dev`",
+            "Folder for the node's identity, its jobs and its cache on disk. Created with mode 0700."),
+        Setting(
+            "loops", \.loops, .number(1...NodeSettings.loopsMax), .restart, default: "one per core",
+            "Event loops, one thread each. More than one per core does not help."),
+    ]
+
+    private static let security: [Setting] = [
+        Setting(
+            "secretFile", \.secretFile, .optionalPath, .live, is: .privateFile,
+            """
+            File with the secret that nodes share: 32 to 256 characters per line, the newest first. Required unless \
+            all nodes are on loopback.
+            """),
+        Setting(
+            "tokensFile", \.tokensFile, .optionalPath, .live, is: .privateFile,
+            """
+            File with the access tokens of clients. Without it everyone has full access, and the node listens on \
+            loopback only.
+            """),
+        Setting(
+            "insecure", \.insecure, .boolean, .restart,
+            """
+            Allow other addresses than loopback without tokens or a secret. Anyone who can connect then has full \
+            access.
+            """
+        ),
+        Setting(
+            "tls.cert", \.tls.certificate, .optionalPath, .live, is: .file,
+            "PEM file with the certificate and its chain. With it, HTTP and the Redis protocol accept TLS only."),
+        Setting(
+            "tls.key", \.tls.key, .optionalPath, .live, is: .privateFile,
+            "PEM file with the private key of the certificate."),
+        Setting(
+            "tls.minVersion", \.tls.versionMin, .anyWord, .live,
+            "Oldest version of TLS to accept. 1.3 excludes older clients."),
+        Setting(
+            "hostNames", \.hostNames, .hostNames, .live, default: "none",
+            """
+            Further names with dots that clients may use in `Host`. Names of the roster and the certificate are \
+            always allowed; others are refused, to protect browsers on your network.
+            """),
+    ]
+
+    private static let jobs: [Setting] = [
+        Setting(
+            "jobs.push.allow", \.jobs.pushAllow, .networks, .live, is: .idle,
+            "Private networks that webhooks may reach. Each one gives them access to your own machines.")
+    ]
+}

@@ -1,0 +1,117 @@
+package import Cluster
+
+/// Databases share the indexes and the arena. The table counts their entries, limits what groups keep, and flushes one
+/// database without touching the others.
+extension CacheTable {
+    package func entries(of database: DatabaseID) -> Int { databases[database.index].entries }
+
+    package func entries(of database: DatabaseID, in partition: PartitionID) -> Int {
+        partitions[partitions.place(of: partition)].entries(of: database)
+    }
+
+    /// Counts an entry that is added (1) or removed (-1).
+    mutating func tally(_ record: CacheRecord, _ change: Int, at place: Int) {
+        let database = record.database
+        databases[database.index].entries += change
+        if record.expiresAt != 0 { databases[database.index].expiring += change }
+        if database != .zero { partitions.change(place) { $0.tally(database, change) } }
+    }
+
+    // MARK: Groups
+
+    /// Entries that eviction may visit in the partition at `place`.
+    func evictableEntries(at place: Int) -> Int {
+        let all = partitions[place].index.count
+        guard let group = partitions.id(at: place).group else { return all }
+        return all - partitions[place].entries(of: group)
+    }
+
+    /// How much more groups keep if the entry at `ref` (zero: none) is replaced by one of this shape.
+    func keptGrowth(_ shape: RecordShape, valueLength: Int, over ref: UInt32) -> Int {
+        shape.bytes + (shape.hasBlob ? valueLength : 0) - (ref == 0 ? 0 : footprint(ref))
+    }
+
+    mutating func checkRoomToKeep(_ growth: Int) throws(CacheFault) {
+        guard !hasReservedRoom, !account.hasRoomToKeep(growth) else { return }
+        counts.refused += 1
+        throw .full
+    }
+
+    /// Reports to the account how much groups keep here.
+    @inline(__always)
+    mutating func settleKept() {
+        guard queues.kept.bytes != keptReported else { return }
+        account.keep(queues.kept.bytes - keptReported)
+        keptReported = queues.kept.bytes
+    }
+
+    /// Kept entries are not part of this table's share: all tables make room for them.
+    func mustShed(extra: Int) -> Bool { account.mustShed(held: use.total - keptReported, extra: extra) }
+
+    // MARK: Flushing on a single node
+
+    /// Whether the record was flushed and is only waiting to be removed.
+    @inline(__always)
+    func isVoid(_ record: CacheRecord) -> Bool {
+        record.version < clearedAt && record.version < databases[record.database.index].clearedAt
+    }
+
+    // MARK: Flushing with replicas
+
+    /// Removes the entries of `database` from a replicated partition and leaves one mark for all of them. The mark has
+    /// a key hash that no key can have, and is replicated, saved and forgotten like that of a delete (Cache rule 19).
+    mutating func flush(_ database: DatabaseID, in partition: PartitionID, version: Version) {
+        let (place, keyHash) = (partitions.place(of: partition), database.flushHash)
+        guard isOwn(place) else { return }
+        changes.append(
+            CacheChange(keyHash: keyHash, version: version, partition: partition, kind: .deleted, leavesMark: true))
+        _ = leaveMark(keyHash, version, at: place)
+    }
+
+    /// The version of the latest flush of `database` that the partition remembers.
+    func flushedThrough(_ database: DatabaseID, at place: Int) -> Version {
+        copies[place].marks.version(of: database.flushHash) ?? .zero
+    }
+
+    mutating func takeOutAll(of database: DatabaseID, through version: Version, at place: Int) {
+        guard partitions[place].entries(of: database) > 0 else { return }
+        for ref in refs(at: place) {
+            let record = arena.record(ref)
+            guard record.version <= version, record.database == database else { continue }
+            takeOut(ref, key(record.key).indexHash, keyHash(record), place)
+        }
+    }
+}
+
+/// What one table knows about a database.
+struct DatabaseState {
+    var entries = 0
+    /// Entries with a deadline.
+    var expiring = 0
+    /// Entries older than this are void. Only set on a node that is alone.
+    var clearedAt = Version.zero
+}
+
+/// One shard's part of a database, for INFO.
+package struct DatabaseStatistics: Sendable {
+    package let entries: Int
+    /// Entries with a deadline.
+    package let expiring: Int
+    /// Their average time to live in milliseconds, from a sample.
+    package let meanTimeLeft: UInt64
+}
+
+extension DatabaseID {
+    /// Key hash 0 marks a cleared partition, and 1 is given to keys whose own hash is reserved.
+    private static let flushHashMin: UInt64 = 2
+    static var flushHashEnd: UInt64 { flushHashMin + UInt64(count) }
+
+    /// The key hash of the mark that a flush leaves.
+    var flushHash: UInt64 { Self.flushHashMin + UInt64(number) }
+
+    init?(flushHash: UInt64) { self.init(exactly: Int64(truncatingIfNeeded: flushHash &- Self.flushHashMin)) }
+}
+
+extension CacheRecord {
+    var database: DatabaseID { DatabaseID(of: key) }
+}

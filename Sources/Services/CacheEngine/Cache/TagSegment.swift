@@ -1,0 +1,213 @@
+import Replication
+
+/// Where a tag goes: a keyed multiply-and-fold. Tag ids are no secret, and whoever may invalidate tags could else
+/// pick a million that start in one place.
+struct TagScatter: Sendable {
+    let key: UInt64
+    /// Odd.
+    let factor: UInt64
+
+    func callAsFunction(_ tag: UInt64) -> UInt64 {
+        let product = (tag ^ key).multipliedFullWidth(by: factor)
+        // The fold mixes what the lower bits say, which name the slot; the multiplication the upper ones, for the
+        // segment.
+        return (product.high ^ product.low) &* 0x9e37_79b9_7f4a_7c15
+    }
+}
+
+/// An entry of the index: a place in the heap, and twelve bits of the tag's scatter, so that a look for a tag that is
+/// not there seldom touches the heap.
+struct TagSlot: Sendable {
+    static let placeMax = 0xf_fffe
+    static let free = TagSlot(bits: 0)
+
+    /// 12 bits of mark over 20 bits of place plus one. 0 is free.
+    private var bits: UInt32
+
+    private init(bits: UInt32) {
+        self.bits = bits
+    }
+
+    init(_ place: Int, _ scatter: UInt64) {
+        bits = UInt32(truncatingIfNeeded: scatter >> 46) << 20 | UInt32(place + 1)
+    }
+
+    var isFree: Bool { bits == 0 }
+
+    /// -1 if it is free.
+    var place: Int {
+        get { Int(bits & 0xf_ffff) - 1 }
+        set { bits = bits & 0xfff0_0000 | UInt32(newValue + 1) }
+    }
+
+    func hasMark(of other: TagSlot) -> Bool { (bits ^ other.bits) >> 20 == 0 }
+}
+
+/// A 64th of the tags: a binary heap, lowest stamp first, and an index from tag to place in the heap.
+struct TagSegment: Sendable {
+    private let scatter: TagScatter
+    private var heap: [TagStamp] = []
+    /// Linear probing. A power of two, at most three quarters taken.
+    private var slots: [TagSlot] = []
+
+    init(scatter: TagScatter) {
+        self.scatter = scatter
+    }
+
+    var lowest: UInt64 { heap.first?.time ?? .max }
+
+    var byteCount: Int {
+        MemoryLayout<TagSegment>.stride + heap.capacity * MemoryLayout<TagStamp>.stride + slots.capacity
+            * MemoryLayout<TagSlot>.stride
+    }
+
+    func time(of tag: UInt64) -> UInt64? {
+        guard let slot = slot(of: tag) else { return nil }
+        return heap[slots[slot].place].time
+    }
+
+    /// In no useful order.
+    var stamps: [TagStamp] { heap }
+
+    /// What came of a stamp.
+    enum Raise {
+        case new
+        case raised(from: UInt64)
+        /// It was not above the tag's last.
+        case unchanged
+    }
+
+    mutating func raise(_ tag: UInt64, to time: UInt64) -> Raise {
+        if let slot = slot(of: tag) {
+            let place = slots[slot].place
+            let former = heap[place].time
+            guard time > former else { return .unchanged }
+            heap[place].time = time
+            siftDown(place)
+            return .raised(from: former)
+        }
+        if (heap.count + 1) * 4 > slots.count * 3 { grow() }
+        heap.append(TagStamp(tag: tag, time: time))
+        slots[freeSlot(for: tag)] = TagSlot(heap.count - 1, scatter(tag))
+        siftUp(heap.count - 1)
+        return .new
+    }
+
+    mutating func removeLowest() -> TagStamp? {
+        guard let lowest = heap.first, let slot = slot(of: lowest.tag) else { return nil }
+        free(slot)
+        let last = heap.removeLast()
+        guard !heap.isEmpty else { return lowest }
+        slots[self.slot(ofPlace: heap.count, tag: last.tag)].place = 0
+        heap[0] = last
+        siftDown(0)
+        shrink()
+        return lowest
+    }
+
+    /// Gives back the room that a lowered limit has left empty.
+    private mutating func shrink() {
+        guard slots.count > 8, heap.count * 8 < slots.count else { return }
+        heap = heap.map { $0 }
+        rebuildIndex(slotCount: slots.count / 4)
+    }
+}
+
+// MARK: - The heap
+
+extension TagSegment {
+    private mutating func siftUp(_ start: Int) {
+        let moving = heap[start]
+        let slot = slot(ofPlace: start, tag: moving.tag)
+        var place = start
+        while place > 0, heap[(place - 1) / 2].time > moving.time {
+            move((place - 1) / 2, to: place)
+            place = (place - 1) / 2
+        }
+        heap[place] = moving
+        slots[slot].place = place
+    }
+
+    private mutating func siftDown(_ start: Int) {
+        let moving = heap[start]
+        let slot = slot(ofPlace: start, tag: moving.tag)
+        var place = start
+        while place * 2 + 1 < heap.count {
+            var child = place * 2 + 1
+            if child + 1 < heap.count, heap[child + 1].time < heap[child].time { child += 1 }
+            guard heap[child].time < moving.time else { break }
+            move(child, to: place)
+            place = child
+        }
+        heap[place] = moving
+        slots[slot].place = place
+    }
+
+    private mutating func move(_ place: Int, to target: Int) {
+        slots[slot(ofPlace: place, tag: heap[place].tag)].place = target
+        heap[target] = heap[place]
+    }
+}
+
+// MARK: - The index
+
+extension TagSegment {
+    private func home(_ tag: UInt64) -> Int {
+        Int(truncatingIfNeeded: scatter(tag)) & (slots.count - 1)
+    }
+
+    private func slot(of tag: UInt64) -> Int? {
+        guard !slots.isEmpty else { return nil }
+        let wanted = TagSlot(0, scatter(tag))
+        var slot = home(tag)
+        while !slots[slot].isFree {
+            if slots[slot].hasMark(of: wanted), heap[slots[slot].place].tag == tag { return slot }
+            slot = (slot + 1) & (slots.count - 1)
+        }
+        return nil
+    }
+
+    /// The slot that points to `place`. It looks at no heap entry: during a sift two slots may point to one place for
+    /// a moment, but never to one that is still to move.
+    private func slot(ofPlace place: Int, tag: UInt64) -> Int {
+        var slot = home(tag)
+        while slots[slot].place != place {
+            precondition(!slots[slot].isFree, "place \(place) of a heap has no slot")
+            slot = (slot + 1) & (slots.count - 1)
+        }
+        return slot
+    }
+
+    private func freeSlot(for tag: UInt64) -> Int {
+        var slot = home(tag)
+        while !slots[slot].isFree {
+            slot = (slot + 1) & (slots.count - 1)
+        }
+        return slot
+    }
+
+    /// Frees a slot and moves those after it back, as far as their homes allow (Knuth, volume 3, algorithm 6.4 R).
+    private mutating func free(_ slot: Int) {
+        let mask = slots.count - 1
+        var hole = slot
+        var next = (hole + 1) & mask
+        while !slots[next].isFree {
+            let home = home(heap[slots[next].place].tag)
+            if (next - home) & mask >= (next - hole) & mask {
+                slots[hole] = slots[next]
+                hole = next
+            }
+            next = (next + 1) & mask
+        }
+        slots[hole] = .free
+    }
+
+    private mutating func grow() { rebuildIndex(slotCount: max(slots.count * 2, 8)) }
+
+    private mutating func rebuildIndex(slotCount: Int) {
+        slots = Array(repeating: .free, count: slotCount)
+        for place in heap.indices {
+            slots[freeSlot(for: heap[place].tag)] = TagSlot(place, scatter(heap[place].tag))
+        }
+    }
+}

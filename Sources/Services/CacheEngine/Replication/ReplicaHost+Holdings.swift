@@ -1,0 +1,27 @@
+import Cluster
+import Reactor
+package import Replication
+
+extension ReplicaHost {
+    /// Of this loop; nil: nothing is known of the cluster yet.
+    package var holdings: ReplicaHoldings? {
+        loop.assertInLoop()
+        guard !replicas.isEmpty else { return nil }
+        var holdings = ReplicaHoldings()
+        for place in replicas.indices {
+            if ask(place, { $0.isLacking }) { holdings.lacking += 1 }
+            if ask(place, { isNeeded($0, shard.store(of: $0.partition)) }) { holdings.needing += 1 }
+        }
+        return holdings
+    }
+
+    // These open the store's type.
+
+    private func isNeeded(_ replica: borrowing PartitionReplica, _ store: some ReplicaStore) -> Bool {
+        replica.isNeeded(store)
+    }
+
+    func repetition(
+        of id: WriteID, _ replica: borrowing PartitionReplica, _ store: some ReplicaStore
+    ) -> ReplicaRecord? { replica.repetition(of: id, store) }
+}

@@ -1,0 +1,53 @@
+import Cluster
+import Replication
+
+/// What replicas do about the memory of their node, and of those who follow (Cache rule 22).
+extension ReplicaHost {
+    /// Memory, percent of the budget, above which copies are given up (Cache rule 22).
+    private static let pressureMax: UInt8 = 110
+    private static let reliefInterval: UInt64 = 1_000
+    /// Entries evicted in one look, for copies that are short of memory: under a millisecond.
+    private static let evictions = 500
+
+    func lookAtMemory() {
+        guard ranAt >= memorySeenAt + Self.pulseInterval, !replicas.isEmpty else { return }
+        memorySeenAt = ranAt
+        for partition in shard.takeOverfull() {
+            let place = place(of: partition)
+            if !ask(place, { $0.isPrimary }) { step(place) { $0.surrender(&$1, at: $2) } }
+        }
+        let pressed = replicas.indices.compactMap { place in
+            ask(place) { $0.isServing && $0.followerPressure > 100 ? $0.partition : nil }
+        }
+        if !pressed.isEmpty, shard.evict(upTo: Self.evictions, of: Set(pressed)) > 0 { commitDrops() }
+        guard ranAt >= relievedAt + Self.reliefInterval else { return }
+        relievedAt = ranAt
+        if shard.hasTooManyMarks { voidAbsent() }
+        surrenderExcess()
+    }
+
+    /// Cache rule 19: marks go without those nodes that are not there.
+    private func voidAbsent() {
+        for place in replicas.indices where ask(place, { $0.isServing }) {
+            guard shard.store(of: partition(at: place)).markCount > 0 else { continue }
+            step(place) { $0.voidAbsent(&$1, at: $2) }
+        }
+    }
+
+    /// A node far beyond its budget gives up copies, the largest first: half of what is too much, as it takes a moment
+    /// until they are gone.
+    private func surrenderExcess() {
+        let pressure = Int(shard.store(of: partition(at: 0)).pressure)
+        guard pressure > Self.pressureMax else { return }
+        let counts = replicas.indices.map { shard.store(of: partition(at: $0)).entryCount }
+        var excess = counts.reduce(0, +) * (pressure - 100) / pressure / 2
+        let copies = replicas.indices.filter { counts[$0] > 0 && !ask($0) { $0.isPrimary } }
+        // Groups go last: their keys cannot be loaded again.
+        let ranks = replicas.indices.map { partition(at: $0).group == nil ? counts[$0] : 0 }
+        for place in copies.sorted(by: { ranks[$0] > ranks[$1] }) {
+            step(place) { $0.surrender(&$1, at: $2) }
+            excess -= counts[place]
+            if excess <= 0 { return }
+        }
+    }
+}

@@ -1,0 +1,468 @@
+package import Cluster
+package import Reactor
+package import Replication
+
+/// The replicas of the partitions of one loop, and the shell around them: it tells them what happens, performs what
+/// they direct, and wakes them in time. It decides nothing but when the loop has stood still.
+///
+/// What a turn brings about leaves at its end: the writes of all requests of the turn go out as one batch for each
+/// partition, and everything for other nodes as one call to the first loop. Who waits for the end of a write is told
+/// when all directives of the step are performed, so it may come back here.
+///
+/// A loop that stood still for over `StallGate.stallMax` may know less than its peers have decided in the meantime
+/// (Cache rule 11). That is looked for before anything else, whatever brings it here: the timer comes every
+/// `pulseInterval`, so a longer gap is one in which nothing ran. It looks at the pulse of the first loop too, without
+/// which it hears of nobody.
+package final class ReplicaHost: @unchecked Sendable {
+    // Used on its loop only; other threads at most carry the reference back to it.
+
+    package let loop: EventLoop
+    package let own: CopyID
+    let shard: any ReplicaShard
+    let transport: any ReplicaTransport
+    let settings: ReplicationSettings
+    private(set) var view: ReplicationView? {
+        didSet {
+            isOutside = view?.isRefused ?? false
+            isAlone = view?.isAlone ?? false
+        }
+    }
+    /// Whether the other nodes do not count this one among them: their roster lacks it, or its clock is astray.
+    package private(set) var isOutside = false
+    /// The roster has no other node.
+    package private(set) var isAlone = false
+    /// By place: partition p is at p / L. Empty before the first view.
+    var replicas: [PartitionReplica] = []
+    private var reigns: [Reign]
+    /// Of partitions that the shard held something of at the start, until there are replicas.
+    var standings: [PartitionID: ReplicaStanding]
+    private let loopCount: Int
+    private var timer: LoopTimer?
+    private var timerAt = UInt64.max
+    private var isTicking = false
+    private var deadlines: DeadlineQueue
+    private var comparisons = ComparisonQueue()
+    private var isComparing = false
+    // See `+Memory`.
+    var memorySeenAt: UInt64 = 0
+    var relievedAt: UInt64 = 0
+
+    /// When something last came here, monotonic milliseconds.
+    private(set) var ranAt: UInt64
+    private var watch: StallWatch
+    private var stallCount: UInt64 = 0
+    private var isTrusted = false
+    /// Up to then requests of clients may have lain in their sockets while the loop stood still.
+    private var staleUntil: UInt64 = 0
+
+    private var lastToken: UInt64 = 0
+    private var completions: [WriteToken: (WriteEnd) -> Void] = [:]
+    /// To be told when the step is over.
+    private var ended: [(completion: (WriteEnd) -> Void, end: WriteEnd)] = []
+    private var rerouted: [PartitionID] = []
+    private var isTelling = false
+
+    private var output = ReplicaOutput()
+    /// Places that have written in this turn.
+    private var dirty: [Int] = []
+    private var isDirty: [Bool]
+    private var isEnding = false
+    private var isClosed = false
+
+    /// Called when what `route` says of a partition has changed.
+    package var onRouteChange: ((PartitionID) -> Void)?
+
+    /// What the shard was told last.
+    private struct Reign: Equatable {
+        var isPrimary: Bool
+        var leavesMarks: Bool
+    }
+
+    static let pulseInterval: UInt64 = 100
+    /// Replicas that do what is due in one turn of the loop. Each takes some microseconds.
+    private static let duePerTurnMax = 64
+    /// Clients' requests of so many milliseconds after a stall was found count as sent before it.
+    private static let staleTime: UInt64 = 100
+
+    /// On `loop`, of which there are `loopCount`. Nothing is served before the first view, and before `trusted`.
+    ///
+    /// - Parameter standings: of all partitions that the shard holds something of.
+    package init(
+        loop: EventLoop, loopCount: Int, shard: any ReplicaShard, own: CopyID, transport: any ReplicaTransport,
+        settings: ReplicationSettings = ReplicationSettings(), standings: [PartitionID: ReplicaStanding] = [:]
+    ) {
+        loop.assertInLoop()
+        self.loop = loop
+        self.loopCount = loopCount
+        self.shard = shard
+        self.own = own
+        self.transport = transport
+        self.settings = settings
+        self.standings = standings
+        let count = (PartitionID.count - loop.index + loopCount - 1) / loopCount
+        reigns = Array(repeating: Reign(isPrimary: false, leavesMarks: true), count: count)
+        isDirty = Array(repeating: false, count: count)
+        deadlines = DeadlineQueue(count: count)
+        ranAt = EventLoop.nanoseconds / 1_000_000
+        watch = StallWatch(at: Moment(monotonic: ranAt, wall: loop.now))
+        for place in 0..<count { shard.setReign(partition(at: place), isPrimary: false, leavesMarks: true) }
+        shard.whenUpkeepChanges { [weak self] in self?.commitDrops() }
+        timer = LoopTimer(loop: loop) { [unowned self] in tick() }
+        setTimer(now: ranAt)
+    }
+
+    /// Nothing is replicated any more; who waits for a write is not told.
+    package func close() {
+        loop.assertInLoop()
+        isClosed = true
+        timer?.close()
+        timer = nil
+        completions = [:]
+        onRouteChange = nil
+    }
+
+    func place(of partition: PartitionID) -> Int {
+        precondition(Int(partition.rawValue) % loopCount == loop.index, "\(partition) lives on another loop")
+        return Int(partition.rawValue) / loopCount
+    }
+
+    func partition(at place: Int) -> PartitionID {
+        PartitionID(rawValue: UInt16(place * loopCount + loop.index))
+    }
+}
+
+// MARK: - What happens
+
+extension ReplicaHost {
+    /// What the first loop hands over. On the loop.
+    package func take(_ inputs: [ReplicaInput]) {
+        loop.assertInLoop()
+        guard !isClosed else { return }
+        lookForStall()
+        for input in inputs { take(input) }
+        tell()
+    }
+
+    private func take(_ input: ReplicaInput) {
+        switch input {
+        case .view(let view): adopt(view)
+        case .learnt(let told):
+            for item in told { learnt(item) }
+        case .message(let partition, let payload, let range, let sender):
+            received(payload.span.extracting(range), partition, from: sender)
+        case .stalled: mistrust()
+        case .trusted(let stall): if stall == stallCount { trust() }
+        }
+    }
+
+    private func adopt(_ new: ReplicationView) {
+        guard new != view else { return }
+        let before = view
+        view = new
+        comparisons.isNodeLeaving = new.isLeaving || new.peers.contains { $0.isLeaving }
+        guard before != nil else { return begin(new) }
+        for place in replicas.indices { step(place) { $0.viewChanged(new.view(of: $0.partition), &$1, at: $2) } }
+    }
+
+    private func begin(_ view: ReplicationView) {
+        let moment = moment
+        replicas = isDirty.indices.map { place in
+            let partition = partition(at: place)
+            return PartitionReplica(
+                partition: partition, own: own, view: view.view(of: partition), settings: settings,
+                standing: standings[partition], at: moment)
+        }
+        standings = [:]
+        if isTrusted { trust() }
+    }
+
+    private func learnt(_ item: RecordMessage.Told) {
+        guard !replicas.isEmpty else { return }
+        let place = place(of: item.partition)
+        // Most are: all are shown whenever somebody comes or goes.
+        guard !ask(place, { $0.record == item.record }) else { return }
+        step(place) { $0.learnt(item.record, &$1, at: $2) }
+    }
+
+    /// What cannot be read is not answered: whoever has sent it asks again, or is found to be incomplete.
+    private func received(_ bytes: Span<UInt8>, _ partition: PartitionID, from sender: CopyID) {
+        guard !replicas.isEmpty, let message = try? ReplicationCodec.decode(bytes),
+            message.partition == partition
+        else { return }
+        step(place(of: partition)) { $0.received(message, from: sender, &$1, at: $2) }
+    }
+
+    // MARK: Stalls
+
+    /// To be called before anything else, whatever has come.
+    func lookForStall() {
+        let now = EventLoop.nanoseconds / 1_000_000
+        let idle = watch.idle(at: Moment(monotonic: now, wall: loop.now))
+        ranAt = now
+        guard idle > StallGate.stallMax || now > transport.pulse.time + StallGate.stallMax else { return }
+        guard isTrusted || idle > StallGate.stallMax else { return }
+        staleUntil = now + Self.staleTime
+        mistrust()
+    }
+
+    private func mistrust() {
+        stallCount += 1
+        isTrusted = false
+        for place in replicas.indices { step(place) { replica, _, moment in replica.stalled(at: moment) } }
+        transport.stalled(loop: loop.index, count: stallCount)
+        endTurn()
+    }
+
+    private func trust() {
+        isTrusted = true
+        for place in replicas.indices { step(place) { $0.trusted(&$1, at: $2) } }
+    }
+
+    /// Whether a request that a client has sent may have been sent before the loop stood still, so that it must not be
+    /// begun (Cache rule 11).
+    package var isStale: Bool {
+        lookForStall()
+        return staleUntil > 0 && (!isTrusted || ranAt < staleUntil)
+    }
+}
+
+// MARK: - Time
+
+extension ReplicaHost {
+    private var moment: Moment { Moment(monotonic: ranAt, wall: loop.now) }
+
+    private func tick() {
+        timerAt = .max
+        lookForStall()
+        isTicking = true
+        // Many are due at once, as they began together: clients are served in between.
+        var count = 0
+        while count < Self.duePerTurnMax, let place = deadlines.popDue(now: ranAt) {
+            step(place) { $0.tick(&$1, at: $2) }
+            count += 1
+        }
+        comparisons.wake(now: ranAt)
+        goOnComparing()
+        lookAtMemory()
+        tell()
+        isTicking = false
+        // libuv runs a timer that is due at once before it looks at any socket.
+        setTimer(now: ranAt, delayMin: count == Self.duePerTurnMax ? 1 : 0)
+    }
+
+    private func setTimer(now: UInt64, delayMin: UInt64 = 0) {
+        guard !isClosed, !isTicking else { return }
+        let due = min(deadlines.next, comparisons.nextDeadline, now + Self.pulseInterval)
+        guard due < timerAt else { return }
+        timerAt = due
+        // libuv counts from the beginning of the turn.
+        let start = loop.monotonicNow
+        timer?.start(after: max(delayMin, due > start ? due - start : 0))
+    }
+}
+
+// MARK: - Directives
+
+extension ReplicaHost {
+    func step(
+        _ place: Int,
+        _ body: (inout PartitionReplica, inout any ReplicaStore, Moment) -> [ReplicaDirective]
+    ) {
+        // What was evicted to make room for something: copies are to hear of it before they are compared with.
+        if shard.hasChanges { commitDrops() }
+        let step = run(body, on: &replicas[place])
+        for directive in step.directives { perform(directive, of: step.partition) }
+        if reigns[place] != step.reign {
+            reigns[place] = step.reign
+            shard.setReign(step.partition, isPrimary: step.reign.isPrimary, leavesMarks: step.reign.leavesMarks)
+        }
+        deadlines.set(place, at: step.deadline)
+        setTimer(now: ranAt)
+        comparisons.changed(
+            place, from: step.comparedBefore, to: step.compared, isShort: step.isShort, postponed: step.postponed,
+            now: ranAt)
+        goOnComparing()
+    }
+
+    private struct Step {
+        let partition: PartitionID
+        let directives: [ReplicaDirective]
+        let reign: Reign
+        let deadline: UInt64
+        let comparedBefore: PartitionReplica.Compared
+        let compared: PartitionReplica.Compared
+        /// Said only if it has changed with whom it is compared.
+        let isShort: Bool
+        let postponed: Set<NodeID>
+    }
+
+    /// All that is read of a replica is read here: each look at one in the array would copy it.
+    private func run(
+        _ body: (inout PartitionReplica, inout any ReplicaStore, Moment) -> [ReplicaDirective],
+        on replica: inout PartitionReplica
+    ) -> Step {
+        var store: any ReplicaStore = shard.store(of: replica.partition)
+        let before = replica.compared
+        replica.busy = comparisons.busy
+        let directives = body(&replica, &store, moment)
+        let after = replica.compared
+        let isShort = after != before && replica.record.map { $0.complete.count < copiesWanted } ?? false
+        return Step(
+            partition: replica.partition, directives: directives,
+            reign: Reign(isPrimary: replica.isServing, leavesMarks: replica.dropsLeaveMarks),
+            deadline: replica.nextDeadline, comparedBefore: before, compared: after, isShort: isShort,
+            postponed: replica.postponed)
+    }
+
+    /// Has those that wait for a comparison begin it, as far as there is room.
+    private func goOnComparing() {
+        guard !isComparing else { return }
+        isComparing = true
+        while let place = comparisons.next() { step(place) { $0.tick(&$1, at: $2) } }
+        isComparing = false
+    }
+
+    private func perform(_ directive: ReplicaDirective, of partition: PartitionID) {
+        switch directive {
+        case .send(let message, let peer, let kind):
+            output.messages.append(
+                PeerMessage(
+                    .replication, ReplicationCodec.payload(message), to: peer, over: kind,
+                    isAskedForAgain: message.isAskedForAgain))
+            endTurn()
+        case .publish(let record):
+            output.records.append(.init(partition: partition, record: record))
+            endTurn()
+        case .routeChanged: rerouted.append(partition)
+        case .release(let token, let copies): finish(token, .held(copies: copies))
+        case .refuse(let token, let refusal): finish(token, .refused(refusal))
+        case .merge(let time): shard.merge(time: time)
+        case .dropped: break
+        }
+    }
+
+    private func finish(_ token: WriteToken, _ end: WriteEnd) {
+        guard let completion = completions.removeValue(forKey: token) else { return }
+        ended.append((completion, end))
+    }
+
+    /// Tells who waits. They may come back here, and what that brings about is told before this returns.
+    private func tell() {
+        guard !isTelling else { return }
+        isTelling = true
+        while !ended.isEmpty || !rerouted.isEmpty {
+            let (ended, rerouted) = (ended, rerouted)
+            (self.ended, self.rerouted) = ([], [])
+            for item in ended { item.completion(item.end) }
+            for partition in rerouted { onRouteChange?(partition) }
+        }
+        isTelling = false
+    }
+
+    // MARK: The end of a turn
+
+    private func endTurn() {
+        guard !isEnding else { return }
+        isEnding = true
+        loop.atEndOfTurn { [self] in flush() }
+    }
+
+    private func flush() {
+        guard !isClosed else { return }
+        while !dirty.isEmpty {
+            let places = dirty
+            dirty = []
+            for place in places {
+                isDirty[place] = false
+                step(place) { $0.flush(&$1, at: $2) }
+            }
+        }
+        isEnding = false
+        let output = output
+        self.output = ReplicaOutput()
+        if !output.isEmpty { transport.send(output) }
+        tell()
+    }
+
+    private func note(dirty place: Int) {
+        endTurn()
+        guard !isDirty[place] else { return }
+        isDirty[place] = true
+        dirty.append(place)
+    }
+}
+
+// MARK: - Writing
+
+/// What came of a write.
+package enum WriteEnd: Hashable, Sendable {
+    /// So many nodes hold it, this one included.
+    case held(copies: Int)
+    case refused(WriteRefusal)
+}
+
+extension ReplicaHost {
+    /// Replicates what a request has just changed in the shard, in the same turn in which `route` has said `execute`.
+    /// With nothing changed it waits for the copies of what came before: so does a request that is asked again and was
+    /// executed already.
+    ///
+    /// - Parameters:
+    ///   - outcome: its answer, should it be asked again; at most `WriteMark.outcomeBytesMax` bytes.
+    ///   - completion: called once, never within this call, on the loop: when the request may be answered, or must not.
+    package func commit(
+        _ partition: PartitionID, id: WriteID, outcome: [UInt8], demand: AckDemand,
+        completion: @escaping (WriteEnd) -> Void
+    ) {
+        let place = place(of: partition)
+        let written = takeChanges(besides: partition)
+        endTurn()
+        guard !replicas.isEmpty else { return ended.append((completion, .refused(.reignLost))) }
+        let (record, before) = record(written.written, id: id, outcome: outcome, at: place)
+        guard ask(place, { $0.isServing }) else {
+            // The loop has stood still between the question and the deed. Asked again, it is not done again.
+            replicas[place].executed(record, behind: before)
+            replicas[place].dropped(written.dropped)
+            note(dirty: place)
+            return ended.append((completion, .refused(.reignLost)))
+        }
+        lastToken += 1
+        let token = WriteToken(rawValue: lastToken)
+        completions[token] = completion
+        replicas[place].wrote(record, behind: before, token: token, demand: demand, at: moment)
+        replicas[place].dropped(written.dropped)
+        note(dirty: place)
+    }
+
+    /// Replicates what nobody waits for: what went by itself, and changes that belong to no request.
+    package func commitDrops() {
+        for part in shard.takeChanges().parts { log(part) }
+    }
+
+    /// The changes of one partition. Those of others are logged: they went by themselves, to make room for this.
+    private func takeChanges(besides partition: PartitionID) -> ShardChanges.Part {
+        var own = ShardChanges.Part(partition: partition)
+        for part in shard.takeChanges().parts {
+            if part.partition == partition { own = part } else { log(part) }
+        }
+        return own
+    }
+
+    private func log(_ part: ShardChanges.Part) {
+        guard !replicas.isEmpty else { return }
+        let place = place(of: part.partition)
+        replicas[place].dropped(part.written + part.dropped)
+        note(dirty: place)
+    }
+
+    /// Nil: see `wrote`. What is too much for one record goes `before` it: a copy may be seen to hold a part of it.
+    private func record(
+        _ entries: [ReplicaEntry], id: WriteID, outcome: [UInt8], at place: Int
+    ) -> (ReplicaRecord?, before: [ReplicaEntry]) {
+        if entries.isEmpty, ask(place, { $0.knows(id) }) {
+            return (ask(place) { repetition(of: id, $0, shard.store(of: $0.partition)) }, [])
+        }
+        let last = ReplicaRecord.pieces(of: entries).last ?? []
+        let mark = WriteMark(id: id, executedAt: loop.now, outcome: outcome, touched: TouchedKey(entries))
+        return (ReplicaRecord(entries: last, mark: mark), entries.dropLast(last.count))
+    }
+}

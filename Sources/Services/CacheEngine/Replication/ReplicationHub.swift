@@ -1,0 +1,209 @@
+package import Cluster
+package import Reactor
+package import Replication
+
+/// The first loop's part in replication, where the links are: a `ReplicationCore`, and the way between the replicas of
+/// all loops and other nodes.
+///
+/// A loop that stood still says so, and its replicas are trusted again when all linked peers have told what they know
+/// since. What comes in during a turn is handed over at its end: one call for each loop, one to the links.
+package final class ReplicationHub: ReplicaTransport, @unchecked Sendable {
+    // Used on its loop only but for `send`, `stalled` and `pulse`, which other loops call.
+
+    package let loop: EventLoop
+    package let pulse: LoopPulse
+    private let write: ([PeerMessage]) -> Void
+    private var core: ReplicationCore
+    private var tags: TagReader
+    private var hosts: [ReplicaHost] = []
+    /// How often each loop has stalled, as far as it has said; perhaps before `start`.
+    private var stallCounts: [Int: UInt64] = [:]
+    private var timer: LoopTimer?
+    private var isClosed = false
+    /// Rises whenever `partitions` may say something else.
+    package private(set) var revision: UInt64 = 0
+
+    /// To be handed over at the end of the turn.
+    private var inputs: [[ReplicaInput]] = []
+    private var messages: [PeerMessage] = []
+    private var isEnding = false
+
+    /// On `loop`. `write`: hands messages to the links.
+    package init(
+        loop: EventLoop, own: CopyID, tags: any TagBook, settings: ReplicationSettings = ReplicationSettings(),
+        write: @escaping ([PeerMessage]) -> Void
+    ) {
+        loop.assertInLoop()
+        self.loop = loop
+        self.tags = TagReader(tags)
+        self.write = write
+        let moment = Self.moment(on: loop)
+        core = ReplicationCore(own: own, settings: settings, at: moment)
+        pulse = LoopPulse(now: moment.monotonic)
+    }
+
+    /// The replicas of all loops, in the order of the loops. Once, before anything else.
+    package func start(_ hosts: [ReplicaHost]) {
+        loop.assertInLoop()
+        precondition(self.hosts.isEmpty && !hosts.isEmpty, "started twice")
+        self.hosts = hosts
+        inputs = Array(repeating: [], count: hosts.count)
+        let timer = LoopTimer(loop: loop) { [unowned self] in
+            look()
+            perform(core.tick())
+        }
+        timer.start(after: ReplicaHost.pulseInterval, every: ReplicaHost.pulseInterval)
+        self.timer = timer
+    }
+
+    package func close() {
+        loop.assertInLoop()
+        isClosed = true
+        timer?.close()
+        timer = nil
+    }
+
+    /// This node trusts what it knows.
+    package var isTrusted: Bool { core.isTrusted }
+
+    /// Who has each partition, as far as this node knows; nil: it has not seen the cluster yet.
+    package var partitions: PartitionStates? { core.view.map { PartitionStates($0, core.table) } }
+
+    /// Whether another node is there that does not leave.
+    package var hasHeirs: Bool { core.view.map { view in view.peers.contains { view.stays($0.id) } } ?? false }
+}
+
+// MARK: - From the replicas
+
+extension ReplicationHub {
+    package func send(_ output: ReplicaOutput) {
+        loop.executeHereOrThere { [self] in
+            for item in output.records { core.publish(item.record, of: item.partition) }
+            if !output.records.isEmpty { revision += 1 }
+            messages += output.messages
+            endTurn()
+        }
+    }
+
+    package func stalled(loop index: Int, count: UInt64) {
+        loop.executeHereOrThere { [self] in
+            look()
+            stallCounts[index] = count
+            perform(core.loopStalled())
+        }
+    }
+}
+
+// MARK: - From the cluster
+
+extension ReplicationHub {
+    /// Members, links, roster, placement or conditions have changed.
+    package func adopt(_ snapshot: ClusterSnapshot) {
+        guard !isClosed else { return }
+        look()
+        perform(core.adopt(snapshot))
+    }
+
+    /// This node is being drained: it is to hold what it must and to own nothing. Or it is so no longer.
+    package func setLeaving(_ isLeaving: Bool) { perform(core.setLeaving(isLeaving)) }
+
+    /// A message of the types `replication`, `records`, `tags` and `state`.
+    package func received(_ type: FrameType, _ payload: [UInt8], from peer: PeerIdentity) {
+        guard !isClosed else { return }
+        look()
+        let sender = CopyID(node: peer.id, boot: peer.boot)
+        switch type {
+        case .replication:
+            for range in ReplicationCodec.messages(in: payload.span) {
+                guard let partition = ReplicationCodec.partition(of: payload.span.extracting(range)) else { continue }
+                give(.message(partition, payload, range, from: sender), to: Int(partition.rawValue) % hosts.count)
+            }
+        case .records:
+            guard let message = try? RecordMessage(decoding: payload.span) else { return }
+            perform(core.received(message, from: peer.id))
+        case .state:
+            guard let message = try? StateMessage(decoding: payload.span) else { return }
+            perform(core.received(message, from: sender))
+            noteTags(of: peer.id)
+        case .tags:
+            guard let message = try? TagMessage(decoding: payload.span) else { return }
+            if let answer = tags.received(message, from: peer.id) { messages.append(answer) }
+            noteTags(of: peer.id)
+            endTurn()
+        case .hello, .goodbye, .ping, .pong, .membership, .request, .response, .cancel, .exchange, .publish, .jobs:
+            preconditionFailure("\(type) is not of replication")
+        }
+    }
+
+    private func noteTags(of id: NodeID) {
+        if !tags.isReading(id) { perform(core.readTags(of: id)) }
+    }
+}
+
+// MARK: - Turns
+
+extension ReplicationHub {
+    private static func moment(on loop: EventLoop) -> Moment {
+        Moment(monotonic: EventLoop.nanoseconds / 1_000_000, wall: loop.now)
+    }
+
+    /// To be called before anything else, whatever has come.
+    private func look() {
+        let moment = Self.moment(on: loop)
+        pulse.beat(now: moment.monotonic)
+        perform(core.look(at: moment))
+    }
+
+    private func perform(_ directives: [ReplicationCore.Directive]) {
+        guard !directives.isEmpty else { return }
+        for directive in directives {
+            switch directive {
+            case .view(let view):
+                revision += 1
+                for place in hosts.indices { give(.view(view), to: place) }
+            case .show(let partitions): show(partitions)
+            // Each of them says so in turn, and is trusted when it has.
+            case .mistrust: for place in hosts.indices { give(.stalled, to: place) }
+            case .trust:
+                for place in hosts.indices { give(.trusted(stall: stallCounts[place] ?? 0), to: place) }
+            case .send(let message): messages.append(message)
+            case .readTags(let id): messages.append(tags.begin(with: id))
+            }
+        }
+        endTurn()
+    }
+
+    private func show(_ partitions: [PartitionID]) {
+        revision += 1
+        var told: [[RecordMessage.Told]] = Array(repeating: [], count: hosts.count)
+        for partition in partitions {
+            guard let record = core.table[partition] else { continue }
+            told[Int(partition.rawValue) % hosts.count].append(.init(partition: partition, record: record))
+        }
+        for (place, told) in told.enumerated() where !told.isEmpty { give(.learnt(told), to: place) }
+    }
+
+    private func give(_ input: ReplicaInput, to place: Int) {
+        inputs[place].append(input)
+        endTurn()
+    }
+
+    private func endTurn() {
+        guard !isEnding else { return }
+        isEnding = true
+        loop.atEndOfTurn { [self] in handOver() }
+    }
+
+    private func handOver() {
+        isEnding = false
+        guard !isClosed else { return }
+        let messages = messages + core.news()
+        self.messages = []
+        if !messages.isEmpty { write(PeerMessage.joined(messages)) }
+        for place in hosts.indices where !inputs[place].isEmpty {
+            let (host, batch) = (hosts[place], inputs[place])
+            inputs[place] = []
+            host.loop.executeHereOrThere { host.take(batch) }
+        }
+    }
+}

@@ -1,0 +1,123 @@
+package import Cluster
+import Reactor
+package import Replication
+
+/// What became of the contents of a snapshot.
+package struct SnapshotTally: Hashable, Sendable {
+    package internal(set) var entries = 0
+    package internal(set) var expired = 0
+    /// That the memory had no room for.
+    package internal(set) var unfitting = 0
+    /// From a time that this machine's clock has not reached.
+    package internal(set) var ahead = 0
+
+    mutating func add(_ other: SnapshotTally) {
+        entries += other.entries
+        expired += other.expired
+        unfitting += other.unfitting
+        ahead += other.ahead
+    }
+
+    fileprivate mutating func count(_ outcome: Restored) {
+        switch outcome {
+        case .taken: entries += 1
+        case .expired: expired += 1
+        case .full: unfitting += 1
+        case .ahead: ahead += 1
+        case .outdone, .foreign: break
+        }
+    }
+}
+
+/// What one loop takes from a snapshot.
+final class SnapshotIntake: @unchecked Sendable {
+    // Used on its loop only; the thread that reads the file at most carries the reference there.
+
+    private let shard: CacheShard
+    /// Something went on after the snapshot was begun.
+    private let isOvertaken: Bool
+    private(set) var tally = SnapshotTally()
+    private(set) var standings: [PartitionID: ReplicaStanding] = [:]
+    /// Nothing more is tried once something did not fit.
+    private var isFull = false
+
+    init(_ shard: CacheShard, isOvertaken: Bool) {
+        self.shard = shard
+        self.isOvertaken = isOvertaken
+    }
+
+    /// On the loop.
+    func take(_ block: SnapshotBlock) {
+        switch block.kind {
+        case .begin, .end: return
+        case .tags: takeTags(block)
+        case .standing:
+            standings[block.partition] = try? ReplicaStanding(block, isOvertaken: isOvertaken)
+        case .entries:
+            noteStanding(of: block.partition)
+            if isFull { tally.unfitting += block.count } else { takeThings(block) }
+        case .marks:
+            noteStanding(of: block.partition)
+            takeThings(block)
+        }
+    }
+
+    /// Stamps of a time to come would void what is written now.
+    private func takeTags(_ block: SnapshotBlock) {
+        guard case .told(_, let excerpt) = try? TagMessage(decoding: block.contents.span) else { return }
+        let latest = shard.loop.now + HybridClock.aheadMax
+        shard.assumeIsolated { $0.learn(excerpt.upTo(milliseconds: latest)) }
+    }
+
+    /// Where it is damaged, nothing is known of what others have forgotten since.
+    private func noteStanding(of partition: PartitionID) {
+        if standings[partition] == nil {
+            standings[partition] = ReplicaStanding(confirmedAt: 0, floor: 0, isOvertaken: isOvertaken)
+        }
+    }
+
+    /// A block that was written by another program, and is not what it says, is taken as far as it can be read.
+    private func takeThings(_ block: SnapshotBlock) {
+        var reader = WireReader(block.contents.span)
+        var latest: UInt64 = 0
+        while reader.remaining > 0 {
+            guard let (version, outcome) = try? takeThing(&reader, block) else { break }
+            switch outcome {
+            case .taken: latest = max(latest, version.time)
+            case .full: isFull = true
+            case .expired, .outdone, .ahead, .foreign: break
+            }
+            if block.kind == .entries { tally.count(outcome) }
+        }
+        shard.merge(time: latest)
+    }
+
+    private func takeThing(
+        _ reader: inout WireReader, _ block: SnapshotBlock
+    ) throws(WireFault) -> (Version, Restored) {
+        let place = shard.box.contents.table.partitions.place(of: block.partition)
+        let now = shard.loop.now
+        guard block.kind == .entries else {
+            let keyHash = try reader.number(UInt64.self)
+            let version = Version(time: try reader.number(), node: try reader.number())
+            return (version, shard.box.contents.table.restore(mark: keyHash, version, at: place, now: now))
+        }
+        let length = Int(try reader.number(UInt32.self))
+        let version = Version(time: try reader.number(), node: try reader.number())
+        let entry = try reader.span(length)
+        guard !isFull else { return (version, .full) }
+        return (version, shard.box.contents.table.restore(entry, version, at: place, now: now))
+    }
+}
+
+extension CacheShard {
+    /// Goes on with a snapshot; on the loop.
+    ///
+    /// - Parameter standing: of a partition; nil: it has none to be kept.
+    package nonisolated func advance(
+        _ walk: inout SnapshotWalk, standing: (PartitionID) -> ReplicaStanding?
+    ) {
+        loop.assertInLoop()
+        walk.step(&box.contents, now: loop.now, standing: standing)
+    }
+}

@@ -1,0 +1,122 @@
+package import Cluster
+package import Raft
+
+/// What the copies of one job partition say to each other. All that a node has for a peer in one turn of its loop
+/// travels in one `JobMessage` (Job rule 33):
+///
+///     copies  (partition 2 | kind 1 | fields) …
+package enum CopyMessage: Hashable, Sendable {
+    case raft(RaftMessage)
+    /// The answer to a leader from a node that has no file of this log.
+    case noCopy(log: UInt64)
+    case part(SnapshotPart)
+    case receipt(transfer: UInt64, SnapshotReceipt)
+
+    /// Whether it belongs on the bulk link, where it holds up no heartbeat.
+    package var isBulk: Bool {
+        switch self {
+        case .raft(let message): if case .append(let append) = message.body { !append.entries.isEmpty } else { false }
+        case .part: true
+        case .noCopy, .receipt: false
+        }
+    }
+}
+
+/// A piece of a leader's file. The next one is sent when this one has its receipt.
+package struct SnapshotPart: Hashable, Sendable {
+    package var log: UInt64 = 0
+    /// Tells one attempt from the next.
+    package var transfer: UInt64 = 0
+    /// The leader's.
+    package var term = Term.zero
+    /// The last entry that is applied in the file, and the members at that point.
+    package var last = LogPosition.zero
+    package var members = RaftMembers.none
+    package var offset: UInt64 = 0
+    package var isLast = false
+    package var bytes: [UInt8] = []
+
+    package static let bytesMax = 256 << 10
+
+    package init() {}
+
+    /// Nil: the receiver wants the snapshot. `core`: nil if it has no file.
+    package func refusal(by own: RaftMember, _ core: RaftCore?) -> SnapshotReceipt? {
+        if let core { return core.needs(snapshotAt: last) ? nil : .installed }
+        // A member that has lost its file has lost its votes, and may come back only as a learner.
+        return members.voters.contains(own) ? .declined : nil
+    }
+
+    /// What the receiver's new file has to hold, so that it never votes twice in a term.
+    package func promise(from leader: RaftMember, _ core: RaftCore?) -> RaftPromise {
+        if let core, core.promise.term >= term { core.promise } else { RaftPromise(term: term, vote: leader) }
+    }
+}
+
+package enum SnapshotReceipt: UInt8, Sendable {
+    case next = 0
+    /// The receiver has everything that the snapshot has.
+    case installed = 1
+    case declined = 2
+    /// The file fails its checks, so the sender's is damaged.
+    case damaged = 3
+}
+
+extension CopyMessage {
+    private enum Kind: UInt8 {
+        case raft = 1
+        case noCopy = 2
+        case part = 3
+        case receipt = 4
+    }
+
+    package func write(_ partition: JobPartitionID, to writer: inout WireWriter) {
+        writer.append(partition.rawValue)
+        switch self {
+        case .raft(let message):
+            writer.append(Kind.raft.rawValue)
+            writer.append { $0.append(raw: message.bytes) }
+        case .noCopy(let log):
+            writer.append(Kind.noCopy.rawValue)
+            writer.append(log)
+        case .part(let part):
+            writer.append(Kind.part.rawValue)
+            for number in [part.log, part.transfer, part.term.rawValue, part.offset] { writer.append(number) }
+            writer.append(part.last)
+            writer.append(part.members)
+            writer.append(part.isLast)
+            writer.append { $0.append(raw: part.bytes) }
+        case .receipt(let transfer, let receipt):
+            writer.append(Kind.receipt.rawValue)
+            writer.append(transfer)
+            writer.append(receipt.rawValue)
+        }
+    }
+
+    package static func all(in bytes: Span<UInt8>) throws(WireFault) -> [(JobPartitionID, CopyMessage)] {
+        var reader = WireReader(bytes)
+        var messages: [(JobPartitionID, CopyMessage)] = []
+        while reader.remaining > 0 { messages.append((try reader.jobPartition(), try CopyMessage(reading: &reader))) }
+        return messages
+    }
+
+    private init(reading reader: inout WireReader) throws(WireFault) {
+        switch try reader.word(Kind.self) {
+        case .raft:
+            let length = Int(try reader.number(UInt32.self))
+            self = .raft(try RaftMessage(reading: try reader.span(length)))
+        case .noCopy: self = .noCopy(log: try reader.number())
+        case .part:
+            var part = SnapshotPart()
+            (part.log, part.transfer) = (try reader.number(), try reader.number())
+            (part.term, part.offset) = (try reader.term(), try reader.number())
+            (part.last, part.members) = (try reader.logPosition(), try reader.raftMembers())
+            part.isLast = try reader.flag()
+            let length = Int(try reader.number(UInt32.self))
+            guard length <= SnapshotPart.bytesMax else { throw .tooLong }
+            part.bytes = try reader.raw(length)
+            self = .part(part)
+        case .receipt: self = .receipt(transfer: try reader.number(), try reader.word())
+        }
+    }
+}

@@ -1,0 +1,203 @@
+package import Cluster
+import Raft
+
+// Where the logs of job partitions begin, and how a cluster comes to know it (Job rule 3).
+//
+// A queue that begins twice loses jobs: an empty one would stand in for a full one. So jobs begin once. The node with
+// the lowest id drafts a record of all founders when all nodes of the roster are linked, and asks each to keep it. A
+// node keeps one draft at a time and answers only when it is on its disk; when all have it, jobs have begun, and
+// whoever has the record gives it to nodes that come later. A draft that others do not agree to is made again with a
+// higher revision.
+//
+// The same way leads to new logs, when an operator recovers partitions that have lost their majority.
+
+package enum JobGenesisDirective: Hashable, Sendable {
+    /// Keep `record` on the disk, then call `kept`.
+    case keep
+    case ask(NodeID, JobPlaneQuestion)
+    /// `plane` is another one.
+    case changed
+}
+
+/// A pure core.
+package struct JobGenesis: Sendable {
+    /// What is on the disk of a node.
+    package struct Record: Hashable, Sendable {
+        /// In force.
+        package var plane: JobPlane?
+        /// This node has agreed to it; whether all have is not known here.
+        package var draft: JobPlane?
+
+        package init(plane: JobPlane? = nil, draft: JobPlane? = nil) { (self.plane, self.draft) = (plane, draft) }
+    }
+
+    private let own: PeerIdentity
+    private let partitions: Int
+    private let seed: PlacementSeed
+    package private(set) var record: Record
+    /// The record is on the disk as it is here.
+    package private(set) var isKept = true
+    private var roster: Roster
+    /// Members with a link that knows jobs, by id.
+    private var linked: [NodeID: NodeUID] = [:]
+    /// Those that keep the draft.
+    private var agreed: Set<NodeID> = []
+    private var asked: Set<NodeID> = []
+    /// An operator has told this node to go on without these; nil: none has.
+    private var givenUp: Set<NodeID>?
+    /// Partitions that begin anew with their founders.
+    private var renewed: [JobPartitionID: NodeID] = [:]
+
+    package init(own: PeerIdentity, partitions: Int, seed: PlacementSeed, roster: Roster, record: Record = Record()) {
+        (self.own, self.partitions, self.seed) = (own, partitions, seed)
+        (self.roster, self.record) = (roster, record)
+    }
+
+    /// Nil: jobs have not begun.
+    package var plane: JobPlane? { record.plane }
+
+    private var others: [NodeID] { roster.nodes.map(\.id).filter { $0 != own.id && givenUp?.contains($0) != true } }
+
+    /// Nodes without which jobs can't begin, and that can't be reached.
+    package var missing: [NodeID] { plane == nil ? others.filter { linked[$0] == nil } : [] }
+
+    private var isProposing: Bool {
+        givenUp != nil || plane == nil && roster.nodes.map(\.id).min() ?? own.id == own.id
+    }
+}
+
+// MARK: - The node that proposes
+
+extension JobGenesis {
+    /// Links or the roster have changed.
+    package mutating func changed(
+        _ roster: Roster, linked: [NodeID: NodeUID], using random: inout some RandomNumberGenerator
+    ) -> [JobGenesisDirective] {
+        let new = linked.keys.filter { self.linked[$0] == nil }.sorted()
+        (self.roster, self.linked) = (roster, linked)
+        asked = asked.filter { linked[$0] != nil }
+        // Whoever was away may know of a later record.
+        let questions = new.map { JobGenesisDirective.ask($0, .know(above: plane?.revision ?? 0)) }
+        return questions + advance(using: &random)
+    }
+
+    /// To be called every second until jobs have begun, and when `keep` is done.
+    package mutating func advance(using random: inout some RandomNumberGenerator) -> [JobGenesisDirective] {
+        guard isKept, isProposing else { return learn(using: &random) }
+        guard others.allSatisfy({ linked[$0] != nil }) else { return [] }
+        guard let draft = record.draft else {
+            record.draft = makeDraft(above: plane?.revision ?? 0, using: &random)
+            agreed = []
+            return keep()
+        }
+        guard !others.allSatisfy(agreed.contains) else { return begin(draft) }
+        let open = others.filter { !agreed.contains($0) && !asked.contains($0) }
+        asked.formUnion(open)
+        return open.map { .ask($0, .agree(draft, roster: roster.mark)) }
+    }
+
+    private func learn(using random: inout some RandomNumberGenerator) -> [JobGenesisDirective] {
+        guard plane == nil, let id = linked.keys.sorted().randomElement(using: &random) else { return [] }
+        return [.ask(id, .know(above: 0))]
+    }
+
+    private mutating func begin(_ draft: JobPlane) -> [JobGenesisDirective] {
+        let tell = others.map { JobGenesisDirective.ask($0, .begun(draft)) }
+        return adopt(draft) + tell
+    }
+
+    private mutating func adopt(_ plane: JobPlane) -> [JobGenesisDirective] {
+        record = Record(plane: plane)
+        (givenUp, renewed, agreed, asked) = (nil, [:], [], [])
+        return keep() + [.changed]
+    }
+
+    private mutating func keep() -> [JobGenesisDirective] {
+        isKept = false
+        return [.keep]
+    }
+
+    /// The record is on the disk.
+    package mutating func kept(_ record: Record) { isKept = record == self.record }
+
+    private func makeDraft(
+        above revision: UInt32, using random: inout some RandomNumberGenerator
+    ) -> JobPlane {
+        let nodes = roster.nodes.filter { givenUp?.contains($0.id) != true }
+        let placement = JobPlacement(
+            nodes: nodes.map { PlacementNode(id: $0.id, weight: $0.weight, zone: $0.zone) }, replicas: 1,
+            partitions: partitions, seed: seed)
+        let led = JobPartitionID.first(partitions).map { id -> JobPlane.Partition in
+            if let plane, renewed[id] == nil { return plane[id] }
+            let node = renewed[id] ?? placement.replicas(of: id)[0]
+            return JobPlane.Partition(log: random.next(), founder: RaftMember(id: node, uid: linked[node] ?? own.uid))
+        }
+        return JobPlane(id: plane?.id ?? random.next(), revision: revision + 1, partitions: led)
+    }
+
+    /// An operator has the others go on without these nodes. `founders`: the partitions that get a new log, and where.
+    package mutating func giveUp(
+        _ nodes: Set<NodeID>, founders: [JobPartitionID: NodeID] = [:], using random: inout some RandomNumberGenerator
+    ) -> [JobGenesisDirective] {
+        (givenUp, renewed) = (nodes, founders)
+        (record.draft, agreed, asked) = (nil, [], [])
+        return advance(using: &random)
+    }
+
+    /// The others have not agreed in time: nobody is given up.
+    package mutating func stopGivingUp() {
+        guard givenUp != nil else { return }
+        (givenUp, renewed) = (nil, [:])
+        (record.draft, agreed, asked) = (nil, [], [])
+    }
+}
+
+// MARK: - Questions and answers
+
+extension JobGenesis {
+    /// Another node asks. The answer must wait until `keep` is done, if that is directed.
+    package mutating func answer(_ question: JobPlaneQuestion) -> (JobPlaneAnswer, [JobGenesisDirective]) {
+        switch question {
+        case .know(let revision):
+            guard let plane, plane.revision > revision else { return (.no, []) }
+            return (.begun(plane), [])
+        case .begun(let other): return (.agreed, take(other))
+        case .agree(let other, let mark):
+            guard other.partitions.count == partitions, mark == roster.mark else { return (.no, []) }
+            if let plane, other.id != plane.id || other.revision <= plane.revision { return (.begun(plane), []) }
+            guard other != record.draft else { return (.agreed, isKept ? [] : [.keep]) }
+            if let draft = record.draft, draft.revision >= other.revision { return (.promised(draft.revision), []) }
+            record.draft = other
+            return (.agreed, keep())
+        }
+    }
+
+    /// A record that is in force elsewhere.
+    private mutating func take(_ other: JobPlane) -> [JobGenesisDirective] {
+        guard other.partitions.count == partitions else { return [] }
+        guard plane.map({ $0.id == other.id && $0.revision < other.revision }) ?? true else { return [] }
+        return adopt(other)
+    }
+
+    /// - Parameter answer: nil: none has come.
+    package mutating func answered(
+        _ node: NodeID, _ question: JobPlaneQuestion, _ answer: JobPlaneAnswer?,
+        using random: inout some RandomNumberGenerator
+    ) -> [JobGenesisDirective] {
+        if case .begun(let plane) = answer { return take(plane) }
+        guard case .agree(let draft, _) = question else { return [] }
+        asked.remove(node)
+        guard draft == record.draft else { return [] }
+        switch answer {
+        case .agreed:
+            agreed.insert(node)
+            return advance(using: &random)
+        case .promised(let revision):
+            record.draft = makeDraft(above: max(revision, draft.revision), using: &random)
+            agreed = []
+            return keep()
+        // Another roster, or no answer: it is asked again within a second.
+        case .no, .begun, nil: return []
+        }
+    }
+}

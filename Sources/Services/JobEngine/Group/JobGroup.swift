@@ -1,0 +1,176 @@
+package import Cluster
+package import Raft
+
+/// Where requests for a job partition go.
+package enum JobRoute: Hashable, Sendable {
+    case leader(NodeID)
+    /// There is no leader, but enough voters may be there to elect one.
+    case awaited
+    case blocked(JobOutage)
+
+    package var leader: NodeID? {
+        if case .leader(let node) = self { node } else { nil }
+    }
+}
+
+/// The voters that keep a partition from having a majority.
+package struct JobOutage: Hashable, Sendable {
+    package var unreachable: [NodeID]
+    /// They are running, but have lost their file or can't write to it.
+    package var broken: [NodeID]
+
+    package init(unreachable: [NodeID] = [], broken: [NodeID] = []) {
+        (self.unreachable, self.broken) = (unreachable, broken)
+    }
+
+    package var nodes: [NodeID] { (unreachable + broken).sorted() }
+}
+
+/// What this node knows about the jobs of a node, which may be itself.
+package enum JobPeer: Hashable, Sendable {
+    case linked(NodeUID, JobReport)
+    /// It is there, or may soon be, but has not reported.
+    case awaited
+}
+
+/// The copies of one job partition, pieced together from the reports of all nodes, and what follows from them. A pure
+/// value. Nothing here is needed for safety: a wrong view only sends a request to a node that turns it down.
+package struct JobGroup: Sendable {
+    package let id: JobPartitionID
+    /// The nodes that should have copies, the preferred leader first.
+    package let homes: [NodeID]
+    package let copies: [RaftMember: JobReport.Copy]
+    /// Of the highest term that has one.
+    package let leader: RaftMember?
+    package let members: RaftMembers
+    private let revision: UInt32
+    private let peers: [NodeID: JobPeer]
+
+    /// - Parameter peers: nodes that aren't among them are unreachable.
+    package init(_ id: JobPartitionID, _ plane: JobPlane, homes: [NodeID], peers: [NodeID: JobPeer]) {
+        let origin = plane[id]
+        var copies: [RaftMember: JobReport.Copy] = [:]
+        for case (let node, .linked(let uid, let report)) in peers where report.copies[id]?.log == origin.log {
+            copies[RaftMember(id: node, uid: uid)] = report.copies[id]
+        }
+        let leader = copies.filter(\.value.isLeader).max { ($0.value.term, $0.key) < ($1.value.term, $1.key) }
+        let known = copies.filter { $0.value.members != .none }
+        let latest = leader ?? known.max { ($0.value.last, $0.key) < ($1.value.last, $1.key) }
+        members = latest?.value.members ?? RaftMembers(voters: [origin.founder])
+        (self.id, self.homes, self.copies, self.leader) = (id, homes, copies, leader?.key)
+        (revision, self.peers) = (plane.revision, peers)
+    }
+
+    private func report(of node: NodeID) -> JobReport? {
+        if case .linked(_, let report) = peers[node] { report } else { nil }
+    }
+
+    private func member(on node: NodeID) -> RaftMember? {
+        if case .linked(let uid, _) = peers[node] { RaftMember(id: node, uid: uid) } else { nil }
+    }
+
+    private func isOpen(_ member: RaftMember) -> Bool { copies[member]?.state == .open }
+}
+
+// MARK: - Requests
+
+extension JobGroup {
+    package var route: JobRoute {
+        if let leader { return .leader(leader.id) }
+        // Without word from any copy, the members are only a guess.
+        let isGuess = copies.values.allSatisfy { $0.members == .none }
+        if isGuess, peers.values.contains(.awaited) || copies.values.contains(where: { $0.state == .opening }) {
+            return .awaited
+        }
+        guard !members.hasQuorum(mayVote) else { return .awaited }
+        let out = members.voters.filter { !mayVote($0) }.map(\.id)
+        return .blocked(
+            JobOutage(unreachable: out.filter { peers[$0] == nil }, broken: out.filter { peers[$0] != nil }))
+    }
+
+    private func mayVote(_ voter: RaftMember) -> Bool {
+        if let copy = copies[voter] { return copy.state == .open || copy.state == .opening }
+        return switch peers[voter.id] {
+        case .awaited: true
+        case .linked(let uid, let report): uid == voter.uid && (report.revision != revision || report.copies[id] != nil)
+        case nil: false
+        }
+    }
+}
+
+// MARK: - Members
+
+extension JobGroup {
+    package var target: RaftTarget {
+        let uids = homes.compactMap(member).map { ($0.id, $0.uid) }
+        return RaftTarget(nodes: homes, leader: preferredLeader, uids: Dictionary(uniqueKeysWithValues: uids))
+    }
+
+    /// Of one or two nodes only the leader votes, so there a learner may be next.
+    private var preferredLeader: NodeID? {
+        homes.compactMap(member).first { member in
+            report(of: member.id)?.mayLead == true && isOpen(member) && copies[member]?.trouble == nil
+                && (homes.count <= 2 || members.voters.contains(member))
+        }?.id
+    }
+
+    /// Whether a node that is leaving has to stay a little longer: until another one leads, and the group can do
+    /// without its vote. It doesn't wait for what can't happen.
+    package func needs(_ own: RaftMember) -> Bool {
+        guard members.voters.contains(own) else { return false }
+        if leader == own, let heir = preferredLeader, heir != own.id { return true }
+        let canSettle = homes.allSatisfy { node in member(on: node).map { copies[$0]?.trouble == nil } ?? false }
+        guard homes.contains(own.id) else { return canSettle || !members.hasQuorum { $0 != own && isOpen($0) } }
+        guard homes.contains(where: { $0 != own.id && report(of: $0)?.mayLead == true }) else { return false }
+        return leader == nil ? route == .awaited : members.voters.count < 3 && canSettle
+    }
+
+    /// Whether the group has moved on without this copy, so that its file may go.
+    package func hasDropped(_ own: RaftMember) -> Bool {
+        guard let leader, let lead = copies[leader], let copy = copies[own] else { return false }
+        return lead.isSettled && lead.last >= copy.last && !members.all.contains(own) && !homes.contains(own.id)
+    }
+
+    /// The copy with the most recent jobs, from which a group without a majority can begin again.
+    package var bestCopy: NodeID? {
+        copies.filter { isOpen($0.key) }.max { ($0.value.last, $0.key) < ($1.value.last, $1.key) }?.key.id
+    }
+}
+
+// MARK: - For operators
+
+extension JobGroup {
+    package enum State: String, CaseIterable, Sendable {
+        case ok
+        /// It has fewer sound copies than it should, or is electing a leader.
+        case atRisk = "at-risk"
+        /// Most voters are unavailable.
+        case noQuorum = "no-quorum"
+    }
+
+    package var state: State {
+        guard leader != nil else { return route == .awaited ? .atRisk : .noQuorum }
+        let counted = homes.count == 2 ? members.all : members.voters
+        return counted.count { isOpen($0) && copies[$0]?.trouble == nil } >= homes.count ? .ok : .atRisk
+    }
+
+    /// Its members or its leader are not yet those that it should have.
+    package var isMoving: Bool {
+        members.all.map(\.id).sorted() != homes.sorted() || members.voters.count != (homes.count == 2 ? 1 : homes.count)
+            || leader.flatMap { copies[$0] }?.isSettled != true || preferredLeader.map { $0 != leader?.id } ?? false
+    }
+
+    /// The entries that a member lacks. Nil: no leader knows.
+    package func behind(_ member: RaftMember) -> UInt64? {
+        guard let lead = leader.flatMap({ copies[$0] }) else { return nil }
+        let count = zip(members.all, lead.behind).first { $0.0 == member }?.1
+        // A leader that has never heard from a member counts the whole log.
+        return count == lead.last.index.rawValue && !isOpen(member) ? nil : count
+    }
+
+    /// Why a member is of no use at the moment, or soon won't be.
+    package func trouble(of member: RaftMember) -> String? {
+        if let copy = copies[member] { return copy.trouble }
+        return report(of: member.id) == nil ? "it can't be reached" : "it is waiting for a copy"
+    }
+}

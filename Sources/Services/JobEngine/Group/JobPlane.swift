@@ -1,0 +1,141 @@
+package import Cluster
+package import Raft
+
+/// Where the log of each job partition begins. All nodes of a cluster keep the same record of it on their disks.
+package struct JobPlane: Hashable, Sendable {
+    package struct Partition: Hashable, Sendable {
+        /// Random: a partition that is begun anew has another log.
+        package let log: UInt64
+        /// The first voter, and the only one that may make the first file. Others join it (Job rule 2).
+        package let founder: RaftMember
+
+        package init(log: UInt64, founder: RaftMember) { (self.log, self.founder) = (log, founder) }
+    }
+
+    /// Random: jobs begin once in the life of a cluster.
+    package let id: UInt64
+    /// Rises when partitions begin anew, and with each attempt to begin.
+    package let revision: UInt32
+    package let partitions: [Partition]
+
+    package init(id: UInt64, revision: UInt32, partitions: [Partition]) {
+        (self.id, self.revision, self.partitions) = (id, revision, partitions)
+    }
+
+    package subscript(id: JobPartitionID) -> Partition { partitions[Int(id.rawValue)] }
+}
+
+extension WireWriter {
+    package mutating func append(_ plane: JobPlane) {
+        append(plane.id)
+        append(plane.revision)
+        append(UInt16(plane.partitions.count))
+        for partition in plane.partitions {
+            append(partition.log)
+            append(partition.founder)
+        }
+    }
+}
+
+extension WireReader {
+    package mutating func jobPlane() throws(WireFault) -> JobPlane {
+        let (id, revision): (UInt64, UInt32) = (try number(), try number())
+        let count = Int(try number(UInt16.self))
+        guard 1...JobPartitionID.countMax ~= count else { throw .invalid }
+        var partitions: [JobPlane.Partition] = []
+        for _ in 0..<count {
+            partitions.append(JobPlane.Partition(log: try number(), founder: try raftMember()))
+        }
+        return JobPlane(id: id, revision: revision, partitions: partitions)
+    }
+}
+
+/// What nodes ask each other about the record, in requests over the control link.
+package enum JobPlaneQuestion: Hashable, Sendable {
+    /// "Which record do you have?" Of those above this revision; 0: any.
+    case know(above: UInt32)
+    /// "Will you keep this one, and no other?" `roster`: the one that it was made for.
+    case agree(JobPlane, roster: RosterMark)
+    /// "All have agreed to it."
+    case begun(JobPlane)
+
+    private enum Kind: UInt8 {
+        case know = 1
+        case agree = 2
+        case begun = 3
+    }
+
+    package var bytes: [UInt8] {
+        var writer = WireWriter(capacity: 64)
+        switch self {
+        case .know(let revision):
+            writer.append(Kind.know.rawValue)
+            writer.append(revision)
+        case .agree(let plane, let roster):
+            writer.append(Kind.agree.rawValue)
+            writer.append(UInt32(roster.generation))
+            writer.append(roster.hash)
+            writer.append(plane)
+        case .begun(let plane):
+            writer.append(Kind.begun.rawValue)
+            writer.append(plane)
+        }
+        return writer.bytes
+    }
+
+    package init(reading bytes: Span<UInt8>) throws(WireFault) {
+        var reader = WireReader(bytes)
+        switch try reader.word(Kind.self) {
+        case .know: self = .know(above: try reader.number())
+        case .agree:
+            let roster = RosterMark(generation: Int(try reader.number(UInt32.self)), hash: try reader.number())
+            self = .agree(try reader.jobPlane(), roster: roster)
+        case .begun: self = .begun(try reader.jobPlane())
+        }
+        try reader.finish()
+    }
+}
+
+package enum JobPlaneAnswer: Hashable, Sendable {
+    /// It has no newer record, or doesn't agree now.
+    case no
+    /// It keeps the record.
+    case agreed
+    /// Jobs have begun, with this record.
+    case begun(JobPlane)
+    /// It has agreed to another record of this revision.
+    case promised(UInt32)
+
+    private enum Kind: UInt8 {
+        case no = 1
+        case agreed = 2
+        case begun = 3
+        case promised = 4
+    }
+
+    package var bytes: [UInt8] {
+        var writer = WireWriter(capacity: 64)
+        switch self {
+        case .no: writer.append(Kind.no.rawValue)
+        case .agreed: writer.append(Kind.agreed.rawValue)
+        case .begun(let plane):
+            writer.append(Kind.begun.rawValue)
+            writer.append(plane)
+        case .promised(let revision):
+            writer.append(Kind.promised.rawValue)
+            writer.append(revision)
+        }
+        return writer.bytes
+    }
+
+    package init(reading bytes: Span<UInt8>) throws(WireFault) {
+        var reader = WireReader(bytes)
+        switch try reader.word(Kind.self) {
+        case .no: self = .no
+        case .agreed: self = .agreed
+        case .begun: self = .begun(try reader.jobPlane())
+        case .promised: self = .promised(try reader.number())
+        }
+        try reader.finish()
+    }
+}

@@ -1,0 +1,81 @@
+package import Cluster
+package import Raft
+
+/// What a node tells all others about its copies of job partitions: once a second, and at once when a leader, the
+/// members or the state of a copy change. Nodes without a copy find a partition's leader this way.
+package struct JobReport: Hashable, Sendable {
+    /// Of the node's `JobPlane`; 0: it has none.
+    package var revision: UInt32 = 0
+    /// False while the node drains or its clock is wrong (Job rule 4).
+    package var mayLead = true
+    package var copies: [JobPartitionID: Copy] = [:]
+
+    package init() {}
+
+    package struct Copy: Hashable, Sendable {
+        package enum State: UInt8, Sendable {
+            case opening = 0
+            case open = 1
+            /// The disk refuses. The node keeps trying.
+            case failed = 2
+            /// The file is gone or was set aside.
+            case missing = 3
+        }
+
+        package var log: UInt64
+        package var state: State
+        package var term = Term.zero
+        package var isLeader = false
+        /// It leads, and `members` are committed.
+        package var isSettled = false
+        package var last = LogPosition.zero
+        package var members = RaftMembers.none
+        /// Of a leader: the entries that each of `members.all` lacks.
+        package var behind: [UInt64] = []
+        /// What is wrong with the disk or the file, for people. Such a copy leads only if no other can.
+        package var trouble: String?
+
+        package init(log: UInt64, _ state: State) { (self.log, self.state) = (log, state) }
+    }
+}
+
+extension JobReport {
+    private static let troubleBytesMax = 1_024
+
+    package var bytes: [UInt8] {
+        var writer = WireWriter(capacity: 8 + 160 * copies.count)
+        writer.append(revision)
+        writer.append(mayLead)
+        for (id, copy) in copies.sorted(by: { $0.key < $1.key }) {
+            writer.append(id.rawValue)
+            writer.append(copy.log)
+            writer.append(copy.state.rawValue)
+            writer.append(copy.term.rawValue)
+            writer.append(copy.isLeader)
+            writer.append(copy.isSettled)
+            writer.append(copy.last)
+            writer.append(copy.members)
+            writer.append(UInt8(copy.behind.count))
+            for count in copy.behind { writer.append(count) }
+            writer.append { $0.append(raw: Array((copy.trouble ?? "").utf8.prefix(Self.troubleBytesMax))) }
+        }
+        return writer.bytes
+    }
+
+    package init(reading bytes: Span<UInt8>) throws(WireFault) {
+        var reader = WireReader(bytes)
+        (revision, mayLead) = (try reader.number(), try reader.flag())
+        while reader.remaining > 0 {
+            let id = try reader.jobPartition()
+            var copy = Copy(log: try reader.number(), try reader.word())
+            copy.term = try reader.term()
+            (copy.isLeader, copy.isSettled) = (try reader.flag(), try reader.flag())
+            (copy.last, copy.members) = (try reader.logPosition(), try reader.raftMembers())
+            for _ in 0..<(try reader.number(UInt8.self)) { copy.behind.append(try reader.logIndex().rawValue) }
+            let length = Int(try reader.number(UInt32.self))
+            guard length <= Self.troubleBytesMax else { throw .tooLong }
+            if length > 0 { copy.trouble = String(decoding: try reader.raw(length), as: UTF8.self) }
+            copies[id] = copy
+        }
+    }
+}

@@ -1,0 +1,83 @@
+package import Cluster
+
+/// The name of a job: when it was enqueued, a counter, and its partition. So ids sort by time, and any node knows from
+/// the id alone whom to ask (Job rule 20).
+package struct JobID: Hashable, Comparable, Sendable {
+    /// 44 bits of milliseconds since 1970, 12 of a counter, 8 of the partition.
+    package let rawValue: UInt64
+
+    private static let counterBits: UInt64 = 12
+    private static let partitionBits: UInt64 = 8
+    static let lowest = JobID(rawValue: 0)
+    static let highest = JobID(rawValue: UInt64(Int64.max))
+
+    package init(rawValue: UInt64) { self.rawValue = rawValue }
+
+    /// The next id of a partition: of the millisecond `time`, or above `last` where that is as late.
+    package init(after last: JobID?, at time: UInt64, in partition: JobPartitionID) {
+        let fresh = time << Self.counterBits
+        let next = last.map { ($0.rawValue >> Self.partitionBits) + 1 } ?? 0
+        rawValue = max(fresh, next) << Self.partitionBits | UInt64(partition.rawValue)
+    }
+
+    /// The lowest of those that are later than the millisecond `time`.
+    init(firstAfter time: UInt64) {
+        let bits = Self.counterBits + Self.partitionBits
+        rawValue = (min(time, Self.highest.rawValue >> bits - 1) + 1) << bits
+    }
+
+    package var partition: UInt8 { UInt8(truncatingIfNeeded: rawValue) }
+    package var milliseconds: UInt64 { rawValue >> (Self.counterBits + Self.partitionBits) }
+
+    package static func < (left: JobID, right: JobID) -> Bool { left.rawValue < right.rawValue }
+}
+
+extension JobID: CustomStringConvertible {
+    /// 16 hexadecimal digits: as text, too, they sort by time.
+    package var description: String {
+        let digits = String(rawValue, radix: 16)
+        return String(repeating: "0", count: 16 - digits.utf8.count) + digits
+    }
+
+    /// Nil: it is no id.
+    package init?(_ text: String) {
+        let signs = "+-".utf8
+        guard text.utf8.count == 16, !text.utf8.contains(where: signs.contains),
+            let value = UInt64(text, radix: 16), value <= UInt64(Int64.max)
+        else { return nil }
+        rawValue = value
+    }
+}
+
+/// The number that proves a worker's lease. It rises with each lease of a partition, so workers can fence their own
+/// writes with it (Job rule 21).
+package struct JobToken: Hashable, Comparable, Sendable {
+    package let rawValue: UInt64
+
+    package init(rawValue: UInt64) { self.rawValue = rawValue }
+
+    package static func < (left: JobToken, right: JobToken) -> Bool { left.rawValue < right.rawValue }
+}
+
+/// Where a job stands. Numbers are kept on disk.
+package enum JobState: UInt8, CaseIterable, Sendable {
+    /// Waits for its time.
+    case scheduled = 0
+    /// Waits for a worker.
+    case ready = 1
+    /// Waits for an operator or another job.
+    case held = 2
+    /// A worker has it.
+    case leased = 3
+    /// Has failed and waits for its next attempt.
+    case retrying = 4
+    case completed = 5
+    /// Has used up its attempts, or was given up.
+    case dead = 6
+    case cancelled = 7
+
+    package var isSettled: Bool { self == .completed || self == .dead || self == .cancelled }
+
+    /// As it is written for clients.
+    package var word: String { "\(self)" }
+}

@@ -1,0 +1,89 @@
+import Reactor
+
+/// Unique keys, which jobs hold, and idempotency keys, which requests had (Job rule 24). Both belong to a queue.
+///
+/// A key whose time is over counts as gone at once; its row goes later, in steps.
+final class JobKeys {
+    private enum Kind: Int { case unique, idempotency }
+
+    private let select: Statement
+    private let insert: Statement
+    private let release: Statement
+    private let selectExpired: Statement
+    private let delete: Statement
+    /// Keys that end by their time.
+    private var noted = 0
+
+    init(_ database: Database) throws(DatabaseFault) {
+        select = try database.prepare(
+            "SELECT until, job, body, answer FROM keys WHERE queue = ? AND kind = ? AND key = ?")
+        insert = try database.prepare(
+            "INSERT OR REPLACE INTO keys (queue, kind, key, until, job, body, answer) VALUES (?, ?, ?, ?, ?, ?, ?)")
+        release = try database.prepare(
+            "DELETE FROM keys WHERE queue = ? AND kind = ? AND key = ? AND job = ? AND until IS NULL")
+        selectExpired = try database.prepare(
+            """
+            SELECT queue, kind, key FROM keys INDEXED BY keys_until
+            WHERE until IS NOT NULL AND until <= ? ORDER BY until LIMIT ?
+            """)
+        delete = try database.prepare("DELETE FROM keys WHERE queue = ? AND kind = ? AND key = ?")
+    }
+
+    // MARK: Unique keys
+
+    /// The job that holds a unique key.
+    func holder(of key: String, in queue: QueueID, at time: UInt64) throws(DatabaseFault) -> JobID? {
+        let found = try select.bind(queue.rawValue).bind(Kind.unique.rawValue).bind(key).first { row in
+            row.isNull(0) || row.uint(0) > time ? JobID(rawValue: row.uint(1)) : nil
+        }
+        return found ?? nil
+    }
+
+    func hold(_ key: UniqueKey, for id: JobID, in queue: QueueID, at time: UInt64) throws(DatabaseFault) {
+        let until: UInt64? =
+            switch key.until {
+            case .started, .finished: nil
+            case .window(let length): time + min(length, JobLimits.waitMax)
+            }
+        if until != nil { noted += 1 }
+        insert.bind(queue.rawValue).bind(Kind.unique.rawValue).bind(key.key).bind(until).bind(id.rawValue)
+        try insert.bind(0).bindNull().run()
+    }
+
+    /// Lets go of a key that `id` holds for as long as it waits or runs.
+    func release(_ key: UniqueKey, of id: JobID, in queue: QueueID) throws(DatabaseFault) {
+        try release.bind(queue.rawValue).bind(Kind.unique.rawValue).bind(key.key).bind(id.rawValue).run()
+    }
+
+    // MARK: Idempotency keys
+
+    /// What a request with this key was answered, and the checksum of its body.
+    func answer(
+        to key: String, in queue: QueueID, at time: UInt64
+    ) throws(DatabaseFault) -> (body: UInt64, answer: [UInt8])? {
+        let found = try select.bind(queue.rawValue).bind(Kind.idempotency.rawValue).bind(key).first { row in
+            row.uint(0) > time ? (body: row.uint(2), answer: row.blob(3)) : nil
+        }
+        return found ?? nil
+    }
+
+    func note(
+        _ key: IdempotencyKey, answer: [UInt8], in queue: QueueID, at time: UInt64
+    ) throws(DatabaseFault) {
+        noted += 1
+        insert.bind(queue.rawValue).bind(Kind.idempotency.rawValue).bind(key.key)
+        insert.bind(time + min(key.keptFor, JobLimits.waitMax)).bind(0).bind(key.body)
+        try insert.bind(answer).run()
+    }
+
+    // MARK: Both
+
+    /// Deletes rows whose time is over: up to `max`, or twice as many as were noted since the last call.
+    func forget(_ max: Int = 0, at time: UInt64) throws(DatabaseFault) {
+        let max = Swift.max(max, 2 * noted)
+        noted = 0
+        guard max > 0 else { return }
+        let expired = try selectExpired.bind(time).bind(max).all { ($0.int(0), $0.int(1), $0.text(2)) }
+        for (queue, kind, key) in expired { try delete.bind(queue).bind(kind).bind(key).run() }
+    }
+}

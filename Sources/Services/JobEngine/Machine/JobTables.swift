@@ -1,0 +1,223 @@
+import Reactor
+
+/// The statements that read and write jobs, prepared once.
+///
+/// Each state's lists are ranges of `jobs_by_state`, `jobs_by_type` and `jobs_due`. `INDEXED BY` makes SQLite fail
+/// where it would otherwise fall back to a scan of all jobs.
+final class JobTables {
+    private let insertJob: Statement
+    private let updateJob: Statement
+    private let selectJob: Statement
+    private let deleteJob: Statement
+    private let insertBody: Statement
+    private let selectBody: Statement
+    private let deleteBody: Statement
+    private let selectFirst: Statement
+    private let selectFirstOfType: Statement
+    private let selectDue: Statement
+    private let selectNextDue: Statement
+    private let selectOldestReady: Statement
+    private let selectNextType: Statement
+    private let countSince: Statement
+
+    /// Then a damaged payload is a fault of the file: giving its job up here alone would make the copies differ.
+    var hasOtherCopies = false
+
+    /// In place of the checksum of a payload that is known to be lost.
+    private static let lostMark: UInt64 = 0
+
+    static let columns = """
+        id, queue, type, state, rank, attempt, lost, token, ending, lease, started, worker, size, extras, head
+        """
+
+    init(_ database: Database) throws(DatabaseFault) {
+        insertJob = try database.prepare(
+            "INSERT INTO jobs (\(Self.columns)) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)")
+        updateJob = try database.prepare(
+            """
+            UPDATE jobs SET state = ?, rank = ?, attempt = ?, lost = ?, token = ?, ending = ?, lease = ?, started = ?,
+                worker = ?, size = ?, extras = ? WHERE id = ?
+            """)
+        selectJob = try database.prepare("SELECT \(Self.columns) FROM jobs WHERE id = ?")
+        deleteJob = try database.prepare("DELETE FROM jobs WHERE id = ?")
+        insertBody = try database.prepare("INSERT INTO bodies (id, checksum, payload) VALUES (?, ?, ?)")
+        selectBody = try database.prepare("SELECT checksum, payload FROM bodies WHERE id = ?")
+        deleteBody = try database.prepare("DELETE FROM bodies WHERE id = ?")
+        selectFirst = try database.prepare(
+            """
+            SELECT rank, id FROM jobs INDEXED BY jobs_by_state
+            WHERE queue = ? AND state = ? ORDER BY rank, id LIMIT ?
+            """)
+        selectFirstOfType = try database.prepare(
+            """
+            SELECT rank, id FROM jobs INDEXED BY jobs_by_type
+            WHERE (state = 1 OR state = 6) AND queue = ? AND type = ? AND state = ? ORDER BY rank, id LIMIT ?
+            """)
+        selectDue = try database.prepare(
+            """
+            SELECT id FROM jobs INDEXED BY jobs_due
+            WHERE (state = 0 OR state = 3 OR state = 4) AND state = ? AND rank <= ? ORDER BY rank, id LIMIT ?
+            """)
+        selectNextDue = try database.prepare(
+            """
+            SELECT rank FROM jobs INDEXED BY jobs_due
+            WHERE (state = 0 OR state = 3 OR state = 4) AND state = ? ORDER BY rank LIMIT 1
+            """)
+        selectOldestReady = try database.prepare(
+            """
+            SELECT rank FROM jobs INDEXED BY jobs_by_state
+            WHERE queue = ? AND state = 1 AND rank >= ? ORDER BY rank LIMIT 1
+            """)
+        selectNextType = try database.prepare(
+            """
+            SELECT type FROM jobs INDEXED BY jobs_by_type
+            WHERE (state = 1 OR state = 6) AND queue = ? AND type > ? ORDER BY type LIMIT 1
+            """)
+        countSince = try database.prepare(
+            """
+            SELECT count(*) FROM (
+                SELECT 1 FROM jobs INDEXED BY jobs_by_state WHERE queue = ? AND state = ? AND rank > ? LIMIT ?)
+            """)
+    }
+}
+
+// MARK: - Rows
+
+extension JobTables {
+    func insert(_ job: JobRow, payload: [UInt8]) throws(DatabaseFault) {
+        insertJob.bind(job.id.rawValue).bind(job.queue.rawValue).bind(job.type)
+        bindChanging(job, to: insertJob)
+        try insertJob.run(blob: job.head.bytes)
+        try insertBody.bind(job.id.rawValue).bind(Self.checksum(of: payload)).run(blob: payload)
+    }
+
+    func update(_ job: JobRow) throws(DatabaseFault) {
+        bindChanging(job, to: updateJob)
+        try updateJob.bind(job.id.rawValue).run()
+    }
+
+    private func bindChanging(_ job: JobRow, to statement: Statement) {
+        statement.bind(Int(job.state.rawValue)).bind(job.rank).bind(Int(job.attempt)).bind(Int(job.lostCount))
+        statement.bind(job.token.rawValue).bind(Int(job.ending.rawValue)).bind(job.leaseTime).bind(job.startedAt)
+        statement.bind(job.worker).bind(job.size).bind(Int(job.extras.rawValue))
+    }
+
+    func job(_ id: JobID) throws(DatabaseFault) -> JobRow? {
+        guard let row = try selectJob.bind(id.rawValue).first({ JobRow($0) }) else { return nil }
+        guard let row else { throw Self.damaged(id) }
+        return row
+    }
+
+    func delete(_ id: JobID) throws(DatabaseFault) {
+        try deleteJob.bind(id.rawValue).run()
+        try deleteBody.bind(id.rawValue).run()
+    }
+
+    /// Nil: it is damaged (Job rule 14).
+    func payload(of id: JobID) throws(DatabaseFault) -> [UInt8]? {
+        let body = try selectBody.bind(id.rawValue).first { (checksum: $0.uint(0), payload: $0.blob(1)) }
+        if let body, body.checksum == Self.checksum(of: body.payload) { return body.payload }
+        guard !hasOtherCopies || body?.checksum == Self.lostMark && body?.payload == [] else { throw Self.damaged(id) }
+        return nil
+    }
+
+    func markPayloadLost(of id: JobID) throws(DatabaseFault) {
+        try deleteBody.bind(id.rawValue).run()
+        try insertBody.bind(id.rawValue).bind(Self.lostMark).run(blob: [])
+    }
+
+    /// Throws if the payload of an unfinished job is damaged.
+    func verifyPayloads(in database: Database) throws(DatabaseFault) {
+        var damaged: JobID?
+        let select = try database.prepare(
+            "SELECT id, checksum, payload FROM jobs JOIN bodies USING (id) WHERE state < ? AND length(payload) > 0")
+        let _: [Void] = try select.bind(Int(JobState.completed.rawValue)).prefix { row in
+            if row.uint(1) != Self.checksum(of: row.blob(2)) { damaged = JobID(rawValue: row.uint(0)) }
+            return damaged == nil ? () : nil
+        }
+        if let damaged { throw Self.damaged(damaged) }
+    }
+
+    private static func checksum(of payload: [UInt8]) -> UInt64 { XXH3.hash(payload.span, seed: 0) }
+
+    static func damaged(_ id: JobID) -> DatabaseFault { DatabaseFault(.corrupt, "job \(id) can't be read") }
+}
+
+// MARK: - Ranges
+
+extension JobTables {
+    /// The jobs of a state that come first.
+    func first(_ max: Int, _ state: JobState, in queue: QueueID) throws(DatabaseFault) -> [JobPosition] {
+        try selectFirst.bind(queue.rawValue).bind(Int(state.rawValue)).bind(max).all { JobPosition($0) }
+    }
+
+    /// Those of a type. `state`: ready or dead; the others have no such index.
+    func first(
+        _ max: Int, _ state: JobState, in queue: QueueID, type: String
+    ) throws(DatabaseFault) -> [JobPosition] {
+        precondition(state == .ready || state == .dead)
+        return try selectFirstOfType.bind(queue.rawValue).bind(type).bind(Int(state.rawValue)).bind(max).all {
+            JobPosition($0)
+        }
+    }
+
+    /// The jobs of a state whose time has come: scheduled, leased or retrying.
+    func due(_ max: Int, _ state: JobState, at time: UInt64) throws(DatabaseFault) -> [JobID] {
+        try selectDue.bind(Int(state.rawValue)).bind(time).bind(max).all { JobID(rawValue: $0.uint(0)) }
+    }
+
+    /// When the job that has been ready for longest became so. Costs a look-up for each priority that has jobs.
+    func oldestReady(in queue: QueueID) throws(DatabaseFault) -> UInt64? {
+        var oldest: UInt64?
+        var from: UInt64 = 0
+        while let rank = try selectOldestReady.bind(queue.rawValue).bind(from).first({ $0.uint(0) }) {
+            oldest = min(JobRank.time(of: rank), oldest ?? .max)
+            from = JobRank.next(after: rank)
+        }
+        return oldest
+    }
+
+    /// The type that follows `type` among those with ready or dead jobs.
+    func nextType(after type: String, in queue: QueueID) throws(DatabaseFault) -> String? {
+        try selectNextType.bind(queue.rawValue).bind(type).first { $0.text(0) }
+    }
+
+    /// Jobs that got into a settled state after `time`, up to `max`.
+    func count(_ state: JobState, in queue: QueueID, since time: UInt64, max: Int) throws(DatabaseFault) -> Int {
+        try countSince.bind(queue.rawValue).bind(Int(state.rawValue)).bind(time).bind(max).first { $0.int(0) } ?? 0
+    }
+
+    /// When the next job of a state is due.
+    func nextDue(_ state: JobState) throws(DatabaseFault) -> UInt64? {
+        try selectNextDue.bind(Int(state.rawValue)).first { $0.uint(0) }
+    }
+}
+
+extension JobPosition {
+    init(_ row: borrowing DatabaseRow) { self.init(rank: row.uint(0), id: JobID(rawValue: row.uint(1))) }
+}
+
+extension JobRow {
+    /// Of `JobTables.columns`. Nil: they are damaged.
+    init?(_ row: borrowing DatabaseRow) {
+        guard let state = JobState(rawValue: UInt8(truncatingIfNeeded: row.int(3))),
+            let ending = JobAttempt.Ending(rawValue: UInt8(truncatingIfNeeded: row.int(8))),
+            let head = try? JobHead(reading: row.blob(14).span)
+        else { return nil }
+        id = JobID(rawValue: row.uint(0))
+        queue = QueueID(rawValue: row.int(1))
+        type = row.text(2)
+        self.state = state
+        rank = row.uint(4)
+        attempt = UInt32(truncatingIfNeeded: row.int(5))
+        lostCount = UInt8(truncatingIfNeeded: row.int(6))
+        token = JobToken(rawValue: row.uint(7))
+        self.ending = ending
+        leaseTime = row.uint(9)
+        startedAt = row.uint(10)
+        worker = row.text(11)
+        size = row.int(12)
+        extras = Extras(rawValue: UInt8(truncatingIfNeeded: row.int(13)))
+        self.head = head
+    }
+}

@@ -1,0 +1,199 @@
+package import Cluster
+import DequeModule
+package import Raft
+package import Reactor
+
+/// One copy of a partition: its log and its machine, in one database. It does the tasks of a `JobReplica`, reads no
+/// clock, and has no thread of its own.
+package final class JobCopy {
+    let machine: JobMachine
+    let log: JobLog
+    /// The state in the file is out of date in a way that matters.
+    private var needsSave = false
+    /// The queue at which the search for old jobs goes on.
+    private var oldPlace = 0
+
+    /// Entries wait for absent members until they take this much, and half of the file: then a snapshot is cheaper.
+    private static let logBytesMax = 256 << 20
+
+    /// What a copy without other members does with commands when its disk is full (Job rule 15).
+    package enum Admission: Sendable {
+        case all
+        case noNewJobs
+        case nothing
+    }
+
+    package init(_ database: Database, _ partition: JobPartitionID) throws(JobStoreFault) {
+        machine = try JobMachine(database, partition)
+        do throws(DatabaseFault) {
+            log = try JobLog(database, try JobLogState(in: database))
+        } catch {
+            throw .database(error)
+        }
+        adoptState()
+    }
+
+    package var database: Database { machine.database }
+
+    package func stored() throws(DatabaseFault) -> RaftStored { try log.stored() }
+
+    private func adoptState() {
+        machine.defaultRetention = log.state.retention
+        machine.requests.skipped = log.state.skippedTime
+        machine.tables.hasOtherCopies = log.state.members.members.all.count > 1
+    }
+
+    // MARK: Beginnings
+
+    /// Makes this copy the only voter of a new log. Its jobs stay, and so do those of entries that it had not applied:
+    /// they may have been acknowledged.
+    package func found(_ id: UInt64, as own: RaftMember) throws(DatabaseFault) {
+        try machine.begin()
+        machine.tables.hasOtherCopies = false
+        var results = JobResults()
+        if let last = log.unapplied.last { try apply(through: last.index, .all, &results) }
+        log.state.log = id
+        log.state.members = RaftMembersRecord(RaftMembers(voters: [own]), since: log.state.applied.index)
+        try restart(RaftPromise(term: log.state.promise.term))
+    }
+
+    /// Makes a leader's snapshot this node's own copy (Job rule 38).
+    package func adoptSnapshot(promise: RaftPromise) throws(DatabaseFault) {
+        try machine.begin()
+        try restart(promise)
+    }
+
+    private func restart(_ promise: RaftPromise) throws(DatabaseFault) {
+        try log.clear()
+        (log.state.promise, needsSave) = (promise, true)
+        adoptState()
+        try commit()
+    }
+}
+
+// MARK: - Tasks
+
+extension JobCopy {
+    /// Does the tasks in a transaction that stays open until `commit`.
+    package func stage(_ tasks: [JobTask], admitting admission: Admission = .all) throws(DatabaseFault) -> JobResults {
+        if !database.isInTransaction { try machine.begin() }
+        var results = JobResults()
+        let (before, wasAlone) = (log.state, isAlone(with: tasks))
+        for task in tasks {
+            switch task {
+            case .write(let write): try keep(write, admission, &results)
+            case .apply(let index): try apply(through: index, admission, &results)
+            case .release(let index): try log.drop(through: index)
+            case .read(let ticket, let read): results.reads.append((ticket, try answer(read)))
+            case .fetch(let fetch):
+                let entries = try log.read(fetch.first, through: fetch.last, bytesMax: fetch.bytesMax)
+                results.fetched.append((fetch.member, Array(entries.prefix(RaftMessage.entriesMax))))
+            case .tidy(let time): if admission != .nothing { try tidy(at: time, &results) }
+            }
+        }
+        // Alone, entries that change no job need no sync: nobody else knows their numbers.
+        if !wasAlone, log.state != before || results.write != nil { needsSave = true }
+        results.needsCommit = results.needsCommit || results.write != nil || wasAlone
+        results.ready = machine.takeReady()
+        results.status = try status()
+        return results
+    }
+
+    /// Returns when all that was staged is on the disk.
+    package func commit() throws(DatabaseFault) {
+        guard database.isInTransaction else { return }
+        if needsSave { machine.noteChange() }
+        if machine.isChanged { try log.save() }
+        try machine.commit()
+        needsSave = false
+    }
+
+    /// Whether no other member knows the entries of these tasks, so that this copy may still refuse them.
+    func isAlone(with tasks: [JobTask]) -> Bool {
+        log.state.members.members.all.count == 1 && log.state.base == log.state.applied && log.unapplied.isEmpty
+            && !needsSave
+            && tasks.allSatisfy { if case .write(let write) = $0 { write.isForMachineAlone } else { true } }
+    }
+
+    /// Takes back the transaction of a copy that is alone.
+    func undo(to state: JobLogState) throws(DatabaseFault) {
+        try machine.undo()
+        log.state = state
+        try log.clear()
+        adoptState()
+    }
+
+    package func status() throws(DatabaseFault) -> JobCopyStatus {
+        let waiting = [try machine.tables.nextDue(.scheduled), try machine.tables.nextDue(.retrying)]
+        return JobCopyStatus(
+            applied: log.state.applied.index, base: log.state.base.index, time: machine.time,
+            nextReady: waiting.compactMap { $0 }.min(), nextLeaseEnd: try machine.tables.nextDue(.leased))
+    }
+
+    private func keep(_ write: RaftWrite, _ admission: Admission, _ results: inout JobResults) throws(DatabaseFault) {
+        results.write = write.number
+        if let promise = write.promise { log.state.promise = promise }
+        if let first = write.entries.first, first.index <= write.committed { results.awaitsCommit = true }
+        let isKept = !write.isForMachineAlone || write.entries.last?.index != write.committed
+        try log.append(write.entries, isKept: isKept)
+        try apply(through: write.committed, admission, &results)
+        if !isKept { try log.clear() }
+    }
+
+    private func tidy(at time: UInt64?, _ results: inout JobResults) throws(DatabaseFault) {
+        results.needsCommit = true
+        try machine.forgetExpired()
+        if let time { results.oldPlace = try machine.findOld(from: &oldPlace, at: time) }
+        let limit = max(Self.logBytesMax, try database.usedBytes / 2)
+        while log.bytes > limit, log.state.base != log.state.applied { try log.drop(through: log.state.applied.index) }
+    }
+
+    private func answer(_ read: JobRead) throws(DatabaseFault) -> JobAnswer? {
+        switch read {
+        case .query(let query): try machine.answer(query)
+        case .probe(let request, let id): try machine.mayGrant(request, id: id) ? nil : .leased([])
+        }
+    }
+}
+
+// MARK: - Entries
+
+extension JobCopy {
+    private func apply(
+        through index: LogIndex, _ admission: Admission, _ results: inout JobResults
+    ) throws(DatabaseFault) {
+        while let entry = log.takeNext(through: index) {
+            switch entry.content {
+            case .none: break
+            case .members: adoptState()
+            case .command(let bytes): results.answers.append((entry.position, try apply(bytes, admission)))
+            }
+        }
+    }
+
+    private func apply(_ bytes: [UInt8], _ admission: Admission) throws(DatabaseFault) -> JobAnswer {
+        guard bytes.count > 2, bytes[0] == JobEntry.format, bytes[1] <= JobTick.kind else {
+            throw DatabaseFault(.other, "a later release of Tribe wrote an entry of the log: upgrade this node")
+        }
+        guard admission != .nothing else { return .refused(.storageFull) }
+        if bytes[1] == JobTick.kind, let tick = try? JobTick(reading: bytes.span) {
+            (log.state.retention, machine.defaultRetention) = (tick.retention, tick.retention)
+            let hasMore = try machine.advance(to: step(to: tick.time), leasesMayEnd: tick.leasesMayEnd)
+            if let place = tick.oldPlace { try machine.dropOld(from: place, at: machine.time) }
+            return .changed(count: 0, hasMore: hasMore)
+        }
+        // All copies refuse it alike. If they stopped instead, one bad command would end the partition.
+        guard let entry = try? JobEntry(reading: bytes.span) else { return .refused(.conflict) }
+        if admission == .noNewJobs, case .enqueue = entry.command { return .refused(.storageFull) }
+        return try machine.apply(entry.command, id: entry.id, at: step(to: entry.time))
+    }
+
+    /// The time of the next entry. It never goes back, though a new leader's clock may be behind (Job rule 19).
+    private func step(to time: UInt64) -> UInt64 {
+        if time > machine.time + JobRequests.stepMax {
+            log.state.skippedTime += time - machine.time - JobRequests.stepMax
+            adoptState()
+        }
+        return max(time, machine.time)
+    }
+}

@@ -1,0 +1,147 @@
+import DequeModule
+import Raft
+import Reactor
+
+/// A partition's Raft log, in the same database as its jobs. One transaction changes the jobs and the number of the
+/// last applied entry, so the two can't disagree after a crash (etcd #13766).
+final class JobLog {
+    var state: JobLogState
+    /// All entries after `state.applied`.
+    private(set) var unapplied: Deque<RaftEntry> = []
+    /// Of the entries in the table.
+    private(set) var bytes: Int
+
+    private let database: Database
+    private let insert: Statement
+    private let select: Statement
+    private let selectTerm: Statement
+    private let measure: Statement
+    private let delete: Statement
+    private let update: Statement
+
+    /// Entries that one step deletes.
+    private static let dropsMax: UInt64 = 10_000
+    private static let end = LogIndex(rawValue: 1 << 62)
+
+    init(_ database: Database, _ state: JobLogState) throws(DatabaseFault) {
+        (self.database, self.state) = (database, state)
+        insert = try database.prepare("INSERT INTO entries VALUES (?, ?, ?, ?, ?)")
+        select = try database.prepare(
+            "SELECT number, term, kind, checksum, bytes FROM entries WHERE number BETWEEN ? AND ? ORDER BY number")
+        selectTerm = try database.prepare("SELECT term FROM entries WHERE number = ?")
+        measure = try database.prepare("SELECT total(length(bytes)) FROM entries WHERE number BETWEEN ? AND ?")
+        delete = try database.prepare("DELETE FROM entries WHERE number BETWEEN ? AND ?")
+        update = try database.prepare("INSERT OR REPLACE INTO vote VALUES (1, ?, ?)")
+        bytes = try measure.bind(0).bind(Self.end.rawValue).first { $0.int(0) } ?? 0
+        unapplied = Deque(try read(state.applied.index.next, through: Self.end, bytesMax: .max))
+    }
+
+    /// What Raft starts from.
+    func stored() throws(DatabaseFault) -> RaftStored {
+        var outline = LogOutline(base: state.base)
+        let positions = try database.prepare("SELECT number, term FROM entries ORDER BY number").all {
+            LogPosition(index: LogIndex(rawValue: $0.uint(0)), term: Term(rawValue: $0.uint(1)))
+        }
+        for position in positions {
+            guard position.index == outline.lastIndex.next, position.term >= outline.last.term else {
+                throw Self.damaged(position.index)
+            }
+            outline.append(position)
+        }
+        guard outline.contains(state.applied) else { throw Self.damaged(state.applied.index) }
+        var members = [state.members]
+        for entry in unapplied {
+            if case .members(let next) = entry.content { members.append(RaftMembersRecord(next, since: entry.index)) }
+        }
+        return RaftStored(promise: state.promise, log: outline, applied: state.applied.index, members: members)
+    }
+
+    func save() throws(DatabaseFault) {
+        let bytes = state.bytes
+        try update.bind(XXH3.hash(bytes.span, seed: 0)).run(blob: bytes)
+    }
+
+    // MARK: Entries
+
+    /// They replace all entries from the first one's index on. `isKept`: false if they are applied at once, and no
+    /// other member will ask for them (Job rule 40).
+    func append(_ entries: [RaftEntry], isKept: Bool) throws(DatabaseFault) {
+        guard let first = entries.first?.index else { return }
+        if let last = unapplied.last, last.index >= first {
+            unapplied.removeAll { $0.index >= first }
+            try remove(first, through: last.index)
+        }
+        let previous = unapplied.last?.index ?? state.applied.index
+        precondition(first == previous.next, "a gap: entry \(first) after \(previous)")
+        unapplied += entries
+        guard isKept else { return }
+        for entry in entries {
+            let (kind, content) = (entry.content.kind, entry.content.bytes)
+            insert.bind(entry.index.rawValue).bind(entry.term.rawValue).bind(Int(kind.rawValue))
+            try insert.bind(Self.checksum(entry.term, kind, content)).run(blob: content)
+            bytes += content.count
+        }
+    }
+
+    /// The next entry to apply, which counts as applied from now on.
+    func takeNext(through index: LogIndex) -> RaftEntry? {
+        guard let entry = unapplied.first, entry.index <= index else { return nil }
+        unapplied.removeFirst()
+        state.applied = entry.position
+        if case .members(let members) = entry.content { state.members = RaftMembersRecord(members, since: entry.index) }
+        return entry
+    }
+
+    /// At least one entry, unless `first` is no longer kept.
+    func read(_ first: LogIndex, through last: LogIndex, bytesMax: Int) throws(DatabaseFault) -> [RaftEntry] {
+        guard first > state.base.index else { return [] }
+        var (next, size, isDamaged) = (first, 0, false)
+        let entries: [RaftEntry] = try select.bind(first.rawValue).bind(last.rawValue).prefix { row in
+            guard let entry = Self.entry(row), entry.index == next else {
+                isDamaged = true
+                return nil
+            }
+            (next, size) = (next.next, size + entry.size)
+            return entry.index == first || size <= bytesMax ? entry : nil
+        }
+        guard !isDamaged else { throw Self.damaged(next) }
+        return entries
+    }
+
+    /// Deletes applied entries up to `index`, or the oldest of them if there are many.
+    func drop(through index: LogIndex) throws(DatabaseFault) {
+        let end = min(index, state.applied.index, LogIndex(rawValue: state.base.index.rawValue + Self.dropsMax))
+        guard end > state.base.index else { return }
+        guard let term = try selectTerm.bind(end.rawValue).first({ $0.uint(0) }) else { throw Self.damaged(end) }
+        try remove(.zero, through: end)
+        state.base = LogPosition(index: end, term: Term(rawValue: term))
+    }
+
+    /// Deletes all entries, also those that are not applied.
+    func clear() throws(DatabaseFault) {
+        try remove(.zero, through: Self.end)
+        (unapplied, state.base) = ([], state.applied)
+    }
+
+    private func remove(_ first: LogIndex, through last: LogIndex) throws(DatabaseFault) {
+        bytes -= try measure.bind(first.rawValue).bind(last.rawValue).first { $0.int(0) } ?? 0
+        try delete.bind(first.rawValue).bind(last.rawValue).run()
+    }
+
+    /// Nil: the row is damaged (Job rule 14).
+    private static func entry(_ row: borrowing DatabaseRow) -> RaftEntry? {
+        let (term, bytes) = (Term(rawValue: row.uint(1)), row.blob(4))
+        guard let kind = RaftContent.Kind(rawValue: UInt8(truncatingIfNeeded: row.int(2))),
+            checksum(term, kind, bytes) == row.uint(3), let content = try? RaftContent(kind, reading: bytes)
+        else { return nil }
+        return RaftEntry(index: LogIndex(rawValue: row.uint(0)), term: term, content)
+    }
+
+    private static func checksum(_ term: Term, _ kind: RaftContent.Kind, _ bytes: [UInt8]) -> UInt64 {
+        XXH3.hash(bytes.span, seed: 0) ^ (term.rawValue << 8 | UInt64(kind.rawValue))
+    }
+
+    private static func damaged(_ index: LogIndex) -> DatabaseFault {
+        DatabaseFault(.corrupt, "entry \(index) of the log can't be read")
+    }
+}

@@ -1,0 +1,55 @@
+import Cluster
+import Raft
+import Reactor
+
+/// The one row of the table `vote`: what a copy knows beside its entries and jobs.
+struct JobLogState: Hashable, Sendable {
+    /// Nil: the file belongs to no group yet.
+    var log: UInt64?
+    var promise = RaftPromise()
+    /// The last entry that was deleted.
+    var base = LogPosition.zero
+    var applied = LogPosition.zero
+    /// As of `applied`.
+    var members = RaftMembersRecord(.none, since: .zero)
+    /// As the last `JobTick` set it.
+    var retention = JobRetention()
+    /// See `JobRequests.skipped`.
+    var skippedTime: UInt64 = 0
+
+    var bytes: [UInt8] {
+        var writer = WireWriter(capacity: 200)
+        writer.append(optional: log) { $0.append($1) }
+        writer.append(promise.term.rawValue)
+        writer.append(optional: promise.vote) { $0.append($1) }
+        writer.append(base)
+        writer.append(applied)
+        writer.append(members.members)
+        writer.append(members.since.rawValue)
+        retention.write(to: &writer)
+        writer.append(skippedTime)
+        return writer.bytes
+    }
+}
+
+extension JobLogState {
+    init(in database: Database) throws(DatabaseFault) {
+        self.init()
+        let row = try database.prepare("SELECT checksum, state FROM vote").first { ($0.uint(0), $0.blob(1)) }
+        guard let (checksum, bytes) = row else { return }
+        guard checksum == XXH3.hash(bytes.span, seed: 0), (try? read(bytes.span)) != nil else {
+            throw DatabaseFault(.corrupt, "the table vote can't be read")
+        }
+    }
+
+    private mutating func read(_ bytes: Span<UInt8>) throws(WireFault) {
+        var reader = WireReader(bytes)
+        log = try reader.optionalNumber()
+        promise = RaftPromise(term: try reader.term(), vote: try reader.flag() ? try reader.raftMember() : nil)
+        (base, applied) = (try reader.logPosition(), try reader.logPosition())
+        members = RaftMembersRecord(try reader.raftMembers(), since: try reader.logIndex())
+        retention = try JobRetention(reading: &reader)
+        skippedTime = try reader.number()
+        try reader.finish()
+    }
+}

@@ -1,0 +1,218 @@
+package import Cluster
+import DequeModule
+package import Raft
+
+/// One member of a job partition's group: turns requests into entries and reads of its `RaftCore`, and the results of
+/// its `JobCopy` into answers. A pure core: tell it what happens, then call `takeWork`.
+///
+/// Every request gets exactly one answer. Nil means "ask the leader": this member isn't it, or has stopped being it.
+/// Such a command may still be committed, and its id keeps it from being done twice.
+package struct JobReplica: Sendable {
+    /// The shell tells it of messages, links, targets, snapshots and finished writes.
+    package var raft: RaftCore
+    package var settings: JobStoreSettings
+    /// False: the disk is below its reserve.
+    package var hasRoom = true
+
+    private var status: JobCopyStatus
+    /// Nil: it doesn't lead.
+    private var timekeeper: JobTimekeeper?
+    private var proposals: Deque<Proposal> = []
+    /// Reads that wait until a majority has confirmed this leader, by `RaftCore`'s tickets.
+    private var reads: Deque<(round: UInt64, ticket: UInt64, read: JobRead)> = []
+    private var probes: [UInt64: JobEntry] = [:]
+    /// Queues that had ready jobs when last seen. Their leases go into the log without a probe.
+    private var busyQueues: Set<String> = []
+    /// Answers of a sole voter that wait for its learner's disk.
+    private var held: Deque<(proposal: Proposal, answer: JobAnswer, until: UInt64)> = []
+    /// The copy was told to apply entries up to here.
+    private var applying: LogIndex
+    private var tidyAt: UInt64 = 0
+    private var work = Work()
+
+    /// Milliseconds.
+    private static let learnerWaitMax: UInt64 = 250
+    private static let tidyInterval: UInt64 = 1_000
+
+    private struct Proposal: Sendable {
+        let ticket: UInt64
+        let position: LogPosition
+        /// Of a lease.
+        let queues: [String]
+    }
+
+    package struct Work: Sendable {
+        package var tasks: [JobTask] = []
+        package var answers: [(ticket: UInt64, answer: JobAnswer?)] = []
+        /// For the workers that wait at a leader.
+        package var ready: [ReadyJobs] = []
+        /// As in `RaftWork`.
+        package var messages: [RaftEnvelope] = []
+        package var snapshots: [RaftMember] = []
+        package var faults: [RaftFault] = []
+    }
+
+    package init(_ raft: RaftCore, _ status: JobCopyStatus, _ settings: JobStoreSettings) {
+        (self.raft, self.status, self.settings, applying) = (raft, status, settings, status.applied)
+    }
+
+    private var hasOthers: Bool { !raft.followers.isEmpty }
+}
+
+// MARK: - Requests
+
+extension JobReplica {
+    /// - Parameter id: the same id gets the same answer for two minutes, from any leader (Job rule 5).
+    package mutating func submit(_ ticket: UInt64, _ command: JobCommand, id: WriteID?, at moment: Moment) {
+        noteRole(at: moment)
+        if case .lease(let request) = command, hasOthers, !request.queues.contains(where: busyQueues.contains) {
+            probes[ticket] = JobEntry(command, id: id)
+            read(ticket, .probe(request, id: id), at: moment)
+        } else if case .enqueue = command, hasOthers, !hasRoom {
+            // A member with room is about to take over, if there is one.
+            answer(ticket, raft.target?.leader == nil ? .refused(.storageFull) : nil)
+        } else {
+            propose(ticket, JobEntry(command, id: id), at: moment)
+        }
+    }
+
+    /// The answer has all that was acknowledged before (Job rule 37).
+    package mutating func ask(_ ticket: UInt64, _ query: JobQuery, at moment: Moment) {
+        noteRole(at: moment)
+        read(ticket, .query(query), at: moment)
+    }
+
+    /// Answers from this copy as it is, without asking other members.
+    package mutating func peek(_ ticket: UInt64, _ query: JobQuery) {
+        work.tasks.append(.read(ticket: ticket, .query(query)))
+    }
+
+    private mutating func read(_ ticket: UInt64, _ read: JobRead, at moment: Moment) {
+        guard let round = raft.read(at: moment.monotonic) else { return answer(ticket, nil) }
+        reads.append((round, ticket, read))
+    }
+
+    private mutating func propose(_ ticket: UInt64, _ entry: JobEntry, at moment: Moment) {
+        guard let time = timekeeper?.time(at: moment, status) else { return answer(ticket, nil) }
+        let bytes = JobEntry(entry.command, id: entry.id, time: time).bytes
+        guard bytes.count <= JobMessage.entryBytesMax else { return answer(ticket, .refused(.busy)) }
+        guard case .accepted(let position) = raft.propose(bytes, at: moment.monotonic) else {
+            return answer(ticket, nil)
+        }
+        let queues: [String] = if case .lease(let request) = entry.command { request.queues } else { [] }
+        proposals.append(Proposal(ticket: ticket, position: position, queues: queues))
+    }
+
+    private mutating func answer(_ ticket: UInt64, _ answer: JobAnswer?) {
+        probes[ticket] = nil
+        work.answers.append((ticket, answer))
+    }
+
+    /// Begins or ends a term as leader.
+    private mutating func noteRole(at moment: Moment) {
+        let term = raft.role == .leader ? raft.promise.term : nil
+        guard term != timekeeper?.term else { return }
+        while let read = reads.popFirst() { answer(read.ticket, nil) }
+        while let last = proposals.last, last.position.index > raft.committed {
+            answer(proposals.removeLast().ticket, nil)
+        }
+        busyQueues = []
+        timekeeper = term.map { JobTimekeeper($0, status, settings, at: moment) }
+        proposeTick(at: moment)
+    }
+
+    private mutating func proposeTick(at moment: Moment) {
+        guard let tick = timekeeper?.dueTick(at: moment, status, settings) else { return }
+        timekeeper?.proposed(tick, raft.propose(tick.bytes, at: moment.monotonic), at: moment)
+    }
+}
+
+// MARK: - Results
+
+extension JobReplica {
+    package mutating func take(_ results: JobResults, at moment: Moment) {
+        status = results.status
+        noteRole(at: moment)
+        timekeeper?.take(results, at: moment)
+        raft.compacted(through: status.base, at: moment.monotonic)
+        for (member, entries) in results.fetched { raft.fetched(entries, for: member, at: moment.monotonic) }
+        answerProposals(results.answers[...], at: moment)
+        for (ticket, found) in results.reads {
+            if found == nil, let lease = probes.removeValue(forKey: ticket) {
+                propose(ticket, lease, at: moment)
+            } else {
+                answer(ticket, found)
+            }
+        }
+        guard raft.role == .leader else { return }
+        for jobs in results.ready { busyQueues.insert(jobs.queue) }
+        work.ready += results.ready
+    }
+
+    private mutating func answerProposals(
+        _ answers: ArraySlice<(position: LogPosition, answer: JobAnswer)>, at moment: Moment
+    ) {
+        var answers = answers
+        while let proposal = proposals.first, proposal.position.index <= status.applied {
+            proposals.removeFirst()
+            answers = answers.drop { $0.position.index < proposal.position.index }
+            // Another leader's entry may have taken its place.
+            guard let (position, found) = answers.first, position == proposal.position else {
+                answer(proposal.ticket, nil)
+                continue
+            }
+            if case .leased(let jobs) = found {
+                if let job = jobs.last { busyQueues.insert(job.queue) } else { busyQueues.subtract(proposal.queues) }
+            }
+            held.append((proposal, found, moment.monotonic + Self.learnerWaitMax))
+        }
+    }
+
+    /// With a single voter a commit means one disk, so answers give a learner that keeps up the time to make it two.
+    private mutating func releaseAnswers(at moment: Moment) {
+        guard !held.isEmpty else { return }
+        let mayGetCopy = raft.hasLiveFollower
+        while let (proposal, found, until) = held.first {
+            let copies = raft.role == .leader ? raft.copies(of: proposal.position.index) : raft.members.quorum
+            guard copies > 1 || !mayGetCopy || until <= moment.monotonic else { return }
+            held.removeFirst()
+            // Copies beyond a majority are chance, and a repeated request should get the same answer.
+            answer(proposal.ticket, found.with(copies: max(1, min(copies, max(2, raft.members.quorum)))))
+        }
+    }
+}
+
+// MARK: - What is to be done
+
+extension JobReplica {
+    /// When to call `takeWork` at the latest, in monotonic milliseconds. `raft.deadline` comes on top.
+    package var deadline: UInt64 { min(tidyAt, held.first?.until ?? .max, timekeeper?.deadline ?? .max) }
+
+    package mutating func takeWork(at moment: Moment) -> Work {
+        noteRole(at: moment)
+        proposeTick(at: moment)
+        releaseAnswers(at: moment)
+        let next = raft.takeWork()
+        if let write = next.write {
+            work.tasks += [.release(raft.releasable), .write(write)]
+            applying = max(applying, write.committed)
+        }
+        if raft.committed > applying {
+            applying = raft.committed
+            work.tasks.append(.apply(applying))
+        }
+        // They follow the task that applies all they have to see.
+        while let first = reads.first, first.round <= next.reads?.through ?? 0 {
+            work.tasks.append(.read(ticket: first.ticket, reads.removeFirst().read))
+        }
+        work.tasks += next.fetches.map { .fetch($0) }
+        if tidyAt <= moment.monotonic {
+            // On the full second, so that all partitions wake the node together.
+            tidyAt = (moment.monotonic / Self.tidyInterval + 1) * Self.tidyInterval
+            work.tasks += [.release(raft.releasable), .tidy(time: timekeeper?.time(at: moment, status))]
+        }
+        (work.messages, work.snapshots, work.faults) = (next.messages, next.snapshots, next.faults)
+        defer { work = Work() }
+        return work
+    }
+}

@@ -1,0 +1,52 @@
+package import Cluster
+package import Raft
+
+/// What a `JobReplica` asks of its `JobCopy`. Tasks are done in order.
+package enum JobTask: Sendable {
+    case write(RaftWrite)
+    /// Entries up to this one are committed.
+    case apply(LogIndex)
+    /// No member needs entries up to this one any more.
+    case release(LogIndex)
+    case read(ticket: UInt64, JobRead)
+    case fetch(RaftFetch)
+    /// Once a second. A leader gives its time, to learn whether there are jobs to drop.
+    case tidy(time: UInt64?)
+}
+
+package enum JobRead: Sendable {
+    case query(JobQuery)
+    /// Answers a lease that would find nothing, which spares all copies a write.
+    case probe(LeaseRequest, id: WriteID?)
+}
+
+/// What came of some tasks.
+package struct JobResults: Sendable {
+    /// Of the commands that were applied.
+    package var answers: [(position: LogPosition, answer: JobAnswer)] = []
+    /// No answer: the probe has found something.
+    package var reads: [(ticket: UInt64, answer: JobAnswer?)] = []
+    package var fetched: [(member: RaftMember, entries: [RaftEntry])] = []
+    package var ready: [ReadyJobs] = []
+    /// The place of a queue that has jobs to drop.
+    package var oldPlace: Int?
+    package var status = JobCopyStatus()
+    /// The last write among the tasks. Tell the replica once the transaction is on the disk.
+    package var write: UInt64?
+    /// False: the transaction may stay open. It has only applied entries that the log already has (Job rule 32).
+    package var needsCommit = false
+    /// Entries were applied in the transaction that keeps them, so nobody may hear of them before the commit.
+    package var awaitsCommit = false
+}
+
+/// How far a copy is. Times are milliseconds since 1970.
+package struct JobCopyStatus: Sendable {
+    package var applied = LogIndex.zero
+    /// Entries up to this one are deleted.
+    package var base = LogIndex.zero
+    /// Of the last entry.
+    package var time: UInt64 = 0
+    /// When the next waiting job becomes ready.
+    package var nextReady: UInt64?
+    package var nextLeaseEnd: UInt64?
+}

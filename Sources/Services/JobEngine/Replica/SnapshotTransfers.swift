@@ -1,0 +1,53 @@
+import Cluster
+import Raft
+
+/// The snapshots that a leader is sending, one part at a time to each member. A pure core; times are monotonic
+/// milliseconds.
+struct SnapshotTransfers: Sendable {
+    struct Transfer: Sendable {
+        let member: RaftMember
+        /// Of the next part. Nil: the last one was sent.
+        var offset: UInt64? = 0
+        var last = LogIndex.zero
+        var deadline: UInt64
+    }
+
+    private(set) var all: [UInt64: Transfer] = [:]
+    private var latest: UInt64
+    /// After a failure a node gets no snapshot before this time.
+    private var pauses: [NodeID: UInt64] = [:]
+
+    private static let partTime: UInt64 = 30_000
+    /// The receiver reads the whole file before it answers the last part.
+    private static let checkTime: UInt64 = 600_000
+    private static let pause: UInt64 = 1_000
+    private static let pauseAfterDamage: UInt64 = 60_000
+
+    /// - Parameter seed: random, so that no receipt for an earlier process counts.
+    init(seed: UInt64) { latest = seed }
+
+    /// The number of the transfer. Nil: not now.
+    mutating func begin(for member: RaftMember, at now: UInt64) -> UInt64? {
+        guard pauses[member.id] ?? 0 <= now, !all.values.contains(where: { $0.member == member }) else { return nil }
+        pauses[member.id] = nil
+        latest &+= 1
+        all[latest] = Transfer(member: member, deadline: now + Self.partTime)
+        return latest
+    }
+
+    /// The part was read. Returns its receiver; nil: the transfer has ended.
+    mutating func sending(_ part: SnapshotPart, at now: UInt64) -> RaftMember? {
+        all[part.transfer]?.offset = part.isLast ? nil : part.offset + UInt64(part.bytes.count)
+        all[part.transfer]?.last = part.last.index
+        all[part.transfer]?.deadline = now + (part.isLast ? Self.checkTime : Self.partTime)
+        return all[part.transfer]?.member
+    }
+
+    mutating func end(_ number: UInt64, _ receipt: SnapshotReceipt, at now: UInt64) -> Transfer? {
+        guard let transfer = all.removeValue(forKey: number) else { return nil }
+        if receipt != .installed {
+            pauses[transfer.member.id] = now + (receipt == .damaged ? Self.pauseAfterDamage : Self.pause)
+        }
+        return transfer
+    }
+}

@@ -1,0 +1,48 @@
+package import Cluster
+package import Raft
+import Reactor
+
+/// A leader's file on its way to this disk. It has a name of its own until it is whole and checked. All of it blocks.
+package final class IncomingSnapshot: @unchecked Sendable {
+    // Has one user at a time, who hands it on with the work.
+
+    private let file: JobFile
+    private let partition: JobPartitionID
+    private var draft: DraftFile?
+
+    package init(of file: JobFile, _ partition: JobPartitionID) { (self.file, self.partition) = (file, partition) }
+
+    /// After the last part every page and payload is checked, or damage would spread to all copies.
+    package func append(_ part: SnapshotPart) throws(JobStoreFault) {
+        try JobStoreFault.catching {
+            if part.offset == 0 {
+                discard()
+                draft = try DraftFile(of: file.incoming.path)
+            }
+            try draft?.append(part.bytes.span)
+            guard part.isLast else { return }
+            try draft?.commit()
+            let copy = try JobCopy(try Database(file.incoming.path), partition)
+            guard copy.log.state.log == part.log, copy.log.state.applied == part.last else {
+                throw JobStoreFault.foreign
+            }
+            try copy.database.verify()
+            try copy.machine.tables.verifyPayloads(in: copy.database)
+        }
+    }
+
+    /// Gives it this node's own vote and puts it in the place of the file, which must be closed (Job rule 38).
+    package func install(promise: RaftPromise) throws(JobStoreFault) {
+        try JobStoreFault.catching {
+            let copy = try JobCopy(try Database(file.incoming.path), partition)
+            try copy.adoptSnapshot(promise: promise)
+            try copy.database.checkpoint(emptiesLog: true)
+        }
+        try JobStoreFault.catching { try file.replaceWithIncoming() }
+    }
+
+    package func discard() {
+        draft = nil
+        file.incoming.remove()
+    }
+}

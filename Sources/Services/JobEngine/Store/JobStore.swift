@@ -1,0 +1,268 @@
+package import Cluster
+package import Raft
+package import Reactor
+
+/// An open copy of a partition: the shell of a `JobReplica`, on one loop, with a thread of its own for the disk.
+///
+/// Whatever it is told, it acts at the end of the loop's turn. So the commands of a turn share one write and one
+/// message, and no callback runs within a call.
+package final class JobStore: @unchecked Sendable {
+    // All but the thread's inbox, which is safe, is touched on the loop only.
+
+    /// Nil: ask the leader.
+    package typealias Completion = (JobAnswer?) -> Void
+
+    package enum Event {
+        case send(CopyMessage, to: RaftMember)
+        /// Jobs became ready while this copy leads. Those of paused queues are not among them.
+        case ready([ReadyJobs])
+        /// The role, the members or the room on the disk have changed.
+        case changed
+        case fault(RaftFault)
+        /// A member found this copy's snapshot damaged.
+        case snapshotRejected
+        /// The file is closed, by `close` or by a fault, and all requests are answered.
+        case ended(JobStoreFault?)
+    }
+
+    package private(set) var statistics = JobStoreStatistics()
+
+    private var replica: JobReplica
+    private var transfers: SnapshotTransfers
+    private let loop: EventLoop
+    /// Nil: closing or closed.
+    private var thread: WorkThread<JobStorage.Item>?
+    private var timer: LoopTimer?
+    private var tell: (Event) -> Void = { _ in }
+    private var waiting: [UInt64: Completion] = [:]
+    private var latestTicket: UInt64 = 0
+    private var wakeAt = UInt64.max
+    private var isFlushDue = false
+    private var told: Outline?
+
+    private struct Outline: Equatable {
+        let standing: RaftStanding
+        let members: RaftMembers
+        let isSettled: Bool
+        let shortage: String?
+    }
+
+    /// Heartbeats leave at multiples of this many milliseconds, so those of all partitions travel together.
+    private static let beatGrid: UInt64 = 100
+    private static let raftSettings: RaftSettings = {
+        var settings = RaftSettings()
+        // Short of the grid, so that a late timer skips no beat.
+        settings.heartbeat = 60
+        settings.transferInterval = 3_000
+        settings.absenceMax = 3_600_000
+        return settings
+    }()
+
+    /// Opens the file on another thread, and calls `completion` on the loop. The store rests until `start`.
+    package static func open(
+        _ opening: JobOpening, _ settings: JobStoreSettings, loop: EventLoop,
+        completion: @escaping (Result<JobStore, JobStoreFault>) -> Void
+    ) {
+        loop.offload {
+            Result { () throws(JobStoreFault) in try JobStorage(opening, settings) }
+        } completion: { opened in
+            completion(Result { () throws(JobStoreFault) in try JobStore(try opened.get(), opening, settings, loop) })
+        }
+    }
+
+    private init(
+        _ storage: JobStorage, _ opening: JobOpening, _ settings: JobStoreSettings, _ loop: EventLoop
+    ) throws(JobStoreFault) {
+        var random = LoopRandom()
+        let raft = RaftCore(
+            own: opening.own, logID: opening.log, stored: storage.stored, settings: Self.raftSettings,
+            seed: random.next(), at: loop.monotonicNow)
+        replica = JobReplica(raft, storage.status, settings)
+        transfers = SnapshotTransfers(seed: random.next())
+        self.loop = loop
+        do throws(UVError) {
+            thread = try WorkThread { [self] items in
+                storage.work(items) { report in loop.execute { self.take(report) } }
+            }
+        } catch {
+            throw .thread(error.description)
+        }
+    }
+
+    package func start(telling tell: @escaping (Event) -> Void) {
+        self.tell = tell
+        timer = LoopTimer(loop: loop) { [unowned self] in wake() }
+        flushSoon()
+    }
+
+    /// `ended` follows.
+    package func close() {
+        timer?.close()
+        thread?.send(.close)
+        thread?.stop()
+        (timer, thread) = (nil, nil)
+    }
+
+    package var raft: RaftCore { replica.raft }
+
+    private var now: UInt64 { loop.monotonicNow }
+    private var moment: Moment { Moment(monotonic: now, wall: loop.now) }
+}
+
+// MARK: - Requests
+
+extension JobStore {
+    /// Calls `completion` once a majority has the command on disk. The ids of one sender should rise: they are kept in
+    /// that order.
+    package func submit(_ command: JobCommand, id: WriteID?, completion: @escaping Completion) {
+        if let ticket = admit(completion) { replica.submit(ticket, command, id: id, at: moment) }
+    }
+
+    package func ask(_ query: JobQuery, completion: @escaping Completion) {
+        if let ticket = admit(completion) { replica.ask(ticket, query, at: moment) }
+    }
+
+    /// For figures, which may be slightly out of date and must not wait for other nodes.
+    package func peek(_ query: JobQuery, completion: @escaping Completion) {
+        if let ticket = admit(completion) { replica.peek(ticket, query) }
+    }
+
+    private func admit(_ completion: @escaping Completion) -> UInt64? {
+        loop.assertInLoop()
+        guard thread != nil, waiting.count < JobStoreSettings.waitingMax else {
+            let answer: JobAnswer? = thread == nil ? nil : .refused(.busy)
+            loop.atEndOfTurn { completion(answer) }
+            return nil
+        }
+        latestTicket += 1
+        waiting[latestTicket] = completion
+        flushSoon()
+        return latestTicket
+    }
+
+    package func adopt(_ settings: JobStoreSettings) {
+        guard settings != replica.settings else { return }
+        replica.settings = settings
+        thread?.send(.adopt(settings))
+        flushSoon()
+    }
+}
+
+// MARK: - Other members
+
+extension JobStore {
+    package func adopt(_ target: RaftTarget?) { replica.raft.adopt(target, at: now) }
+
+    package func receive(_ message: CopyMessage, from member: RaftMember) {
+        switch message {
+        case .raft(let message): replica.raft.receive(message, from: member, at: now)
+        case .noCopy(let log): if log == replica.raft.logID { replica.raft.lacksCopy(member, at: now) }
+        case .receipt(let number, let receipt):
+            guard let transfer = transfers.all[number], transfer.member == member else { return }
+            if receipt == .next, let offset = transfer.offset {
+                thread?.send(.readPart(transfer: number, offset: offset))
+            } else {
+                endTransfer(number, receipt)
+            }
+        // A snapshot replaces the store, so its owner takes these.
+        case .part: break
+        }
+        flushSoon()
+    }
+
+    /// Messages to the node may have been lost. `isReset`: its link has broken.
+    package func lost(_ node: NodeID, isReset: Bool) {
+        for member in replica.raft.members.all where member.id == node {
+            replica.raft.linkLost(to: member, isReset: isReset, at: now)
+        }
+        endTransfers { $0.member.id == node }
+        if isReset { flushSoon() }
+    }
+
+    private func beginTransfer(for member: RaftMember) {
+        guard replica.raft.hears(member), let number = transfers.begin(for: member, at: now) else {
+            return replica.raft.snapshotEnded(for: member, at: nil, at: now)
+        }
+        thread?.send(.readPart(transfer: number, offset: 0))
+    }
+
+    private func endTransfers(where isOver: (SnapshotTransfers.Transfer) -> Bool) {
+        for (number, transfer) in transfers.all where isOver(transfer) { endTransfer(number, .declined) }
+    }
+
+    private func endTransfer(_ number: UInt64, _ receipt: SnapshotReceipt) {
+        guard let transfer = transfers.end(number, receipt, at: now) else { return }
+        replica.raft.snapshotEnded(for: transfer.member, at: receipt == .installed ? transfer.last : nil, at: now)
+        if transfers.all.isEmpty { thread?.send(.thaw) }
+        if receipt == .damaged { loop.atEndOfTurn { [tell] in tell(.snapshotRejected) } }
+    }
+}
+
+// MARK: - Work
+
+extension JobStore {
+    private func take(_ report: JobStorage.Report) {
+        switch report {
+        case .early(let results): replica.take(results, at: moment)
+        case .done(let results, let written, let statistics):
+            (self.statistics, replica.hasRoom) = (statistics, statistics.shortage == nil)
+            if let written { replica.raft.written(written, at: now) }
+            if let results { replica.take(results, at: moment) }
+        case .part(var part):
+            (part.log, part.term) = (replica.raft.logID, replica.raft.promise.term)
+            if thread != nil, let member = transfers.sending(part, at: now) { tell(.send(.part(part), to: member)) }
+        case .ended(let fault):
+            close()
+            let (unanswered, tell) = (waiting.sorted { $0.key < $1.key }, tell)
+            (waiting, self.tell) = ([:], { _ in })
+            for (_, completion) in unanswered { completion(nil) }
+            tell(.ended(fault))
+        }
+        flushSoon()
+    }
+
+    private var raftDeadline: UInt64 {
+        let deadline = replica.raft.deadline
+        return replica.raft.role == .leader ? (deadline + Self.beatGrid - 1) / Self.beatGrid * Self.beatGrid : deadline
+    }
+
+    /// Never puts the timer off: on a busy loop it would not come due at all.
+    private func setTimer(to deadline: UInt64) {
+        guard deadline < wakeAt else { return }
+        wakeAt = deadline
+        timer?.start(after: max(deadline, now + 1) - now)
+    }
+
+    private func wake() {
+        wakeAt = .max
+        if raftDeadline <= now { replica.raft.tick(at: now) }
+        endTransfers { $0.deadline <= now }
+        flushSoon()
+    }
+
+    private func flushSoon() {
+        guard !isFlushDue else { return }
+        isFlushDue = true
+        loop.atEndOfTurn { [self] in flush() }
+    }
+
+    private func flush() {
+        isFlushDue = false
+        guard let thread else { return }
+        let work = replica.takeWork(at: moment)
+        if !work.tasks.isEmpty { thread.send(.tasks(work.tasks)) }
+        for member in work.snapshots { beginTransfer(for: member) }
+        if replica.raft.role != .leader { endTransfers { _ in true } }
+        setTimer(to: min(raftDeadline, replica.deadline))
+        for envelope in work.messages { tell(.send(.raft(envelope.message), to: envelope.to)) }
+        for fault in work.faults { tell(.fault(fault)) }
+        for (ticket, answer) in work.answers { waiting.removeValue(forKey: ticket)?(answer) }
+        if !work.ready.isEmpty { tell(.ready(work.ready)) }
+        let outline = Outline(
+            standing: replica.raft.standing, members: replica.raft.members, isSettled: replica.raft.isSettled,
+            shortage: statistics.shortage)
+        guard outline != told else { return }
+        told = outline
+        tell(.changed)
+    }
+}

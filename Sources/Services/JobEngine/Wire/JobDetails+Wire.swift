@@ -1,0 +1,161 @@
+import Cluster
+
+// The fields of answers that carry jobs and queues.
+
+extension LeasedJob {
+    func write(to writer: inout WireWriter) {
+        writer.append(id.rawValue)
+        writer.append(text: queue)
+        writer.append(text: type)
+        writer.append(data: payload)
+        writer.append(attempt)
+        writer.append(attemptsMax)
+        writer.append(token.rawValue)
+        writer.append(expiresAt)
+        writer.append(enqueuedAt)
+        writer.append(priority)
+        writer.append(list: tags) { $0.append(text: $1) }
+    }
+
+    init(reading reader: inout WireReader) throws(WireFault) {
+        id = try reader.jobID()
+        queue = try reader.text()
+        type = try reader.text()
+        payload = try reader.data()
+        attempt = try reader.number()
+        attemptsMax = try reader.number()
+        token = JobToken(rawValue: try reader.number())
+        expiresAt = try reader.number()
+        enqueuedAt = try reader.number()
+        priority = try reader.number()
+        tags = try reader.tags()
+    }
+}
+
+extension Settled {
+    private enum Word: UInt8 { case done, leaseLost, cancelled, notFound }
+
+    func write(to writer: inout WireWriter) {
+        switch self {
+        case .done(let state, let expiresAt):
+            writer.append(Word.done.rawValue)
+            writer.append(state.rawValue)
+            writer.append(optional: expiresAt) { $0.append($1) }
+        case .leaseLost: writer.append(Word.leaseLost.rawValue)
+        case .cancelled: writer.append(Word.cancelled.rawValue)
+        case .notFound: writer.append(Word.notFound.rawValue)
+        }
+    }
+
+    init(reading reader: inout WireReader) throws(WireFault) {
+        switch try reader.word(Word.self) {
+        case .done: self = .done(try reader.state(), expiresAt: try reader.optionalNumber())
+        case .leaseLost: self = .leaseLost
+        case .cancelled: self = .cancelled
+        case .notFound: self = .notFound
+        }
+    }
+}
+
+extension JobSummary {
+    func write(to writer: inout WireWriter) {
+        writer.append(id.rawValue)
+        writer.append(text: queue)
+        writer.append(text: type)
+        writer.append(state.rawValue)
+        writer.append(priority)
+        writer.append(attempt)
+        writer.append(attemptsMax)
+        writer.append(enqueuedAt)
+        writer.append(stateAt)
+        writer.append(list: tags) { $0.append(text: $1) }
+    }
+
+    init(reading reader: inout WireReader) throws(WireFault) {
+        id = try reader.jobID()
+        queue = try reader.text()
+        type = try reader.text()
+        state = try reader.state()
+        priority = try reader.number()
+        attempt = try reader.number()
+        attemptsMax = try reader.number()
+        enqueuedAt = try reader.number()
+        stateAt = try reader.number()
+        tags = try reader.tags()
+    }
+}
+
+extension JobDetails {
+    func write(to writer: inout WireWriter) {
+        summary.write(to: &writer)
+        writer.append(data: payload)
+        writer.append(optional: progress) { $0.append(data: $1) }
+        writer.append(optional: result) { $0.append(data: $1) }
+        writer.append(list: attempts) { $1.write(to: &$0) }
+    }
+
+    init(reading reader: inout WireReader) throws(WireFault) {
+        summary = try JobSummary(reading: &reader)
+        payload = try reader.data()
+        progress = try reader.optionalData()
+        result = try reader.optionalData()
+        attempts = try reader.list(max: JobLimits.attemptsKeptMax) { reader throws(WireFault) in
+            try JobAttempt(reading: &reader)
+        }
+    }
+}
+
+extension JobAttempt {
+    func write(to writer: inout WireWriter) {
+        writer.append(number)
+        writer.append(text: worker)
+        writer.append(startedAt)
+        writer.append(optional: endedAt) { $0.append($1) }
+        writer.append(ending.rawValue)
+        writer.append(optional: error) { $1.write(to: &$0) }
+    }
+
+    init(reading reader: inout WireReader) throws(WireFault) {
+        number = try reader.number()
+        worker = try reader.text()
+        startedAt = try reader.number()
+        endedAt = try reader.optionalNumber()
+        ending = try reader.word()
+        error = try reader.optional { reader throws(WireFault) in try JobError(reading: &reader) }
+    }
+}
+
+extension QueueFigures {
+    func write(to writer: inout WireWriter) {
+        writer.append(text: name)
+        writer.append(isPaused)
+        retention.write(to: &writer)
+        writer.append(list: counts) { $0.append(count: $1) }
+        writer.append(optional: oldestReadyAt) { $0.append($1) }
+        writer.append(count: deadRecently)
+        for total in [enqueued, completed, failed] { writer.append(total) }
+    }
+
+    init(reading reader: inout WireReader) throws(WireFault) {
+        name = try reader.text()
+        isPaused = try reader.flag()
+        retention = try JobRetention(reading: &reader)
+        counts = try reader.list(max: JobState.allCases.count) { reader throws(WireFault) in try reader.count() }
+        guard counts.count == JobState.allCases.count else { throw .invalid }
+        oldestReadyAt = try reader.optionalNumber()
+        deadRecently = try reader.count()
+        enqueued = try reader.number()
+        completed = try reader.number()
+        failed = try reader.number()
+    }
+}
+
+extension WireReader {
+    mutating func jobID() throws(WireFault) -> JobID { JobID(rawValue: try number()) }
+
+    mutating func state() throws(WireFault) -> JobState { try word() }
+
+    fileprivate mutating func tags() throws(WireFault) -> [String] {
+        try list(max: JobLimits.tagsMax) { reader throws(WireFault) in try reader.text() }
+    }
+}

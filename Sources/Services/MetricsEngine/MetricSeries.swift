@@ -1,0 +1,44 @@
+import Cluster
+
+/// The values of one series over the last hour, in a constant 24,640 bytes; 6,720 if they are no durations.
+package struct MetricSeries: Sendable {
+    let key: SeriesKey
+    /// Since the series began.
+    private(set) var total = Tally()
+    /// The value reported last, and when (milliseconds since 1970).
+    private(set) var latest: (value: Double, time: UInt64) = (0, 0)
+    /// Monotonic milliseconds.
+    private(set) var usedAt: UInt64 = 0
+    private var seconds = TallyRing(slots: 60)
+    private var hour = TallyRing(slots: longSlotCount)
+    private var durations: HistogramRing?
+
+    /// Milliseconds of a slot of the hour, and of a histogram.
+    static let longSlot: UInt64 = 10_000
+    static let longSlotCount = 360
+
+    init(_ key: SeriesKey) {
+        self.key = key
+        // Six that are full, and the one that is being filled.
+        durations = key.kind.isTimed ? HistogramRing(slots: 7) : nil
+    }
+
+    mutating func record(_ value: Double, isError: Bool = false, at now: Moment) {
+        total += Tally(count: 1, errors: isError ? 1 : 0, sum: value)
+        latest = (value, now.wall)
+        usedAt = now.monotonic
+        seconds.add(isError: isError, value: value, in: now.monotonic / 1_000)
+        hour.add(isError: isError, value: value, in: now.monotonic / Self.longSlot)
+        durations?.record(microseconds: UInt64(value), in: now.monotonic / Self.longSlot)
+    }
+
+    func lastMinute(at now: Moment) -> Tally { seconds.sum(last: 60, upTo: now.monotonic / 1_000) }
+
+    /// Of the last minute, and up to ten seconds more.
+    func addDurations(to histogram: inout DurationHistogram, at now: Moment) {
+        durations?.add(to: &histogram, upTo: now.monotonic / Self.longSlot)
+    }
+
+    /// Of ten seconds; `slot`: monotonic time by `longSlot`.
+    func tally(ofSlot slot: UInt64) -> Tally { hour[slot] }
+}

@@ -1,0 +1,91 @@
+import CacheEngine
+import Cluster
+import Replication
+import TestSupport
+import Testing
+
+struct ComparisonQueueTests {
+    private static let peers = [NodeID("n1")!, NodeID("n2")!]
+    private static let full = ComparisonQueue.perPeerMax
+    private static let none = PartitionReplica.Compared()
+
+    @Test func noMorePartitionsThanMayAreComparedWithANode() {
+        var queue = ComparisonQueue()
+        let (first, second) = (PartitionReplica.Compared([Self.peers[0]]), PartitionReplica.Compared([Self.peers[1]]))
+        for place in 0..<Self.full {
+            #expect(queue.busy.isEmpty)
+            queue.changed(place, from: Self.none, to: first, isShort: false, postponed: [], now: 0)
+        }
+        #expect(queue.busy == [Self.peers[0]])
+        queue.changed(50, from: Self.none, to: second, isShort: false, postponed: [Self.peers[0]], now: 0)
+        #expect(queue.next() == nil)
+        queue.changed(3, from: first, to: Self.none, isShort: false, postponed: [], now: 0)
+        #expect(queue.busy.isEmpty && queue.next() == 50 && queue.next() == nil)
+    }
+
+    /// A node that lacks something is given a rest before its next partition, one that lacks nothing is not.
+    @Test func whoIsFilledRestsBetweenPartitions() {
+        var queue = ComparisonQueue()
+        let begun = PartitionReplica.Compared(Self.peers)
+        let filled = PartitionReplica.Compared(Self.peers, filled: [Self.peers[0]])
+        queue.changed(0, from: Self.none, to: begun, isShort: false, postponed: [], now: 100)
+        queue.changed(1, from: Self.none, to: Self.none, isShort: false, postponed: [], now: 100)
+        #expect(queue.busy.isEmpty && queue.nextDeadline == .max)
+
+        queue.changed(0, from: begun, to: filled, isShort: false, postponed: [], now: 110)
+        queue.changed(0, from: filled, to: Self.none, isShort: false, postponed: [], now: 111)
+        queue.changed(2, from: Self.none, to: Self.none, isShort: false, postponed: [Self.peers[0]], now: 112)
+        #expect(queue.busy == [Self.peers[0]] && queue.next() == nil)
+        #expect(queue.nextDeadline == 110 + ComparisonQueue.rest)
+
+        queue.wake(now: queue.nextDeadline - 1)
+        #expect(queue.next() == nil)
+        queue.wake(now: queue.nextDeadline)
+        #expect(queue.busy.isEmpty && queue.nextDeadline == .max && queue.next() == 2)
+
+        // It is short while copies of the partition are missing, and shorter while somebody waits to leave.
+        queue.changed(3, from: Self.none, to: filled, isShort: true, postponed: [], now: 200)
+        #expect(queue.nextDeadline == 200 + ComparisonQueue.restWhileShort)
+        queue.wake(now: 300)
+        queue.isNodeLeaving = true
+        queue.changed(4, from: Self.none, to: filled, isShort: false, postponed: [], now: 300)
+        #expect(queue.nextDeadline == 300 + ComparisonQueue.restWhileLeaving)
+    }
+
+    /// Replicas that want to be compared with everybody, of which some are then filled, and sessions that end at
+    /// random: all get their turn.
+    @Test(arguments: 1...20 as ClosedRange<UInt64>) func everyoneGetsHisTurn(seed: UInt64) {
+        var random = SeededRandom(seed: seed)
+        var queue = ComparisonQueue()
+        var now: UInt64 = 0
+        var wanted = [Set<NodeID>](repeating: Set(Self.peers), count: 100)
+        var open = [PartitionReplica.Compared](repeating: Self.none, count: 100)
+        func set(_ place: Int, _ after: PartitionReplica.Compared) {
+            let before = open[place]
+            open[place] = after
+            queue.changed(place, from: before, to: after, isShort: false, postponed: wanted[place], now: now)
+        }
+        func step(_ place: Int) {
+            let begun = wanted[place].subtracting(queue.busy)
+            wanted[place].subtract(begun)
+            set(place, PartitionReplica.Compared((open[place].all + begun).sorted(), filled: open[place].filled))
+        }
+        for place in open.indices { step(place) }
+        for _ in 0..<10_000 where open.contains(where: { $0 != Self.none }) || queue.nextDeadline < .max {
+            for peer in Self.peers { #expect(open.count { $0.all.contains(peer) } <= Self.full) }
+            if let place = open.indices.filter({ open[$0] != Self.none }).randomElement(using: &random) {
+                let peer = open[place].all.randomElement(using: &random)!
+                let others = open[place].filled.filter { $0 != peer }
+                if Bool.random(using: &random), others == open[place].filled {
+                    set(place, PartitionReplica.Compared(open[place].all, filled: (others + [peer]).sorted()))
+                } else {
+                    set(place, PartitionReplica.Compared(open[place].all.filter { $0 != peer }, filled: others))
+                }
+            }
+            now += UInt64.random(in: 0...ComparisonQueue.rest, using: &random)
+            queue.wake(now: now)
+            while let next = queue.next() { step(next) }
+        }
+        #expect(wanted.allSatisfy(\.isEmpty) && open.allSatisfy { $0 == Self.none })
+    }
+}

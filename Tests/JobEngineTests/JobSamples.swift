@@ -1,0 +1,139 @@
+import Cluster
+import JobEngine
+
+/// One of each kind of entry, answer and query, with all of its fields.
+enum JobSamples {
+    private static let id = JobID(rawValue: 0x0199_0000_0000_0103)
+    private static let other = JobID(rawValue: 0x0199_0000_0000_0203)
+    private static let time: UInt64 = 1_766_000_000_000
+    private static let error = JobError(kind: "TypeError", message: "null is not an object", detail: "at line 1\n")
+
+    private static var job: NewJob {
+        var job = NewJob(type: "send_email", payload: Array(#"{"to": "Zoë"}"#.utf8))
+        job.start = .after(5_000)
+        job.priority = 9
+        job.attemptsMax = 3
+        job.backoff.kind = .linear
+        job.timeout = 90_000
+        job.unique = UniqueKey(key: "zoë", until: .window(60_000))
+        job.tags = ["mail", "eu"]
+        return job
+    }
+
+    private static var jobs: [NewJob] {
+        var started = NewJob(type: "t", payload: [])
+        started.start = .at(time)
+        started.unique = UniqueKey(key: "a", until: .started)
+        var finished = NewJob(type: "t", payload: Array("null".utf8))
+        finished.unique = UniqueKey(key: "b", until: .finished)
+        return [job, started, finished]
+    }
+
+    private static var lease: LeaseRequest {
+        var lease = LeaseRequest(queues: ["mail", "default"])
+        (lease.types, lease.max, lease.time, lease.worker) = (["send_email"], 10, 30_000, "web-1")
+        return lease
+    }
+
+    private static var change: QueueChange {
+        var change = QueueChange()
+        change.isPaused = true
+        change.retention = JobRetention(count: 5, age: 6, bytes: 7)
+        return change
+    }
+
+    private static let settlements = [
+        Settlement(id: id, token: JobToken(rawValue: 7), outcome: .complete(result: Array("{}".utf8))),
+        Settlement(id: id, token: JobToken(rawValue: 8), outcome: .fail(error, retryIn: 1_000, isFinal: false)),
+        Settlement(id: id, token: JobToken(rawValue: 9), outcome: .extend(lease: 60_000, progress: Array("0.5".utf8))),
+        Settlement(id: other, token: JobToken(rawValue: 10), outcome: .release(after: nil)),
+    ]
+
+    static let entries: [(String, JobEntry)] = [
+        (
+            "entry-enqueue",
+            .enqueue(
+                EnqueueRequest(
+                    queue: "mail", jobs: jobs, idempotency: IdempotencyKey(key: "k", body: .max, keptFor: 600_000)))
+        ),
+        ("entry-lease", .lease(lease)),
+        ("entry-settle", .settle(settlements)),
+        ("entry-cancel", .cancel(id)),
+        ("entry-retry", .retry(id)),
+        ("entry-configure", .configure(queue: "mail", change)),
+        ("entry-purge", .purge(queue: "mail", states: [.ready, .scheduled])),
+        ("entry-redrive", .redrive(queue: "mail", type: "send_email", max: 500)),
+    ].map { ($0, JobEntry($1, id: WriteID(high: 1 << 63, low: 42), time: time)) }
+
+    private static let summary = JobSummary(
+        id: id, queue: "mail", type: "send_email", state: .retrying, priority: 5, attempt: 2, attemptsMax: 20,
+        enqueuedAt: time, stateAt: time + 1, tags: ["eu"])
+
+    private static var figures: QueueFigures {
+        var figures = QueueFigures(name: "mail", retention: JobRetention(), counts: [1, 2, 3, 4, 5, 6, 7, 8])
+        (figures.isPaused, figures.oldestReadyAt, figures.deadRecently) = (true, time, 3)
+        (figures.enqueued, figures.completed, figures.failed) = (36, 6, 70)
+        return figures
+    }
+
+    static let answers: [(String, JobAnswer)] = [
+        ("answer-enqueued", .enqueued([Enqueued(id: id), Enqueued(id: other, isDuplicate: true)])),
+        (
+            "answer-leased",
+            .leased([
+                LeasedJob(
+                    id: id, queue: "mail", type: "send_email", payload: Array("[1]".utf8), attempt: 1, attemptsMax: 20,
+                    token: JobToken(rawValue: 77), expiresAt: time + 60_000, enqueuedAt: time, priority: 5,
+                    tags: ["eu"])
+            ])
+        ),
+        (
+            "answer-settled",
+            .settled([
+                .done(.completed, expiresAt: nil), .done(.leased, expiresAt: time), .leaseLost, .cancelled, .notFound,
+            ])
+        ),
+        (
+            "answer-job",
+            .job(
+                JobDetails(
+                    summary: summary, payload: Array("{}".utf8), progress: Array("1".utf8), result: Array("2".utf8),
+                    attempts: [
+                        JobAttempt(
+                            number: 1, worker: "web-1", startedAt: time, endedAt: time + 5, ending: .failed,
+                            error: error),
+                        JobAttempt(number: 2, worker: "web-2", startedAt: time + 9),
+                    ]))
+        ),
+        ("answer-jobs", .jobs([summary], next: JobPosition(rank: 5 << 48, id: id))),
+        ("answer-queues", .queues([figures])),
+        ("answer-changed", .changed(count: 1_000, hasMore: true)),
+        ("answer-refused", .refused(.storageFull)),
+    ]
+
+    private static var filter: JobFilter {
+        var filter = JobFilter()
+        (filter.queue, filter.state, filter.type, filter.tag) = ("mail", .ready, "send_email", "eu")
+        (filter.from, filter.to) = (time, time + 1)
+        return filter
+    }
+
+    static let queries: [(String, JobQuery)] = [
+        ("query-job", .job(id)),
+        ("query-list", .list(filter, after: JobPosition(rank: 1, id: id), limit: 100)),
+        ("query-queues", .queues),
+        ("query-queue", .queue("mail")),
+    ]
+
+    /// By the names of their files.
+    static let all: [(name: String, bytes: [UInt8])] =
+        entries.map { ($0, $1.bytes) } + answers.map { ($0, $1.bytes) }
+        + queries.map { ($0, $1.bytes) }
+
+    /// Reads `bytes` as the value that the sample `name` is, and writes that again.
+    static func read(_ name: String, _ bytes: Span<UInt8>) throws(WireFault) -> [UInt8] {
+        if name.hasPrefix("entry") { return try JobEntry(reading: bytes).bytes }
+        if name.hasPrefix("answer") { return try JobAnswer(reading: bytes).bytes }
+        return try JobQuery(reading: bytes).bytes
+    }
+}

@@ -1,0 +1,63 @@
+import Cluster
+import Foundation
+import JobEngine
+import TestSupport
+import Testing
+
+struct JobWireTests {
+    @Test(arguments: JobSamples.entries) func entryIsReadAsItWasWritten(_ name: String, _ entry: JobEntry) throws {
+        #expect(try JobEntry(reading: entry.bytes.span) == entry)
+    }
+
+    @Test(arguments: JobSamples.answers) func answerIsReadAsItWasWritten(_ name: String, _ answer: JobAnswer) throws {
+        #expect(try JobAnswer(reading: answer.bytes.span) == answer)
+    }
+
+    @Test(arguments: JobSamples.queries) func queryIsReadAsItWasWritten(_ name: String, _ query: JobQuery) throws {
+        #expect(try JobQuery(reading: query.bytes.span) == query)
+    }
+
+    @Test func everyPrefixIsRefused() {
+        for (name, bytes) in JobSamples.all {
+            for length in 0..<bytes.count {
+                #expect(throws: WireFault.self, "\(name), \(length) bytes") {
+                    try JobSamples.read(name, bytes.span.extracting(0..<length))
+                }
+            }
+        }
+    }
+
+    @Test func whatFollowsIsRefused() {
+        for (name, bytes) in JobSamples.all {
+            #expect(throws: WireFault.trailing, "\(name)") { try JobSamples.read(name, (bytes + [0]).span) }
+        }
+    }
+
+    /// Whatever is read is what its bytes say: there is one form of each value.
+    @Test func garbageIsRefusedOrReadAsWhatItSays() throws {
+        var random = SeededRandom(seed: 2026)
+        for _ in 0..<20_000 {
+            let (name, sample) = JobSamples.all.randomElement(using: &random)!
+            var bytes = sample
+            for _ in 0..<Int.random(in: 1...4, using: &random) {
+                bytes[Int.random(in: 0..<bytes.count, using: &random)] = UInt8.random(in: .min ... .max, using: &random)
+            }
+            guard let again = try? JobSamples.read(name, bytes.span) else { continue }
+            #expect(again == bytes, "\(name)")
+        }
+    }
+
+    /// A kind never changes: each release reads what the ones before it wrote. A kind without a file gets one here.
+    @Test func everyKindIsWrittenAsInTheCorpus() throws {
+        let folder = URL(filePath: #filePath).deletingLastPathComponent().appending(path: "../Corpus/jobs")
+        for (name, bytes) in JobSamples.all {
+            let file = folder.appending(path: name)
+            guard let kept = try? Data(contentsOf: file) else {
+                try Data(bytes).write(to: file)
+                Issue.record("Tests/Corpus/jobs/\(name) was missing: add the new file")
+                continue
+            }
+            #expect([UInt8](kept) == bytes, "\(name)")
+        }
+    }
+}

@@ -1,0 +1,83 @@
+import JobEngine
+import Testing
+
+/// Workers that wait for jobs at their leader.
+struct LeaseDeskTests {
+    private func ready(_ count: Int, queue: String = "mail", type: String = "send") -> [ReadyJobs] {
+        [ReadyJobs(queue: queue, type: type, count: count)]
+    }
+
+    /// Workers 1 to `count`, which have looked for jobs in vain.
+    private func desk(_ count: UInt64, nodes: Int = 1, place: Int = 0) -> LeaseDesk {
+        var desk = LeaseDesk()
+        for id in 1...count {
+            desk.enter(id, .init(queues: ["mail"], since: 100 + id, nodes: nodes, place: place))
+            #expect(desk.wait(id) == false)
+        }
+        return desk
+    }
+
+    @Test func aJobWakesTheWorkerThatHasWaitedLongest() {
+        var desk = desk(3)
+        #expect(desk.wake(ready(1)) == [1])
+        #expect(desk.wake(ready(1)) == [2], "the first one is being served")
+        desk.leave(1)
+        #expect(desk.wait(2) == false, "somebody else got the job")
+        #expect(desk.wake(ready(5)) == [2, 3])
+    }
+
+    @Test func aWorkerThatWaitedElsewhereKeepsItsPlace() {
+        var desk = desk(3)
+        desk.enter(9, .init(queues: ["mail"], since: 50))
+        #expect(desk.wait(9) == false)
+        #expect(desk.wake(ready(1)) == [9])
+    }
+
+    @Test func onlyWorkersThatTakeTheTypeAreWoken() {
+        var desk = LeaseDesk()
+        desk.enter(1, .init(queues: ["mail"], types: ["report"], since: 1))
+        desk.enter(2, .init(queues: ["mail", "sms"], since: 2))
+        #expect(desk.wait(1) == false)
+        #expect(desk.wait(2) == false)
+        #expect(desk.wake(ready(1, type: "send")) == [2])
+        #expect(desk.wake(ready(1, queue: "sms", type: "report")).isEmpty)
+        #expect(desk.wake(ready(1, type: "report")) == [1])
+        #expect(desk.wait(2) == true, "a job for it became ready while it was served")
+    }
+
+    /// It looked at the first queue, and a job came there while it looked at the second.
+    @Test func noJobIsMissedThatComesWhileAWorkerLooks() {
+        var desk = LeaseDesk()
+        desk.enter(1, .init(queues: ["mail"], since: 1))
+        #expect(desk.wake(ready(1)).isEmpty)
+        #expect(desk.wait(1) == true, "it looks again")
+        #expect(desk.wait(1) == false)
+        #expect(desk.wake(ready(1)) == [1])
+    }
+
+    @Test func aWorkerThatTakesManyIsOneForMany() {
+        var desk = LeaseDesk()
+        for id: UInt64 in 1...3 {
+            desk.enter(id, .init(queues: ["mail"], max: 10, since: id))
+            #expect(desk.wait(id) == false)
+        }
+        #expect(desk.wake(ready(15)) == [1, 2])
+    }
+
+    /// Else all of them grant to the same worker, and all grants but one are given back.
+    @Test func nodesThatShareWorkersBeginAtDifferentOnes() {
+        let woken = (0..<3).map { place in
+            var desk = desk(9, nodes: 3, place: place)
+            return desk.wake(ready(1))
+        }
+        #expect(woken == [[1], [4], [7]])
+    }
+
+    @Test func whoHasGoneIsNotWoken() {
+        var desk = desk(2)
+        desk.leave(1)
+        #expect(desk.wake(ready(2)) == [2])
+        desk.leave(2)
+        #expect(desk.queues.isEmpty && desk.wake(ready(1)).isEmpty)
+    }
+}

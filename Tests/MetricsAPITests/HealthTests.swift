@@ -1,0 +1,58 @@
+import Cluster
+import MetricsEngine
+import Testing
+import Web
+
+@testable import MetricsAPI
+
+struct HealthTests {
+    private static let one = NodeID("n1")!
+    private static let other = NodeID("n2")!
+
+    private static func figures(
+        memory: Double = 0.5, missing: [NodeID] = [], requests: Tally = Tally(), _ families: [MetricFamily] = []
+    ) -> ClusterFigures {
+        var figures = ClusterFigures(conditions: [])
+        figures.nodes = [one: NodeVitals(residentBytes: Int(memory * 1_000), memoryLimit: 1_000)]
+        figures.missing = missing
+        figures.application.requests = requests
+        figures.families = families
+        return figures
+    }
+
+    private static func gauge(_ name: String, _ value: Int, _ label: (String, String)) -> MetricFamily {
+        var family = MetricFamily(name, .gauge, "")
+        family.add(value, label)
+        return family
+    }
+
+    @Test func withNothingWrongTheScoreIsAHundred() {
+        let health = Health(Self.figures())
+        #expect(health.score == 100 && health.status == .healthy && health.issues.isEmpty)
+    }
+
+    @Test func eachThingThatIsWrongHasAPenaltyAndAnIssue() {
+        let breaker = Self.gauge("tribe_breaker_open", 1, ("name", "stripe"))
+        let queue = Self.gauge("tribe_jobs_oldest_ready_seconds", 420, ("queue", "mail"))
+        let slow = Tally(count: 100, errors: 10, sum: 200e6)
+        let health = Health(Self.figures(memory: 0.92, missing: [Self.other], requests: slow, [breaker, queue]))
+        #expect(
+            health.issues == [
+                "n2 does not answer", "n1 uses 92% of its memory", "10% of all requests fail",
+                "requests take 2000 ms on average", "the circuit breaker stripe is open",
+                "a job of the queue mail has been waiting for 7 minutes",
+            ])
+        #expect(health.score == 100 - 15 - 15 - 20 - 15 - 10 - 15)
+        #expect(health.status == .unhealthy)
+    }
+
+    @Test func aFailingCheckCapsTheScoreAtSixty() {
+        let health = Health(Self.figures(memory: 0.98))
+        #expect(health.score == 60 && health.status == .degraded)
+    }
+
+    @Test func ofAFewRequestsFailuresSayNothing() {
+        #expect(Health(Self.figures(requests: Tally(count: 19, errors: 19))).score == 100)
+        #expect(Health(Self.figures(requests: Tally(count: 20, errors: 20))).status == .unhealthy)
+    }
+}

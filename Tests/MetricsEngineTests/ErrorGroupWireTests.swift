@@ -1,0 +1,17 @@
+import Cluster
+import Testing
+
+@testable import MetricsEngine
+
+struct ErrorGroupWireTests {
+    @Test func anErrorOfATimeThatHasNoDateIsRefused() {
+        let group = ErrorGroup(kind: "Timeout", route: "", count: 1, first: 0, last: .max, example: "")
+        var writer = WireWriter()
+        ErrorGroup.write([group], to: &writer)
+        let bytes = writer.bytes
+        #expect(throws: WireFault.invalid) {
+            var reader = WireReader(bytes.span)
+            _ = try ErrorGroup.read(from: &reader)
+        }
+    }
+}

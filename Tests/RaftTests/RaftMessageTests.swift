@@ -1,0 +1,58 @@
+import Cluster
+import Raft
+import Testing
+
+struct RaftMessageTests {
+    private static let position = LogPosition(index: LogIndex(rawValue: 7), term: Term(rawValue: 3))
+    private static let members = RaftMembers(
+        voters: [RaftBench.member("n1"), RaftBench.member("n2")], learners: [RaftBench.member("n3")])
+
+    private static let messages: [RaftMessage] = {
+        let entries = [
+            RaftEntry(index: LogIndex(rawValue: 8), term: Term(rawValue: 3), .none),
+            RaftEntry(index: LogIndex(rawValue: 9), term: Term(rawValue: 4), .command([1, 2, 3])),
+            RaftEntry(index: LogIndex(rawValue: 10), term: Term(rawValue: 5), .members(members)),
+        ]
+        let append = RaftAppend(
+            number: 6, previous: position, entries: entries, committed: LogIndex(rawValue: 8), released: .zero)
+        let bodies: [RaftMessage.Body] = [
+            .ask(RaftAsk(.preVote, last: position)), .ask(RaftAsk(.transfer, last: .zero)),
+            .vote(RaftVote(isPreVote: true, isGranted: false)), .append(append),
+            .appended(RaftAppended(number: 6, .matches(LogIndex(rawValue: 10)))),
+            .appended(RaftAppended(number: 6, .differs(candidate: position, last: LogIndex(rawValue: 9)))), .leadNow,
+        ]
+        return bodies.map { RaftMessage(log: 0x0102_0304_0506_0708, term: Term(rawValue: 5), $0) }
+    }()
+
+    @Test func everyMessageComesBackAsItWas() throws {
+        for message in Self.messages {
+            let bytes = message.bytes
+            #expect(try RaftMessage(reading: bytes.span) == message)
+        }
+    }
+
+    @Test func aMessageThatIsCutOrGoesOnIsRefused() {
+        for message in Self.messages {
+            let bytes = message.bytes
+            for count in bytes.indices {
+                let cut = Array(bytes.prefix(count))
+                #expect(throws: WireFault.self) { try RaftMessage(reading: cut.span) }
+            }
+            let longer = bytes + [0]
+            #expect(throws: WireFault.trailing) { try RaftMessage(reading: longer.span) }
+        }
+    }
+
+    /// A group relies on it: terms in a log never fall, and no leader has entries of a later term than its own.
+    @Test func entriesWithImpossibleTermsAreRefused() {
+        for terms in [[2], [4, 3], [6]] as [[UInt64]] {
+            let entries = terms.enumerated().map { place, term in
+                RaftEntry(index: LogIndex(rawValue: 8 + UInt64(place)), term: Term(rawValue: term), .none)
+            }
+            let append = RaftAppend(
+                number: 1, previous: Self.position, entries: entries, committed: .zero, released: .zero)
+            let bytes = RaftMessage(log: 1, term: Term(rawValue: 5), .append(append)).bytes
+            #expect(throws: WireFault.invalid) { try RaftMessage(reading: bytes.span) }
+        }
+    }
+}

@@ -1,0 +1,61 @@
+import Raft
+import Testing
+
+/// Reads without a write (Raft thesis §6.4).
+struct RaftReadTests {
+    @Test func aReadWaitsForAnswersToMessagesThatWereSentAfterIt() {
+        var bench = RaftBench.led(by: "n1")
+        bench.run(200)
+        _ = bench.propose("x", to: "n1")
+        bench.deliver()
+        #expect(bench.with("n1") { $0.read(at: $1) } == 1)
+        #expect(bench["n1"].reads.isEmpty)
+        bench.deliver()
+        #expect(bench["n1"].reads == [RaftReads(through: 1, index: LogIndex(rawValue: 2))])
+    }
+
+    @Test func oneRoundServesAllThatWait() {
+        var bench = RaftBench.led(by: "n1")
+        bench.run(200)
+        for _ in 0..<3 { _ = bench.with("n1") { $0.read(at: $1) } }
+        let sent = bench.wire.count
+        bench.deliver()
+        #expect(sent == 2, "the first read asked both followers, the others wait for the next round")
+        #expect(bench["n1"].reads.map(\.through) == [1, 3])
+    }
+
+    /// etcd #7331 and #20418: FAILURES, job plane, 12.
+    @Test func aLeaderThatHasASuccessorAnswersNoRead() {
+        var bench = RaftBench.led(by: "n1")
+        bench.run(200)
+        // n1 stands still for a second while another is elected and commits something.
+        let stopped = bench["n1"].core
+        bench["n1"].core = nil
+        bench.run(1_500)
+        #expect(bench.leaders.count == 1)
+        _ = bench.propose("y", to: bench.leaders[0])
+        bench.deliver()
+        bench["n1"].core = stopped
+        #expect(bench.with("n1") { $0.read(at: $1) } != nil, "it doesn't know yet")
+        bench.deliver()
+        #expect(bench["n1"].reads.isEmpty)
+        #expect(bench["n1"].core?.role == .follower)
+    }
+
+    @Test func aNewLeaderAnswersReadsOnceItKnowsAllThatIsCommitted() {
+        var bench = RaftBench(voters: ["n1", "n2", "n3"])
+        bench.timeOut("n1")
+        while bench.leaders.isEmpty { bench.deliver(at: 0) }
+        #expect(bench.with("n1") { $0.read(at: $1) } == 1)
+        bench.deliver()
+        #expect(bench["n1"].reads == [RaftReads(through: 1, index: LogIndex(rawValue: 1))])
+    }
+
+    @Test func aSingleVoterAnswersAtOnceAndAFollowerNever() {
+        var bench = RaftBench(voters: ["n1"])
+        #expect(bench.with("n1") { $0.read(at: $1) } == 1)
+        #expect(bench["n1"].reads.count == 1)
+        var other = RaftBench.led(by: "n1")
+        #expect(other.with("n2") { $0.read(at: $1) } == nil)
+    }
+}

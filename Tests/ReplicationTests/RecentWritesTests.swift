@@ -1,0 +1,89 @@
+import Cluster
+import Replication
+import TestSupport
+import Testing
+
+struct RecentWritesTests {
+    private func mark(_ id: UInt64, at time: UInt64 = 10_000) -> WriteMark {
+        WriteMark(id: WriteID(high: 0, low: id), executedAt: time, outcome: [UInt8(id)])
+    }
+
+    private func id(_ id: UInt64) -> WriteID { WriteID(high: 0, low: id) }
+
+    /// Cache rule 16 ◆: keeping the last id alone added twice after an overwrite.
+    @Test func aRetryIsAnsweredAfterOtherWrites() {
+        var recent = RecentWrites()
+        for number in 1...100 as ClosedRange<UInt64> { recent.insert(mark(number), now: number) }
+        #expect(recent.answer(to: id(1), issuedAt: 9_000) == .done(outcome: [1]))
+        #expect(recent.answer(to: id(101), issuedAt: 9_000) == .unknown)
+    }
+
+    @Test func theFirstOutcomeStands() {
+        var recent = RecentWrites()
+        recent.insert(mark(1), now: 1)
+        recent.insert(WriteMark(id: id(1), executedAt: 10_005, outcome: [9]), now: 2)
+        #expect(recent.answer(to: id(1), issuedAt: 0) == .done(outcome: [1]))
+        #expect(recent.count == 1)
+    }
+
+    @Test func outcomesAreForgottenAfterTheirTime() {
+        var recent = RecentWrites()
+        recent.insert(mark(1), now: 1)
+        recent.insert(mark(2), now: 5)
+        recent.forget(before: 5)
+        #expect(recent.answer(to: id(1), issuedAt: 0) == .unknown)
+        #expect(recent.answer(to: id(2), issuedAt: 0) == .done(outcome: [2]))
+    }
+
+    /// A counter that all raise: who asks for the first time may have been here before, as far as clocks tell, and is
+    /// not refused for what had to be forgotten.
+    @Test func firstTriesAreNotRefusedHoweverManyThereAre() {
+        var recent = RecentWrites()
+        var refused = 0
+        for number in 1...100_000 as ClosedRange<UInt64> {
+            let time = 10_000 + number / 100
+            if recent.answer(to: id(number), issuedAt: time) != .unknown { refused += 1 }
+            recent.insert(WriteMark(id: id(number), executedAt: time, outcome: []), now: time)
+        }
+        #expect(refused == 0)
+    }
+
+    /// Against a naive twin: a list.
+    @Test(arguments: 0..<10 as Range<UInt64>) func aTableOfRandomWritesIsAListOfThem(_ seed: UInt64) {
+        var random = SeededRandom(seed: seed)
+        let countMax = Int.random(in: 1...300, using: &random)
+        var recent = RecentWrites(countMax: countMax)
+        var twin: [(mark: WriteMark, at: UInt64)] = []
+        var now: UInt64 = 0
+        for _ in 0..<3_000 {
+            now += UInt64.random(in: 0...3, using: &random)
+            let id = WriteID(high: .random(in: 0..<30, using: &random), low: .random(in: 0..<30, using: &random))
+            let length = Int.random(in: 0...20, using: &random)
+            let mark = WriteMark(
+                id: id, executedAt: now, outcome: (0..<length).map { _ in .random(in: 0...9, using: &random) })
+            if !twin.contains(where: { $0.mark.id == id }) {
+                if twin.count == countMax { twin.removeFirst() }
+                twin.append((mark, now))
+            }
+            recent.insert(mark, now: now)
+            if Int.random(in: 0..<50, using: &random) == 0 {
+                let time = now - min(now, UInt64.random(in: 0...400, using: &random))
+                recent.forget(before: time)
+                twin.removeAll { $0.at < time }
+            }
+            let asked = WriteID(high: .random(in: 0..<30, using: &random), low: .random(in: 0..<30, using: &random))
+            let known = twin.first { $0.mark.id == asked }.map { RecentWrites.Answer.done(outcome: $0.mark.outcome) }
+            #expect(recent.answer(to: asked, issuedAt: .max / 2) == known ?? .unknown, "seed \(seed)")
+            #expect(recent.count == twin.count)
+        }
+    }
+
+    @Test func aFullTableRefusesWhatItMayHaveForgotten() {
+        var recent = RecentWrites(countMax: 2)
+        for number in 1...3 as ClosedRange<UInt64> { recent.insert(mark(number, at: 10_000 + number), now: number) }
+        #expect(recent.count == 2)
+        #expect(recent.answer(to: id(1), issuedAt: 9_990) == .forgotten)
+        #expect(recent.answer(to: id(4), issuedAt: 10_501) == .forgotten)
+        #expect(recent.answer(to: id(4), issuedAt: 10_502) == .unknown)
+    }
+}

@@ -1,0 +1,109 @@
+import Cluster
+import Replication
+import Simulator
+import Testing
+
+/// What a node has on its disk of the partition.
+struct Kept {
+    let store: NaiveReplicaStore
+    let standing: ReplicaStanding
+}
+
+extension ReplicaNetwork {
+    /// - Parameter isOvertaken: the process goes on after this, and will end without notice.
+    func kept(_ place: Int, isOvertaken: Bool = false) -> Kept {
+        let standing = nodes[place].replica.standing
+        return Kept(
+            store: nodes[place].store,
+            standing: ReplicaStanding(
+                confirmedAt: standing.confirmedAt, floor: standing.floor, isOvertaken: isOvertaken))
+    }
+
+    /// All end, and begin with what they had then, or had written down before.
+    func restartAll(from kept: [Kept]) {
+        for place in nodes.indices { kill(place) }
+        run(for: 3_000)
+        for place in nodes.indices { start(place, from: kept[place]) }
+    }
+}
+
+extension ReplicaNetwork.Node {
+    func take(_ kept: Kept, now: UInt64) {
+        store = kept.store
+        let latest = store.held.values.map(\.version.time).max() ?? 0
+        _ = clock.merge(Version(time: latest, node: 0), now: now)
+    }
+}
+
+/// Nodes that begin with what they held before, read from their disks. n0 and n1 are the home owners, n0 the first.
+struct ReplicaRestartTests {
+    @Test func aClusterThatWasStoppedHoldsWhatItHeld() throws {
+        let network = try ReplicaNetwork.settled()
+        for key in 1...5 as ClosedRange<UInt64> { _ = try network.write(.put(key), key: key) }
+        _ = try network.write(.delete, key: 3)
+        network.restartAll(from: (0..<3).map { network.kept($0) })
+        #expect(network.run(atMost: 6_000) { network.isSettled })
+        #expect((1...5).map { network[0].store.value($0) } == [1, 2, nil, 4, 5])
+        #expect(try network.write(.put(9), key: 1).version > Version(time: 0, node: 0))
+        #expect(network[1].store.value(1) == 9)
+    }
+
+    /// They are not stopped in the same moment: who goes on for longer knows better.
+    @Test(arguments: [0, 1]) func whatWasDoneWhileANodeWasAwayStandsWhenAllComeBack(away: Int) throws {
+        let network = try ReplicaNetwork.settled()
+        for key in 1...3 as ClosedRange<UInt64> { _ = try network.write(.put(key), key: key) }
+        var kept = (0..<3).map { network.kept($0) }
+        network.kill(away)
+        _ = try network.write(.delete, key: 1, at: 1 - away)
+        _ = try network.write(.put(20), key: 2, at: 1 - away)
+        for place in 0..<3 where place != away { kept[place] = network.kept(place) }
+        network.restartAll(from: kept)
+        #expect(network.run(atMost: 6_000) { network.isSettled })
+        #expect((1...3).map { network[0].store.value($0) } == [nil, 20, 3])
+    }
+
+    /// Cache rule 19: nobody remembers an eviction that all copies took part in.
+    @Test(arguments: [0, 1]) func aNodeThatCrashedBringsBackNothingThatOthersHaveForgotten(place: Int) throws {
+        let network = try ReplicaNetwork.settled()
+        _ = try network.write(.put(1), key: 1)
+        _ = try network.write(.put(2), key: 2)
+        let kept = network.kept(place, isOvertaken: true)
+        _ = try network.write(.put(10), key: 1)
+        network.run(for: 100)
+        network.end(1, .evicted)
+        network.run(for: 100)
+        #expect(network[1].store.held[1] == nil)
+        network.kill(place)
+        network.run(for: 1_000)
+        network.start(place, from: kept)
+        #expect(network.run(atMost: 6_000) { network.isSettled })
+        #expect([1, 2].map { network[0].store.value($0) } == [nil, 2])
+    }
+
+    @Test func afterACrashOfAllTheNewestThatAnyDiskHasIsThere() throws {
+        let network = try ReplicaNetwork.settled()
+        _ = try network.write(.put(1), key: 1)
+        _ = try network.write(.put(2), key: 2)
+        let early = network.kept(0, isOvertaken: true)
+        _ = try network.write(.put(10), key: 1)
+        _ = try network.write(.put(3), key: 3)
+        let late = (1..<3).map { network.kept($0, isOvertaken: true) }
+        _ = try network.write(.put(4), key: 4)
+        network.restartAll(from: [early] + late)
+        #expect(network.run(atMost: 6_000) { network.isSettled })
+        #expect((1...4).map { network[0].store.value($0) } == [10, 2, 3, nil])
+    }
+
+    /// With overtaken contents it is as good as any other once it has been found equal.
+    @Test func aReignEndsThatWasBegunAfterACrash() throws {
+        let network = try ReplicaNetwork.settled()
+        _ = try network.write(.put(1), key: 1)
+        network.restartAll(from: (0..<3).map { network.kept($0, isOvertaken: true) })
+        #expect(network.run(atMost: 6_000) { network.isSettled })
+        network.kill(0)
+        #expect(network.run(atMost: 6_000) { network.reign(1) > network.reign(0) && network[1].store.value(1) == 1 })
+        network.start(0)
+        #expect(network.run(atMost: 9_000) { network.isSettled })
+        #expect(network[0].store.value(1) == 1)
+    }
+}

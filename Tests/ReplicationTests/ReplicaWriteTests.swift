@@ -1,0 +1,214 @@
+import Cluster
+import Replication
+import Simulator
+import Testing
+
+/// Stamps, copies and retries: cache rules 13 to 16.
+/// In each scenario n0 and n1 are the home owners, n0 the first.
+struct ReplicaWriteTests {
+    /// Cache rule 14.
+    @Test func theNextLivingNodeStandsInAtOnce() throws {
+        let network = try ReplicaNetwork.settled { $0.fillAfter = 3_000 }
+        _ = try network.write(.put(1), key: 1)
+        network.kill(1)
+        network.run(for: 30)
+        #expect(try network.write(.put(2), key: 2).copies == 2)
+        #expect(network[2].store.value(2) == 2)
+        network.run(for: 2_000)
+        #expect(network[2].store.value(1) == nil)
+        #expect(network.run(atMost: 3_000) { network[2].store.value(1) == 1 })
+        #expect(network.run(atMost: 500) { network[0].replica.record?.complete.contains(network[2].copy) == true })
+    }
+
+    @Test func explicitCopiesThatAreNotThereAreRefused() throws {
+        let network = try ReplicaNetwork.settled(copies: 3)
+        #expect(try network.write(.put(1), copies: 2).copies == 3)
+        network.kill(2)
+        network.run(for: 30)
+        network.clients.issue(.put(2), key: 2, at: 0, network, copies: 2)
+        network.run(for: 50)
+        #expect(network.clients.refused.count == 1)
+    }
+
+    /// Cache rule 16: an answer that is lost with its primary is not executed again.
+    @Test func aRetryAtTheNewPrimaryIsAnsweredAndNotRepeated() throws {
+        let network = try ReplicaNetwork.settled()
+        network.loses = { message, _ in if case .acknowledge = message.body { true } else { false } }
+        let id = network.clients.issue(.increment, key: 3, at: 2, network)
+        #expect(network.run(atMost: 50) { network[1].store.value(3) == 1 })
+        network.kill(0)
+        network.loses = { _, _ in false }
+        #expect(network.run(atMost: 3_000) { network.clients.result(of: id) != nil })
+        #expect(network.clients.result(of: id)?.outcome == 1)
+        #expect(network[1].store.value(3) == 1)
+    }
+
+    /// Cache rule 14: a node that follows since the takeover gets what is answered again from before. The writer of one
+    /// that had reached the copy when its primary was killed waited for its whole deadline, and was refused.
+    @Test func aRetryIsCopiedToWhoFollowsSinceTheTakeover() throws {
+        let network = try ReplicaNetwork.settled()
+        network.loses = { message, _ in if case .acknowledge = message.body { true } else { false } }
+        let id = network.clients.issue(.increment, key: 3, at: 2, network, copies: 1)
+        #expect(network.run(atMost: 50) { network[1].store.value(3) == 1 })
+        network.kill(0)
+        network.loses = { _, _ in false }
+        #expect(network.run(atMost: 500) { network.clients.openCount == 0 })
+        #expect(network.clients.result(of: id)?.copies == 2)
+        #expect(network[2].store.value(3) == 1)
+    }
+
+    /// Cache rule 14: a copy that lacks older writes is none of a write of which nobody knows what it changed.
+    @Test func aRetryOfManyKeysCountsThoseAloneWhoHoldAll() throws {
+        let network = try ReplicaNetwork.settled()
+        network.clients.touched = .several
+        network.loses = { message, _ in if case .acknowledge = message.body { true } else { false } }
+        let id = network.clients.issue(.increment, key: 3, at: 2, network, copies: 1)
+        #expect(network.run(atMost: 50) { network[1].store.value(3) == 1 })
+        network.kill(0)
+        network.loses = { _, _ in false }
+        #expect(network.run(atMost: 5_000) { network.clients.openCount == 0 })
+        #expect(network.clients.refused == [id])
+        #expect(network[2].store.value(3) == nil)
+    }
+
+    /// Cache rule 14: fewer copies rather than a failure, where no number was asked for.
+    @Test func aWriteThatGetsNoCopyIsAnsweredAfterAQuarterOfASecond() throws {
+        let network = try ReplicaNetwork.settled()
+        network.loses = { message, _ in if case .acknowledge = message.body { true } else { false } }
+        let start = network.now
+        let answer = try network.write(.put(1))
+        #expect(answer.copies == 1 && (250...280).contains(answer.at - start))
+    }
+
+    /// Cache rule 14: a write waits for living nodes only, and for none where there is to be one copy.
+    @Test(arguments: [(3, 1), (1, 2)]) func aWriteThatNobodyElseIsToHoldIsAnsweredAtOnce(
+        _ nodes: Int, _ copies: Int
+    ) throws {
+        let network = try ReplicaNetwork.settled(nodes: nodes, copies: copies)
+        let start = network.now
+        let answer = try network.write(.put(1))
+        #expect(answer.copies == 1 && answer.at - start <= 1)
+    }
+
+    /// Cache rule 14: explicit copies that do not come in time.
+    @Test func explicitCopiesThatDoNotComeInTimeAreRefused() throws {
+        let network = try ReplicaNetwork.settled(copies: 3)
+        network.loses = { message, to in
+            if case .replicate = message.body { to == network[2].id } else { false }
+        }
+        network.clients.issue(.put(1), key: 1, at: 0, network, copies: 2)
+        network.run(for: 900)
+        #expect(network.clients.refused == [])
+        network.run(for: 200)
+        #expect(network.clients.refused.count == 1)
+        #expect(network[1].store.value(1) == 1)
+    }
+
+    /// Cache rules 13, 15: the old primary's clock was ahead.
+    @Test func theNextPrimaryStampsAboveTheLast() throws {
+        let network = try ReplicaNetwork.settled()
+        network[0].clockAhead = 450
+        let first = try network.write(.put(1))
+        network.kill(0)
+        let second = try network.write(.put(2), at: 1)
+        #expect(first.version < second.version)
+        #expect(network[1].store.value(1) == 2)
+    }
+
+    /// Cache rule 16 ◆: keeping the last id alone added twice after an overwrite.
+    @Test func aRetryAfterAnOverwriteIsAnsweredAndNotRepeated() throws {
+        let network = try ReplicaNetwork.settled()
+        network.losesAnswers = true
+        let id = network.clients.issue(.increment, key: 3, at: 2, network)
+        #expect(network.run(atMost: 50) { network[1].store.value(3) == 1 })
+        network.run(for: 20)
+        network.losesAnswers = false
+        #expect(try network.write(.increment, key: 3).outcome == 2)
+        #expect(try network.write(.put(10), key: 3).outcome == 10)
+        #expect(network.run(atMost: 3_000) { network.clients.result(of: id) != nil })
+        #expect(network.clients.result(of: id)?.outcome == 1)
+        #expect(network[0].store.value(3) == 10)
+    }
+
+    /// Cache rules 5, 16: only a third node knows that the request was executed.
+    @Test func aNewPrimaryLearnsWhichWritesOthersHaveSeen() throws {
+        let network = try ReplicaNetwork.settled(nodes: 4, copies: 3)
+        network.loses = { message, to in
+            if case .replicate = message.body { to == network[1].id } else { false }
+        }
+        let id = network.clients.issue(.increment, key: 3, at: 3, network)
+        #expect(network.run(atMost: 50) { network[2].store.value(3) == 1 })
+        network.kill(0)
+        network.loses = { _, _ in false }
+        #expect(network.run(atMost: 3_000) { network.clients.result(of: id) != nil })
+        #expect(network.clients.result(of: id)?.outcome == 1)
+        #expect(network[1].store.value(3) == 1)
+    }
+
+    /// Cache rule 14: a node that follows anew may have dropped what it held when it followed before.
+    @Test func acknowledgementsOfAnEarlierStreamCountForNothing() throws {
+        let network = try ReplicaNetwork.settled()
+        var lost: ReplicationMessage.Batch?
+        network.loses = { message, _ in
+            if case .replicate(let batch) = message.body { lost = batch }
+            return lost != nil
+        }
+        network.clients.issue(.put(1), key: 1, at: 0, network, copies: 1)
+        network.run(for: 2)
+        let batch = try #require(lost)
+        func isReleased(by stream: UInt64) -> Bool {
+            let message = ReplicationMessage(
+                partition: PartitionID(rawValue: 0), reign: Reign(rawValue: network.reign(0)),
+                body: .acknowledge(stream: stream, sequence: batch.last, pressure: 0))
+            let directives = network[0].replica.received(
+                message, from: network[1].copy, &network[0].store, at: network.moment)
+            return directives.contains { if case .release = $0 { true } else { false } }
+        }
+        #expect(!isReleased(by: batch.stream - 1))
+        #expect(isReleased(by: batch.stream))
+    }
+
+    /// Cache rules 14, 16: a node that was cut off has done a write, and its client asks again, now at the old primary.
+    /// There it is not done again, nor answered before what it has written is held: at once where the mark names the
+    /// key, and otherwise when all is there. Nor is it done again by who takes over next.
+    @Test(arguments: [nil, TouchedKey.several]) func aWriteElsewhereIsKnownOnceItIsHere(touched: TouchedKey?) throws {
+        let network = try ReplicaNetwork.settled()
+        network.clients.touched = touched
+        network.cut(0, 2)
+        network.cut(1, 2)
+        network.run(for: 4_000)
+        let written = try network.write(.increment, key: 9, at: 2)
+        let id = WriteID(high: 0, low: written.request.id)
+        network.heal()
+        let isHere = network.run(atMost: 6_000) {
+            let isKnown = network[0].replica.knows(id)
+            let isHeld = network[0].store.value(9) == 1
+            #expect(isHeld || !isKnown)
+            return isHeld && (isKnown || touched == nil)
+        }
+        #expect(isHere && network[0].replica.knows(id))
+        #expect(network.run(atMost: 100) { network[1].replica.knows(id) } && network[1].store.value(9) == 1)
+    }
+
+    /// Under load copies fall out and are compared again and again: what came from the primary does not go back to it.
+    @Test func aCopyTellsItsPrimaryNothingThatCameFromThere() throws {
+        let network = try ReplicaNetwork.settled()
+        network.run(for: network.settings.memoryTime)
+        _ = try network.write(.increment, at: 0)
+        var toldBack = 0
+        var hasLost = false
+        network.loses = { message, receiver in
+            if case .marks = message.body, receiver == network[0].id { toldBack += 1 }
+            guard case .replicate = message.body, receiver == network[1].id, !hasLost else { return false }
+            hasLost = true
+            return true
+        }
+        func isComplete() -> Bool { network[0].replica.record?.complete.contains(network[1].copy) ?? false }
+        for _ in 1...2 { network.clients.issue(.increment, key: 1, at: 0, network) }
+        network.run(for: 2)
+        network.clients.issue(.increment, key: 1, at: 0, network)
+        #expect(network.run(atMost: 1_000) { !isComplete() })
+        #expect(network.run(atMost: 5_000, until: isComplete))
+        #expect(toldBack == 0)
+    }
+}

@@ -1,0 +1,17 @@
+"""Every test belongs to an area of `scripts/test NAME`, and every area names tests that exist."""
+from pathlib import Path
+
+TESTS = Path(__file__).resolve().parents[1]
+AREAS = [line.split("|") for line in (TESTS / "areas").read_text().splitlines() if not line.startswith("#")]
+
+
+def test_the_areas_have_all_unit_test_targets():
+    targets = {folder.name for folder in TESTS.glob("*Tests") if any(folder.rglob("*.swift"))}
+    assert {target for _, listed, _ in AREAS for target in listed.split()} == targets
+
+
+def test_the_areas_have_all_integration_tests():
+    matches = {pattern: set(TESTS.glob(f"Integration/test_{pattern}.py"))
+               for _, _, patterns in AREAS for pattern in patterns.split()}
+    assert [pattern for pattern, files in matches.items() if not files] == []
+    assert set().union(*matches.values()) == set(TESTS.glob("Integration/test_*.py"))
