@@ -2,6 +2,8 @@ import TestSupport
 import Testing
 import Web
 
+@testable import Node
+
 /// Logging in over the Redis protocol, as Redis 7 answers it.
 @Suite struct LoginTests {
     private static let node = TestNode.start(loops: 1, tokens: TestTokens.ofEachRole)

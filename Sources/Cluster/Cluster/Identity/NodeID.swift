@@ -1,4 +1,5 @@
 /// The name of a node, from the roster: 1 to 32 of `a` to `z`, `0` to `9` and `-`.
+@usableFromInline  // Lets dictionaries in other targets hash and compare it without dynamic dispatch.
 package struct NodeID: Hashable, Comparable, Sendable, CustomStringConvertible {
     package let text: String
 
@@ -17,9 +18,11 @@ package struct NodeID: Hashable, Comparable, Sendable, CustomStringConvertible {
         }
     }
 
+    @usableFromInline
     package static func < (left: NodeID, right: NodeID) -> Bool {
         left.text.utf8.lexicographicallyPrecedes(right.text.utf8)
     }
 
+    @usableFromInline
     package var description: String { text }
 }

@@ -17,6 +17,7 @@ package struct PlacementSeed: Hashable, Sendable {
 }
 
 /// One of the 1024 partitions of the cache, fixed for the life of a cluster.
+@usableFromInline  // Lets dictionaries in other targets hash and compare it without dynamic dispatch.
 package struct PartitionID: Hashable, Comparable, Sendable {
     package static let count = 1024
 
@@ -54,5 +55,6 @@ package struct PartitionID: Hashable, Comparable, Sendable {
         return key.extracting(open + 1..<close)
     }
 
+    @usableFromInline
     package static func < (left: PartitionID, right: PartitionID) -> Bool { left.rawValue < right.rawValue }
 }

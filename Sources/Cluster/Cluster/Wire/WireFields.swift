@@ -12,11 +12,13 @@ extension WireWriter {
         append(raw: Array(text.utf8))
     }
 
+    @inlinable
     package mutating func append<Value>(optional value: Value?, _ write: (inout WireWriter, Value) -> Void) {
         append(value != nil)
         if let value { write(&self, value) }
     }
 
+    @inlinable
     package mutating func append<Value>(list values: [Value], _ write: (inout WireWriter, Value) -> Void) {
         append(UInt32(values.count))
         for value in values { write(&self, value) }
@@ -35,12 +37,14 @@ extension WireReader {
         return text
     }
 
+    @inlinable
     package mutating func optional<Value>(
         _ read: (inout WireReader) throws(WireFault) -> Value
     ) throws(WireFault) -> Value? {
         try flag() ? try read(&self) : nil
     }
 
+    @inlinable
     package mutating func list<Value>(
         max: Int, _ read: (inout WireReader) throws(WireFault) -> Value
     ) throws(WireFault) -> [Value] {

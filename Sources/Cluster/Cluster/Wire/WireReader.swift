@@ -1,6 +1,7 @@
 import Reactor
 
 /// What is wrong with bytes from a peer.
+@usableFromInline
 package enum WireFault: Error, Hashable, Sendable {
     /// They end too early.
     case truncated
@@ -13,6 +14,7 @@ package enum WireFault: Error, Hashable, Sendable {
 }
 
 /// Reads what `WireWriter` wrote, and checks all of it.
+@usableFromInline
 package struct WireReader: ~Escapable {
     private let bytes: Span<UInt8>
     private var place = 0
@@ -22,24 +24,27 @@ package struct WireReader: ~Escapable {
         self.bytes = bytes
     }
 
+    @usableFromInline
     package var remaining: Int { bytes.count - place }
 
-    // Other modules call it for every number of every entry.
-    @specialized(where Number == UInt8)
-    @specialized(where Number == UInt16)
-    @specialized(where Number == UInt32)
-    @specialized(where Number == UInt64)
+    // Generic functions are inlinable, because other targets would otherwise run them unspecialised.
+    @inlinable
     package mutating func number<Number: FixedWidthInteger & UnsignedInteger>(
         _ type: Number.Type = Number.self
     ) throws(WireFault) -> Number {
-        let size = Number.bitWidth / 8
+        Number(truncatingIfNeeded: try littleEndian(size: Number.bitWidth / 8))
+    }
+
+    @usableFromInline
+    mutating func littleEndian(size: Int) throws(WireFault) -> UInt64 {
         guard remaining >= size else { throw .truncated }
-        var number: Number = 0
-        for index in 0..<size { number |= Number(bytes[place + index]) << Number(8 * index) }
+        var number: UInt64 = 0
+        for index in 0..<size { number |= UInt64(bytes[place + index]) &<< (8 &* index) }
         place += size
         return number
     }
 
+    @usableFromInline
     package mutating func flag() throws(WireFault) -> Bool {
         switch try number(UInt8.self) {
         case 0: false
@@ -49,6 +54,7 @@ package struct WireReader: ~Escapable {
     }
 
     /// A number in one byte that stands for a case.
+    @inlinable
     package mutating func word<Word: RawRepresentable>(
         _ type: Word.Type = Word.self
     ) throws(WireFault) -> Word where Word.RawValue == UInt8 {

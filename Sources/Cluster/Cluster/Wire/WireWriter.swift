@@ -1,6 +1,7 @@
 package import Reactor
 
 /// Appends numbers and texts as they go over a link: little-endian, lengths first.
+@usableFromInline
 package struct WireWriter: Sendable {
     package private(set) var bytes: [UInt8] = []
 
@@ -8,17 +9,20 @@ package struct WireWriter: Sendable {
         bytes.reserveCapacity(capacity)
     }
 
-    // Other modules call it for every number of every entry.
-    @specialized(where Number == UInt8)
-    @specialized(where Number == UInt16)
-    @specialized(where Number == UInt32)
-    @specialized(where Number == UInt64)
+    // Generic functions are inlinable, because other targets would otherwise run them unspecialised.
+    @inlinable
     package mutating func append<Number: FixedWidthInteger & UnsignedInteger>(_ number: Number) {
-        for shift in stride(from: 0, to: Number.bitWidth, by: 8) {
-            bytes.append(UInt8(truncatingIfNeeded: number >> Number(shift)))
-        }
+        append(littleEndian: UInt64(truncatingIfNeeded: number), size: Number.bitWidth / 8)
     }
 
+    @usableFromInline
+    mutating func append(littleEndian number: UInt64, size: Int) {
+        guard size > 1 else { return bytes.append(UInt8(truncatingIfNeeded: number)) }
+        let all = InlineArray<8, UInt8> { UInt8(truncatingIfNeeded: number &>> (8 &* $0)) }
+        bytes.append(span: all.span.extracting(first: size))
+    }
+
+    @usableFromInline
     package mutating func append(_ flag: Bool) { bytes.append(flag ? 1 : 0) }
 
     /// Its length in one byte, then its letters.

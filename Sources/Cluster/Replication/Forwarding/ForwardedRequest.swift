@@ -1,6 +1,7 @@
 package import Cluster
 
 /// The number of a request on its way, given by the node that sends it: it names the loop that waits for the answer.
+@usableFromInline  // Lets dictionaries in other targets hash and compare it without dynamic dispatch.
 package struct ForwardNumber: Hashable, Comparable, Sendable {
     package let rawValue: UInt64
 
@@ -16,6 +17,7 @@ package struct ForwardNumber: Hashable, Comparable, Sendable {
 
     package var loop: Int { Int(rawValue >> 48) }
 
+    @usableFromInline
     package static func < (left: ForwardNumber, right: ForwardNumber) -> Bool { left.rawValue < right.rawValue }
 }
 
