@@ -136,8 +136,8 @@ let package = Package(
     ]
 )
 
-// SwiftPM links all test targets into one program. `scripts/test NAME` lists those of its area, so that nothing else has
-// to be built.
+// SwiftPM links all test targets into one program. `scripts/test NAME` lists those of its area, so that nothing else
+// has to be built.
 if let wanted = Context.environment["TEST_TARGETS"]?.split(separator: " ") {
     package.targets.removeAll { $0.isTest && !wanted.contains($0.name[...]) }
 }

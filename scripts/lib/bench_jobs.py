@@ -105,7 +105,7 @@ def make_redis() -> Redis:
 def recorded_enqueue(port: int) -> bytes:
     """What RQ's client sends for one job."""
     import redis
-    import rq
+    import rq  # type: ignore[import-not-found, unused-ignore]
 
     sent: list[bytes] = []
 

@@ -70,7 +70,7 @@ class RabbitMQ(Server):
 
     def declare_queue(self) -> int:
         """Makes the queue unless it is there, and returns its length."""
-        import pika  # type: ignore[import]
+        import pika  # type: ignore[import-not-found, import-untyped, unused-ignore]
 
         with pika.BlockingConnection(pika.ConnectionParameters("127.0.0.1", self.port)) as connection:
             answer = connection.channel().queue_declare(QUEUE_NAME, durable=True, arguments={"x-queue-type": "quorum"})

@@ -38,10 +38,16 @@ package struct WireReader: ~Escapable {
     @usableFromInline
     mutating func littleEndian(size: Int) throws(WireFault) -> UInt64 {
         guard remaining >= size else { throw .truncated }
+        defer { place += size }
         var number: UInt64 = 0
-        for index in 0..<size { number |= UInt64(bytes[place + index]) &<< (8 &* index) }
-        place += size
-        return number
+        guard remaining >= 8 else {
+            for index in 0..<size { number |= UInt64(bytes[place + index]) &<< (8 &* index) }
+            return number
+        }
+        // With a constant length this compiles to one load.
+        let word = bytes.extracting(place..<place + 8)
+        for index in 0..<8 { number |= UInt64(word[index]) &<< (8 &* index) }
+        return number & (UInt64.max &>> (64 - 8 * size))
     }
 
     @usableFromInline
