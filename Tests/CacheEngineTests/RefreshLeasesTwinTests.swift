@@ -231,7 +231,7 @@ struct RefreshLeasesTwinTests {
         var duel = Duel(seed: seed, scale: scale)
         for number in 0..<3_000 { duel.step(number) }
         // A history that never granted, waited, missed or answered would prove nothing.
-        for kind in ["grant", "stale", "miss", "waiti", "grant(Se", "answerFr", "answerMi"] {
+        for kind in ["grant", "stale", "miss", "waiti", "grant(Ca", "answerFr", "answerMi"] {
             #expect(duel.counts[kind, default: 0] > 10, "seed \(seed): \(duel.counts)")
         }
     }

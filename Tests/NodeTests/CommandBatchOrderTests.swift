@@ -33,6 +33,8 @@ struct CommandBatchOrderTests {
                     shard.reserve([partition]) { _, granted in ticket.withLock { $0 = granted } }
                 }
             }
+            // Other tests share the node, and may hold the partition for a moment.
+            #expect(ticket.wait { $0 != nil })
             let granted = try #require(ticket.now)
             try client.socket.send("SET \(first) 1\r\nSET \(second) 1\r\n")
             for loop in node.context.group.loops + node.context.group.loops { loop.wait {} }

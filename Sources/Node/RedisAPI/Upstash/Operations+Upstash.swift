@@ -65,6 +65,9 @@ extension Operation {
         Answer(408, "The body arrived too slowly.", [.json(fault)]),
         Answer(422, "A field cannot be read.", [.json(fault)]),
         Answer(
+            429, "The token's rate limit is used up, or too many logins have failed.", [.json(fault)],
+            headers: [Header("Retry-After", "Seconds to wait before another attempt.", .integer)]),
+        Answer(
             503, "Out of memory, or timed out.", [.json(fault)],
             headers: [Header("Retry-After", "Seconds to wait before another attempt.", .integer)]),
     ]
