@@ -1,6 +1,6 @@
 """Placement, written a second time: which nodes own which partition, by the plainest code that does it.
 
-It shares nothing with Sources/Cluster/Placement but what docs/cluster.md says. The vectors of the Swift tests come from
+It shares nothing with Sources/Cluster/Cluster but what docs/cluster.md says. The vectors of the Swift tests come from
 here, so the two check each other:
 
     python3 scripts/lib/placement.py vectors > Tests/ClusterTests/Vectors/placement.json
