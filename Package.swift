@@ -136,6 +136,21 @@ let package = Package(
     ]
 )
 
+// SwiftPM rebuilds a target only when the interface of a direct dependency changes. A target that imported a module
+// through another one would keep the old layout of its types, and crash. So all of them become direct. Each target
+// stands behind those that it depends on.
+var reach: [String: Set<String>] = [:]
+for target in package.targets {
+    var direct: Set<String> = []
+    for dependency in target.dependencies {
+        if case .byNameItem(let name, _) = dependency { direct.insert(name) }
+        if case .targetItem(let name, _) = dependency { direct.insert(name) }
+    }
+    let indirect = Set(direct.flatMap { reach[$0]! }).subtracting(direct)
+    target.dependencies += indirect.sorted().map { .target(name: $0) }
+    reach[target.name] = direct.union(indirect)
+}
+
 // SwiftPM links all test targets into one program. `scripts/test NAME` lists those of its area, so that nothing else
 // has to be built.
 if let wanted = Context.environment["TEST_TARGETS"]?.split(separator: " ") {
