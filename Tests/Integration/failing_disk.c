@@ -1,4 +1,5 @@
-// Preloaded into a node: SQLite's writes or syncs fail while the folder $DISK_FAULTS has a file "full" or "sync".
+// Preloaded into a node: SQLite's writes or syncs fail while the folder $DISK_FAULTS has a file "full" or "sync",
+// and its syncs hang while there is a file "hang".
 #define _GNU_SOURCE
 #include <errno.h>
 #include <limits.h>
@@ -15,7 +16,10 @@ static int fails(const char *fault, int code) {
     return 1;
 }
 
-int fdatasync(int descriptor) { return fails("sync", EIO) ? -1 : (int)syscall(SYS_fdatasync, descriptor); }
+int fdatasync(int descriptor) {
+    while (fails("hang", 0)) usleep(20000);
+    return fails("sync", EIO) ? -1 : (int)syscall(SYS_fdatasync, descriptor);
+}
 
 ssize_t pwrite64(int descriptor, const void *bytes, size_t count, off64_t offset) {
     return fails("full", ENOSPC) ? -1 : syscall(SYS_pwrite64, descriptor, bytes, count, offset);

@@ -4,8 +4,10 @@ from pathlib import Path
 
 import pytest
 from cluster import Cluster, tribe
+from http_client import Connection
+from job_clusters import status_says
 from job_groups import groups, partition_of, wait_until_settled
-from test_cluster_jobs import enqueue, lease
+from test_cluster_jobs import enqueue, lease, post
 from waiting import wait_until
 
 PAGE = 4_096
@@ -67,11 +69,30 @@ def test_jobs_go_on_while_a_disk_refuses(cluster, fault, word):
     queue.check_all_are_delivered()
 
 
+def test_a_leader_whose_disk_hangs_hands_over(cluster):
+    queue = Queue(cluster, "hang")
+    (queue.victim.folder / "hang").touch()
+    try:
+        job = {"type": "t", "queue": "hang", "payload": 1, "unique": {"key": "once"}}
+        taken = wait_until(lambda: post(queue.other, "/v1/jobs", job).json().get("id"), "the queue takes a job", 15)
+        queue.payloads[taken] = 1
+        queue.add(queue.victim)
+        assert "check the disk" in status_says(queue.victim, f"{queue.victim.id}: the disk has not answered")
+        queue.complaint("has not answered")
+        wait_until(lambda: all(group["leader"] != queue.victim.id for group in groups(queue.other)), "it leads nothing")
+        with Connection(queue.victim.port) as client:
+            assert client.request("GET", "/metrics").status == 200
+    finally:
+        (queue.victim.folder / "hang").unlink()
+    queue.check_victim_leads_again()
+    queue.check_all_are_delivered()
+
+
 def test_a_node_below_its_reserve_lets_others_lead(cluster):
     queue = Queue(cluster, "reserve")
     cluster.generation += 1
     cluster.give_settings(queue.victim, jobs={"diskReserve": 1 << 49})
-    assert queue.complaint("jobs.diskReserve")["remedy"] == "free disk space"
+    assert queue.complaint("jobs.diskReserve")["remedy"] == "free disk space, or purge queues"
     queue.add(queue.victim)
     assert groups(queue.victim)[queue.partition]["leader"] != queue.victim.id
     cluster.generation += 1

@@ -31,15 +31,6 @@ struct JobCopyTests {
         #expect(try apply(JobEntry(enqueue, id: id, time: later).bytes) != first, "but not for ever")
     }
 
-    @Test func aLeaderWhoseClockIsWrongGoesOnFromTheLastEntry() throws {
-        _ = try apply(JobEntry(enqueue, time: start).bytes)
-        var settings = JobStoreSettings()
-        settings.trustsClock = false
-        let (status, moment) = (try copy.status(), Moment(monotonic: 5, wall: 2 * start))
-        var keeper = JobTimekeeper(Term(rawValue: 2), status, settings, at: moment)
-        #expect(keeper.time(at: moment, status) == start)
-    }
-
     @Test func aDamagedEntryIsNotSentToFollowers() throws {
         _ = try apply(JobEntry(enqueue, time: start).bytes)
         let first = LogIndex(rawValue: 1)

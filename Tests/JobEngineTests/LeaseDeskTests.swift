@@ -17,11 +17,24 @@ struct LeaseDeskTests {
         return desk
     }
 
+    @Test func aWorkerThatLeavesWithoutItsJobPassesItOn() {
+        var desk = LeaseDesk()
+        for id: UInt64 in 1...2 {
+            desk.enter(id, .init(queues: ["mail"], since: id))
+            #expect(desk.wait(id) == false)
+        }
+        #expect(desk.wake(ready(1)) == [1])
+        #expect(desk.leave(1) == [2])
+    }
+
     @Test func aJobWakesTheWorkerThatHasWaitedLongest() {
         var desk = desk(3)
         #expect(desk.wake(ready(1)) == [1])
         #expect(desk.wake(ready(1)) == [2], "the first one is being served")
-        desk.leave(1)
+        let job = LeasedJob(
+            id: JobID(rawValue: 1), queue: "mail", type: "send", payload: [], attempt: 1, attemptsMax: 1,
+            token: JobToken(rawValue: 1), expiresAt: 0, enqueuedAt: 0, priority: 0, tags: [])
+        #expect(desk.leave(1, with: [job]) == [])
         #expect(desk.wait(2) == false, "somebody else got the job")
         #expect(desk.wake(ready(5)) == [2, 3])
     }

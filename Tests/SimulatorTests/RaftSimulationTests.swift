@@ -15,6 +15,14 @@ struct RaftSimulationTests {
         #expect(ClusterSimulation(seed: 1_543, plane: .jobs).run().violation == nil)
     }
 
+    @Test(arguments: [
+        (Mutant.acknowledgeUnheld, Invariant.oneHistory), (.foundAgain, .oneGenesis), (.leadByOwnClock, .notEarly),
+    ])
+    func mishapsFindTheirBugs(mutant: Mutant, invariant: Invariant) {
+        let outcomes = (1...20).lazy.map { ClusterSimulation(seed: $0, plane: .jobs, mutant: mutant).run() }
+        #expect(outcomes.contains { $0.violation?.invariant == invariant })
+    }
+
     @Test func entriesThatWereCutTooEarlyAreMissed() {
         let outcomes = (1...10).lazy.map { ClusterSimulation(seed: $0, plane: .jobs, mutant: .cutLogEarly).run() }
         #expect(outcomes.contains { $0.violation?.invariant == .keptCommands })

@@ -3,6 +3,7 @@ import argparse
 import sys
 
 import report
+import soak_backup
 import soak_differential
 import soak_fuzz
 import soak_membership
@@ -15,7 +16,7 @@ from servers import raise_descriptor_limit
 
 SOAKS = {
     "slow": soak_slow, "fuzz": soak_fuzz, "tsan": soak_tsan, "differential": soak_differential, "torn": soak_torn,
-    "subscribers": soak_subscribers, "membership": soak_membership, "strangers": soak_strangers}
+    "subscribers": soak_subscribers, "membership": soak_membership, "strangers": soak_strangers, "backup": soak_backup}
 
 
 def parse_arguments() -> argparse.Namespace:

@@ -13,7 +13,7 @@ from servers import REPOSITORY
 
 SCRATCH = ".build-tsan"
 WARNING = "WARNING: ThreadSanitizer"
-# Swift 6.3.1 emits invalid code when it compiles some files of Services for this sanitizer in one batch.
+# Swift 6.3.1 emits invalid code when it compiles some files of the engines for this sanitizer in one batch.
 FLAGS = ["--sanitize=thread", "--scratch-path", SCRATCH, "-Xswiftc", "-disable-batch-mode"]
 # Pure cores: values of one thread, which take ten times as long when each of their accesses is watched.
 CORES = "|".join([

@@ -13,7 +13,7 @@ extension RaftCore {
     }
 
     /// A candidate whose last vote is still on its way to the disk would only raise the term.
-    var mayStand: Bool { members.voters.contains(own) && writes.isPromiseWritten }
+    var mayStand: Bool { isFitToLead && members.voters.contains(own) && writes.isPromiseWritten }
 
     mutating func waitForLeader() { electionAt = now + draw(settings.silenceMin...settings.silenceMax) }
 

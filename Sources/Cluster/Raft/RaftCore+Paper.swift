@@ -52,8 +52,9 @@ extension RaftCore {
         add(Array(missing))
 
         // "If leaderCommit > commitIndex, set commitIndex = min(leaderCommit, index of last new entry)." Entries that
-        // earlier messages have brought count too: in one term a leader's log only grows.
-        following.verified = max(following.verified, entries.last?.index ?? previous.index)
+        // earlier messages have brought count too: in one term a leader's log only grows. What this member has
+        // committed beyond the message does not count: after a restore the leader may lack it.
+        following.verified = max(following.verified, append.entries.last?.index ?? append.previous.index)
         commit(min(append.committed, following.verified))
 
         acknowledge(append)
@@ -96,7 +97,7 @@ extension RaftCore {
         role = purpose == .preVote ? .preCandidate : .candidate
         votes = []
         if purpose != .preVote {
-            promise = RaftPromise(term: promise.term.next, vote: own)
+            promise = RaftPromise(term: max(promise.term.next, termMin), vote: own)
             following = Following()
             writes.keep(promise)
         }

@@ -26,7 +26,9 @@ extension RaftCore {
     /// A position of the leader's log where a committed entry of this one is another.
     private func contradiction(in append: RaftAppend) -> LogPosition? {
         func contradicts(_ position: LogPosition) -> Bool {
-            position.index > log.base.index && position.index <= committed && !log.contains(position)
+            // Of deleted entries only one thing is known: none had a later term than the last of them.
+            guard position.index >= log.base.index else { return position.term > log.base.term }
+            return position.index <= committed && !log.contains(position)
         }
         if contradicts(append.previous) { return append.previous }
         return append.entries.first { contradicts($0.position) }?.position
@@ -229,8 +231,10 @@ extension RaftCore {
         guard let place = leadership.place(of: follower) else { return }
         leadership.followers[place].heard(appended.number, at: now)
         switch appended.outcome {
+        // A member of an earlier release says so if it has committed more than a restored leader has.
+        case .matches(let index) where index > log.lastIndex: break
         case .matches(let index):
-            leadership.followers[place].matches(min(index, log.lastIndex), latest: leadership.number, at: now)
+            leadership.followers[place].matches(index, latest: leadership.number, at: now)
             advanceCommitted()
         case .differs(let candidate, let last):
             let shared = log.last(upTo: candidate.index, term: candidate.term)?.index ?? .zero

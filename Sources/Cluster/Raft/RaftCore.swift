@@ -17,9 +17,13 @@ package struct RaftCore: Hashable, Sendable {
     package let own: RaftMember
     /// Random, of the group's log.
     package let logID: UInt64
-    let settings: RaftSettings
+    package var settings: RaftSettings
     /// Draws the timeouts.
     private let seed: UInt64
+    /// This member stands for no lower term; see `init`.
+    let termMin: Term
+    /// False while its disk does not answer: it still votes, but stands for no election.
+    package var isFitToLead = true
 
     // MARK: State, as in figure 2
 
@@ -76,9 +80,12 @@ package struct RaftCore: Hashable, Sendable {
     ///   - logID: messages of another log are ignored.
     ///   - stored: a member that joins begins with `.nothing`.
     ///   - seed: random, another one for each start.
+    ///   - termMin: the wall clock. Members that were restored from a backup would otherwise repeat terms that they
+    ///     have forgotten, and a member that remembers those could neither tell the two logs apart nor lose an election
+    ///     against the new one.
     package init(
         own: RaftMember, logID: UInt64, stored: RaftStored, settings: RaftSettings = RaftSettings(), seed: UInt64,
-        at now: UInt64
+        termMin: Term = .zero, at now: UInt64
     ) {
         precondition(!stored.members.isEmpty, "not even a record of no members")
         precondition(
@@ -86,7 +93,7 @@ package struct RaftCore: Hashable, Sendable {
             "the machine is at \(stored.applied), the log goes from \(stored.log.base) to \(stored.log.lastIndex)")
         (self.own, self.logID, self.settings, self.seed, self.now) = (own, logID, settings, seed, now)
         (promise, log, committed) = (stored.promise, stored.log, stored.applied)
-        membersRecords = stored.members
+        (membersRecords, self.termMin) = (stored.members, termMin)
         writes = RaftWrites(synced: stored.log.lastIndex)
         waitForLeader()
         // Nobody else could lead.

@@ -21,7 +21,12 @@ extension RaftMessage {
     package static let entriesMax = 4_096
 
     package var bytes: [UInt8] {
-        var writer = WireWriter(capacity: 80 + entriesSize)
+        var writer = WireWriter(capacity: size)
+        write(to: &writer)
+        return writer.bytes
+    }
+
+    package func write(to writer: inout WireWriter) {
         writer.append(log)
         writer.append(term.rawValue)
         switch body {
@@ -41,11 +46,11 @@ extension RaftMessage {
             writer.append(appended)
         case .leadNow: writer.append(Kind.leadNow.rawValue)
         }
-        return writer.bytes
     }
 
-    private var entriesSize: Int {
-        if case .append(let append) = body { append.entries.reduce(0) { $0 + $1.size } } else { 0 }
+    /// About how many bytes it takes.
+    package var size: Int {
+        if case .append(let append) = body { append.entries.reduce(80) { $0 + $1.size } } else { 80 }
     }
 
     package init(reading bytes: Span<UInt8>) throws(WireFault) {

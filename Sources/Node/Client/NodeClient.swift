@@ -20,7 +20,7 @@ package struct NodeClient {
     /// The answer to a request, whatever its status. `path` begins with a slash and is percent-encoded.
     package func ask(
         _ method: String, _ path: String, headers: [(name: String, value: String)] = [], body: [UInt8]? = nil,
-        waitingFor wait: Int = 0
+        waitingFor wait: Int = 0, sink: HTTPTransfer.Sink? = nil
     ) throws(CommandFailure) -> HTTPTransfer.Response {
         var request = HTTPTransfer.Request(method, base + path)
         request.headers = headers
@@ -30,7 +30,7 @@ package struct NodeClient {
         request.certificatesFile = certificatesFile
         request.checksCertificate = checksCertificate
         do {
-            return try HTTPTransfer.perform(request)
+            return try HTTPTransfer.perform(request, sink: sink)
         } catch {
             switch error {
             case .malformedURL(let reason): throw CommandFailure(kind: .usage, message: "\(reason) (TRIBE_URL, --url)")

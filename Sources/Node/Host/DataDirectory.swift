@@ -21,11 +21,14 @@ package final class DataDirectory: Sendable {
         /// The record cannot be read. It is left as it is: what belongs to it may still be of use.
         case unreadable(path: String, reason: String)
         case ofAnotherNode(id: String)
+        /// See `KeptRoster.ambiguous`. `generation`: of the kept roster.
+        case moved(from: String, generation: Int)
         /// Settings that may not change: key, and the value of the first start.
         case changed([(setting: Setting, recorded: Int)])
     }
 
     private static let recordBytesMax = 64 << 10
+    private static let sectorBytes = 512
 
     /// Makes the folder (mode 0700) and the record, if this is the first start; else reads it.
     package init(of settings: NodeSettings, _ table: SettingsTable, at path: String) throws(Fault) {
@@ -57,7 +60,7 @@ package final class DataDirectory: Sendable {
         identity = NodeIdentity(id: former.id, uid: former.uid, boot: NodeIdentity.nextBoot(after: former.boot))
         // Before anybody hears of it: a later start must be above it.
         do throws(HostFile.Fault) {
-            try HostFile.replace(file, with: Self.record(identity, joined: joined, settings, fixed))
+            try Self.update(file, with: Self.record(identity, joined: joined, settings, fixed))
         } catch {
             throw .unusable(error)
         }
@@ -67,10 +70,21 @@ package final class DataDirectory: Sendable {
     /// kept at the last one is still the newest.
     package func noteJoining() throws(Fault) {
         do throws(HostFile.Fault) {
-            try HostFile.replace(
+            try Self.update(
                 "\(folder)/node.json", with: Self.record(identity, joined: identity.boot, settings, fixed))
         } catch {
             throw .unusable(error)
+        }
+    }
+
+    /// On a full disk the record is changed in place, where it fits into one sector.
+    private static func update(_ file: String, with record: [UInt8]) throws(HostFile.Fault) {
+        do throws(HostFile.Fault) {
+            try HostFile.replace(file, with: record)
+        } catch {
+            let length = max(record.count, try StoredFile(file).count)
+            guard length <= sectorBytes else { throw error }
+            try HostFile.overwrite(file, with: record + repeatElement(UInt8(ascii: " "), count: length - record.count))
         }
     }
 
@@ -87,9 +101,25 @@ package final class DataDirectory: Sendable {
 
     private var rosterFile: String { "\(folder)/roster" }
 
+    /// The nodes that `rosterFile` no longer has and that still hand over their data, written as a roster.
+    private var departuresFile: String { "\(folder)/departures" }
+
+    /// The kept roster, if it counts beside that of the settings, and the nodes that this one was linked to when it
+    /// stopped. Blocking, for the start.
+    package func keptMembers(file: Roster) throws(Fault) -> (roster: Roster?, company: [RosterNode]) {
+        guard let kept = keptRoster() else { return (nil, []) }
+        switch KeptRoster(kept, file: file, own: identity.peer.id) {
+        case .void: return (nil, [])
+        case .ambiguous(let address): throw .moved(from: address, generation: kept.generation)
+        case .valid:
+            let text = try? HostFile.contents(of: departuresFile, bytesMax: RosterText.bytesMax)
+            return (kept, kept.nodes + (text.flatMap { try? RosterText.read($0) }?.nodes ?? []))
+        }
+    }
+
     /// The newest roster that this node has adopted; nil: none. One that cannot be read, or is of a cluster of another
     /// name, is set aside. Blocking, for the start.
-    package func keptRoster() -> Roster? {
+    func keptRoster() -> Roster? {
         guard HostFile.status(of: rosterFile) != nil else { return nil }
         if let text = try? HostFile.contents(of: rosterFile, bytesMax: RosterText.bytesMax),
             let roster = try? RosterText.read(text)
@@ -103,7 +133,19 @@ package final class DataDirectory: Sendable {
     }
 
     /// Keeps a roster, also over a power cut. Blocking: not on a loop.
-    func keep(_ roster: Roster) throws(HostFile.Fault) { try HostFile.replace(rosterFile, with: roster.text) }
+    func keep(_ roster: Roster, departing: [RosterNode]) throws(HostFile.Fault) {
+        if departing.isEmpty {
+            forgetDepartures()
+        } else {
+            let nodes = Array(departing.prefix(Roster.nodesMax))
+            let list = Roster(cluster: roster.cluster, generation: roster.generation, nodes: nodes, replicas: 1)
+            try HostFile.replace(departuresFile, with: list.text)
+        }
+        try HostFile.replace(rosterFile, with: roster.text)
+    }
+
+    /// Blocking.
+    func forgetDepartures() { HostFile.remove(departuresFile) }
 
     // MARK: The record
 

@@ -32,6 +32,9 @@ package protocol NodeService: AnyObject, Sendable {
     /// Its partitions that still need this node, which is leaving.
     var needing: Int { get }
 
+    /// Whether it holds data that has no other copy, and that a drain does not move.
+    var holdsOnlyCopies: Bool { get }
+
     /// What keeps it from being well in the whole cluster, for `tribe status`.
     var issues: [String] { get }
 
@@ -78,6 +81,7 @@ extension NodeService {
     package func start(_ node: NodeContext, _ cluster: NodeCluster) {}
     package func adopt(_ settings: NodeSettings) {}
     package var needing: Int { 0 }
+    package var holdsOnlyCopies: Bool { false }
     package var issues: [String] { [] }
     package func clusterChanged(_ view: ClusterView) {}
     package func registryChanged(_ view: RegistryView) {}

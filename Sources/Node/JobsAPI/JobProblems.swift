@@ -9,11 +9,17 @@ extension Problem {
         case .answer(.refused(let refusal)): self.init(refusal)
         case .answer: return nil
         case .unavailable(let outage, let mayStand):
+            let advice =
+                outage.isLasting
+                ? "If they are gone for good: tribe jobs recover \(outage.nodes.map(\.text).joined(separator: " "))"
+                    + " --accept-loss"
+                    + (outage.broken.isEmpty ? "" : ". For a damaged file try tribe jobs salvage first.")
+                : "It goes on when they are back; see tribe status."
             self.init(
                 outage.unreachable.isEmpty ? .storageFailed : .noQuorum,
-                "Too few copies of this queue are available: \(outage.text).\(Self.standing(mayStand)) "
-                    + "If they are gone for good: tribe jobs recover \(outage.nodes.map(\.text).joined(separator: " "))"
-                    + " --accept-loss")
+                "Too few copies of this queue are available: \(outage.text).\(Self.standing(mayStand)) \(advice)")
+        case .outranked(let nodes):
+            self.init(.noQuorum, "This node takes no jobs: \(JobNotices.outranked(by: nodes)).")
         case .late(let mayStand):
             self.init(.deadline, "The nodes that keep these jobs did not answer in time.\(Self.standing(mayStand))")
         case .full:
@@ -44,6 +50,7 @@ extension Problem {
             self.init(.storageFailed, "These jobs cannot be read or written; the log of their node says why.")
         case .tooManyQueues: self.init(.conflict, "There are as many queues as there may be.")
         case .busy: self.init(.overloaded, "Too many requests wait for the disk.")
+        case .restoring: self.init(.overloaded, "A backup is being restored: jobs are taken again when that ends.")
         }
     }
 
@@ -62,7 +69,7 @@ extension JobOutage {
     fileprivate var text: String {
         let reasons = [
             (unreachable, "cannot be reached"),
-            (broken, "cannot use the job file (see tribe partitions; for a damaged file, tribe jobs salvage)"),
+            (broken, "cannot use the job file (tribe status says why)"),
         ]
         return reasons.filter { !$0.0.isEmpty }.map { "\($0.phrase) \($1)" }.joined(separator: ", and ")
     }

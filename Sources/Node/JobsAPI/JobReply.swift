@@ -13,6 +13,8 @@ enum JobReply: Sendable {
     case full
     /// Jobs begin once all nodes of the cluster have been up together. These have not been seen yet.
     case notBegun(missing: [NodeID])
+    /// This node's jobs began apart from those of these nodes, which are the cluster's (Job rule 44).
+    case outranked(by: [NodeID])
     /// This node is about to stop.
     case draining
 }

@@ -94,6 +94,7 @@ extension JobService {
 
     private var storage: [MetricFamily] {
         let partitions = parts?.held.all ?? []
+        let isOutranked = parts?.held.outrankedBy.isEmpty == false
         let statistics = partitions.compactMap { $0.store?.statistics }
         return [
             MetricFamily(
@@ -102,7 +103,7 @@ extension JobService {
             MetricFamily(
                 "tribe_jobs_partitions_failed", .gauge,
                 "Job partitions of this node whose file or disk needs attention.",
-                partitions.count { $0.report?.trouble != nil }),
+                partitions.count { $0.report?.trouble != nil || $0.divergedFile != nil || isOutranked }),
             groups(.noQuorum, "tribe_jobs_partitions_without_quorum", "Job partitions that have lost their majority."),
             groups(.atRisk, "tribe_jobs_partitions_at_risk", "Job partitions with too few sound copies, or no leader."),
             MetricFamily(
@@ -127,7 +128,15 @@ extension JobService {
             (groups.count { $0.state == .atRisk }, "have too few sound copies"),
             (groups.count { $0.state == .ok && $0.isMoving }, "are not yet where they belong"),
         ]
-        return counts.filter { $0.0 > 0 }.map { "\($0) job partitions \($1)" }
+        let reports = (parts?.held.reports ?? [:]).sorted { $0.key < $1.key }
+        return counts.filter { $0.0 > 0 }.map { "\($0) job partitions \($1)" } + reports.flatMap(Self.issues)
+    }
+
+    /// The trouble of one node. Its copies mostly have the same, so the first stands for all.
+    private static func issues(of node: NodeID, _ report: JobReport) -> [String] {
+        let troubles = report.copies.sorted { $0.key < $1.key }.compactMap(\.value.trouble)
+        let more = troubles.count > 1 ? " (\(troubles.count) job partitions; see tribe partitions)" : ""
+        return (troubles.prefix(1).map { $0 + more } + (report.notes?.notices ?? [])).map { "\(node): \($0)" }
     }
 
     /// For `/v1/cluster/partitions`, which asks on the first loop.

@@ -68,41 +68,56 @@ extension JobService {
 
 extension JobService {
     package func received(_ type: FrameType, _ payload: [UInt8], from peer: PeerIdentity) {
-        guard let parts, let message = try? JobMessage(reading: payload.span) else { return }
+        if let parts { take(payload.span, from: peer, isRelayed: false, parts) }
+    }
+
+    private func take(_ bytes: Span<UInt8>, from peer: PeerIdentity, isRelayed: Bool, _ parts: Parts) {
+        guard let message = try? JobMessage(reading: bytes) else { return }
+        let body = bytes.extracting(droppingFirst: JobMessage.size)
         switch message.kind {
-        case .command, .query, .lease: carryOut(message, for: peer.id, parts)
+        case .command, .query, .lease: carryOut(message, body, for: peer.id, parts)
         case .withdrawal: parts.leases.withdraw(WaitingLeases.Asker(node: peer.id, number: message.number))
         case .answer:
-            let answer = try? JobAnswer(reading: message.body.span.extracting(droppingFirst: 1))
-            let copied = answer?.with(copies: Int(message.body[0]))
+            let answer = try? JobAnswer(reading: body.extracting(droppingFirst: 1))
+            let copied = answer?.with(copies: Int(body[0]))
             parts.calls.answered(message.number, copied ?? .refused(.storageFailed), by: peer.id)
         case .notLeader: parts.calls.answered(message.number, nil, by: peer.id)
-        case .report:
-            if let report = try? JobReport(reading: message.body.span) { parts.held.receive(report, from: peer) }
+        case .report, .reportWithNotes:
+            guard let report = try? JobReport(reading: body, hasNotes: message.kind == .reportWithNotes) else { return }
+            if parts.held.peers.receive(report, from: peer, isRelayed: isRelayed) { parts.held.reviewSoon() }
         case .copies:
-            for (partition, message) in (try? CopyMessage.all(in: message.body.span)) ?? [] {
+            for (partition, message) in (try? CopyMessage.all(in: body)) ?? [] {
                 parts.held[partition]?.receive(message, from: RaftMember(peer))
             }
+        case .relay: if !isRelayed { parts.held.peers.pass(body, from: peer) }
+        case .relayed:
+            var reader = WireReader(body)
+            guard !isRelayed, let sender = try? reader.identity() else { return }
+            take(body.extracting(last: reader.remaining), from: sender, isRelayed: true, parts)
         }
     }
 
-    private func carryOut(_ message: JobMessage, for peer: NodeID, _ parts: Parts) {
-        let answer: JobStore.Completion = { [number = message.number, partition = message.partition] answer in
-            let body = answer.map { [UInt8($0.copies)] + $0.bytes }
-            let reply = JobMessage(body == nil ? .notLeader : .answer, number: number, partition, body ?? [])
-            parts.cluster.send([JobCalls.message(reply, to: peer)])
+    private func carryOut(_ message: JobMessage, _ body: Span<UInt8>, for peer: NodeID, _ parts: Parts) {
+        let answer: JobStore.Completion = { answer in
+            let head = JobMessage(answer == nil ? .notLeader : .answer, number: message.number, message.partition)
+            let bytes = head.bytes(capacity: answer?.byteCount ?? 0) { writer in
+                guard let answer else { return }
+                writer.append(UInt8(answer.copies))
+                answer.write(to: &writer)
+            }
+            parts.held.peers.send([JobCalls.message(bytes, to: peer)])
         }
         guard let partition = parts.held[message.partition] else { return answer(nil) }
         do throws(WireFault) {
             switch message.kind {
             case .command:
-                let entry = try JobEntry(reading: message.body.span)
+                let entry = try JobEntry(reading: body)
                 partition.run(entry.command, id: entry.id, completion: answer)
-            case .query: partition.ask(try JobQuery(reading: message.body.span), completion: answer)
+            case .query: partition.ask(try JobQuery(reading: body), completion: answer)
             case .lease:
                 let asker = WaitingLeases.Asker(node: peer, number: message.number)
-                parts.leases.lease(try LeaseCall(reading: message.body.span), asker, completion: answer)
-            case .withdrawal, .answer, .notLeader, .report, .copies: break
+                parts.leases.lease(try LeaseCall(reading: body), asker, completion: answer)
+            case .withdrawal, .answer, .notLeader, .report, .reportWithNotes, .copies, .relay, .relayed: break
             }
         } catch {
             // A later version asks for something that this one doesn't know.
@@ -116,8 +131,12 @@ extension JobService {
         case .command, .query, .lease: parts?.calls.unsent(message.number)
         case .answer, .notLeader: sendLater(payload, to: peer)
         case .copies: parts?.held.lost(peer, isReset: false)
-        // Jobs that are granted all the same are given back, and the next report comes within a second.
-        case .withdrawal, .report: break
+        case .relay:
+            var reader = WireReader(payload.span.extracting(droppingFirst: JobMessage.size))
+            if let node = try? reader.nodeID() { unsent(type, payload.suffix(reader.remaining), to: node) }
+        // Jobs that are granted all the same are given back, and the next report comes within a second. Raft sends
+        // again what a relay drops; a request ends at its deadline.
+        case .withdrawal, .report, .reportWithNotes, .relayed: break
         }
     }
 
@@ -128,7 +147,7 @@ extension JobService {
         timer = LoopTimer(loop: loop) {
             timer?.close()
             timer = nil
-            parts.cluster.send([PeerMessage(.jobs, payload, to: peer)])
+            parts.held.peers.send([JobCalls.message(payload, to: peer)])
         }
         timer?.start(after: Self.answerRetryTime)
     }

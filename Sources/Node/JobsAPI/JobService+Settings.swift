@@ -11,7 +11,7 @@ extension JobService {
             """),
         Setting(
             "jobs.payloadMax", \.jobs.payloadMax, .size(1...64 << 20), .live,
-            "Largest payload of a job. Each is written to disk before the job is acknowledged."),
+            "Largest payload of a job. Each MiB beyond the first adds 40 ms to the wait for a silent leader."),
         Setting(
             "jobs.retention.count", \.jobs.retentionCount, .number(0...100_000_000), .live,
             "Finished jobs that a queue keeps. The first of the three limits to be reached applies."),

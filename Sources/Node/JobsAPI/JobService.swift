@@ -2,6 +2,7 @@ package import Cluster
 package import Host
 import JobEngine
 import Logging
+import Raft
 import Reactor
 package import Settings
 import Synchronization
@@ -10,8 +11,8 @@ import Synchronization
 /// their partition.
 ///
 /// All of them pass the first loop. `JobCalls` sends them and waits for answers, `HeldPartitions` has this node's
-/// copies and knows who leads what, `WaitingLeases` has the workers that wait here, and `JobPlaneKeeper` the record of
-/// where each partition began.
+/// copies and knows who leads what, `JobPeers` carries messages to other nodes, `WaitingLeases` has the workers that
+/// wait here, and `JobPlaneKeeper` the record of where each partition began.
 package final class JobService: NodeService, @unchecked Sendable {
     // What changes is used on the first loop only.
 
@@ -36,7 +37,8 @@ package final class JobService: NodeService, @unchecked Sendable {
 
     package init(_ start: ServiceStart) throws {
         begin = start
-        folder = try JobFolder(start.dataDirectory?.path, loop: start.group.loops[0])
+        folder = try JobFolder(
+            start.dataDirectory?.path, own: RaftMember(start.identity.peer), loop: start.group.loops[0])
     }
 
     var loop: EventLoop { begin.group.loops[0] }
@@ -44,14 +46,13 @@ package final class JobService: NodeService, @unchecked Sendable {
     // MARK: Life
 
     package func start(_ node: NodeContext, _ cluster: NodeCluster) {
-        let held = HeldPartitions(begin, folder, node.clusterAtStart) { [unowned cluster] in cluster.send($0) }
+        let peers = JobPeers(node.clusterAtStart) { [unowned cluster] in cluster.send($0) }
+        let held = HeldPartitions(begin, folder, peers)
         let leases = WaitingLeases(held)
-        let calls = JobCalls(held, leases) { [unowned cluster] in cluster.send($0) }
+        let calls = JobCalls(held, leases, send: peers.send)
         held.onReady = { [unowned leases] in leases.wake($0) }
-        held.onReview = { [unowned held, unowned leases, unowned calls] in
-            leases.dismissMisplaced()
-            calls.changed(held.groups.map(\.route))
-        }
+        held.onReview = { [unowned self] in parts?.reviewed() }
+        peers.onDetour = { [unowned self] in parts?.lost($0, isReset: false) }
         let core = JobGenesis(
             own: node.identity.peer, partitions: begin.settings.jobPartitions, seed: begin.settings.placementSeed,
             roster: node.clusterAtStart.snapshot.roster, record: folder.record)
@@ -69,7 +70,17 @@ package final class JobService: NodeService, @unchecked Sendable {
 
     package func adopt(_ settings: NodeSettings) { parts?.held.settings = settings }
 
-    package var needing: Int { parts.map { parts in parts.held.groups.count { $0.needs(parts.held.own) } } ?? 0 }
+    /// A node that is told to stop does not wait for what cannot happen. One that an operator drains has to.
+    package var needing: Int {
+        // The others take no copies of jobs that are not the cluster's.
+        guard let parts, parts.held.outrankedBy.isEmpty else { return 0 }
+        let (own, isStopping) = (parts.held.own, parts.cluster.node.isDraining)
+        return parts.held.groups.count { $0.needs(own) || !isStopping && $0.dependsOn(own) }
+    }
+
+    package var holdsOnlyCopies: Bool {
+        parts.map { parts in parts.held.groups.contains { $0.homes == [parts.held.own.id] } } ?? false
+    }
 
     /// Leases that wait are answered; nothing waits from now on.
     package func drain() {
@@ -89,13 +100,10 @@ package final class JobService: NodeService, @unchecked Sendable {
     package func clusterChanged(_ view: ClusterView) {
         guard let parts else { return }
         let snapshot = view.snapshot
-        var linked: [NodeID: NodeUID] = [:]
-        let members = snapshot.members + snapshot.departing
-        for member in members where snapshot.knowsJobs(member.id) { linked[member.id] = member.identity?.uid }
-        let present = Set(members.filter(\.isPresent).map(\.id))
+        let present = Set((snapshot.members + snapshot.departing).filter(\.isPresent).map(\.id))
         parts.leases.keepWaiting(present.contains)
-        parts.held.clusterChanged(view, linked: linked)
-        parts.keeper.clusterChanged(snapshot.roster, linked: linked)
+        parts.held.clusterChanged(view)
+        parts.keeper.clusterChanged(snapshot.roster, linked: parts.held.peers.linked)
         parts.calls.missing = parts.keeper.missing
     }
 
@@ -107,8 +115,27 @@ package final class JobService: NodeService, @unchecked Sendable {
     }
 
     package func lost(_ peer: NodeID) {
-        parts?.calls.lost(peer)
-        parts?.held.lost(peer, isReset: true)
+        guard let parts else { return }
+        parts.lost(peer, isReset: true)
+        for node in parts.held.peers.behind(peer) { parts.lost(node, isReset: false) }
+    }
+}
+
+extension JobService.Parts {
+    /// Messages to and from the node may have been lost. `isReset`: its link has broken.
+    fileprivate func lost(_ node: NodeID, isReset: Bool) {
+        calls.lost(node)
+        held.lost(node, isReset: isReset)
+    }
+
+    /// `held` has worked out its groups anew.
+    fileprivate func reviewed() {
+        // A node of an earlier release does not say whether it has had jobs.
+        let use = held.reports.mapValues { $0.notes?.use ?? .used }
+        keeper.weigh(use, holders: Set(held.groups.flatMap(\.members.all).map(\.id)))
+        (held.outrankedBy, calls.outrankedBy) = (keeper.outrankedBy, keeper.outrankedBy)
+        leases.dismissMisplaced()
+        calls.changed(held.currentRoutes())
     }
 }
 
@@ -131,11 +158,4 @@ extension JobService {
     }
 
     func withdraw(_ ticket: UInt64) { searches.removeValue(forKey: ticket)?.withdraw() }
-}
-
-extension ClusterSnapshot {
-    /// Whether there is a link to that node, and it is of a release that has jobs.
-    fileprivate func knowsJobs(_ id: NodeID) -> Bool {
-        links[id] != nil && protocols[id] ?? 0 >= FrameType.jobs.versionMin
-    }
 }

@@ -112,7 +112,7 @@ extension Health {
     private static func jobs(_ figures: ClusterFigures) -> Check {
         var check = Check(name: "jobs")
         for sample in samples("tribe_jobs_partitions_failed", figures) where sample.value.number > 0 {
-            check.warn(15, max: 15, "a node has trouble with its job files or its disk: see tribe partitions")
+            check.warn(15, max: 15, "a node has trouble with its job files or its disk: see tribe status")
         }
         for sample in samples("tribe_jobs_oldest_ready_seconds", figures) where sample.value.number > 300 {
             let minutes = Int(sample.value.number / 60)

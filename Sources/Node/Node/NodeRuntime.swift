@@ -1,5 +1,6 @@
 import CacheAPI
 import CacheEngine
+import Cluster
 import Host
 import Logging
 import Reactor
@@ -35,6 +36,7 @@ final class NodeRuntime: Sendable {
             try DataDirectory(of: settings, ServiceList.settings, at: path)
         }
         let identity = dataDirectory?.identity ?? .random(id: settings.nodeID)
+        let kept = try dataDirectory?.keptMembers(file: Roster(of: settings, own: identity.peer.id))
         // Before anything runs that would have to be taken apart again: a port may be taken.
         let claim = try PortClaim(addresses.http)
         let respClaim = try PortClaim(addresses.resp)
@@ -73,17 +75,16 @@ final class NodeRuntime: Sendable {
         }
         self.server = server
         tls = NodeTLS(group: group, server: server, context: files?.tls, logger: logger)
-        try startCluster(peerClaim, secrets: files?.secrets)
+        try startCluster(peerClaim, kept: kept?.roster, company: kept?.company ?? [], secrets: files?.secrets)
     }
 
     /// Finds the other nodes. Without a settings file there are none.
-    private func startCluster(_ claim: PortClaim?, secrets: PeerSecrets?) throws {
+    private func startCluster(_ claim: PortClaim?, kept: Roster?, company: [RosterNode], secrets: PeerSecrets?) throws {
         try dataDirectory?.noteJoining()
         guard let claim else { return }
-        let kept = dataDirectory?.keptRoster()
         let loop = context.group.loops[0]
         try loop.wait {
-            try LoopParts.of(loop).nodeCluster.start(kept: kept, claim: claim, secrets: secrets)
+            try LoopParts.of(loop).nodeCluster.start(kept: kept, formerCompany: company, claim: claim, secrets: secrets)
         }
     }
 

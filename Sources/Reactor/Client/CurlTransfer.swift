@@ -8,14 +8,14 @@ final class CurlTransfer {
     private let receiver: TransferReceiver
     private var fields: UnsafeMutablePointer<curl_slist>?
 
-    init(_ request: HTTPTransfer.Request) throws(HTTPTransfer.Fault) {
+    init(_ request: HTTPTransfer.Request, sink: HTTPTransfer.Sink? = nil) throws(HTTPTransfer.Fault) {
         for (name, value) in request.headers where value.utf8.contains(where: { $0 < 0x20 || $0 == 0x7F }) {
             throw .malformedField(name)
         }
         guard let handle = unsafe curl_easy_init() else { throw .noAnswer("libcurl has no memory") }
         unsafe self.handle = handle
         self.request = request
-        receiver = TransferReceiver(bodyMax: request.bodyMax)
+        receiver = TransferReceiver(bodyMax: request.bodyMax, sink: sink)
         // Without it libcurl waits for the interim answer before it sends a body of more than 1 MiB.
         for (name, value) in request.headers + [("Expect", "")] {
             unsafe fields = curl_slist_append(fields, value.isEmpty ? "\(name):" : "\(name): \(value)")
@@ -53,7 +53,13 @@ final class CurlTransfer {
         // A name that is still being looked up holds up nobody.
         unsafe tribe_curl_set_long(handle, CURLOPT_QUICK_EXIT, 1)
         unsafe tribe_curl_set_long(handle, CURLOPT_PATH_AS_IS, 1)
-        unsafe tribe_curl_set_long(handle, CURLOPT_TIMEOUT_MS, request.timeout)
+        if receiver.sink == nil {
+            unsafe tribe_curl_set_long(handle, CURLOPT_TIMEOUT_MS, request.timeout)
+        } else {
+            unsafe tribe_curl_set_long(handle, CURLOPT_CONNECTTIMEOUT_MS, request.timeout)
+            unsafe tribe_curl_set_long(handle, CURLOPT_LOW_SPEED_LIMIT, 1)
+            unsafe tribe_curl_set_long(handle, CURLOPT_LOW_SPEED_TIME, request.timeout / 1_000 + 1)
+        }
         unsafe tribe_curl_set_list(handle, CURLOPT_HTTPHEADER, fields)
         if let file = request.certificatesFile { unsafe tribe_curl_set_text(handle, CURLOPT_CAINFO, file) }
         if !request.checksCertificate {
@@ -96,17 +102,21 @@ private final class TransferReceiver {
     var response = HTTPTransfer.Response()
     private(set) var isOverflown = false
     private let bodyMax: Int
+    let sink: HTTPTransfer.Sink?
+    private var isOK = false
     private var headerBytes = 0
 
     /// Bytes of all header lines, interim answers included.
     private static let headerBytesMax = 256 << 10
 
-    init(bodyMax: Int) {
-        self.bodyMax = bodyMax
-    }
+    init(bodyMax: Int, sink: HTTPTransfer.Sink?) { (self.bodyMax, self.sink) = (bodyMax, sink) }
 
     /// False: it is more than is taken.
     func receive(body bytes: UnsafeRawBufferPointer) -> Bool {
+        if isOK, let sink {
+            let piece = unsafe [UInt8](bytes)
+            return sink(piece.span)
+        }
         guard response.body.count + bytes.count <= bodyMax else {
             isOverflown = true
             return false
@@ -120,7 +130,9 @@ private final class TransferReceiver {
         headerBytes += line.utf8.count
         guard headerBytes <= Self.headerBytesMax else { return false }
         let line = line.filter { !$0.isNewline }
-        if line.hasPrefix("HTTP/") { response.headers.removeAll() }
+        if line.hasPrefix("HTTP/") {
+            (response.headers, isOK) = ([], line.split(separator: " ").dropFirst().first == "200")
+        }
         guard let colon = line.firstIndex(of: ":") else { return true }
         let value = line[line.index(after: colon)...]
         response.headers.append((String(line[..<colon]), String(value.drop { $0 == " " })))

@@ -74,8 +74,12 @@ package struct HTTPTransfer {
         return unsafe String(cString: version).split(separator: " ").first.map(String.init) ?? "unknown"
     }
 
-    package static func perform(_ request: Request) throws(Fault) -> Response {
-        let transfer = try CurlTransfer(request)
+    /// Takes the body of a 200 answer as it arrives. False ends the transfer.
+    package typealias Sink = (Span<UInt8>) -> Bool
+
+    /// With a `sink`, the request's `timeout` limits silence instead of the whole transfer.
+    package static func perform(_ request: Request, sink: Sink? = nil) throws(Fault) -> Response {
+        let transfer = try CurlTransfer(request, sink: sink)
         return try transfer.response(unsafe curl_easy_perform(transfer.handle))
     }
 }

@@ -196,6 +196,16 @@ package enum HostFile {
         try draft.commit()
     }
 
+    /// Writes over a part of a file and syncs it. Unlike `replace` this needs no free block, so it works on a full
+    /// disk, but a power cut may tear anything longer than a sector.
+    package static func overwrite(_ path: String, at offset: Int = 0, with bytes: [UInt8]) throws(Fault) {
+        let descriptor = unsafe Glibc.open(path, O_WRONLY | O_CLOEXEC)
+        guard descriptor >= 0 else { throw fault(path) }
+        defer { Glibc.close(descriptor) }
+        guard unsafe pwrite(descriptor, bytes, bytes.count, off_t(offset)) == bytes.count, fsync(descriptor) == 0
+        else { throw fault(path) }
+    }
+
     /// Returns when the names in a folder are on the disk.
     package static func sync(folder: String) throws(Fault) {
         let descriptor = unsafe Glibc.open(folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC)

@@ -22,6 +22,8 @@ package final class Database: @unchecked Sendable {
         package init() {}
     }
 
+    private static let shrinkable = "PRAGMA auto_vacuum = INCREMENTAL;"
+
     /// Opens the file, or makes it. Nil: a database in memory.
     package init(_ path: String?, _ settings: Settings = Settings()) throws(DatabaseFault) {
         unsafe logPages = .allocate(capacity: 1)
@@ -32,10 +34,11 @@ package final class Database: @unchecked Sendable {
         guard code == SQLITE_OK else {
             throw unsafe DatabaseFault(code: code, "open \(path ?? "a database in memory")", of: connection)
         }
+        try execute("PRAGMA page_size = \(pageBytes); PRAGMA locking_mode = EXCLUSIVE;")
+        // Only a new file can take this mode. In one that has it, the pragma would be a write.
+        if path != nil, try fileBytes == 0 { try execute(Self.shrinkable) }
         try execute(
             """
-            PRAGMA page_size = \(pageBytes);
-            PRAGMA locking_mode = EXCLUSIVE;
             PRAGMA journal_mode = \(path == nil ? "MEMORY" : "WAL");
             PRAGMA synchronous = FULL;
             PRAGMA wal_autocheckpoint = 0;
@@ -90,6 +93,21 @@ package final class Database: @unchecked Sendable {
     package func checkpoint(emptiesLog: Bool = false) throws(DatabaseFault) {
         let mode = emptiesLog ? SQLITE_CHECKPOINT_TRUNCATE : SQLITE_CHECKPOINT_PASSIVE
         try check(unsafe sqlite3_wal_checkpoint_v2(connection, nil, mode, nil, nil), "checkpoint")
+        unsafe logPages.pointee = 0
+    }
+
+    /// False for files of earlier releases, which only `writeCompactCopy` makes smaller.
+    package var canShrink: Bool {
+        get throws(DatabaseFault) { try number(of: "auto_vacuum") != 0 }
+    }
+
+    /// Removes free pages. The file gets shorter with the next checkpoint.
+    package func shrink(pages: Int) throws(DatabaseFault) { try execute("PRAGMA incremental_vacuum(\(pages));") }
+
+    /// Writes a copy without free pages, which can shrink, into an empty file.
+    package func writeCompactCopy(to path: String) throws(DatabaseFault) {
+        try execute(Self.shrinkable)
+        try prepare("VACUUM INTO ?").bind(path).run()
     }
 
     /// Of the write-ahead log, after the last transaction.

@@ -12,6 +12,8 @@ package struct DatabaseFault: Error, Hashable, CustomStringConvertible {
         case disk
         /// Another process has the file open.
         case busy
+        /// It holds something that only a later release can read.
+        case tooNew
         /// A mistake in a statement, or no memory.
         case other
     }

@@ -11,6 +11,7 @@ package enum JobAnswer: Hashable, Sendable {
     /// How many jobs a step has changed, and whether there are more of them.
     case changed(count: Int, hasMore: Bool)
     case refused(JobRefusal)
+    case filePart(JobFilePart)
 
     /// On how many disks its new jobs are.
     package var copies: Int {
@@ -39,6 +40,22 @@ package enum JobRefusal: UInt8, CaseIterable, Sendable {
     case tooManyQueues = 6
     /// More requests wait for the disk than may (`JobStoreSettings.waitingMax`). Nothing was done.
     case busy = 7
+    /// A backup is being restored, which needs a cluster without jobs.
+    case restoring = 8
+}
+
+/// A piece of a partition's file as it was at one moment, and the figures of that moment.
+package struct JobFilePart: Hashable, Sendable {
+    /// Of the whole file.
+    package var size: UInt64 = 0
+    package var queues = 0
+    /// By `JobState.rawValue`.
+    package var counts = [Int](repeating: 0, count: JobState.allCases.count)
+    package var bytes: [UInt8] = []
+
+    static let bytesMax = 512 << 10
+
+    package init() {}
 }
 
 package struct Enqueued: Hashable, Sendable {

@@ -14,13 +14,13 @@ package struct JobClock: Sendable {
         self.monotonic = monotonic
     }
 
-    /// Milliseconds since 1970.
-    package mutating func now(wall: UInt64, monotonic: UInt64) -> UInt64 {
+    /// Milliseconds since 1970. `wall`: nil if it is not to be trusted.
+    package mutating func now(wall: UInt64?, monotonic: UInt64) -> UInt64 {
         let elapsed = monotonic - min(self.monotonic, monotonic)
         self.monotonic = max(self.monotonic, monotonic)
         let expected = time + elapsed
         let correction = elapsed / 10
-        time = min(max(wall, expected - correction), expected + correction)
+        time = min(max(wall ?? expected, expected - correction), expected + correction)
         return time / 1_000
     }
 }

@@ -170,6 +170,9 @@ package enum JobQuery: Hashable, Sendable {
     /// All, by name.
     case queues
     case queue(String)
+    /// A piece of the partition's file, for a backup. The file stands still from offset 0 to the last piece. The answer
+    /// is `busy` while it stands still for something older, and `notFound` if the transfer has to begin again.
+    case filePart(transfer: UInt64, offset: UInt64)
 }
 
 package struct JobFilter: Hashable, Sendable {

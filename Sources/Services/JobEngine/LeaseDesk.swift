@@ -34,6 +34,8 @@ package struct LeaseDesk: Sendable {
         var isBusy = true
         /// Jobs for it became ready meanwhile, and found nobody else.
         var isCalled = false
+        /// The jobs that it was woken for. Nobody else is woken for them.
+        var claim: ReadyJobs?
     }
 
     private struct Ticket: Comparable, Sendable {
@@ -79,12 +81,14 @@ extension LeaseDesk {
         guard let seat = seats[id] else { return false }
         seats[id]?.isBusy = seat.isCalled
         seats[id]?.isCalled = false
+        seats[id]?.claim = nil
         return seat.isCalled
     }
 
-    /// It has got jobs, or has gone.
-    package mutating func leave(_ id: UInt64) {
-        guard let seat = seats.removeValue(forKey: id) else { return }
+    /// It has got jobs, or has gone. If it was woken for other jobs than it took, returns for whom to look now.
+    @discardableResult
+    package mutating func leave(_ id: UInt64, with taken: [LeasedJob] = []) -> [UInt64] {
+        guard let seat = seats.removeValue(forKey: id) else { return [] }
         let ticket = Ticket(since: seat.waiter.since, id: id)
         for queue in Set(seat.waiter.queues) {
             guard var line = lines[queue] else { continue }
@@ -93,6 +97,9 @@ extension LeaseDesk {
             if place < line.count, line[place] == ticket { line.remove(at: place) }
             if !line.isEmpty { lines[queue] = line }
         }
+        guard var claim = seat.claim else { return [] }
+        claim.count -= taken.count { $0.queue == claim.queue && $0.type == claim.type }
+        return wake([claim])
     }
 
     /// Jobs have become ready. Returns for whom the caller is to look for jobs.
@@ -101,8 +108,10 @@ extension LeaseDesk {
         for jobs in ready {
             var left = jobs.count
             while left > 0, let id = next(for: jobs) {
+                let count = min(left, seats[id]?.waiter.max ?? left)
                 seats[id]?.isBusy = true
-                left -= seats[id]?.waiter.max ?? left
+                seats[id]?.claim = ReadyJobs(queue: jobs.queue, type: jobs.type, count: count)
+                left -= count
                 woken.append(id)
             }
         }

@@ -313,6 +313,20 @@ struct ClusterCoreTests {
             network.run(atMost: 6_000) { network.core("n1").departing.isEmpty && network.core("n2").departing.isEmpty })
     }
 
+    @Test func departuresOutlastARestartOfEitherSide() {
+        let network = Self.started(2, departureTime: 60_000)
+        network.give("n1", .file(Self.roster(2, 1)))
+        network.run(for: 1_000)
+        for name in ["n1", "n2"] {
+            let departing = network.core(name).departingNodes(under: Self.roster(2, 1))
+            network.kill(name)
+            network.run(for: 6_000)
+            network.start(name, Self.roster(name == "n1" ? 2 : 1, name == "n1" ? 1 : 2), formerCompany: departing)
+            #expect(network.run(atMost: 8_000) { network.core("n1").snapshot.links.count == 1 })
+            #expect(network.core("n1").departing.map(\.id.text) == ["n2"])
+        }
+    }
+
     @Test func removedNodeThatIsTakenBackIsAMemberAsBefore() {
         let network = Self.started(3, departureTime: 60_000)
         network.give("n1", .file(Self.roster(2, 2)))

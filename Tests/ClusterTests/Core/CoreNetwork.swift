@@ -44,7 +44,9 @@ final class CoreNetwork {
 
     // MARK: Nodes
 
-    func start(_ name: String, _ file: Roster, clockError: Int = 0, diskTime: UInt64? = 5) {
+    func start(
+        _ name: String, _ file: Roster, clockError: Int = 0, diskTime: UInt64? = 5, formerCompany: [RosterNode] = []
+    ) {
         let id = Self.id(name)
         let uid = nodes[id]?.identity.uid ?? NodeUID(high: random.next(), low: random.next())
         let boot = BootID(wall: now, after: nodes[id]?.identity.boot, using: &random)
@@ -52,7 +54,7 @@ final class CoreNetwork {
         var core = ClusterCore(
             own: identity, file: file, kept: kept[id], settings: MembershipSettings(),
             at: Moment(monotonic: now, wall: now), using: &random)
-        core.departureTime = departureTime
+        (core.departureTime, core.formerCompany) = (departureTime, formerCompany)
         let node = Node(identity: identity, core: core)
         node.clockError = clockError
         node.diskTime = diskTime

@@ -28,6 +28,11 @@ struct JobPlacementTests {
         }
     }
 
+    @Test(arguments: [1, 2, 3, 256]) func anyNumberOfPartitionsIsPlaced(count: Int) {
+        let jobs = JobPlacement(nodes: PlacementRosters.numbered(3), replicas: 3, partitions: count, seed: Self.seed)
+        #expect(JobPartitionID.first(count).allSatisfy { jobs.replicas(of: $0).count == 3 })
+    }
+
     @Test func replicasAreSpreadOverZones() {
         let nodes = (0..<9).map { PlacementNode(id: PlacementRosters.id("n\($0)"), zone: ["a", "b", "c"][$0 % 3]) }
         let jobs = JobPlacement(nodes: nodes, replicas: 3, seed: Self.seed)

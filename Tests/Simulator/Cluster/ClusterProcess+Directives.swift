@@ -12,6 +12,7 @@ extension ClusterProcess {
             news.append(.member(event))
             hasNewSnapshot = true
         case .roster, .links: hasNewSnapshot = true
+        case .clocks, .departuresEnded: break
         case .placement(let placement):
             let epoch = mutation.epoch(of: placement, roster: core.roster)
             if self.epoch != epoch { news.append(.placement(epoch: epoch)) }

@@ -84,10 +84,10 @@ package struct ClusterSimulation {
         let run = RaftRun(seed: seed, nodes: nodes, schedule: schedule, mutant: mutant, keeping: keeping)
         let (world, watch) = run.run()
         let (jobWorld, jobWatch) = run.runJobs()
-        let genesis = run.runGenesis()
+        let (genesis, mishaps) = (run.runGenesis(), run.runMishaps())
         let endings = [
             (watch.violation, world.trace), (jobWatch.violation, jobWorld.trace),
-            (genesis.violation, genesis.world.trace),
+            (genesis.violation, genesis.world.trace), (mishaps.watch.violation, mishaps.world.trace),
         ]
         let (violation, trace) = endings.first { $0.0 != nil } ?? endings[0]
         return Outcome(

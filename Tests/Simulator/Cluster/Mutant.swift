@@ -113,6 +113,14 @@ package enum Mutant: String, CaseIterable, Sendable {
     case dropParkedLeases = "drop-parked-leases"
     /// Jobs begin without nodes that are absent for five seconds.
     case genesisWithoutAll = "genesis-without-all"
+    /// A node that has lost its record founds the logs that name it once more.
+    case foundAgain = "found-again"
+    /// A follower acknowledges all that it has committed, whatever the leader has there.
+    case acknowledgeUnheld = "acknowledge-unheld"
+    /// Restored members count their terms on from where the backup has them.
+    case repeatTerms = "repeat-terms"
+    /// A leader takes the time from its own clock before it has heard any other.
+    case leadByOwnClock = "lead-by-own-clock"
 
     /// Where it can be found.
     package var plane: ClusterSimulation.Plane {
@@ -128,7 +136,7 @@ package enum Mutant: String, CaseIterable, Sendable {
             .cache
         case .answerBeforeSync, .forgetVote, .countOldTerms, .refuseAsLearner, .keepIdentity, .readAtOnce, .cutLogEarly,
             .forgetRequestIDs, .snapshotWithoutKeys, .takeOldToken, .letTimeGoBack, .endLeasesAtOnce, .twoChangesAtOnce,
-            .dropParkedLeases, .genesisWithoutAll:
+            .dropParkedLeases, .genesisWithoutAll, .foundAgain, .acknowledgeUnheld, .repeatTerms, .leadByOwnClock:
             .jobs
         }
     }

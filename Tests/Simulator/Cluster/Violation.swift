@@ -72,7 +72,8 @@ package enum Invariant: String, CaseIterable, Sendable {
     case keptJobs = "every acknowledged job is delivered"
     case settledStays = "no settled job is delivered"
     case oneLease = "only the latest lease settles a job"
-    case jobTime = "the time of a partition never goes back"
+    case jobTime = "the time of a partition goes back only by a rewind"
+    case notEarly = "no delayed job runs early"
     case leaseGrace = "a new leader ends no lease for ten seconds"
 }
 

@@ -15,7 +15,13 @@ struct GenesisProcess: SimulatedProcess {
     /// When the mutant stops waiting for absent nodes.
     private let patienceEnd: UInt64
     /// Records on their way to the disk, oldest first.
-    private var saving: [JobGenesis.Record] = []
+    private var saving: [(record: JobGenesis.Record, founded: [UInt64])] = []
+    /// The last one that went to the disk, and the logs that this node must not found again.
+    private var saved: (record: JobGenesis.Record, spent: Set<UInt64>)
+    /// Logs that it has founded, until the watch takes them.
+    private var founded: [UInt64] = []
+    private let own: RaftMember
+    private let mutant: Mutant?
     /// They wait for the disk.
     private var answers: [(message: RaftLinks.Message, peer: RaftMember)] = []
     private var unanswered: [NodeID: Set<JobPlaneQuestion>] = [:]
@@ -28,6 +34,9 @@ struct GenesisProcess: SimulatedProcess {
         links = RaftLinks(machine: start.machine, of: machines, own: RaftMember(own), at: now)
         patienceEnd = start.configuration.mutant == .genesisWithoutAll ? now + 5_000 : .max
         let record = start.files["record"].flatMap { try? JobGenesis.Record($0) } ?? JobGenesis.Record()
+        // A record is saved together with what is founded under it.
+        saved = (record, Set(record.plane?.partitions.map(\.log) ?? []))
+        (self.own, mutant) = (RaftMember(own), start.configuration.mutant)
         core = JobGenesis(own: own, partitions: 4, seed: PlacementSeed(rawValue: 1), roster: roster, record: record)
     }
 
@@ -36,7 +45,8 @@ struct GenesisProcess: SimulatedProcess {
         for news in links.handle(event, at: now, calls: &calls) { note(news, calls: &calls) }
         if case .terminate = event { calls.append(.exit) }
         if case .persisted = event {
-            core.kept(saving.removeFirst())
+            founded += saving[0].founded
+            core.kept(saving.removeFirst().record)
             tickAt = now
         }
         if tickAt <= now {
@@ -48,6 +58,21 @@ struct GenesisProcess: SimulatedProcess {
         }
         while saving.isEmpty, let (message, peer) = answers.popLast() { links.send(message, to: peer, calls: &calls) }
         calls.append(.wake(at: min(links.nextWake, tickAt)))
+    }
+
+    mutating func takeFounded() -> [UInt64] {
+        defer { founded = [] }
+        return founded
+    }
+
+    /// The logs that this node founds once its record is saved.
+    private mutating func found() -> [UInt64] {
+        defer { saved.record = core.record }
+        guard let plane = core.plane else { return [] }
+        if mutant != .foundAgain {
+            saved.spent.formUnion(saved.record.forgotten(in: plane, by: own).map { plane[$0].log })
+        }
+        return plane.partitions.filter { $0.founder == own && saved.spent.insert($0.log).inserted }.map(\.log)
     }
 
     private mutating func note(_ news: RaftLinks.News, calls: inout [SystemCall]) {
@@ -78,7 +103,8 @@ struct GenesisProcess: SimulatedProcess {
         for directive in directives {
             switch directive {
             case .keep:
-                saving.append(core.record)
+                let founded = found()
+                saving.append((core.record, founded))
                 calls.append(.persist(0, name: "record", core.record.bytes))
             case .ask(let node, let question):
                 guard let peer = links.peers.first(where: { $0.id == node }) else { continue }

@@ -41,6 +41,13 @@ final class JobFiles: @unchecked Sendable {
         return copies[file]!
     }
 
+    /// Copies the database that a disk's record names, and returns a record that names the copy.
+    func backUp(_ record: [UInt8]) throws -> [UInt8] {
+        guard !record.isEmpty else { return record }
+        return try snapshot(of: copies[UInt64(littleEndian: record)]!, without: nil).littleEndianBytes
+            + UInt64.zero.littleEndianBytes
+    }
+
     func snapshot(of copy: JobCopy, without omitted: String?) throws -> UInt64 {
         try copy.commit()
         let snapshot = try JobCopy(try Database(nil), Self.partition)

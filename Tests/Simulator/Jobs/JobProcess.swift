@@ -13,11 +13,14 @@ struct JobProcess: SimulatedProcess {
         case reset
         case leads(Term)
         case applied(LogPosition, JobAnswer)
-        case reached(LogIndex, time: UInt64, digest: UInt64)
+        case reached(LogPosition, time: UInt64, digest: UInt64)
         case answered(UInt64, JobAnswer?)
         /// It has let leases end so many milliseconds after its election.
         case endsLeases(after: UInt64)
+        /// It has put an entry into the log that sets the time back.
+        case rewinds(LogIndex)
         case fault(RaftFault)
+        case diverged
     }
 
     let own: RaftMember
@@ -36,6 +39,11 @@ struct JobProcess: SimulatedProcess {
     /// What the disk is at. It does one thing at a time.
     private var wait: Wait?
     private var led: (term: Term, since: UInt64)?
+    private var clock: ClusterClock
+    private var clockOrigins: [NodeID: Int64] = [:]
+    private var tellTimeAt: UInt64 = 0
+    /// Its file is to be set aside once the disk is free.
+    private var isDiverged = false
     private var desk = LeaseDesk()
     /// The lease of the worker that waits for jobs. `isLooking`: the replica has it.
     private var parked: (ticket: UInt64, entry: JobEntry, isLooking: Bool)?
@@ -57,17 +65,19 @@ struct JobProcess: SimulatedProcess {
         let life = start.files["life"].map { UInt64(littleEndian: $0) } ?? newLife
         own = RaftMember(id: NodeID("n\(start.machine + 1)")!, uid: NodeUID(high: 0, low: life))
         links = RaftLinks(machine: start.machine, of: configuration.machines, own: own, at: start.moment.monotonic)
+        clock = ClusterClock(startingAt: start.moment.monotonic)
     }
 
     mutating func handle(_ event: ProcessEvent<Configuration>, at moment: Moment, calls: inout [SystemCall]) {
         do {
             try take(event, at: moment, calls: &calls)
+            compareClocks(at: moment, calls: &calls)
             try work(at: moment, calls: &calls)
         } catch {
             preconditionFailure("a database in memory has failed: \(error)")
         }
         let deadline = replica.map { min($0.deadline, $0.raft.deadline) } ?? moment.monotonic + 60_000
-        calls.append(.wake(at: min(links.nextWake, deadline)))
+        calls.append(.wake(at: min(links.nextWake, deadline, tellTimeAt)))
     }
 
     private mutating func take(_ event: ProcessEvent<Configuration>, at moment: Moment, calls: inout [SystemCall])
@@ -76,7 +86,7 @@ struct JobProcess: SimulatedProcess {
         let now = moment.monotonic
         let heard = links.handle(event, at: now, calls: &calls)
         switch event {
-        case .started: try start(at: now, calls: &calls)
+        case .started: try start(at: moment, calls: &calls)
         case .timer: if replica?.raft.deadline ?? .max <= now { replica?.raft.tick(at: now) }
         case .persisted: try persisted(at: moment, calls: &calls)
         case .reload(let configuration):
@@ -88,29 +98,30 @@ struct JobProcess: SimulatedProcess {
         case .asked(let bytes): try ask(UInt64(littleEndian: bytes), Array(bytes[8...]), at: moment)
         default: break
         }
-        for news in heard { try note(news, at: now, calls: &calls) }
+        for news in heard { try note(news, at: moment, calls: &calls) }
     }
 
     // MARK: The file
 
-    private mutating func start(at now: UInt64, calls: inout [SystemCall]) throws {
+    private mutating func start(at moment: Moment, calls: inout [SystemCall]) throws {
         guard found["life"] != nil else {
             wait = .identity
             return calls.append(.persist(0, name: "life", own.uid.low.littleEndianBytes))
         }
         guard let record = found["file"], !record.isEmpty else { return }
         // Now and then the first machine finds its file damaged. It is the same member, without log and votes.
-        guard own.id.text != "n1" || !random.happens(permille: 100) else {
+        guard own.id.text != "n1" || !configuration.mayLoseFile || !random.happens(permille: 100) else {
             wait = .loss
             return calls.append(.persist(0, name: "file", []))
         }
         file = UInt64(littleEndian: record)
         let tampering = mutant == .letTimeGoBack ? "UPDATE meta SET time = 0" : ""
         copy = try files.open(file, lastSync: UInt64(littleEndian: Array(record[8...])), tampering: tampering)
-        try begin(at: now)
+        try begin(at: moment)
     }
 
-    private mutating func begin(at now: UInt64) throws {
+    private mutating func begin(at moment: Moment) throws {
+        let now = moment.monotonic
         var settings = JobStoreSettings()
         // Another one on each machine: only the leader's may count.
         settings.retention = JobRetention(count: 5 + Int(own.uid.low % 10), age: 20_000)
@@ -118,7 +129,8 @@ struct JobProcess: SimulatedProcess {
         var limits = RaftProcess.settings
         limits.absenceMax = 5_000
         let raft = RaftCore(
-            own: own, logID: 1, stored: try copy!.stored(), settings: limits, seed: random.next(), at: now)
+            own: own, logID: 1, stored: try copy!.stored(), settings: limits, seed: random.next(),
+            termMin: Term(rawValue: mutant == .repeatTerms ? 0 : moment.wall), at: now)
         replica = JobReplica(raft, try copy!.status(), settings)
         adoptTarget(at: now)
         try noteState()
@@ -139,18 +151,20 @@ struct JobProcess: SimulatedProcess {
             sync(.install(from: nil), calls: &calls)
         case .identity, .loss: break
         case .sync(let write, let results):
-            if let write { replica?.raft.written(write, at: moment.monotonic) }
+            replica?.synced(write: write, at: moment.monotonic)
             if let results { take(results, at: moment) }
             if try copy!.status().applied.rawValue % 32 == 0, write != nil { try noteState() }
         case .install(let leader):
-            try begin(at: moment.monotonic)
+            try begin(at: moment)
             if let leader { links.send(.copy(.receipt(transfer: 0, .installed)), to: leader, calls: &calls) }
         }
     }
 
     private mutating func noteState() throws {
         let status = try copy!.status()
-        news.append(.reached(status.applied, time: status.time, digest: try copy!.digest()))
+        news.append(
+            .reached(try copy!.stored().log.position(at: status.applied), time: status.time, digest: try copy!.digest())
+        )
     }
 
     // MARK: Other nodes
@@ -159,23 +173,50 @@ struct JobProcess: SimulatedProcess {
         replica?.raft.adopt(configuration.target(linked: links.peers), at: now)
     }
 
-    private mutating func note(_ news: RaftLinks.News, at now: UInt64, calls: inout [SystemCall]) throws {
+    private mutating func compareClocks(at moment: Moment, calls: inout [SystemCall]) {
+        if tellTimeAt <= moment.monotonic {
+            tellTimeAt = moment.monotonic + 1_000
+            for peer in links.peers { links.send(.clock(moment.wall), to: peer, calls: &calls) }
+        }
+        clock.compare(with: Array(clockOrigins.values), nodes: configuration.machines, at: moment)
+        let trusted = mutant == .leadByOwnClock ? .machine : clock
+        replica?.clock = trusted
+    }
+
+    /// The mutant takes whatever lies within its committed entries for what it has.
+    private func tampered(_ message: RaftMessage) -> RaftMessage {
+        guard mutant == .acknowledgeUnheld, let raft = replica?.raft, case .append(let append) = message.body,
+            append.previous.index <= raft.committed
+        else { return message }
+        let rest = RaftAppend(
+            number: append.number, previous: raft.log.position(at: raft.committed),
+            entries: append.entries.filter { $0.index > raft.committed }, committed: append.committed,
+            released: append.released)
+        return RaftMessage(log: message.log, term: message.term, .append(rest))
+    }
+
+    private mutating func note(_ news: RaftLinks.News, at moment: Moment, calls: inout [SystemCall]) throws {
+        let now = moment.monotonic
         switch news {
-        case .up: adoptTarget(at: now)
+        case .up(let peer):
+            links.send(.clock(moment.wall), to: peer, calls: &calls)
+            adoptTarget(at: now)
+        case .message(.clock(let wall), let peer): clockOrigins[peer.id] = Int64(wall) - Int64(now)
         case .down(let peer, let isReset):
+            clockOrigins[peer.id] = nil
             replica?.raft.linkLost(to: peer, isReset: isReset, at: now)
             replica?.raft.snapshotEnded(for: peer, at: nil, at: now)
             adoptTarget(at: now)
-        case .message(.raft(let message), let peer), .message(.copy(.raft(let message)), let peer):
+        case .message(.copy(.raft(let message)), let peer):
+            let message = tampered(message)
             replica?.raft.receive(message, from: peer, at: now)
             guard copy == nil, wait == nil, case .append = message.body else { return }
             links.send(.copy(.noCopy(log: 1)), to: peer, calls: &calls)
-        case .message(.copy(.noCopy), let peer): replica?.raft.lacksCopy(peer, at: now)
         case .message(.copy(.receipt(_, let receipt)), let peer):
             let index = sentSnapshots[peer]
             replica?.raft.snapshotEnded(for: peer, at: receipt == .installed ? index : nil, at: now)
         case .message(.copy(.part(let part)), let peer):
-            if let refusal = wait == nil ? part.refusal(by: own, replica?.raft) : .declined {
+            if let refusal = wait == nil && !isDiverged ? part.refusal(by: own, replica?.raft) : .declined {
                 return links.send(.copy(.receipt(transfer: 0, refusal)), to: peer, calls: &calls)
             }
             (file, copy) = (part.transfer, try files.open(part.transfer))
@@ -184,6 +225,7 @@ struct JobProcess: SimulatedProcess {
             unpark()
             self.news.append(.reset)
             sync(.install(from: peer), calls: &calls)
+        case .message(.copy(let message), let peer): replica?.receive(message, from: peer, at: now)
         case .message: preconditionFailure("a message of another kind of run")
         }
     }
@@ -204,7 +246,7 @@ struct JobProcess: SimulatedProcess {
 
     /// No bytes: a read.
     private mutating func ask(_ ticket: UInt64, _ bytes: [UInt8], at moment: Moment) throws {
-        guard replica != nil else { return news.append(.answered(ticket, nil)) }
+        guard replica?.isDiskHung == false else { return news.append(.answered(ticket, nil)) }
         guard !bytes.isEmpty else { return replica!.ask(ticket, .queues, at: moment) }
         var entry = try JobEntry(reading: bytes.span)
         if mutant == .forgetRequestIDs { entry.id = nil }
@@ -243,7 +285,7 @@ struct JobProcess: SimulatedProcess {
             replica!.submit(ticket, entry.command, id: entry.id, at: moment)
             return true
         }
-        if !isLooking, replica!.raft.role != .leader {
+        if !isLooking && replica!.raft.role != .leader || replica!.isDiskHung {
             unpark()
             if mutant != .dropParkedLeases { news.append(.answered(ticket, nil)) }
         }
@@ -255,7 +297,13 @@ struct JobProcess: SimulatedProcess {
     private mutating func work(at moment: Moment, calls: inout [SystemCall]) throws {
         while let work = replica?.takeWork(at: moment) {
             watch(work, at: moment.monotonic)
-            for envelope in work.messages { links.send(.raft(envelope.message), to: envelope.to, calls: &calls) }
+            guard !work.isDiverged else {
+                (replica, tasks, snapshots, isDiverged) = (nil, [], [], true)
+                unpark()
+                news += [.diverged, .reset]
+                break
+            }
+            for (member, message) in work.messages { links.send(.copy(message), to: member, calls: &calls) }
             tasks += work.tasks
             snapshots += work.snapshots
             if answer(work, at: moment) { continue }
@@ -268,6 +316,9 @@ struct JobProcess: SimulatedProcess {
             if !waits { take(results, at: moment) }
             if results.needsCommit { sync(.sync(write: results.write, results: waits ? results : nil), calls: &calls) }
         }
+        guard isDiverged, wait == nil else { return }
+        (copy, isDiverged, wait) = (nil, false, .loss)
+        calls.append(.persist(0, name: "file", []))
     }
 
     private mutating func take(_ results: JobResults, at moment: Moment) {
@@ -283,7 +334,9 @@ struct JobProcess: SimulatedProcess {
             news.append(.leads(replica!.raft.promise.term))
         }
         for case .write(let write) in work.tasks {
-            for case .command(let bytes) in write.entries.map(\.content) {
+            for entry in write.entries {
+                guard case .command(let bytes) = entry.content else { continue }
+                if (try? JobRewind(reading: bytes.span)) != nil { news.append(.rewinds(entry.index)) }
                 if (try? JobTick(reading: bytes.span))?.leasesMayEnd == true {
                     news.append(.endsLeases(after: now - led!.since))
                 }

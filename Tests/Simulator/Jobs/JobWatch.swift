@@ -11,6 +11,14 @@ final class JobWatch {
     private(set) var violation: Violation?
     private(set) var counts = (asked: 0, done: 0)
     var onElection: ((Int, JobWorld) -> Void)?
+    /// Milliseconds: no jobs are enqueued from then on.
+    var enqueuesUntil = FaultSchedule.healing
+    /// At most one clock is wrong at a time, so no job may be early. Some wait for a date then.
+    var hasRightMajority = false
+    /// Clocks that jump ahead may put delayed jobs off by as much.
+    var mayDelayJobs = false
+    private(set) var leader = (machine: 0, term: Term.zero)
+    private(set) var lastEnqueuedAt = SimulatedTime.zero
 
     /// Its only worker never polls: it asks again only when it gets an answer or loses its connection.
     static let awaitedQueue = "awaited"
@@ -24,7 +32,6 @@ final class JobWatch {
     }
 
     private var random: SeededRandom
-    private var leader = (machine: 0, term: Term.zero)
     private var requests: [UInt64: Request] = [:]
     /// The request of each attempt.
     private var tickets: [UInt64] = []
@@ -41,10 +48,16 @@ final class JobWatch {
     private var jobs: [[UInt8]: JobID] = [:]
     private var tokens: [JobID: JobToken] = [:]
     private var completed: Set<JobID> = []
+    private var delayed: Set<JobID> = []
+    /// By payload, when a delayed job may run at the earliest.
+    private var dueAt: [[UInt8]: SimulatedTime] = [:]
+    private var rewinds: [LogIndex] = []
+    /// The highest term of a history that a restore has undone. Nil: there was no restore.
+    private var lostTerm: Term?
 
     init(seed: UInt64) { random = SeededRandom(seed: seed, for: .clients) }
 
-    private func check(_ holds: Bool, _ invariant: Invariant, _ world: JobWorld, _ text: @autoclosure () -> String) {
+    func check(_ holds: Bool, _ invariant: Invariant, _ world: JobWorld, _ text: @autoclosure () -> String) {
         guard !holds, violation == nil else { return }
         violation = Violation(invariant: invariant, time: world.now, text: text())
         world.isOver = true
@@ -55,7 +68,7 @@ final class JobWatch {
     /// After healing there are only workers and readers, so that the queue runs empty.
     func goOn(_ world: JobWorld) {
         switch Int.random(in: 0..<10, using: &random) {
-        case 0..<4 where world.now.milliseconds < FaultSchedule.healing: enqueue(world)
+        case 0..<4 where world.now.milliseconds < enqueuesUntil: enqueue(world)
         case 0..<8: begin(Self.lease(of: "q"), world)
         default: begin(nil, world)
         }
@@ -87,12 +100,31 @@ final class JobWatch {
     private func enqueue(_ world: JobWorld) {
         var job = NewJob(type: "t", payload: serial.littleEndianBytes)
         if random.happens(permille: 200) { job.start = .after(.random(in: 1...3_000, using: &random)) }
+        if hasRightMajority, random.happens(permille: 200) {
+            let due = world.now.after(milliseconds: .random(in: 1...15_000, using: &random))
+            (job.start, dueAt[job.payload]) = (.at(MachineClock.epoch / 1_000 + due.milliseconds), due)
+        } else if hasRightMajority, case .after(let delay) = job.start {
+            dueAt[job.payload] = world.now.after(milliseconds: delay)
+        }
         // Clocks jump by hours in some runs, and a key must outlast that.
         let key = random.happens(permille: 200) ? IdempotencyKey(key: "\(serial)", body: 1, keptFor: .max) : nil
         let queue = random.happens(permille: 200) ? Self.awaitedQueue : "q"
         let command = JobCommand.enqueue(EnqueueRequest(queue: queue, jobs: [job], idempotency: key))
         begin(command, world)
-        if key != nil { world.schedule(at: world.now.after(milliseconds: 20_000)) { self.begin(command, $0) } }
+        if key != nil { begin(command, after: 20_000, world) }
+    }
+
+    private func begin(_ command: JobCommand, after time: UInt64, _ world: JobWorld) {
+        world.schedule(at: world.now.after(milliseconds: time)) { [lostTerm] in
+            if lostTerm == self.lostTerm { self.begin(command, $0) }
+        }
+    }
+
+    /// All machines get older disks. Clients begin anew, and all must hold for what they are told from now on.
+    func forgetHistory() {
+        (lostTerm, leader.term) = (leader.term, .zero)
+        (requests, answers, states, jobs, tokens) = ([:], [:], [:], [:], [:])
+        (acknowledged, completed) = ([], [])
     }
 
     private func begin(_ command: JobCommand?, _ world: JobWorld) {
@@ -118,13 +150,16 @@ final class JobWatch {
         counts.done += 1
         lastAnswerAt = world.now
         switch (request.entry?.command, answer) {
-        case (_, .enqueued(let all)): acknowledged.insert(all[0].id)
+        case (.enqueue(let request), .enqueued(let all)):
+            acknowledged.insert(all[0].id)
+            if request.jobs[0].start != .now { delayed.insert(all[0].id) }
+            lastEnqueuedAt = world.now
         case (_, .leased(let jobs)):
             for job in jobs {
                 // Some workers outlast their lease.
                 let time = UInt64.random(in: 0...(random.happens(permille: 150) ? 6_000 : 300), using: &random)
                 let settlement = Settlement(id: job.id, token: job.token, outcome: .complete(result: nil))
-                world.schedule(at: world.now.after(milliseconds: time)) { self.begin(.settle([settlement]), $0) }
+                begin(.settle([settlement]), after: time, world)
             }
         case (.settle(let all), .settled([.done(.completed, expiresAt: nil)])):
             check(tokens[all[0].id] == all[0].token, .oneLease, world, "an old token has settled job \(all[0].id)")
@@ -150,8 +185,12 @@ final class JobWatch {
                 if term >= leader.term { leader = (machine.index, term) }
                 onElection?(machine.index, world)
             case .applied(let position, let answer): applied(position, answer, name, world)
-            case .reached(let index, let time, let digest):
-                let latest = states.filter { $0.key < index }.map(\.value.time).max() ?? 0
+            case .rewinds(let index): rewinds.append(index)
+            case .reached(let position, _, _) where lostTerm.map { position.term <= $0 } == true: break
+            case .reached(let position, let time, let digest):
+                let index = position.index
+                let first = rewinds.filter { $0 <= index }.max() ?? .zero
+                let latest = states.filter { first <= $0.key && $0.key < index }.map(\.value.time).max() ?? 0
                 check(time >= latest, .jobTime, world, "\(name) has the time \(time) after \(latest)")
                 let known = states.updateValue((time, digest), forKey: index)?.digest ?? digest
                 check(known == digest, .oneHistory, world, "\(name) has other tables at entry \(index)")
@@ -160,7 +199,9 @@ final class JobWatch {
                 guard let answer, let request = requests.removeValue(forKey: tickets[Int(ticket)]) else { continue }
                 answered(request, answer, world)
             case .endsLeases(let time): check(time >= 10_000, .leaseGrace, world, "\(name) does after \(time) ms")
+            case .fault(.contradiction) where lostTerm != nil: break
             case .fault(let fault): check(false, .soundDisks, world, "\(name): \(fault)")
+            case .diverged: check(lostTerm != nil, .soundDisks, world, "\(name) sets its copy aside")
             }
         }
     }
@@ -172,6 +213,8 @@ final class JobWatch {
         guard case .leased(let leased) = answer else { return }
         for job in leased {
             check(!completed.contains(job.id), .settledStays, world, "job \(job.id) is delivered again")
+            let due = dueAt[job.payload] ?? .zero
+            check(due <= world.now.after(milliseconds: 1_000), .notEarly, world, "job \(job.id) is due at \(due)")
             let twin = jobs.updateValue(job.id, forKey: job.payload) ?? job.id
             check(twin == job.id, .doneOnce, world, "one request has made the jobs \(twin) and \(job.id)")
             tokens[job.id] = job.token
@@ -185,7 +228,7 @@ final class JobWatch {
             latest.members.hasQuorum(cores.map(\.own).contains)
         else { return }
         check(world.now.since(lastAnswerAt) < 5_000_000, .progress, world, "no answer since \(lastAnswerAt)")
-        let missing = acknowledged.subtracting(tokens.keys).sorted()
+        let missing = acknowledged.subtracting(tokens.keys).subtracting(mayDelayJobs ? delayed : []).sorted()
         check(missing.isEmpty, .keptJobs, world, "never delivered: \(missing)")
         let homes = world.machines[0].configuration.copies
         let isWhole = homes.allSatisfy { world.machines[$0].process?.replica != nil }

@@ -13,6 +13,8 @@ struct RaftLinks {
         case installed(LogIndex?)
         /// Of a `JobProcess`.
         case copy(CopyMessage)
+        /// Its wall clock, as a heartbeat has it.
+        case clock(UInt64)
         /// Of a `GenesisProcess`.
         case question(JobPlaneQuestion)
         case answer(JobPlaneQuestion, JobPlaneAnswer)
@@ -162,6 +164,9 @@ struct RaftLinks {
                 writer.append(UInt8(5))
                 writer.append { $0.append(raw: question.bytes) }
                 writer.append(raw: answer.bytes)
+            case .clock(let wall):
+                writer.append(UInt8(6))
+                writer.append(wall)
             }
         }
         calls.append(.write(socket, writer.bytes))
@@ -181,6 +186,7 @@ struct RaftLinks {
             let length = Int(try reader.number(UInt32.self))
             let question = try JobPlaneQuestion(reading: try reader.span(length))
             return .answer(question, try JobPlaneAnswer(reading: try reader.span(reader.remaining)))
+        case 6: return .clock(try reader.number())
         default: throw .invalid
         }
     }

@@ -13,6 +13,7 @@ package struct RaftProcess: SimulatedProcess {
         package var mutant: Mutant?
         /// For a `JobProcess`.
         let files = JobFiles()
+        var mayLoseFile = true
 
         func target(linked: [RaftMember]) -> RaftTarget {
             let nodes = copies.map { NodeID("n\($0 + 1)")! }

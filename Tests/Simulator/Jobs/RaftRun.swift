@@ -21,14 +21,15 @@ package struct RaftRun {
     }
 
     private enum Part {
-        case raft, jobs, genesis
+        case raft, jobs, genesis, mishaps
     }
 
     /// The search for a mutant skips the long parts that it has no effect on.
     private func plays(_ part: Part) -> Bool {
         switch mutant {
         case nil: true
-        case .genesisWithoutAll: part == .genesis
+        case .genesisWithoutAll, .foundAgain: part == .genesis
+        case .acknowledgeUnheld, .repeatTerms, .leadByOwnClock: part == .mishaps
         case .forgetRequestIDs, .snapshotWithoutKeys, .takeOldToken, .letTimeGoBack, .endLeasesAtOnce,
             .dropParkedLeases:
             part == .jobs
@@ -58,6 +59,7 @@ package struct RaftRun {
         let world = makeWorld(of: JobProcess.self).world
         let (watch, nemesis) = (JobWatch(seed: seed), RaftNemesis(seed: seed))
         world.afterTurn = { world, machine in watch.look(at: machine, in: world) }
+        for case .clockJump(_, 5_000...) in schedule.faults.map(\.kind) { watch.mayDelayJobs = true }
         if !schedule.faults.isEmpty { watch.onElection = { nemesis.strike($0, in: $1) } }
         world.schedule(at: SimulatedTime(milliseconds: Self.clientsFrom), watch.goOn)
         world.schedule(at: SimulatedTime(milliseconds: Self.clientsFrom), watch.waitForJobs)
@@ -66,21 +68,37 @@ package struct RaftRun {
         return (world, watch)
     }
 
-    /// The same faults, while the nodes start for the first time.
+    /// See `JobMishaps`.
+    func runMishaps() -> (world: World<JobProcess>, watch: JobWatch) {
+        let mishaps = JobMishaps(seed: seed, mutant: mutant, keeping: keeping)
+        if plays(.mishaps) { mishaps.run() }
+        return (mishaps.world, mishaps.watch)
+    }
+
+    /// The same faults, while the nodes start for the first time. Then one of them loses its files.
     func runGenesis() -> (world: World<GenesisProcess>, violation: Violation?) {
         let first = FaultSchedule.beginning + seed % 100 * 1_000
         let world = makeWorld(of: GenesisProcess.self, starts: first...first + 30_000).world
         var violation: Violation?
-        world.afterTurn = { world, _ in
+        var (hasBegun, founded): (Bool, Set<UInt64>) = (false, [])
+        world.afterTurn = { world, machine in
             let planes = world.machines.compactMap { $0.process?.core.plane }
             if planes.contains(where: { $0 != planes[0] }) {
                 violation = Violation(invariant: .oneGenesis, time: world.now, text: "two records are in force")
             }
-            if violation != nil || planes.count == nodes { world.isOver = true }
+            for log in machine.process?.takeFounded() ?? [] where !founded.insert(log).inserted {
+                violation = Violation(invariant: .oneGenesis, time: world.now, text: "log \(log) is founded again")
+            }
+            if violation != nil { world.isOver = true }
+            guard planes.count == nodes, !hasBegun else { return }
+            hasBegun = true
+            let wipe = Fault(start: world.now.milliseconds + 2_000, duration: 200, kind: .wipe(Int(seed) % nodes))
+            world.schedule(FaultSchedule([wipe]))
+            world.schedule(at: world.now.after(milliseconds: 10_000)) { $0.isOver = true }
         }
         world.run(until: SimulatedTime(milliseconds: FaultSchedule.end))
         let delay = Violation(invariant: .progress, time: world.now, text: "jobs have not begun at every node")
-        return (world, world.isOver ? violation : delay)
+        return (world, violation ?? (hasBegun ? nil : delay))
     }
 
     private func makeWorld<Process: GroupProcess>(

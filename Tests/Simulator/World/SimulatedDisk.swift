@@ -55,6 +55,11 @@ struct SimulatedDisk {
         lastDone = .zero
     }
 
+    mutating func restore(_ backup: [String: [UInt8]]) {
+        wipe()
+        files = backup
+    }
+
     mutating func wipe() {
         self = SimulatedDisk()
     }

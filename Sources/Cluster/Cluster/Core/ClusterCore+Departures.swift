@@ -2,8 +2,9 @@
 ///
 /// What only they hold has to reach others first (Cache rule 18), so they stay linked and heard like members, while
 /// placement and everybody's lists of members are without them already. Each node does so by itself, from the roster
-/// that it had before, and one that has just started from what it is told with each link: nothing is agreed on. It ends
-/// when the removed node says that it goes, for nobody needs it, when it is gone, or when the time for it is over.
+/// that it had before, and one that has just started from its disk and from what it is told with each link: nothing is
+/// agreed on. It ends when the removed node says that it goes, or when the time for it is over. A crash of either side
+/// does not end it, because job partitions may need the removed node's vote.
 extension ClusterCore {
     struct Departure: Sendable {
         let node: RosterNode
@@ -19,6 +20,21 @@ extension ClusterCore {
             guard !departures.contains(where: { $0.node.id == node.id }) else { continue }
             departures.append(Departure(node: node, endsAt: moment.monotonic + departureTime))
         }
+    }
+
+    /// The nodes that depart once `roster` is in force. They go to the disk before it does.
+    package func departingNodes(under roster: Roster) -> [RosterNode] {
+        let company = formerCompany + departures.map(\.node) + links.roster.nodes.filter { isPresent($0.id) }
+        var seen: Set<NodeID> = []
+        return company.filter { roster.index(of: $0.id) == nil && seen.insert($0.id).inserted }
+    }
+
+    /// At the start. Whether these nodes still run is not known, so each gets the whole time again.
+    mutating func resumeDepartures(at moment: Moment) {
+        defer { formerCompany = [] }
+        guard departureTime > 0, !formerCompany.isEmpty else { return }
+        departures = departingNodes(under: roster).map { Departure(node: $0, endsAt: moment.monotonic + departureTime) }
+        if !departures.isEmpty { takeOver(roster, at: moment) }
     }
 
     /// Before anything else on a new link: a node that takes them for gone would take over what only they hold.
@@ -43,9 +59,10 @@ extension ClusterCore {
     }
 
     mutating func endDepartures(at moment: Moment) {
-        let ended = departures.filter { $0.endsAt <= moment.monotonic || !isPresent($0.node.id) }
+        let ended = departures.filter { $0.endsAt <= moment.monotonic || membership.state(of: $0.node.id) == .left }
         guard !ended.isEmpty else { return }
         departures.removeAll { departure in ended.contains { $0.node.id == departure.node.id } }
+        if departures.isEmpty { outbox.append(.departuresEnded) }
         takeOver(keeper.current, at: moment)
     }
 
@@ -53,6 +70,7 @@ extension ClusterCore {
     mutating func depart(at moment: Moment) {
         guard departures.contains(where: { $0.node.id == own.id }) else { return }
         departures.removeAll { $0.node.id == own.id }
+        outbox.append(.departuresEnded)
         for member in membership.members where member.id != own.id {
             perform(links.closeLinks(to: member.id, saying: .leaving, at: moment), at: moment)
         }

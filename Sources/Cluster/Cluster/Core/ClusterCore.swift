@@ -28,10 +28,14 @@ package struct ClusterCore: Sendable {
     private var ahead: [NodeID: [NodeID]] = [:]
     /// Members whose clocks are not those of most; all agree on them.
     package private(set) var clocksAstray: [NodeID] = []
+    /// The wall clock of each other member that is present, minus this node's monotonic clock.
+    package private(set) var clockOrigins: [NodeID: Int64] = [:]
 
     /// How long a node that the roster no longer has stays linked at most, so that others get what only it has; 0: no
     /// longer than it takes to tell it.
     package var departureTime: UInt64 = 0
+    /// Set before the start: the nodes of the kept roster, and those that were departing when this node stopped.
+    package var formerCompany: [RosterNode] = []
     var departures: [Departure] = []
 
     var gate: JoinGate
@@ -69,6 +73,8 @@ package struct ClusterCore: Sendable {
     /// A clock that was too far ahead is taken again when it is no further than this, milliseconds: its node is not to
     /// come and go with each message.
     private static let clockReturnMax = HybridClock.aheadMax - 100
+    /// Milliseconds by which `clockOrigins` may be off, so that not every late heartbeat makes a new snapshot.
+    private static let clockOriginSlack: Int64 = 250
     private static let startAgainTime: UInt64 = 1_000
     /// Between two placements, milliseconds: a thousand members that come up one by one are a few tables.
     package static let placementGap: UInt64 = 20
@@ -102,7 +108,7 @@ package struct ClusterCore: Sendable {
 
     /// Those that the roster no longer has and that are still linked, this one among them.
     package var departing: [Member] {
-        departures.isEmpty ? [] : membership.members.filter { roster.index(of: $0.id) == nil }
+        departures.isEmpty ? [] : membership.members.filter { roster.index(of: $0.id) == nil && $0.isPresent }
     }
 
     /// Every other member was heard of, or had the time for it. From then on for good.
@@ -213,6 +219,7 @@ package struct ClusterCore: Sendable {
 
     private mutating func run(at moment: Moment) {
         phase = .running
+        resumeDepartures(at: moment)
         outbox.append(.roster(keeper.current))
         outbox.append(.placement(placement))
         perform(membership.started(at: moment), at: moment)
@@ -299,6 +306,7 @@ package struct ClusterCore: Sendable {
         if !isPresent {
             setClocksAhead(clocksAhead.filter { $0 != event.id })
             setAhead([], of: event.id)
+            clockOrigins[event.id] = nil
         }
         guard isPresent != (event.previous == .alive || event.previous == .suspect) else { return }
         judgeClocks()
@@ -332,6 +340,11 @@ package struct ClusterCore: Sendable {
 
     /// Cache rule 15.
     private mutating func compare(_ wall: UInt64, of peer: NodeID, at moment: Moment) {
+        let origin = Int64(min(wall, 1 << 48)) - Int64(moment.monotonic)
+        if clockOrigins[peer].map({ abs($0 - origin) > Self.clockOriginSlack }) ?? true {
+            clockOrigins[peer] = origin
+            outbox.append(.clocks)
+        }
         let wasAhead = clocksAhead.contains(peer)
         let isAhead = wall > moment.wall + (wasAhead ? Self.clockReturnMax : HybridClock.aheadMax)
         guard isAhead != wasAhead else { return }

@@ -58,6 +58,10 @@ package enum ClusterDirective: Sendable {
     case lost(NodeID)
     /// A control link came up, went down or has another connection: `linkNumber` says which.
     case links
+    /// `clockOrigins` has changed.
+    case clocks
+    /// The departing nodes on the disk may be forgotten.
+    case departuresEnded
     /// Nil: it has ended.
     case condition(ClusterCondition, text: String?)
     /// Nothing is due before this monotonic time, in milliseconds. The last one counts.

@@ -35,15 +35,17 @@ package final class ClusterShell: PeerRequests, @unchecked Sendable {
     private static let departureTime: UInt64 = 600_000
 
     /// On the loop. `file`: the roster of the settings file; `kept`: the one on the disk, if there is one.
+    /// `formerCompany`: see `ClusterCore`.
     package init(
-        loop: EventLoop, own: PeerIdentity, file: Roster, kept: Roster?, settings: MembershipSettings,
+        loop: EventLoop, own: PeerIdentity, file: Roster, kept: Roster?, formerCompany: [RosterNode],
+        settings: MembershipSettings,
         observer: any ClusterObserver
     ) {
         loop.assertInLoop()
         self.loop = loop
         self.observer = observer
         core = ClusterCore(own: own, file: file, kept: kept, settings: settings, at: Self.moment, using: &random)
-        core.departureTime = Self.departureTime
+        (core.departureTime, core.formerCompany) = (Self.departureTime, formerCompany)
     }
 
     /// Begins. `links` hands what happens to `linkInput`.
@@ -146,7 +148,8 @@ package final class ClusterShell: PeerRequests, @unchecked Sendable {
             hasChanged = true
         case .roster:
             (hasNewRoster, hasChanged) = (true, true)
-        case .placement, .joined, .links: hasChanged = true
+        case .placement, .joined, .links, .clocks: hasChanged = true
+        case .departuresEnded: if core.keeper.pending == nil { observer?.forgetDepartures() }
         case .message(let peer, _, let type, let payload):
             // Whoever takes it knows of the link that it came on.
             tellObserver()
@@ -168,7 +171,7 @@ package final class ClusterShell: PeerRequests, @unchecked Sendable {
 
     private func keep(_ roster: Roster) {
         let mark = roster.mark
-        observer?.keep(roster) { [weak self] failure in
+        observer?.keep(roster, departing: core.departingNodes(under: roster)) { [weak self] failure in
             guard let self else { return }
             take(failure.map { .rosterNotKept(mark, reason: $0) } ?? .rosterKept(mark))
             tellWaiters(notKept: failure.map { (mark, $0) })
@@ -214,7 +217,8 @@ package final class ClusterShell: PeerRequests, @unchecked Sendable {
 /// Who is told what happens in the cluster, and does what reaches beyond it. Used on one loop.
 package protocol ClusterObserver: AnyObject {
     /// Keeps a roster on the disk and calls `completion` on this loop: nil, or why it could not be kept.
-    func keep(_ roster: Roster, completion: @escaping (_ failure: String?) -> Void)
+    func keep(_ roster: Roster, departing: [RosterNode], completion: @escaping (_ failure: String?) -> Void)
+    func forgetDepartures()
     /// Members, links, roster, placement or conditions have changed.
     func changed(_ snapshot: ClusterSnapshot, _ events: [MemberEvent], rosterChanged: Bool)
     func condition(_ condition: ClusterCondition, text: String?)

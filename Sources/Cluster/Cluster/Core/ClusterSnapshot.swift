@@ -18,13 +18,15 @@ package struct ClusterSnapshot: Sendable {
     package let conditions: [(ClusterCondition, String)]
     /// Members whose clocks are not those of most.
     package let clocksAstray: [NodeID]
+    /// See `ClusterCore.clockOrigins`.
+    package let clockOrigins: [NodeID: Int64]
     /// Every other member was heard of, or had the time for it. From then on for good.
     package let isJoined: Bool
 
     package init(
         own: PeerIdentity, roster: Roster, members: [Member], departing: [Member] = [], placement: Placement,
         links: [NodeID: UInt64] = [:], protocols: [NodeID: UInt16] = [:], conditions: [(ClusterCondition, String)],
-        clocksAstray: [NodeID] = [],
+        clocksAstray: [NodeID] = [], clockOrigins: [NodeID: Int64] = [:],
         isJoined: Bool
     ) {
         self.own = own
@@ -36,6 +38,7 @@ package struct ClusterSnapshot: Sendable {
         self.protocols = protocols.merging([own.id: Hello.versionsSpoken.upperBound]) { $1 }
         self.conditions = conditions
         self.clocksAstray = clocksAstray
+        self.clockOrigins = clockOrigins
         self.isJoined = isJoined
     }
 
@@ -51,7 +54,8 @@ package struct ClusterSnapshot: Sendable {
     package func with(_ roster: Roster) -> ClusterSnapshot {
         ClusterSnapshot(
             own: own, roster: roster, members: members, departing: departing, placement: placement, links: links,
-            protocols: protocols, conditions: conditions, clocksAstray: clocksAstray, isJoined: isJoined)
+            protocols: protocols, conditions: conditions, clocksAstray: clocksAstray, clockOrigins: clockOrigins,
+            isJoined: isJoined)
     }
 }
 
@@ -63,6 +67,7 @@ extension ClusterCore {
             own: own, roster: roster, members: members, departing: departing, placement: placement,
             links: Dictionary(uniqueKeysWithValues: links),
             protocols: Dictionary(uniqueKeysWithValues: protocols),
-            conditions: conditions.map { ($0.condition, $0.text) }, clocksAstray: clocksAstray, isJoined: isJoined)
+            conditions: conditions.map { ($0.condition, $0.text) }, clocksAstray: clocksAstray,
+            clockOrigins: clockOrigins, isJoined: isJoined)
     }
 }

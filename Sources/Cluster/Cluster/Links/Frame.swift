@@ -146,3 +146,25 @@ package enum GoodbyeReason: UInt8, CaseIterable, Sendable {
 
     package init(_ frame: Frame) { self = GoodbyeReason(rawValue: frame.flags) ?? .unknown }
 }
+
+extension GoodbyeReason {
+    /// For the log of the node that is told this reason.
+    var explanation: String {
+        switch self {
+        case .unknown: "it runs a later release, and gives a reason that this one does not know"
+        case .leaving: "it is stopping"
+        case .replaced: "a newer connection takes the place of this one"
+        case .wrongCluster: "it belongs to a cluster of another name; compare the two cluster.json files"
+        case .version: "the two releases are too far apart; upgrade through the releases in between"
+        case .uidConflict: "another running node has this node's id; stop one of them"
+        case .bootSuperseded:
+            "a process that started later has a copy of this node's data directory; stop one of the two"
+        case .notInRoster: "this node is not in its roster; add it there with a higher generation"
+        case .wrongIdentity: "another node than the expected one is at this address; check the roster"
+        case .noControl: "the control link is down"
+        case .closed: "it has not heard from this node, or no longer has this secret"
+        case .malformed: "it could not read a message of this node"
+        case .rosterOutdated: "its roster is older and lacks this node; it should soon learn the new one"
+        }
+    }
+}

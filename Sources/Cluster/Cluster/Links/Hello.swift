@@ -27,7 +27,8 @@ package struct Hello: Hashable, Sendable {
     }
 
     /// Those that this program speaks. Version 3 has frames of the type `jobs`, and databases; 2 was never released.
-    package static let versionsSpoken: ClosedRange<UInt16> = 1...3
+    /// Version 4 adds messages about jobs, and backups.
+    package static let versionsSpoken: ClosedRange<UInt16> = 1...4
 
     /// Nobody could dial for long beyond this.
     private static let roundMax = UInt32.max / 2

@@ -21,7 +21,7 @@ extension LinkTable {
         drop(id, afterWriting: true)
         lost(place, kind, session.peer, reason == .leaving ? .goodbye : .closed, at: now, using: &random)
         guard reason == .leaving else {
-            let detail = "closed by the peer: \(reason)"
+            let detail = "closed by the peer: \(reason.explanation)"
             return outbox.append(
                 .rejected(session.peer.id, LinkRejection(reason: reason, isByPeer: true, detail: detail)))
         }

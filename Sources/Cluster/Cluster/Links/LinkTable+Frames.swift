@@ -51,7 +51,7 @@ extension LinkTable {
         failGreeting(id, at: now, using: &random)
         drop(id)
         guard id.isDialled, reason != .replaced, reason != .leaving else { return }
-        let detail = "refused by the peer: \(reason)"
+        let detail = "refused by the peer: \(reason.explanation)"
         report(peer, LinkRejection(reason: reason, isByPeer: true, detail: detail))
     }
 

@@ -31,7 +31,8 @@ package final class PeerProbe: @unchecked Sendable {
         case .closed(let id, _): finish(id, .closedUnheard)
         case .received(let id, let frame):
             let reason = GoodbyeReason(frame)
-            let rejection = LinkRejection(reason: reason, isByPeer: true, detail: "refused by the peer: \(reason)")
+            let rejection = LinkRejection(
+                reason: reason, isByPeer: true, detail: "refused by the peer: \(reason.explanation)")
             finish(id, reason == .version ? nil : .rejection(rejection))
         case .accepted, .undelivered, .outdated, .tick: break
         }

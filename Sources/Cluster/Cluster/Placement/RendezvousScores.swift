@@ -26,7 +26,7 @@ enum RendezvousScores {
         var scores = [Double](repeating: 0, count: count)
         for (rank, partition) in ranked.enumerated() {
             // The lowest bit is set lest u be zero.
-            let u = UInt64(rank) << freeBits | hashes[partition] & (1 << freeBits - 1) | 1
+            let u = UInt64(rank) << freeBits | hashes[partition] & (UInt64.max >> (64 - freeBits)) | 1
             scores[partition] = Double(negatedLog2(u)) / weight
         }
         return scores

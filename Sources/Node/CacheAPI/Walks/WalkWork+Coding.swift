@@ -15,6 +15,8 @@ extension WalkWork {
         case flush = 5
         /// Followed by a database number and the task. Left out for database 0.
         case database = 6
+        case export = 7
+        case load = 8
     }
 
     package var forwarded: ForwardedWork {
@@ -37,6 +39,12 @@ extension WalkWork {
             writer.append(key: prefix)
         case .clear: writer.append(Tag.clear.rawValue)
         case .flush: writer.append(Tag.flush.rawValue)
+        case .export(let hash):
+            writer.append(Tag.export.rawValue)
+            writer.append(hash)
+        case .load(let entries):
+            writer.append(Tag.load.rawValue)
+            writer.append(list: entries) { $0.append(data: $1) }
         }
         return ForwardedWork(kind: .walk, bytes: writer.bytes)
     }
@@ -65,6 +73,8 @@ extension WalkWork {
             return .remove(prefix: try reader.key(), from: hash)
         case .clear: return .clear
         case .flush: return .flush
+        case .export: return .export(from: try reader.number())
+        case .load: return .load(try reader.entries())
         case .database: throw .invalid
         }
     }
@@ -142,6 +152,8 @@ extension WalkAnswer {
             writer.append(facts.deadlines.expiresAt)
             writer.append(facts.deadlines.staleUntil)
         }
+        // Nodes of earlier releases read no further, and ask for none.
+        if !entries.isEmpty { writer.append(list: entries) { $0.append(data: $1) } }
         return writer.bytes
     }
 
@@ -154,6 +166,7 @@ extension WalkAnswer {
         // Each takes more than a byte.
         let count = try reader.count(max: reader.remaining)
         for _ in 0..<count { answer.rows.append(try row(&reader)) }
+        if reader.remaining > 0 { answer.entries = try reader.entries() }
         try reader.finish()
         return answer
     }
@@ -184,5 +197,12 @@ extension WireWriter {
     fileprivate mutating func append(key: [UInt8]) {
         append(UInt32(key.count))
         append(raw: key)
+    }
+}
+
+extension WireReader {
+    fileprivate mutating func entries() throws(WireFault) -> [[UInt8]] {
+        let countMax = remaining
+        return try list(max: countMax) { reader throws(WireFault) in try reader.data() }
     }
 }

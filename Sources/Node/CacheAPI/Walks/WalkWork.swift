@@ -18,6 +18,10 @@ package struct WalkWork: CoordinatedWork {
         case clear
         /// Everything in the database.
         case flush
+        /// Whole entries of all databases from that hash on, for a backup.
+        case export(from: UInt32)
+        /// Entries of a backup. The answer counts those that are there afterwards.
+        case load([[UInt8]])
     }
 
     package let partition: PartitionID
@@ -34,6 +38,7 @@ package struct WalkWork: CoordinatedWork {
     package static let entriesMax = 512
     private static let visits = 4_096
     private static let bytesMax = 24 << 10
+    private static let exportBytes = 256 << 10
     /// Bytes compared with a pattern.
     private static let compareMax = 100_000
     /// Keys of one hash have to stand in one answer. Chance puts two there; who makes them may go on up to here.
@@ -41,8 +46,8 @@ package struct WalkWork: CoordinatedWork {
 
     package var isChange: Bool {
         switch task {
-        case .show, .count, .draw: false
-        case .remove, .clear, .flush: true
+        case .show, .count, .draw, .export: false
+        case .remove, .clear, .flush, .load: true
         }
     }
 
@@ -50,7 +55,8 @@ package struct WalkWork: CoordinatedWork {
         switch task {
         case .show(let filter, _, _): filter.byteCount
         case .remove(let prefix, _): prefix.count
-        case .count, .draw, .clear, .flush: 8
+        case .load(let entries): entries.reduce(8) { $0 + 4 + $1.count }
+        case .count, .draw, .clear, .flush, .export: 8
         }
     }
 
@@ -80,7 +86,20 @@ package struct WalkWork: CoordinatedWork {
             return WalkAnswer(count: part.count, next: part.next)
         case .clear: return WalkAnswer(count: shard.clear(partition))
         case .flush: return WalkAnswer(count: shard.clear(partition, of: database))
+        case .export(let hash): return export(from: hash, of: shard)
+        case .load(let entries): return WalkAnswer(count: entries.count { shard.load($0, into: partition) })
         }
+    }
+
+    private func export(from hash: UInt32, of shard: isolated CacheShard) -> WalkAnswer {
+        var (entries, bytes): ([[UInt8]], Int) = ([], 0)
+        let limits = ScanLimits(entries: Self.entriesMax, visits: Self.visits)
+        let next = shard.walk(partition, from: hash, limits: limits) { entry, _ in
+            entries.append(entry.encoded)
+            bytes += entries[entries.count - 1].count
+            return bytes < Self.exportBytes
+        }
+        return WalkAnswer(next: next, entries: entries)
     }
 
     private static func show(
@@ -113,4 +132,6 @@ package struct WalkAnswer: Equatable, Sendable {
     var next: UInt32?
     /// More keys share one hash than an answer can hold.
     var isCut = false
+    /// Of `export`.
+    var entries: [[UInt8]] = []
 }

@@ -67,6 +67,8 @@ extension NodeCluster {
         case stopping = 2
         /// Nobody else could take what it holds.
         case alone = 3
+        /// See `NodeService.holdsOnlyCopies`.
+        case onlyCopies = 4
     }
 
     /// Has a node own nothing, or takes it back. `completion` is called on this loop; nil: the node does not answer.
@@ -82,6 +84,7 @@ extension NodeCluster {
         guard !node.isDraining, !isRemoved else { return .stopping }
         guard let replication, let watch else { return isLeaving ? .alone : .done }
         guard !isLeaving || watch.summary.isLeaving || replication.hasHeirs else { return .alone }
+        guard !isLeaving || !node.services.all.contains(where: \.holdsOnlyCopies) else { return .onlyCopies }
         if watch.summary.isLeaving != isLeaving { logger.info(isLeaving ? "drained by request" : "taken back") }
         replication.setLeaving(isLeaving)
         watch.setLeaving(isLeaving)

@@ -47,9 +47,9 @@ package final class NodeCluster: @unchecked Sendable {
 
     /// Opens the peer port and finds the other nodes. `kept`: the roster on the disk; `secrets`: nil: peers prove
     /// nothing. On the first loop.
-    package func start(kept: Roster?, claim: PortClaim, secrets: PeerSecrets?) throws {
+    package func start(kept: Roster?, formerCompany: [RosterNode], claim: PortClaim, secrets: PeerSecrets?) throws {
         let shell = ClusterShell(
-            loop: loop, own: node.identity.peer, file: view.snapshot.roster, kept: kept,
+            loop: loop, own: node.identity.peer, file: view.snapshot.roster, kept: kept, formerCompany: formerCompany,
             settings: node.settings.membership, observer: self)
         let links = try PeerLinks(
             loop: loop, claim: claim, secrets: secrets?.texts, own: node.identity.peer.id
@@ -228,11 +228,11 @@ package final class NodeCluster: @unchecked Sendable {
 }
 
 extension NodeCluster: ClusterObserver {
-    package func keep(_ roster: Roster, completion: @escaping (_ failure: String?) -> Void) {
+    package func keep(_ roster: Roster, departing: [RosterNode], completion: @escaping (_ failure: String?) -> Void) {
         guard let dataDirectory else { return completion(nil) }
         loop.offload {
             do throws(HostFile.Fault) {
-                try dataDirectory.keep(roster)
+                try dataDirectory.keep(roster, departing: departing)
                 return String?.none
             } catch {
                 return "\(error)"
@@ -240,6 +240,10 @@ extension NodeCluster: ClusterObserver {
         } completion: {
             completion($0)
         }
+    }
+
+    package func forgetDepartures() {
+        if let dataDirectory { loop.offload(dataDirectory.forgetDepartures) {} }
     }
 
     package func changed(_ snapshot: ClusterSnapshot, _ events: [MemberEvent], rosterChanged: Bool) {

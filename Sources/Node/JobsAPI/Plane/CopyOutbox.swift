@@ -27,18 +27,20 @@ final class CopyOutbox {
     private func flush() {
         var messages: [PeerMessage] = []
         for (address, queue) in queues {
-            var bodies: [[UInt8]] = []
-            for (partition, message) in queue {
-                var writer = WireWriter(capacity: 80)
-                message.write(partition, to: &writer)
-                if let count = bodies.last?.count, count + writer.bytes.count <= Self.bytesMax {
-                    bodies[bodies.count - 1] += writer.bytes
-                } else {
-                    bodies.append(writer.bytes)
+            var rest = queue[...]
+            while let first = rest.first {
+                var size = first.1.size
+                let share =
+                    [first]
+                    + rest.dropFirst().prefix {
+                        size += $0.1.size
+                        return size <= Self.bytesMax
+                    }
+                rest = rest.dropFirst(share.count)
+                let bytes = JobMessage(.copies).bytes(capacity: share.reduce(0) { $0 + $1.1.size }) { writer in
+                    for (partition, message) in share { message.write(partition, to: &writer) }
                 }
-            }
-            messages += bodies.map {
-                PeerMessage(.jobs, JobMessage(.copies, $0).bytes, to: address.node, over: address.link)
+                messages.append(PeerMessage(.jobs, bytes, to: address.node, over: address.link))
             }
         }
         queues = [:]

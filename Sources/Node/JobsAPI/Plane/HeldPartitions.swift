@@ -21,33 +21,52 @@ final class HeldPartitions {
     var onReady: ([ReadyJobs]) -> Void = { _ in }
     /// `groups` were worked out anew.
     var onReview: () -> Void = {}
+    let peers: JobPeers
+    /// What each node has reported, this one too, as of the last review.
+    private(set) var reports: [NodeID: JobReport] = [:]
+    /// See `JobGenesis.outrankedBy`.
+    var outrankedBy: [NodeID] = [] { didSet { if outrankedBy != oldValue { reviewSoon() } } }
+    /// This node takes a backup in.
+    var isRestoring = false { didSet { reviewSoon() } }
+    /// Some node does, so no new jobs are taken.
+    private(set) var isFenced = false
 
-    private var view: ClusterView
-    private var linked: [NodeID: NodeUID] = [:]
     private var placement: JobPlacement
-    private var reports: [NodeID: (from: PeerIdentity, report: JobReport)] = [:]
-    /// What the others were told last, but for the figures that change with every entry. Nil: they are to be told.
-    private var told: JobReport?
+    private(set) var clock: ClusterClock
+    /// Monotonic milliseconds.
+    private let startedAt: UInt64
+    /// Since when a partition has had no majority.
+    private var blockedSince: [JobPartitionID: UInt64] = [:]
+    /// The last rewind, and until when `tribe status` tells of it.
+    private var rewind: (lead: UInt64, until: UInt64)?
     private var isReviewDue = false
     private var timer: LoopTimer?
     private let outbox: CopyOutbox
-    private let send: ([PeerMessage]) -> Void
 
     /// Milliseconds.
     private static let reportInterval: UInt64 = 1_000
+    /// A node that starts waits so long for the reports of others before it founds a log.
+    private static let meetingTime: UInt64 = 3_000
+    /// After so long without a majority, a machine that was only rebooted would be back.
+    private static let outageTime: UInt64 = 600_000
+    private static let rewindNoticeTime: UInt64 = 15_000
 
-    init(_ start: ServiceStart, _ folder: JobFolder, _ view: ClusterView, send: @escaping ([PeerMessage]) -> Void) {
-        (own, loop, logger) = (RaftMember(view.snapshot.own), start.group.loops[0], start.logger)
-        (self.folder, self.view, self.send, settings) = (folder, view, send, start.settings)
-        placement = JobPlacement(view.snapshot.roster, start.settings)
-        outbox = CopyOutbox(loop: loop, send: send)
+    init(_ start: ServiceStart, _ folder: JobFolder, _ peers: JobPeers) {
+        (own, loop, logger) = (RaftMember(peers.view.snapshot.own), start.group.loops[0], start.logger)
+        (self.folder, self.peers, settings) = (folder, peers, start.settings)
+        placement = JobPlacement(peers.view.snapshot.roster, start.settings)
+        (clock, startedAt) = (ClusterClock(startingAt: loop.monotonicNow), loop.monotonicNow)
+        outbox = CopyOutbox(loop: loop, send: peers.send)
         all = JobPartitionID.first(settings.jobPartitions).map { QueuePartition($0, self) }
         timer = LoopTimer(loop: loop) { [unowned self] in
-            told = nil
+            peers.tick()
+            for partition in all { partition.lookAtDivergedFile() }
             reviewSoon()
         }
         timer?.start(after: Self.reportInterval, every: Self.reportInterval)
     }
+
+    private var view: ClusterView { peers.view }
 
     subscript(id: JobPartitionID) -> QueuePartition? { Int(id.rawValue) < all.count ? all[Int(id.rawValue)] : nil }
 
@@ -59,8 +78,9 @@ final class HeldPartitions {
     var storeSettings: JobStoreSettings {
         var store = JobStoreSettings()
         (store.retention, store.diskReserve) = (JobRetention(settings.jobs), settings.jobs.diskReserve)
-        store.cacheBytes = settings.jobs.memory / max(1, all.count { $0.store != nil })
-        store.trustsClock = !view.snapshot.isAstray
+        store.payloadMax = settings.jobs.payloadMax
+        store.filesOpen = max(1, all.count { $0.store != nil })
+        store.cacheBytes = settings.jobs.memory / store.filesOpen
         return store
     }
 
@@ -75,25 +95,26 @@ final class HeldPartitions {
 // MARK: - Other nodes
 
 extension HeldPartitions {
-    /// - Parameter linked: nodes with a link that knows jobs.
-    func clusterChanged(_ view: ClusterView, linked: [NodeID: NodeUID]) {
-        let (before, now) = (self.view.snapshot, view.snapshot)
-        if before.roster.mark != now.roster.mark { placement = JobPlacement(now.roster, settings) }
-        if before.links != now.links { told = nil }
-        for node in self.linked.keys where linked[node] == nil { reports[node] = nil }
-        (self.view, self.linked) = (view, linked)
+    func clusterChanged(_ view: ClusterView) {
+        let roster = view.snapshot.roster
+        if self.view.snapshot.roster.mark != roster.mark { placement = JobPlacement(roster, settings) }
+        peers.clusterChanged(view)
         reviewSoon()
     }
 
-    func receive(_ report: JobReport, from peer: PeerIdentity) {
-        guard reports[peer.id]?.from != peer || reports[peer.id]?.report != report else { return }
-        reports[peer.id] = (peer, report)
-        reviewSoon()
+    /// Whether another node has a copy of this log. Nil: not all have reported yet.
+    func hasOthers(_ id: JobPartitionID, log: UInt64) -> Bool? {
+        let others = peers.all.compactMapValues(\.report)
+        if others.values.contains(where: { $0.copies[id].map { $0.log == log && $0.members != .none } ?? false }) {
+            return true
+        }
+        let isComplete = view.snapshot.members.allSatisfy { $0.id == own.id || others[$0.id] != nil }
+        return isComplete || loop.monotonicNow >= startedAt + Self.meetingTime ? false : nil
     }
 
     /// What is for an earlier life of a node, or has no link, is dropped: Raft sends it again.
     func send(_ message: CopyMessage, of partition: JobPartitionID, to member: RaftMember) {
-        guard linked[member.id] == member.uid else {
+        guard peers.reaches(member) else {
             self[partition]?.store?.lost(member.id, isReset: false)
             return
         }
@@ -118,51 +139,82 @@ extension HeldPartitions {
         isReviewDue = false
         for partition in all { partition.advance() }
         guard !isStopping else { return }
+        let snapshot = view.snapshot
+        let clocks = snapshot.members.compactMap { snapshot.clockOrigins[$0.id] }
+        clock.compare(
+            with: clocks, nodes: snapshot.members.count, at: Moment(monotonic: loop.monotonicNow, wall: loop.now))
+        if let until = rewind?.until, until <= loop.monotonicNow { rewind = nil }
         let report = ownReport
+        let nodes = peers.all.merging([own.id: .linked(own.uid, report)]) { $1 }
+        logNews(in: report.notes?.notices ?? [])
+        reports = nodes.compactMapValues(\.report)
+        isFenced = reports.values.contains { $0.notes?.isRestoring == true }
         if let plane {
-            let (peers, settings) = (peers(report), storeSettings)
-            groups = all.map { JobGroup($0.id, plane, homes: placement.replicas(of: $0.id), peers: peers) }
+            let settings = storeSettings
+            groups = all.map { JobGroup($0.id, plane, homes: placement.replicas(of: $0.id), peers: nodes) }
             for (partition, group) in zip(all, groups) {
                 // Until a node has joined, its roster may be an old one.
-                partition.store?.adopt(view.snapshot.isJoined ? group.target : nil)
+                partition.store?.adopt(snapshot.isJoined ? group.target : nil)
                 partition.store?.adopt(settings)
+                partition.adoptClock()
                 if group.hasDropped(own) { partition.remove() }
             }
         }
-        tellOthers(report)
+        peers.tell(report)
         onReview()
     }
 
+    /// Where requests go, by partition. To be called after each review.
+    func currentRoutes() -> [JobRoute] {
+        groups.map { group in
+            guard case .blocked(var outage) = group.route else {
+                if group.leader != nil { blockedSince[group.id] = nil }
+                return group.route
+            }
+            let since = blockedSince[group.id] ?? loop.monotonicNow
+            blockedSince[group.id] = since
+            if loop.monotonicNow >= since + Self.outageTime { outage.isLasting = true }
+            return .blocked(outage)
+        }
+    }
+
     private var ownReport: JobReport {
-        var report = JobReport()
+        var (report, notes) = (JobReport(), JobReport.Notes())
         report.revision = plane?.revision ?? 0
-        report.mayLead = !view.partitions.isLeaving && !view.snapshot.isAstray
+        // The partitions share a disk: those that are idle have not noticed yet that it hangs.
+        let isHung = all.contains { $0.store?.replica.isDiskHung == true }
+        report.mayLead = !view.partitions.isLeaving && !view.snapshot.isAstray && !isHung
         for partition in all { report.copies[partition.id] = partition.report }
+        notes.use = all.map(\.use).max() ?? .unknown
+        (notes.isRestoring, notes.unheard, notes.notices) = (isRestoring, peers.unheard, notices)
+        report.notes = notes
         return report
     }
 
-    private func peers(_ ownReport: JobReport) -> [NodeID: JobPeer] {
-        var peers: [NodeID: JobPeer] = [own.id: .linked(own.uid, ownReport)]
-        for member in view.snapshot.members + view.snapshot.departing where member.id != own.id {
-            if linked[member.id] != nil, let (peer, report) = reports[member.id], peer == member.identity {
-                peers[member.id] = .linked(peer.uid, report)
-            } else if member.isPresent || !view.snapshot.isJoined {
-                peers[member.id] = .awaited
-            }
-        }
-        return peers
+    func noteRewind(by lead: UInt64) {
+        // The partitions of one node have about the same, and one line of the log stands for all.
+        rewind = (rewind?.lead ?? lead, loop.monotonicNow + Self.rewindNoticeTime)
+        reviewSoon()
     }
 
-    private func tellOthers(_ report: JobReport) {
-        var outline = report
-        for id in report.copies.keys {
-            outline.copies[id]?.last = .zero
-            outline.copies[id]?.behind = []
+    private var notices: [String] {
+        let replicas = all.compactMap { $0.store?.replica }
+        let (ahead, diverged) = (replicas.filter { $0.timeAhead != nil }, all.compactMap(\.divergedFile))
+        return [
+            outrankedBy.isEmpty ? nil : "it takes no jobs: " + JobNotices.outranked(by: outrankedBy),
+            diverged.first.map { JobNotices.diverged(diverged.count, example: $0) },
+            ahead.isEmpty ? nil : JobNotices.timeAhead(ahead.count, isCorrected: ahead.allSatisfy(\.areMembersCurrent)),
+            rewind.map { JobNotices.rewound(by: $0.lead) },
+            replicas.contains(where: \.isDisputed) ? JobNotices.disputed : nil,
+            isRestoring ? JobNotices.restoring : nil,
+        ].compactMap(\.self)
+    }
+
+    private func logNews(in notices: [String]) {
+        let known = reports[own.id]?.notes?.notices ?? []
+        for notice in notices where !known.contains(notice) {
+            logger.warning("the jobs of this node need attention", metadata: ["reason": "\(notice)"])
         }
-        guard outline != told, !linked.isEmpty else { return }
-        told = outline
-        let bytes = JobMessage(.report, report.bytes).bytes
-        send(linked.keys.map { PeerMessage(.jobs, bytes, to: $0) })
     }
 }
 

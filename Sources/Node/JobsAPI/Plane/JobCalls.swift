@@ -37,6 +37,8 @@ final class JobCalls {
     private let send: ([PeerMessage]) -> Void
     /// Nodes without which jobs can't begin.
     var missing: [NodeID] = []
+    /// Nodes whose jobs are the cluster's, while this node has others.
+    var outrankedBy: [NodeID] = []
     private var timer: LoopTimer?
     private var isTicking = false
 
@@ -87,6 +89,10 @@ extension JobCalls {
         _ completion: @escaping (JobReply?) -> Void
     ) -> UInt64 {
         latestNumber += 1
+        guard outrankedBy.isEmpty else {
+            loop.atEndOfTurn { [outrankedBy] in completion(.outranked(by: outrankedBy)) }
+            return latestNumber
+        }
         let bytes =
             switch work {
             case .command(let command, _): command.byteCount
@@ -120,7 +126,7 @@ extension JobCalls {
     private func recall(_ number: UInt64, from node: NodeID) {
         guard let call = calls[number], case .lease = call.work else { return }
         if node == own { return leases.withdraw(WaitingLeases.Asker(node: own, number: number)) }
-        send([PeerMessage(.jobs, JobMessage(.withdrawal, number: number, call.partition).bytes, to: node)])
+        send([PeerMessage(.jobs, JobMessage(.withdrawal, number: number, call.partition).bytes(), to: node)])
     }
 
     private func perform(_ directives: [JobRequestDirective]) {
@@ -146,28 +152,26 @@ extension JobCalls {
     private func dispatch(_ number: UInt64, to node: NodeID) {
         guard let call = calls[number] else { return }
         if node == own { return runHere(number, call) }
-        let (kind, body): (JobMessage.Kind, [UInt8]) =
-            switch call.work {
-            case .command(let command, let id): (.command, JobEntry(command, id: id).bytes)
-            case .query(let query): (.query, query.bytes)
-            case .lease(var lease):
-                (
-                    .lease,
-                    {
-                        lease.waited = UInt32(clamping: loop.monotonicNow - call.began)
-                        return lease.bytes
-                    }()
-                )
-            }
-        guard body.count <= JobMessage.entryBytesMax else {
+        let bytes: [UInt8]
+        switch call.work {
+        case .command(let command, let id):
+            let head = JobMessage(.command, number: number, call.partition)
+            bytes = head.bytes(capacity: command.byteCount, body: JobEntry(command, id: id).write)
+        case .query(let query):
+            bytes = JobMessage(.query, number: number, call.partition).bytes { $0.append(raw: query.bytes) }
+        case .lease(var lease):
+            lease.waited = UInt32(clamping: loop.monotonicNow - call.began)
+            bytes = JobMessage(.lease, number: number, call.partition).bytes { $0.append(raw: lease.bytes) }
+        }
+        guard bytes.count - JobMessage.size <= JobMessage.entryBytesMax else {
             if table.answered(number, by: node) { calls.removeValue(forKey: number)?.completion(.full) }
             return
         }
-        send([Self.message(JobMessage(kind, number: number, call.partition, body), to: node)])
+        send([Self.message(bytes, to: node)])
     }
 
-    static func message(_ message: JobMessage, to node: NodeID) -> PeerMessage {
-        PeerMessage(.jobs, message.bytes, to: node, over: message.body.count > controlMax ? .bulk : .control)
+    static func message(_ bytes: [UInt8], to node: NodeID) -> PeerMessage {
+        PeerMessage(.jobs, bytes, to: node, over: bytes.count > controlMax ? .bulk : .control)
     }
 
     private func runHere(_ number: UInt64, _ call: Call) {

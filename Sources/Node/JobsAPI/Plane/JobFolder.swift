@@ -1,5 +1,6 @@
 import Cluster
 import JobEngine
+import Raft
 import Reactor
 
 /// What a node keeps on its disk about jobs: the record of founders, and which logs it has founded. On the first loop;
@@ -15,6 +16,7 @@ final class JobFolder {
 
     /// Nil: jobs are in memory.
     private let folder: String?
+    private let own: RaftMember
     private let loop: EventLoop
     private var contents: Contents
     /// The record in force, once it is on the disk.
@@ -26,8 +28,8 @@ final class JobFolder {
     private static let bytesMax = 1 << 20
 
     /// Reads the record; blocking. `folder`: nil keeps nothing.
-    init(_ folder: String?, loop: EventLoop) throws(HostFile.Fault) {
-        (self.folder, self.loop) = (folder, loop)
+    init(_ folder: String?, own: RaftMember, loop: EventLoop) throws(HostFile.Fault) {
+        (self.folder, self.own, self.loop) = (folder, own, loop)
         contents = Contents()
         guard let file, HostFile.status(of: file) != nil else { return }
         let bytes = try HostFile.contents(of: file, bytesMax: Self.bytesMax)
@@ -36,7 +38,11 @@ final class JobFolder {
             keptPlane = contents.record.plane
         } catch {
             // Without it an empty queue could stand in for a full one, so it is no reason to begin anew.
-            throw HostFile.Fault(path: file, reason: "it is damaged, or a later release wrote it")
+            let reason =
+                bytes.first ?? 0 > Self.format
+                ? "a later release of Tribe wrote it: run that release or a newer one"
+                : "it is damaged: move it away, and the node learns it again from the others"
+            throw HostFile.Fault(path: file, reason: reason)
         }
     }
 
@@ -68,6 +74,9 @@ final class JobFolder {
     // MARK: The record
 
     func keep(_ record: JobGenesis.Record, completion: @escaping (HostFile.Fault?) -> Void) {
+        if let plane = record.plane {
+            for id in contents.record.forgotten(in: plane, by: own) { contents.founded[id.rawValue] = plane[id].log }
+        }
         contents.record = record
         save { [self] failure in
             if failure == nil { keptPlane = record.plane }

@@ -48,6 +48,14 @@ final class JobPlaneKeeper {
 
     var plane: JobPlane? { core.plane }
     var missing: [NodeID] { core.missing }
+    var outrankedBy: [NodeID] { core.outrankedBy }
+
+    /// See `JobGenesis.weigh`.
+    func weigh(_ use: [NodeID: JobUse], holders: Set<NodeID>) {
+        let directives = core.weigh(use, holders: holders, at: loop.monotonicNow)
+        if !directives.isEmpty { logger.info("this node never had a job of its own, and joins the cluster's jobs") }
+        perform(directives)
+    }
 
     func close() {
         timer?.close()
@@ -91,11 +99,12 @@ final class JobPlaneKeeper {
     /// An operator gives nodes up; see `JobGenesis.giveUp`. Calls `completion` once another record is in force and all
     /// nodes have heard of it, or with false when `time` milliseconds are over. One such change is under way at a time.
     func giveUp(
-        _ nodes: Set<NodeID>, founders: [JobPartitionID: NodeID], time: UInt64, completion: @escaping (Bool) -> Void
+        _ nodes: Set<NodeID>, founders: [JobPartitionID: NodeID], logs: [JobPartitionID: UInt64] = [:], time: UInt64,
+        completion: @escaping (Bool) -> Void
     ) {
         guard change == nil else { return completion(false) }
         change = Change(before: plane?.revision ?? 0, end: loop.monotonicNow + time, completion: completion)
-        perform(core.giveUp(nodes, founders: founders, using: &random))
+        perform(core.giveUp(nodes, founders: founders, logs: logs, using: &random))
     }
 
     private func endChange() {

@@ -46,7 +46,7 @@ extension QueuePartition {
             Result { () throws(JobStoreFault) in try snapshot.append(part) }
         } completion: { [self] result in
             if case .failure(let fault) = result {
-                if !fault.isDamage { complain("\(fault)") }
+                if !fault.isDamage { complain(fault) }
                 discardDownload()
                 return answer(fault.isDamage ? .damaged : .declined)
             }

@@ -28,11 +28,14 @@ final class QueuePartition {
     /// Of the log that `state` is about. Nil: jobs have not begun.
     private(set) var origin: JobPlane.Partition?
     var download: Download?
-    /// What an operator should know about the file.
-    private var trouble: String?
+    /// A copy that was set aside because it differed from the others, until an operator takes it away.
+    private(set) var divergedFile: String?
+    /// What an operator should know about the file, and do.
+    private var trouble: (reason: String, remedy: String)?
     /// Its snapshot failed another node's checks.
     private var isSuspect = false
-    private var shortage: String?
+    /// What hinders a file that is open.
+    private var hindrance: (reason: String, remedy: String)?
     /// Since the last transaction that worked.
     private var failures: UInt64 = 0
     private var openedAt: UInt64 = 0
@@ -46,6 +49,23 @@ final class QueuePartition {
 
     init(_ id: JobPartitionID, _ host: HeldPartitions) {
         (self.id, self.host, file) = (id, host, host.folder.file(of: id))
+        divergedFile = file?.diverged
+    }
+
+    var use: JobUse {
+        switch state {
+        case .open(let store): store.replica.status.isUsed ? .used : .unused
+        case .unused: .unused
+        case .absent: trouble == nil ? .unused : .unknown
+        case .closed, .busy, .closing: .unknown
+        }
+    }
+
+    func lookAtDivergedFile() { if divergedFile != nil { divergedFile = file?.diverged } }
+
+    func adoptClock() {
+        guard let store else { return }
+        store.adopt(host.clock, areMembersCurrent: store.raft.members.all.allSatisfy { host.peers.isCurrent($0.id) })
     }
 
     var store: JobStore? {
@@ -60,7 +80,7 @@ final class QueuePartition {
     var report: JobReport.Copy? {
         guard let origin else { return nil }
         var copy = JobReport.Copy(log: origin.log, failures > 0 ? .failed : .opening)
-        copy.trouble = trouble ?? shortage
+        copy.trouble = (trouble ?? hindrance).map { "\($0.reason): \($0.remedy)" }
         switch state {
         case .closed, .busy, .closing: break
         case .absent:
@@ -81,6 +101,7 @@ final class QueuePartition {
     // MARK: Requests
 
     func run(_ command: JobCommand, id: WriteID?, completion: @escaping JobStore.Completion) {
+        if host.isFenced, case .enqueue = command { return completion(.refused(.restoring)) }
         if let store { return store.submit(command, id: id, completion: completion) }
         guard case .unused = state else { return completion(nil) }
         let answer = command.answerWithoutJobs
@@ -106,7 +127,7 @@ extension QueuePartition {
         case .busy, .closing: break
         case .open(let store):
             if wanted != origin { return close { [self] in state = .closed(until: 0) } }
-            noteHealth(store.statistics)
+            noteHealth(of: store)
         case .closed, .unused, .absent:
             if wanted != origin { (origin, state, trouble, failures) = (wanted, .closed(until: 0), nil, 0) }
             guard let origin else { return whenStopped.take()?() ?? () }
@@ -144,7 +165,13 @@ extension QueuePartition {
 
     private func look(_ origin: JobPlane.Partition) {
         let purpose = origin.founder == host.own ? host.folder.purpose(of: id, log: origin.log) : .resume
-        if purpose == .found, host.isAlone, file?.exists != true { state = .unused } else { open(purpose) }
+        guard purpose == .found else { return open(purpose) }
+        if host.isAlone, file?.exists != true, file?.restored.exists != true {
+            state = .unused
+        } else if let isFounded = host.hasOthers(id, log: origin.log) {
+            // A data directory that was restored may be from before this node founded the log.
+            open(isFounded ? .resume : .found)
+        }
     }
 
     func open(_ purpose: JobOpening.Purpose, completion: @escaping () -> Void = {}) {
@@ -168,12 +195,14 @@ extension QueuePartition {
 
     private func start(_ store: JobStore) {
         (state, isSuspect, openedAt) = (.open(store), false, host.loop.monotonicNow)
+        adoptClock()
         store.start { [self] event in
             switch event {
             case .send(let message, let member): host.send(message, of: id, to: member)
             case .ready(let jobs): host.onReady(jobs)
             case .changed: host.reviewSoon()
-            case .fault(let fault): suspect("copies contradict each other: \(fault)")
+            case .fault: suspect("two nodes lead this partition at once, as if a data directory had been copied")
+            case .rewound(let lead): host.noteRewind(by: lead)
             case .snapshotRejected: suspect("another node found this copy damaged")
             case .ended(let fault):
                 guard case .closing(let next) = state else { return fail(fault ?? .missing) }
@@ -188,28 +217,30 @@ extension QueuePartition {
 
 extension QueuePartition {
     func fail(_ fault: JobStoreFault) {
-        shortage = nil
+        hindrance = nil
         switch fault {
         case .missing:
             (state, failures) = (.absent, 0)
-            if host.isAlone { complain("\(fault)", "restore a backup, or go on without its jobs: tribe jobs recover") }
+            if host.isAlone { complain(fault) }
         case .givenUp(let path):
             (state, failures) = (.absent, 0)
             log(.warning, "jobs that were given up are still on this disk; they are not used", ["file": "\(path)"])
-        case .setAside:
-            (state, failures) = (.absent, 0)
-            complain("\(fault)", "check the disk. Another node sends a new copy; if none has one: tribe jobs salvage")
+        case .setAside, .diverged:
+            (state, failures, divergedFile) = (.absent, 0, file?.diverged)
+            complain(fault)
         case .database, .file, .laterVersion, .foreign, .thread:
             failures += 1
             state = .closed(until: host.loop.monotonicNow + min(failures * Self.retryTime, Self.retryTimeMax))
-            complain("\(fault)")
+            complain(fault)
         }
     }
 
+    func complain(_ fault: JobStoreFault) { complain("\(fault)", fault.remedy) }
+
     /// Says it once, however often it happens.
-    func complain(_ reason: String, _ remedy: String = "free disk space or repair the disk; the node keeps trying") {
-        let isKnown = trouble == reason || failures > 1
-        trouble = reason
+    private func complain(_ reason: String, _ remedy: String) {
+        let isKnown = trouble?.reason == reason || failures > 1
+        trouble = (reason, remedy)
         if !isKnown { log(.error, "jobs can't be kept", ["reason": "\(reason)", "remedy": "\(remedy)"]) }
     }
 
@@ -219,16 +250,20 @@ extension QueuePartition {
         complain(reason, "stop this node, rename \(file?.path ?? "") to end in .damaged, and start it again")
     }
 
-    private func noteHealth(_ statistics: JobStoreStatistics) {
-        let isProven = statistics.commits > 0 || host.loop.monotonicNow >= openedAt + Self.probation
+    private func noteHealth(of store: JobStore) {
+        let isProven = store.statistics.commits > 0 || host.loop.monotonicNow >= openedAt + Self.probation
         if trouble != nil, !isSuspect, failures == 0 || isProven {
             (trouble, failures) = (nil, 0)
             log(.info, "jobs can be kept again")
         }
-        guard shortage != statistics.shortage else { return }
-        shortage = statistics.shortage
-        guard let shortage else { return }
-        log(.warning, "no room for new jobs on this node", ["reason": "\(shortage)", "remedy": "free disk space"])
+        let (before, isHung) = (hindrance?.reason, store.replica.isDiskHung)
+        hindrance =
+            isHung
+            ? ("the disk has not answered for seconds", "check the disk (dmesg), or stop this node")
+            : store.statistics.shortage.map { ($0, "free disk space, or purge queues") }
+        guard let (reason, remedy) = hindrance, reason != before else { return }
+        let metadata: Logger.Metadata = ["reason": "\(reason)", "remedy": "\(remedy)"]
+        log(isHung ? .error : .warning, isHung ? "jobs can't be kept" : "no room for new jobs on this node", metadata)
     }
 
     func log(_ level: Logger.Level, _ message: Logger.Message, _ metadata: Logger.Metadata = [:]) {
@@ -254,6 +289,7 @@ extension JobQuery {
         case .job, .queue: .refused(.notFound)
         case .list: .jobs([], next: nil)
         case .queues: .queues([])
+        case .filePart: .filePart(JobFilePart())
         }
     }
 }

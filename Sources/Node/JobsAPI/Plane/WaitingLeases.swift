@@ -88,10 +88,11 @@ extension WaitingLeases {
         for asker in ids.keys where !isPresent(asker.node) { withdraw(asker) }
     }
 
-    private func remove(_ id: UInt64) -> Wait? {
+    private func remove(_ id: UInt64, with taken: [LeasedJob] = []) -> Wait? {
         guard let wait = waits.removeValue(forKey: id) else { return nil }
         ids[wait.asker] = nil
-        desk.leave(id)
+        let woken = desk.leave(id, with: taken)
+        if !woken.isEmpty { loop.atEndOfTurn { [self] in for other in woken { look(other, in: 0) } } }
         return wait
     }
 
@@ -112,7 +113,7 @@ extension WaitingLeases {
         switch answer {
         case .leased(let jobs) where !jobs.isEmpty:
             if isAbandoned { return giveBack(jobs) }
-            remove(id)?.completion(answer)
+            remove(id, with: jobs)?.completion(answer)
         case _ where answer == nil || call.map(leadsAll) == false: remove(id)?.completion(nil)
         case .leased where isLast && call?.waits == true:
             if desk.wait(id) { look(id, in: 0) }

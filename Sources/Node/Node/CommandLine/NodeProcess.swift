@@ -75,6 +75,15 @@ enum NodeProcess {
             let place = reading.place(of: reading.table["dataDir"], reader.sources)
             throw refuse([SettingFault(place, "the folder belongs to node \(id)", hint: "Give each node its own: {id}")]
             )
+        } catch DataDirectory.Fault.moved(let address, let generation) {
+            throw refuse([
+                SettingFault(
+                    reading.place(of: reading.table["generation"], reader.sources),
+                    "the data directory belongs to the node at \(address), and some of its peers are in this file",
+                    hint:
+                        "If the node has moved, write \(generation + 1). If it is a copy, give all nodes new addresses"
+                )
+            ])
         } catch {
             logger.error("cannot start", metadata: ["reason": "\(explain(error))"])
             throw ExitCode(isPortTaken(error) ? 2 : 1)

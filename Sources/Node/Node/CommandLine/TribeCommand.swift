@@ -21,6 +21,7 @@ struct TribeCommand: ParsableCommand {
               tribe worker --exec ./send-mail    run a command for each job
               tribe redis INCR visits            run any Redis command
               tribe breakers                     list circuit breakers
+              tribe backup shop.backup           save all jobs and run-time settings in one file
               tribe doctor                       check this machine
 
             docs/cli.md lists exit codes and environment variables.
@@ -31,7 +32,8 @@ struct TribeCommand: ParsableCommand {
             MetricsCommand.self, PartitionsCommand.self, CacheCommand.self, BreakersCommand.self, AlertsCommand.self,
             JobsCommand.self, QueuesCommand.self, WorkerCommand.self,
             RedisCommand.self,
-            ConfigCommand.self, ReloadCommand.self, DrainCommand.self, UndrainCommand.self, TokenCommand.self,
+            ConfigCommand.self, ReloadCommand.self, DrainCommand.self, UndrainCommand.self, BackupCommand.self,
+            RestoreCommand.self, TokenCommand.self,
             DoctorCommand.self, HealthCommand.self, VersionCommand.self,
             CompletionsCommand.self,
         ])

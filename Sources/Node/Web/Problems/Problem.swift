@@ -6,7 +6,7 @@ package import Reactor
 /// programs; `title` is the same for every problem of a code; `detail` is about this one.
 package struct Problem: Error, Hashable, Sendable {
     package let entry: ProblemEntry
-    let detail: String
+    package let detail: String
     /// Everything that is wrong with the body, not only what was found first.
     let faults: [Fault]
     /// For 405: what `Allow` lists.

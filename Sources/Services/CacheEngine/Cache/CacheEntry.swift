@@ -59,6 +59,9 @@ package struct CacheEntry: ~Escapable {
     /// How often it was asked for of late: 0 to 3.
     package var frequency: Int { Int(record.flags.frequency) }
 
+    /// All of it but its version, as `EntryCodec` writes it.
+    package var encoded: [UInt8] { EntryCodec.encode(record) }
+
     /// What is known of it without its value.
     var facts: EntryFacts {
         EntryFacts(

@@ -11,13 +11,27 @@ package enum CopyMessage: Hashable, Sendable {
     case noCopy(log: UInt64)
     case part(SnapshotPart)
     case receipt(transfer: UInt64, SnapshotReceipt)
+    /// A leader asks for a checksum. This and the next two are of version 4 of the peer protocol.
+    case probe(StateProbe)
+    case checksum(StateChecksum)
+    /// The leader says that most voters have another checksum than this one.
+    case differs(StateChecksum)
+
+    /// About how many bytes it takes.
+    package var size: Int {
+        switch self {
+        case .raft(let message): message.size
+        case .part(let part): 1_024 + part.bytes.count
+        case .noCopy, .receipt, .probe, .checksum, .differs: 40
+        }
+    }
 
     /// Whether it belongs on the bulk link, where it holds up no heartbeat.
     package var isBulk: Bool {
         switch self {
         case .raft(let message): if case .append(let append) = message.body { !append.entries.isEmpty } else { false }
         case .part: true
-        case .noCopy, .receipt: false
+        case .noCopy, .receipt, .probe, .checksum, .differs: false
         }
     }
 }
@@ -68,6 +82,9 @@ extension CopyMessage {
         case noCopy = 2
         case part = 3
         case receipt = 4
+        case probe = 5
+        case checksum = 6
+        case differs = 7
     }
 
     package func write(_ partition: JobPartitionID, to writer: inout WireWriter) {
@@ -75,7 +92,7 @@ extension CopyMessage {
         switch self {
         case .raft(let message):
             writer.append(Kind.raft.rawValue)
-            writer.append { $0.append(raw: message.bytes) }
+            writer.append(sized: message.write)
         case .noCopy(let log):
             writer.append(Kind.noCopy.rawValue)
             writer.append(log)
@@ -90,6 +107,13 @@ extension CopyMessage {
             writer.append(Kind.receipt.rawValue)
             writer.append(transfer)
             writer.append(receipt.rawValue)
+        case .probe(let probe):
+            writer.append(Kind.probe.rawValue)
+            writer.append(probe)
+        case .checksum(let checksum), .differs(let checksum):
+            writer.append((self == .checksum(checksum) ? Kind.checksum : .differs).rawValue)
+            writer.append(checksum.probe)
+            writer.append(checksum.value)
         }
     }
 
@@ -117,6 +141,22 @@ extension CopyMessage {
             part.bytes = try reader.raw(length)
             self = .part(part)
         case .receipt: self = .receipt(transfer: try reader.number(), try reader.word())
+        case .probe: self = .probe(try reader.stateProbe())
+        case .checksum: self = .checksum(StateChecksum(try reader.stateProbe(), value: try reader.number()))
+        case .differs: self = .differs(StateChecksum(try reader.stateProbe(), value: try reader.number()))
         }
+    }
+}
+
+extension WireWriter {
+    fileprivate mutating func append(_ probe: StateProbe) {
+        append(probe.position)
+        append(probe.first.rawValue)
+    }
+}
+
+extension WireReader {
+    fileprivate mutating func stateProbe() throws(WireFault) -> StateProbe {
+        StateProbe(position: try logPosition(), first: try jobID())
     }
 }

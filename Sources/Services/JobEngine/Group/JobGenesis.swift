@@ -1,5 +1,5 @@
 package import Cluster
-import Raft
+package import Raft
 
 // Where the logs of job partitions begin, and how a cluster comes to know it (Job rule 3).
 //
@@ -9,7 +9,11 @@ import Raft
 // whoever has the record gives it to nodes that come later. A draft that others do not agree to is made again with a
 // higher revision.
 //
-// The same way leads to new logs, when an operator recovers partitions that have lost their majority.
+// The same way leads to new logs, when an operator recovers partitions that have lost their majority, or restores a
+// backup.
+//
+// Two records meet when a node that has run alone joins a cluster. The one that has had jobs wins, then the one with
+// more nodes. The other is given up if it never had a job; otherwise its nodes refuse jobs (Job rule 44).
 
 package enum JobGenesisDirective: Hashable, Sendable {
     /// Keep `record` on the disk, then call `kept`.
@@ -29,6 +33,15 @@ package struct JobGenesis: Sendable {
         package var draft: JobPlane?
 
         package init(plane: JobPlane? = nil, draft: JobPlane? = nil) { (self.plane, self.draft) = (plane, draft) }
+
+        /// The partitions of `next` that name this node as their founder, although it does not remember having agreed
+        /// to that. It has lost its record, so it may have founded them before and must not do so again (Job rule 3).
+        package func forgotten(in next: JobPlane, by own: RaftMember) -> [JobPartitionID] {
+            guard draft?.id != next.id else { return [] }
+            return JobPartitionID.first(next.partitions.count).filter { id in
+                next[id].founder == own && (plane?.id != next.id || plane?[id] != next[id])
+            }
+        }
     }
 
     private let own: PeerIdentity
@@ -47,6 +60,17 @@ package struct JobGenesis: Sendable {
     private var givenUp: Set<NodeID>?
     /// Partitions that begin anew with their founders.
     private var renewed: [JobPartitionID: NodeID] = [:]
+    /// The logs of those of them whose files are made already.
+    private var logs: [JobPartitionID: UInt64] = [:]
+    /// The records in force at linked nodes.
+    private var planes: [NodeID: JobPlane] = [:]
+    /// Since when this node's record has been outranked and without jobs, in monotonic milliseconds.
+    private var worthlessSince: UInt64?
+    /// The nodes with a record that outranks this node's. While there are any, this node must refuse jobs.
+    package private(set) var outrankedBy: [NodeID] = []
+
+    /// Milliseconds: requests that were taken before the two records met have their effect by then.
+    private static let yieldTime: UInt64 = 2_000
 
     package init(own: PeerIdentity, partitions: Int, seed: PlacementSeed, roster: Roster, record: Record = Record()) {
         (self.own, self.partitions, self.seed) = (own, partitions, seed)
@@ -76,8 +100,9 @@ extension JobGenesis {
         let new = linked.keys.filter { self.linked[$0] == nil }.sorted()
         (self.roster, self.linked) = (roster, linked)
         asked = asked.filter { linked[$0] != nil }
-        // Whoever was away may know of a later record.
-        let questions = new.map { JobGenesisDirective.ask($0, .know(above: plane?.revision ?? 0)) }
+        planes = planes.filter { linked[$0.key] != nil }
+        // Whoever was away may know of a later record, or have another one.
+        let questions = new.map { JobGenesisDirective.ask($0, .know(above: 0)) }
         return questions + advance(using: &random)
     }
 
@@ -97,6 +122,7 @@ extension JobGenesis {
     }
 
     private func learn(using random: inout some RandomNumberGenerator) -> [JobGenesisDirective] {
+        guard rivals.isEmpty else { return askAll() }
         guard plane == nil, let id = linked.keys.sorted().randomElement(using: &random) else { return [] }
         return [.ask(id, .know(above: 0))]
     }
@@ -130,16 +156,18 @@ extension JobGenesis {
         let led = JobPartitionID.first(partitions).map { id -> JobPlane.Partition in
             if let plane, renewed[id] == nil { return plane[id] }
             let node = renewed[id] ?? placement.replicas(of: id)[0]
-            return JobPlane.Partition(log: random.next(), founder: RaftMember(id: node, uid: linked[node] ?? own.uid))
+            let founder = RaftMember(id: node, uid: linked[node] ?? own.uid)
+            return JobPlane.Partition(log: logs[id] ?? random.next(), founder: founder)
         }
         return JobPlane(id: plane?.id ?? random.next(), revision: revision + 1, partitions: led)
     }
 
     /// An operator has the others go on without these nodes. `founders`: the partitions that get a new log, and where.
     package mutating func giveUp(
-        _ nodes: Set<NodeID>, founders: [JobPartitionID: NodeID] = [:], using random: inout some RandomNumberGenerator
+        _ nodes: Set<NodeID>, founders: [JobPartitionID: NodeID] = [:], logs: [JobPartitionID: UInt64] = [:],
+        using random: inout some RandomNumberGenerator
     ) -> [JobGenesisDirective] {
-        (givenUp, renewed) = (nodes, founders)
+        (givenUp, renewed, self.logs) = (nodes, founders, logs)
         (record.draft, agreed, asked) = (nil, [], [])
         return advance(using: &random)
     }
@@ -184,7 +212,13 @@ extension JobGenesis {
         _ node: NodeID, _ question: JobPlaneQuestion, _ answer: JobPlaneAnswer?,
         using random: inout some RandomNumberGenerator
     ) -> [JobGenesisDirective] {
-        if case .begun(let plane) = answer { return take(plane) }
+        if case .begun(let plane) = answer {
+            let hadRivals = !rivals.isEmpty
+            if linked[node] != nil { planes[node] = plane }
+            let directives = take(plane)
+            // Nodes that had no record when they were linked count too.
+            return hadRivals || rivals.isEmpty ? directives : directives + askAll()
+        }
         guard case .agree(let draft, _) = question else { return [] }
         asked.remove(node)
         guard draft == record.draft else { return [] }
@@ -199,5 +233,40 @@ extension JobGenesis {
         // Another roster, or no answer: it is asked again within a second.
         case .no, .begun, nil: return []
         }
+    }
+}
+
+// MARK: - Two records
+
+extension JobGenesis {
+    private var rivals: [NodeID: JobPlane] { planes.filter { plane != nil && $0.value.id != plane?.id } }
+
+    private func askAll() -> [JobGenesisDirective] { linked.keys.sorted().map { .ask($0, .know(above: 0)) } }
+
+    /// Decides between this node's record and those of others. To be called when reports change, and once a second.
+    ///
+    /// - Parameters:
+    ///   - use: what nodes report, this one too.
+    ///   - holders: the nodes that have copies under this node's record.
+    package mutating func weigh(_ use: [NodeID: JobUse], holders: Set<NodeID>, at now: UInt64) -> [JobGenesisDirective]
+    {
+        let (rivals, since) = (rivals, worthlessSince ?? now)
+        (outrankedBy, worthlessSince) = ([], nil)
+        guard !rivals.isEmpty else { return [] }
+        let allies = (planes.keys.filter { rivals[$0] == nil } + [own.id]).sorted()
+        let sides = Dictionary(grouping: rivals.keys.sorted()) { rivals[$0]?.id }.values + [allies]
+        let rank = { (side: [NodeID]) in (side.contains { use[$0] == .used } ? 1 : 0, side.count) }
+        let best = sides.max { rank($0) == rank($1) ? $0[0] > $1[0] : rank($0) < rank($1) }
+        guard let best, best != allies else { return [] }
+        outrankedBy = best
+        let witnesses = holders.filter { roster[$0] != nil && rivals[$0] == nil }.union(allies)
+        guard witnesses.allSatisfy({ use[$0] == .unused }),
+            let winner = best.compactMap({ rivals[$0] }).max(by: { $0.revision < $1.revision }),
+            winner.partitions.count == partitions
+        else { return [] }
+        worthlessSince = since
+        guard now >= since + Self.yieldTime else { return [] }
+        (outrankedBy, worthlessSince) = ([], nil)
+        return adopt(winner)
     }
 }

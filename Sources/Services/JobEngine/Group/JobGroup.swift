@@ -18,9 +18,11 @@ package struct JobOutage: Hashable, Sendable {
     package var unreachable: [NodeID]
     /// They are running, but have lost their file or can't write to it.
     package var broken: [NodeID]
+    /// Waiting is unlikely to help: the files are gone, or it has lasted long.
+    package var isLasting: Bool
 
-    package init(unreachable: [NodeID] = [], broken: [NodeID] = []) {
-        (self.unreachable, self.broken) = (unreachable, broken)
+    package init(unreachable: [NodeID] = [], broken: [NodeID] = [], isLasting: Bool = false) {
+        (self.unreachable, self.broken, self.isLasting) = (unreachable, broken, isLasting)
     }
 
     package var nodes: [NodeID] { (unreachable + broken).sorted() }
@@ -83,9 +85,13 @@ extension JobGroup {
             return .awaited
         }
         guard !members.hasQuorum(mayVote) else { return .awaited }
-        let out = members.voters.filter { !mayVote($0) }.map(\.id)
+        let out = members.voters.filter { !mayVote($0) }
+        let lost = out.filter { peers[$0.id] != nil && copies[$0]?.state != .failed }
         return .blocked(
-            JobOutage(unreachable: out.filter { peers[$0] == nil }, broken: out.filter { peers[$0] != nil }))
+            JobOutage(
+                unreachable: out.map(\.id).filter { peers[$0] == nil },
+                broken: out.map(\.id).filter { peers[$0] != nil },
+                isLasting: !members.hasQuorum { !lost.contains($0) }))
     }
 
     private func mayVote(_ voter: RaftMember) -> Bool {
@@ -117,12 +123,19 @@ extension JobGroup {
     /// Whether a node that is leaving has to stay a little longer: until another one leads, and the group can do
     /// without its vote. It doesn't wait for what can't happen.
     package func needs(_ own: RaftMember) -> Bool {
+        // Until its file is open, the members may be a guess.
+        if leader == nil, copies[own]?.state == .opening { return true }
         guard members.voters.contains(own) else { return false }
         if leader == own, let heir = preferredLeader, heir != own.id { return true }
         let canSettle = homes.allSatisfy { node in member(on: node).map { copies[$0]?.trouble == nil } ?? false }
-        guard homes.contains(own.id) else { return canSettle || !members.hasQuorum { $0 != own && isOpen($0) } }
+        guard homes.contains(own.id) else { return canSettle || dependsOn(own) }
         guard homes.contains(where: { $0 != own.id && report(of: $0)?.mayLead == true }) else { return false }
         return leader == nil ? route == .awaited : members.voters.count < 3 && canSettle
+    }
+
+    /// Whether the group would have no majority without this member.
+    package func dependsOn(_ own: RaftMember) -> Bool {
+        members.voters.contains(own) && !members.hasQuorum { $0 != own && isOpen($0) }
     }
 
     /// Whether the group has moved on without this copy, so that its file may go.

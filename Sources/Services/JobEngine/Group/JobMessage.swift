@@ -1,10 +1,10 @@
 package import Cluster
 
-/// What nodes say to each other about jobs, in frames of the type `jobs`:
+/// The head of what nodes say to each other about jobs, in frames of the type `jobs`:
 ///
 ///     message  kind 1 | number 8 | partition 2 | body
 ///
-/// The number is the asking node's own. This layer does not look into the body.
+/// The number is the asking node's own. A body may have 64 MiB, so it is written and read in place.
 package struct JobMessage: Hashable, Sendable {
     package enum Kind: UInt8, Sendable {
         /// A change: a `JobEntry`.
@@ -23,6 +23,12 @@ package struct JobMessage: Hashable, Sendable {
         case report = 7
         /// `CopyMessage`s of any partitions.
         case copies = 8
+        /// A `JobReport` with its notes. This and the next two are of version 4 of the peer protocol.
+        case reportWithNotes = 9
+        /// "Pass this on": the id of the node, and a message for it.
+        case relay = 10
+        /// The identity of the node that has sent it, and a message.
+        case relayed = 11
     }
 
     /// Of an entry of the log, which has to fit into a message together with all headers.
@@ -31,30 +37,29 @@ package struct JobMessage: Hashable, Sendable {
     package let kind: Kind
     package let number: UInt64
     package let partition: JobPartitionID
-    package let body: [UInt8]
 
-    package init(_ kind: Kind, number: UInt64, _ partition: JobPartitionID, _ body: [UInt8] = []) {
-        (self.kind, self.number, self.partition, self.body) = (kind, number, partition, body)
+    package static let size = 11
+
+    package init(_ kind: Kind, number: UInt64 = 0, _ partition: JobPartitionID = JobPartitionID(rawValue: 0)) {
+        (self.kind, self.number, self.partition) = (kind, number, partition)
     }
 
-    /// One that belongs to no request.
-    package init(_ kind: Kind, _ body: [UInt8]) { self.init(kind, number: 0, JobPartitionID(rawValue: 0), body) }
-
-    package var bytes: [UInt8] {
-        var writer = WireWriter(capacity: 11 + body.count)
+    /// The whole message. `capacity`: about the length of the body.
+    package func bytes(capacity: Int = 0, body write: (inout WireWriter) -> Void = { _ in }) -> [UInt8] {
+        var writer = WireWriter(capacity: Self.size + capacity)
         writer.append(kind.rawValue)
         writer.append(number)
         writer.append(partition.rawValue)
-        writer.append(raw: body)
+        write(&writer)
         return writer.bytes
     }
 
+    /// Reads the head of a message.
     package init(reading bytes: Span<UInt8>) throws(WireFault) {
         var reader = WireReader(bytes)
         kind = try reader.word()
         number = try reader.number()
         partition = try reader.jobPartition()
-        body = try reader.raw(reader.remaining)
     }
 }
 

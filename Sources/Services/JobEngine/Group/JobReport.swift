@@ -1,6 +1,16 @@
 package import Cluster
 package import Raft
 
+/// Whether the files of a node have, or once had, a job or a queue.
+package enum JobUse: UInt8, Comparable, Sendable {
+    case unused = 0
+    /// A file is not open.
+    case unknown = 1
+    case used = 2
+
+    package static func < (left: JobUse, right: JobUse) -> Bool { left.rawValue < right.rawValue }
+}
+
 /// What a node tells all others about its copies of job partitions: once a second, and at once when a leader, the
 /// members or the state of a copy change. Nodes without a copy find a partition's leader this way.
 package struct JobReport: Hashable, Sendable {
@@ -10,7 +20,22 @@ package struct JobReport: Hashable, Sendable {
     package var mayLead = true
     package var copies: [JobPartitionID: Copy] = [:]
 
+    /// Nil: the node speaks version 3 of the peer protocol.
+    package var notes: Notes?
+
     package init() {}
+
+    package struct Notes: Hashable, Sendable {
+        package var use = JobUse.unknown
+        /// It takes a backup in, so no node may take new jobs.
+        package var isRestoring = false
+        /// Nodes that it cannot pass messages on to.
+        package var unheard: [NodeID] = []
+        /// What an operator should know and do, for `tribe status`.
+        package var notices: [String] = []
+
+        package init() {}
+    }
 
     package struct Copy: Hashable, Sendable {
         package enum State: UInt8, Sendable {
@@ -42,8 +67,16 @@ package struct JobReport: Hashable, Sendable {
 extension JobReport {
     private static let troubleBytesMax = 1_024
 
+    private static let noticesMax = 1_024
+
     package var bytes: [UInt8] {
-        var writer = WireWriter(capacity: 8 + 160 * copies.count)
+        var writer = WireWriter(capacity: 32 + 160 * copies.count)
+        if let notes {
+            writer.append(notes.use.rawValue)
+            writer.append(notes.isRestoring)
+            writer.append(list: notes.unheard) { $0.append($1) }
+            writer.append(list: Array(notes.notices.prefix(Self.noticesMax))) { $0.append(text: $1) }
+        }
         writer.append(revision)
         writer.append(mayLead)
         for (id, copy) in copies.sorted(by: { $0.key < $1.key }) {
@@ -62,8 +95,15 @@ extension JobReport {
         return writer.bytes
     }
 
-    package init(reading bytes: Span<UInt8>) throws(WireFault) {
+    package init(reading bytes: Span<UInt8>, hasNotes: Bool = false) throws(WireFault) {
         var reader = WireReader(bytes)
+        if hasNotes {
+            var notes = Notes()
+            (notes.use, notes.isRestoring) = (try reader.word(), try reader.flag())
+            notes.unheard = try reader.list(max: Roster.nodesMax) { reader throws(WireFault) in try reader.nodeID() }
+            notes.notices = try reader.list(max: Self.noticesMax) { reader throws(WireFault) in try reader.text() }
+            self.notes = notes
+        }
         (revision, mayLead) = (try reader.number(), try reader.flag())
         while reader.remaining > 0 {
             let id = try reader.jobPartition()

@@ -14,6 +14,8 @@ extension JobMachine {
         case .queue(let name):
             guard let place = queues.place(of: name) else { return .refused(.notFound) }
             return .queues([try figures(place)])
+        // `JobStore` reads the file, once this answer shows that the copy has all that was acknowledged.
+        case .filePart: return .filePart(JobFilePart())
         }
     }
 

@@ -29,7 +29,7 @@ final class JobMachine {
     struct LastEntry {
         /// Rises by one with each entry; a lease's token.
         var number: UInt64
-        /// Milliseconds since 1970 by the leader's clock; it never goes back (Job rule 19).
+        /// Milliseconds since 1970 by the leader's clock; only a `JobRewind` sets it back (Job rule 19).
         var time: UInt64
         var job: JobID
     }
@@ -117,6 +117,22 @@ extension JobMachine {
     func enter(_ time: UInt64) {
         precondition(time >= last.time, "time went back from \(last.time) to \(time)")
         last.time = time
+    }
+
+    /// Sets the time back, and with it the ends of leases and the waits that are known to have begun in the wrong time.
+    /// Other scheduled jobs may wait for a date, so they stay as they are.
+    func rewind(_ rewind: JobRewind) throws(DatabaseFault) {
+        guard rewind.time < last.time else { return }
+        let update = try database.prepare(
+            """
+            UPDATE jobs SET rank = max(rank - ?1, ?2 + CASE state WHEN 3 THEN lease ELSE 0 END)
+            WHERE (state = 0 OR state = 3 OR state = 4) AND CASE state
+                WHEN 0 THEN id >= ?3 WHEN 3 THEN rank > ?2 + lease ELSE started > ?2 END
+            """)
+        let first = JobID(firstAfter: rewind.relativeSince)
+        try update.bind(last.time - rewind.time).bind(rewind.time).bind(first.rawValue).run()
+        beginChange()
+        last.time = rewind.time
     }
 
     private func perform(_ command: JobCommand) throws(DatabaseFault) -> JobAnswer {

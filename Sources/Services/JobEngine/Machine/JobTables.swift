@@ -126,16 +126,15 @@ extension JobTables {
         try insertBody.bind(id.rawValue).bind(Self.lostMark).run(blob: [])
     }
 
-    /// Throws if the payload of an unfinished job is damaged.
-    func verifyPayloads(in database: Database) throws(DatabaseFault) {
-        var damaged: JobID?
+    /// The unfinished jobs whose payloads are damaged.
+    func damagedPayloads(in database: Database) throws(DatabaseFault) -> [JobID] {
+        var damaged: [JobID] = []
         let select = try database.prepare(
             "SELECT id, checksum, payload FROM jobs JOIN bodies USING (id) WHERE state < ? AND length(payload) > 0")
-        let _: [Void] = try select.bind(Int(JobState.completed.rawValue)).prefix { row in
-            if row.uint(1) != Self.checksum(of: row.blob(2)) { damaged = JobID(rawValue: row.uint(0)) }
-            return damaged == nil ? () : nil
+        let _: [Void] = try select.bind(Int(JobState.completed.rawValue)).all { row in
+            if row.uint(1) != Self.checksum(of: row.blob(2)) { damaged.append(JobID(rawValue: row.uint(0))) }
         }
-        if let damaged { throw Self.damaged(damaged) }
+        return damaged
     }
 
     private static func checksum(of payload: [UInt8]) -> UInt64 { XXH3.hash(payload.span, seed: 0) }

@@ -12,6 +12,8 @@ package final class JobCopy {
     private var needsSave = false
     /// The queue at which the search for old jobs goes on.
     private var oldPlace = 0
+    /// Waits for its entry to be applied.
+    private var probe: StateProbe?
 
     /// Entries wait for absent members until they take this much, and half of the file: then a snapshot is cheaper.
     private static let logBytesMax = 256 << 20
@@ -88,6 +90,9 @@ extension JobCopy {
             case .fetch(let fetch):
                 let entries = try log.read(fetch.first, through: fetch.last, bytesMax: fetch.bytesMax)
                 results.fetched.append((fetch.member, Array(entries.prefix(RaftMessage.entriesMax))))
+            case .checksum(let probe):
+                self.probe = probe
+                try answerProbe(&results)
             case .tidy(let time): if admission != .nothing { try tidy(at: time, &results) }
             }
         }
@@ -106,6 +111,13 @@ extension JobCopy {
         if machine.isChanged { try log.save() }
         try machine.commit()
         needsSave = false
+    }
+
+    /// Commits, and writes what a copy that is alone keeps in memory only. Then the file can be opened in its place.
+    func saveAll() throws(DatabaseFault) {
+        if !database.isInTransaction { try machine.begin() }
+        needsSave = true
+        try commit()
     }
 
     /// Whether no other member knows the entries of these tasks, so that this copy may still refuse them.
@@ -127,7 +139,8 @@ extension JobCopy {
         let waiting = [try machine.tables.nextDue(.scheduled), try machine.tables.nextDue(.retrying)]
         return JobCopyStatus(
             applied: log.state.applied.index, base: log.state.base.index, time: machine.time,
-            nextReady: waiting.compactMap { $0 }.min(), nextLeaseEnd: try machine.tables.nextDue(.leased))
+            nextReady: waiting.compactMap { $0 }.min(), nextLeaseEnd: try machine.tables.nextDue(.leased),
+            isUsed: machine.last.number > 0)
     }
 
     private func keep(_ write: RaftWrite, _ admission: Admission, _ results: inout JobResults) throws(DatabaseFault) {
@@ -146,6 +159,13 @@ extension JobCopy {
         if let time { results.oldPlace = try machine.findOld(from: &oldPlace, at: time) }
         let limit = max(Self.logBytesMax, try database.usedBytes / 2)
         while log.bytes > limit, log.state.base != log.state.applied { try log.drop(through: log.state.applied.index) }
+    }
+
+    private func answerProbe(_ results: inout JobResults) throws(DatabaseFault) {
+        guard let probe, probe.position == log.state.applied else { return }
+        self.probe = nil
+        let (value, next) = try machine.checksum(from: probe.first)
+        results.checksum = (StateChecksum(probe, value: value), next)
     }
 
     private func answer(_ read: JobRead) throws(DatabaseFault) -> JobAnswer? {
@@ -168,12 +188,13 @@ extension JobCopy {
             case .members: adoptState()
             case .command(let bytes): results.answers.append((entry.position, try apply(bytes, admission)))
             }
+            try answerProbe(&results)
         }
     }
 
     private func apply(_ bytes: [UInt8], _ admission: Admission) throws(DatabaseFault) -> JobAnswer {
-        guard bytes.count > 2, bytes[0] == JobEntry.format, bytes[1] <= JobTick.kind else {
-            throw DatabaseFault(.other, "a later release of Tribe wrote an entry of the log: upgrade this node")
+        guard bytes.count > 2, bytes[0] == JobEntry.format, bytes[1] <= JobRewind.kind else {
+            throw DatabaseFault(.tooNew, "a later release of Tribe wrote an entry of the log")
         }
         guard admission != .nothing else { return .refused(.storageFull) }
         if bytes[1] == JobTick.kind, let tick = try? JobTick(reading: bytes.span) {
@@ -181,6 +202,12 @@ extension JobCopy {
             let hasMore = try machine.advance(to: step(to: tick.time), leasesMayEnd: tick.leasesMayEnd)
             if let place = tick.oldPlace { try machine.dropOld(from: place, at: machine.time) }
             return .changed(count: 0, hasMore: hasMore)
+        }
+        if bytes[1] == JobRewind.kind, let rewind = try? JobRewind(reading: bytes.span) {
+            log.state.skippedTime -= min(log.state.skippedTime, machine.time - min(machine.time, rewind.time))
+            adoptState()
+            try machine.rewind(rewind)
+            return .changed(count: 0, hasMore: false)
         }
         // All copies refuse it alike. If they stopped instead, one bad command would end the partition.
         guard let entry = try? JobEntry(reading: bytes.span) else { return .refused(.conflict) }

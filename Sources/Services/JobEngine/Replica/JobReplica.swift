@@ -13,9 +13,16 @@ package struct JobReplica: Sendable {
     package var settings: JobStoreSettings
     /// False: the disk is below its reserve.
     package var hasRoom = true
+    package var clock = ClusterClock.machine
+    /// False: a member may be of a release that knows neither checksums nor rewinds.
+    package var areMembersCurrent = true
+    package private(set) var status: JobCopyStatus
 
-    private var status: JobCopyStatus
-    /// Nil: it doesn't lead.
+    private var disk = DiskWatch()
+    private var comparison = StateComparison()
+    /// The last one that this copy has worked out.
+    private var checksum: StateChecksum?
+    /// Nil: it doesn't lead, or doesn't know the time yet.
     private var timekeeper: JobTimekeeper?
     private var proposals: Deque<Proposal> = []
     /// Reads that wait until a majority has confirmed this leader, by `RaftCore`'s tickets.
@@ -46,8 +53,12 @@ package struct JobReplica: Sendable {
         package var answers: [(ticket: UInt64, answer: JobAnswer?)] = []
         /// For the workers that wait at a leader.
         package var ready: [ReadyJobs] = []
+        package var messages: [(to: RaftMember, message: CopyMessage)] = []
+        /// This copy differs from the others. It must be set aside before it says anything more.
+        package var isDiverged = false
+        /// Milliseconds by which this leader has set the partition's time back.
+        package var rewoundBy: UInt64?
         /// As in `RaftWork`.
-        package var messages: [RaftEnvelope] = []
         package var snapshots: [RaftMember] = []
         package var faults: [RaftFault] = []
     }
@@ -57,6 +68,12 @@ package struct JobReplica: Sendable {
     }
 
     private var hasOthers: Bool { !raft.followers.isEmpty }
+
+    package var isDiskHung: Bool { disk.isHung(settings) }
+    /// It leads, the copies differ, and no majority says which is right.
+    package var isDisputed: Bool { comparison.isDisputed }
+    /// Milliseconds by which the partition's time is ahead of the cluster's, if this copy leads and that is much.
+    package var timeAhead: UInt64? { timekeeper?.lead }
 }
 
 // MARK: - Requests
@@ -88,13 +105,15 @@ extension JobReplica {
     }
 
     private mutating func read(_ ticket: UInt64, _ read: JobRead, at moment: Moment) {
-        guard let round = raft.read(at: moment.monotonic) else { return answer(ticket, nil) }
+        guard timekeeper != nil, let round = raft.read(at: moment.monotonic) else { return answer(ticket, nil) }
         reads.append((round, ticket, read))
     }
 
     private mutating func propose(_ ticket: UInt64, _ entry: JobEntry, at moment: Moment) {
-        guard let time = timekeeper?.time(at: moment, status) else { return answer(ticket, nil) }
-        let bytes = JobEntry(entry.command, id: entry.id, time: time).bytes
+        guard timekeeper?.isRewinding == false, !disk.isFull, let time = timekeeper?.time(at: moment, status, clock),
+            let command = timekeeper?.translate(entry.command, time: time, wall: clock.wall(at: moment))
+        else { return answer(ticket, nil) }
+        let bytes = JobEntry(command, id: entry.id, time: time).bytes
         guard bytes.count <= JobMessage.entryBytesMax else { return answer(ticket, .refused(.busy)) }
         guard case .accepted(let position) = raft.propose(bytes, at: moment.monotonic) else {
             return answer(ticket, nil)
@@ -110,30 +129,75 @@ extension JobReplica {
 
     /// Begins or ends a term as leader.
     private mutating func noteRole(at moment: Moment) {
-        let term = raft.role == .leader ? raft.promise.term : nil
+        let term = raft.role == .leader && clock.trust != .unknown ? raft.promise.term : nil
         guard term != timekeeper?.term else { return }
         while let read = reads.popFirst() { answer(read.ticket, nil) }
         while let last = proposals.last, last.position.index > raft.committed {
             answer(proposals.removeLast().ticket, nil)
         }
-        busyQueues = []
-        timekeeper = term.map { JobTimekeeper($0, status, settings, at: moment) }
+        (busyQueues, comparison) = ([], StateComparison())
+        timekeeper = term.map { JobTimekeeper($0, status, settings, clock, at: moment) }
         proposeTick(at: moment)
     }
 
     private mutating func proposeTick(at moment: Moment) {
-        guard let tick = timekeeper?.dueTick(at: moment, status, settings) else { return }
-        timekeeper?.proposed(tick, raft.propose(tick.bytes, at: moment.monotonic), at: moment)
+        guard let entry = timekeeper?.dueEntry(at: moment, status, settings, clock, mayRewind: areMembersCurrent)
+        else { return }
+        timekeeper?.proposed(entry, raft.propose(entry.bytes, at: moment.monotonic), at: moment)
+    }
+}
+
+// MARK: - Other copies
+
+extension JobReplica {
+    /// Takes all messages but those about snapshots.
+    package mutating func receive(_ message: CopyMessage, from member: RaftMember, at now: UInt64) {
+        let isFromLeader = raft.standing.leader == member
+        switch message {
+        case .raft(let message): raft.receive(message, from: member, at: now)
+        case .noCopy(let log): if log == raft.logID { raft.lacksCopy(member, at: now) }
+        case .probe(let probe): if isFromLeader, !isDiskHung { work.tasks.append(.checksum(probe)) }
+        case .checksum(let checksum): compare(checksum, of: member)
+        case .differs(let checksum): if isFromLeader, checksum == self.checksum { work.isDiverged = true }
+        case .part, .receipt: break
+        }
+    }
+
+    private mutating func beginComparison(at moment: Moment) {
+        guard areMembersCurrent, hasOthers, let probe = comparison.begin(raft, at: moment.monotonic) else { return }
+        work.tasks.append(.checksum(probe))
+        work.messages += raft.followers.map { ($0.member, .probe(probe)) }
+    }
+
+    private mutating func note(_ own: StateChecksum, next: JobID) {
+        (checksum, comparison.nextJob) = (own, next)
+        guard let leader = raft.standing.leader else { return }
+        if leader == raft.own { compare(own, of: leader) } else { work.messages.append((leader, .checksum(own))) }
+    }
+
+    private mutating func compare(_ checksum: StateChecksum, of member: RaftMember) {
+        for (odd, checksum) in comparison.take(checksum, from: member, of: raft.members) {
+            if odd == raft.own { work.isDiverged = true } else { work.messages.append((odd, .differs(checksum))) }
+        }
     }
 }
 
 // MARK: - Results
 
 extension JobReplica {
+    /// A transaction is on the disk. `write`: the last one in it.
+    package mutating func synced(write: UInt64?, at now: UInt64) {
+        disk.answered(write: write)
+        raft.isFitToLead = true
+        if let write { raft.written(write, at: now) }
+    }
+
     package mutating func take(_ results: JobResults, at moment: Moment) {
+        if timekeeper?.isRewinding == true, results.status.time < status.time { work.rewoundBy = timekeeper?.lead }
         status = results.status
         noteRole(at: moment)
-        timekeeper?.take(results, at: moment)
+        timekeeper?.take(results, clock, at: moment)
+        if let (checksum, next) = results.checksum { note(checksum, next: next) }
         raft.compacted(through: status.base, at: moment.monotonic)
         for (member, entries) in results.fetched { raft.fetched(entries, for: member, at: moment.monotonic) }
         answerProposals(results.answers[...], at: moment)
@@ -196,6 +260,7 @@ extension JobReplica {
         if let write = next.write {
             work.tasks += [.release(raft.releasable), .write(write)]
             applying = max(applying, write.committed)
+            disk.sent(write)
         }
         if raft.committed > applying {
             applying = raft.committed
@@ -206,13 +271,24 @@ extension JobReplica {
             work.tasks.append(.read(ticket: first.ticket, reads.removeFirst().read))
         }
         work.tasks += next.fetches.map { .fetch($0) }
-        if tidyAt <= moment.monotonic {
-            // On the full second, so that all partitions wake the node together.
-            tidyAt = (moment.monotonic / Self.tidyInterval + 1) * Self.tidyInterval
-            work.tasks += [.release(raft.releasable), .tidy(time: timekeeper?.time(at: moment, status))]
-        }
-        (work.messages, work.snapshots, work.faults) = (next.messages, next.snapshots, next.faults)
+        work.messages += next.messages.map { ($0.to, .raft($0.message)) }
+        if tidyAt <= moment.monotonic { tidy(at: moment) }
+        (work.snapshots, work.faults) = (next.snapshots, next.faults)
+        for case .contradiction in next.faults { work.isDiverged = true }
         defer { work = Work() }
         return work
+    }
+
+    private mutating func tidy(at moment: Moment) {
+        // On the full second, so that all partitions wake the node together.
+        tidyAt = (moment.monotonic / Self.tidyInterval + 1) * Self.tidyInterval
+        disk.tick()
+        guard !isDiskHung else {
+            raft.isFitToLead = false
+            _ = raft.handOver(at: moment.monotonic)
+            return
+        }
+        beginComparison(at: moment)
+        work.tasks += [.release(raft.releasable), .tidy(time: timekeeper?.time(at: moment, status, clock))]
     }
 }

@@ -10,6 +10,8 @@ package enum JobTask: Sendable {
     case release(LogIndex)
     case read(ticket: UInt64, JobRead)
     case fetch(RaftFetch)
+    /// Done once that entry is applied, and not at all if it is too late for that.
+    case checksum(StateProbe)
     /// Once a second. A leader gives its time, to learn whether there are jobs to drop.
     case tidy(time: UInt64?)
 }
@@ -30,6 +32,8 @@ package struct JobResults: Sendable {
     package var ready: [ReadyJobs] = []
     /// The place of a queue that has jobs to drop.
     package var oldPlace: Int?
+    /// `next`: the job after those that it covers.
+    package var checksum: (value: StateChecksum, next: JobID)?
     package var status = JobCopyStatus()
     /// The last write among the tasks. Tell the replica once the transaction is on the disk.
     package var write: UInt64?
@@ -49,4 +53,6 @@ package struct JobCopyStatus: Sendable {
     /// When the next waiting job becomes ready.
     package var nextReady: UInt64?
     package var nextLeaseEnd: UInt64?
+    /// It has, or once had, a job or a queue.
+    package var isUsed = false
 }

@@ -1,62 +1,161 @@
 import Cluster
 import Raft
 
-/// A leader's clock for one term, and when it has to put a `JobTick` into the log. An idle partition writes nothing.
+/// A leader's clock for one term, and when it has to put a `JobTick` or a `JobRewind` into the log. An idle partition
+/// writes nothing.
+///
+/// The partition's time follows the `ClusterClock` slowly. If the two are far apart for ten seconds, it is set.
+/// If it is certainly ahead, it is set at once.
 struct JobTimekeeper: Sendable {
+    enum Entry {
+        case tick(JobTick)
+        case rewind(JobRewind)
+
+        var bytes: [UInt8] {
+            switch self {
+            case .tick(let tick): tick.bytes
+            case .rewind(let rewind): rewind.bytes
+            }
+        }
+    }
+
+    /// The partition's time is far from the cluster's.
+    private struct Gap {
+        let isAhead: Bool
+        /// Monotonic.
+        let since: UInt64
+        /// The partition's time then.
+        let time: UInt64
+    }
+
     let term: Term
-    /// When the next tick is due, in monotonic milliseconds.
+    /// When the next entry is due, in monotonic milliseconds.
     private(set) var deadline = UInt64.max
+    /// A rewind is in the log and not applied. An entry behind it would bring the wrong time back.
+    private(set) var isRewinding = false
+    /// Milliseconds by which the partition's time is ahead of the cluster's. Nil: not by much, or nobody knows.
+    private(set) var lead: UInt64?
 
     private var clock: JobClock
+    /// The clock goes on from the last entry, because no other node has confirmed this one's.
+    private var isUnchecked: Bool
+    private var gap: Gap?
+    private var hasRewound = false
     /// No lease ends before this monotonic time (Job rule 22).
-    private let leasesFrom: UInt64
+    private var leasesFrom: UInt64
     /// As the log has it from this leader.
     private var retention: JobRetention?
     private var oldPlace: Int?
-    /// The tick that is not applied yet. There is one at a time.
+    /// The entry that is not applied yet. There is one at a time.
     private var pending: LogIndex?
     private var pauseUntil: UInt64 = 0
 
-    /// Milliseconds until a tick is tried again that the log or the disk had no room for.
+    /// Milliseconds until an entry is tried again that the log or the disk had no room for.
     private static let retryTime: UInt64 = 250
+    /// Milliseconds: the least gap that counts, and how long it has to last.
+    private static let gapMin: UInt64 = 5_000
+    private static let gapTime: UInt64 = 10_000
 
-    init(_ term: Term, _ status: JobCopyStatus, _ settings: JobStoreSettings, at moment: Moment) {
+    init(
+        _ term: Term, _ status: JobCopyStatus, _ settings: JobStoreSettings, _ cluster: ClusterClock, at moment: Moment
+    ) {
         self.term = term
-        let wall = settings.trustsClock || status.time == 0 ? moment.wall : 0
-        clock = JobClock(wall: wall * 1_000, monotonic: moment.monotonic * 1_000, last: status.time)
+        isUnchecked = cluster.trust == .unchecked && status.time > 0
+        clock = JobClock(isUnchecked ? 0 : cluster.wall(at: moment), last: status.time, at: moment)
         leasesFrom = moment.monotonic + settings.leaseGrace
     }
 
     /// Milliseconds since 1970.
-    mutating func time(at moment: Moment, _ status: JobCopyStatus) -> UInt64 {
-        let time = clock.now(wall: moment.wall * 1_000, monotonic: moment.monotonic * 1_000)
+    mutating func time(at moment: Moment, _ status: JobCopyStatus, _ cluster: ClusterClock) -> UInt64 {
+        let wall = isUnchecked ? nil : cluster.wall(at: moment) * 1_000
+        let time = clock.now(wall: wall, monotonic: moment.monotonic * 1_000)
         guard time < status.time else { return time }
         // The last leader's entries were applied only after this term began.
-        clock = JobClock(wall: 0, monotonic: moment.monotonic * 1_000, last: status.time)
+        clock = JobClock(0, last: status.time, at: moment)
         return status.time
     }
 
-    mutating func dueTick(at moment: Moment, _ status: JobCopyStatus, _ settings: JobStoreSettings) -> JobTick? {
+    /// Rewrites when new jobs start, so that none is early once the partition's time is set.
+    func translate(_ command: JobCommand, time: UInt64, wall: UInt64) -> JobCommand {
+        guard gap != nil || isUnchecked, case .enqueue(var request) = command else { return command }
+        let isAhead = gap?.isAhead == true
+        for place in request.jobs.indices {
+            switch request.jobs[place].start {
+            case .at(let start) where isAhead: request.jobs[place].start = .after(start - min(start, wall))
+            case .after(let delay) where !isAhead && delay > 0:
+                request.jobs[place].start = .at(max(time, wall) + min(delay, JobLimits.waitMax))
+            case .now, .at, .after: break
+            }
+        }
+        return .enqueue(request)
+    }
+}
+
+// MARK: - Entries
+
+extension JobTimekeeper {
+    /// - Parameter mayRewind: all members know that entry.
+    mutating func dueEntry(
+        at moment: Moment, _ status: JobCopyStatus, _ settings: JobStoreSettings, _ cluster: ClusterClock,
+        mayRewind: Bool
+    ) -> Entry? {
         deadline = .max
+        guard !isRewinding else { return nil }
+        compare(with: cluster, at: moment, status, settings)
         guard pending == nil else { return nil }
-        let (now, time) = (moment.monotonic, time(at: moment, status))
+        let (now, time) = (moment.monotonic, time(at: moment, status, cluster))
+        if let gap, gap.isAhead, mayRewind {
+            // A tick would start jobs early.
+            deadline = max(gap.since + (cluster.isCertain ? 0 : Self.gapTime), pauseUntil)
+            return deadline > now ? nil : .rewind(JobRewind(time: cluster.wall(at: moment), relativeSince: gap.time))
+        }
         if let ready = status.nextReady { deadline = now + (max(ready, time) - time) }
         if let end = status.nextLeaseEnd { deadline = min(deadline, max(now + (max(end, time) - time), leasesFrom)) }
         if oldPlace != nil || retention != settings.retention { deadline = now }
         deadline = max(deadline, pauseUntil)
         guard deadline <= now else { return nil }
-        return JobTick(time: time, leasesMayEnd: now >= leasesFrom, retention: settings.retention, oldPlace: oldPlace)
+        return .tick(
+            JobTick(time: time, leasesMayEnd: now >= leasesFrom, retention: settings.retention, oldPlace: oldPlace))
     }
 
-    mutating func proposed(_ tick: JobTick, _ proposal: RaftProposal, at moment: Moment) {
+    /// Notes a gap, and closes one that lies behind the cluster's time. A single clock that is set ahead may be wrong,
+    /// so it is followed at once only if that takes back a rewind.
+    private mutating func compare(
+        with cluster: ClusterClock, at moment: Moment, _ status: JobCopyStatus, _ settings: JobStoreSettings
+    ) {
+        let (time, wall) = (time(at: moment, status, cluster), cluster.wall(at: moment))
+        let isAhead = time > wall + Self.gapMin && (cluster.trust == .agreed || cluster.trust == .sole)
+        let isBehind = time + Self.gapMin < wall && (cluster.trust == .agreed || hasRewound)
+        lead = isAhead ? time - wall : nil
+        if !isAhead, !isBehind {
+            gap = nil
+        } else if gap?.isAhead != isAhead {
+            gap = Gap(isAhead: isAhead, since: moment.monotonic, time: time)
+        }
+        let isOverdue = gap.map { !$0.isAhead && $0.since + Self.gapTime <= moment.monotonic } ?? false
+        guard isOverdue || isUnchecked && cluster.trust != .unchecked else { return }
+        clock = JobClock(wall, last: time, at: moment)
+        (isUnchecked, leasesFrom) = (false, moment.monotonic + settings.leaseGrace)
+        if !isAhead { gap = nil }
+    }
+
+    mutating func proposed(_ entry: Entry, _ proposal: RaftProposal, at moment: Moment) {
         guard case .accepted(let position) = proposal else { return pause(at: moment) }
-        (pending, retention, oldPlace, deadline) = (position.index, tick.retention, nil, .max)
+        (pending, deadline) = (position.index, .max)
+        switch entry {
+        case .tick(let tick): (retention, oldPlace) = (tick.retention, nil)
+        case .rewind: isRewinding = true
+        }
     }
 
-    mutating func take(_ results: JobResults, at moment: Moment) {
+    mutating func take(_ results: JobResults, _ cluster: ClusterClock, at moment: Moment) {
         oldPlace = results.oldPlace ?? oldPlace
         guard let index = pending, index <= results.status.applied else { return }
         pending = nil
+        if isRewinding {
+            clock = JobClock(cluster.wall(at: moment), last: results.status.time, at: moment)
+            (isRewinding, hasRewound, gap, lead) = (false, true, nil, nil)
+        }
         guard case .refused = results.answers.first(where: { $0.position.index == index })?.answer else { return }
         retention = nil
         pause(at: moment)
@@ -65,5 +164,12 @@ struct JobTimekeeper: Sendable {
     private mutating func pause(at moment: Moment) {
         pauseUntil = moment.monotonic + Self.retryTime
         deadline = pauseUntil
+    }
+}
+
+extension JobClock {
+    /// In milliseconds.
+    fileprivate init(_ wall: UInt64, last: UInt64, at moment: Moment) {
+        self.init(wall: wall * 1_000, monotonic: moment.monotonic * 1_000, last: last)
     }
 }

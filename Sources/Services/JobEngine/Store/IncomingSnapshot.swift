@@ -27,7 +27,7 @@ package final class IncomingSnapshot: @unchecked Sendable {
                 throw JobStoreFault.foreign
             }
             try copy.database.verify()
-            try copy.machine.tables.verifyPayloads(in: copy.database)
+            if let id = try copy.machine.tables.damagedPayloads(in: copy.database).first { throw JobTables.damaged(id) }
         }
     }
 
@@ -38,7 +38,7 @@ package final class IncomingSnapshot: @unchecked Sendable {
             try copy.adoptSnapshot(promise: promise)
             try copy.database.checkpoint(emptiesLog: true)
         }
-        try JobStoreFault.catching { try file.replaceWithIncoming() }
+        try JobStoreFault.catching { try file.replace(with: file.incoming) }
     }
 
     package func discard() {

@@ -9,6 +9,7 @@ package struct JobFile: Sendable {
     enum Aside: String {
         case damaged
         case givenUp = "given-up"
+        case diverged
     }
 
     private static let copyStep = 1 << 20
@@ -23,16 +24,26 @@ package struct JobFile: Sendable {
     /// Where a file is put together that is to take this one's place.
     var incoming: JobFile { JobFile(path: path + ".incoming") }
 
+    /// Where the file of a backup waits until the record of founders names its log.
+    package var restored: JobFile { JobFile(path: path + ".restored") }
+
+    /// Where a copy without free pages is written.
+    var compacted: JobFile { JobFile(path: path + ".compacted") }
+
     /// The file that was last set aside as damaged.
-    package var damaged: String? {
-        let count = count(.damaged)
-        return count == 0 ? nil : path(.damaged, count)
-    }
+    package var damaged: String? { last(.damaged) }
+
+    /// The file that was last set aside because it differed from the other copies.
+    package var diverged: String? { last(.diverged) }
+
+    /// Bytes that the write-ahead log takes on the disk.
+    var logBytes: Int { (try? StoredFile(log).count) ?? 0 }
 
     /// Makes the file if there is none, for its owner alone.
     ///
     /// The write-ahead log is copied, synced and renamed: after a failed sync Linux takes pages for written that are
-    /// not on the disk, and all that is written behind them would be lost with them (Job rule 16).
+    /// not on the disk, and all that is written behind them would be lost with them (Job rule 16). Without room
+    /// for a copy it is written over itself.
     func prepare() throws(HostFile.Fault) {
         guard exists else {
             if HostFile.status(of: log) != nil { _ = setAside(as: .givenUp) }
@@ -41,13 +52,15 @@ package struct JobFile: Sendable {
         }
         guard try hasLog else { return }
         let old = try StoredFile(log)
-        let copy = try DraftFile(of: log)
-        while copy.count < old.count {
-            let piece = old.bytes(at: copy.count, Self.copyStep)
-            guard !piece.isEmpty else { throw HostFile.Fault(path: log, reason: "it can't be read to its end") }
-            try copy.append(piece.span)
+        let copy = DiskSpace.free(at: path) ?? .max > old.count + Self.copyStep ? try DraftFile(of: log) : nil
+        for offset in stride(from: 0, to: old.count, by: Self.copyStep) {
+            let piece = old.bytes(at: offset, Self.copyStep)
+            guard piece.count == min(Self.copyStep, old.count - offset) else {
+                throw HostFile.Fault(path: log, reason: "it can't be read to its end")
+            }
+            if let copy { try copy.append(piece.span) } else { try HostFile.overwrite(log, at: offset, with: piece) }
         }
-        try copy.commit()
+        try copy?.commit()
     }
 
     private var hasLog: Bool {
@@ -63,7 +76,7 @@ package struct JobFile: Sendable {
     }
 
     /// Puts `incoming`, whose write-ahead log is empty, in this file's place. SQLite must not find the old log there.
-    func replaceWithIncoming() throws(HostFile.Fault) {
+    func replace(with incoming: JobFile) throws(HostFile.Fault) {
         if try hasLog { remove() } else { HostFile.remove(log) }
         try HostFile.sync(folder: HostFile.folder(of: path))
         try HostFile.move(incoming.path, to: path)
@@ -80,6 +93,11 @@ package struct JobFile: Sendable {
 
     func setAsideIfDamaged(_ fault: JobStoreFault) -> JobStoreFault {
         fault.isDamage ? .setAside(setAside(as: .damaged)) : fault
+    }
+
+    private func last(_ reason: Aside) -> String? {
+        let count = count(reason)
+        return count == 0 ? nil : path(reason, count)
     }
 
     private func count(_ reason: Aside) -> Int {

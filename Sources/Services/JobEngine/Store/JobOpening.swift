@@ -8,7 +8,8 @@ package struct JobOpening: Sendable {
     package enum Purpose: Sendable {
         /// The file has to be a copy of this log.
         case resume
-        /// The log begins here: with the jobs of this node's copy of an earlier log, or else with none.
+        /// The log begins here: with a restored file, with the jobs of this node's copy of an earlier log, or else with
+        /// none.
         case found
         /// The log begins with a file from before jobs were replicated (Job rule 40).
         case upgrade
@@ -28,17 +29,37 @@ package struct JobOpening: Sendable {
     /// Blocking.
     func open(_ settings: JobStoreSettings) throws(JobStoreFault) -> JobCopy {
         guard purpose == .found || file?.exists == true else { throw file?.damaged.map { .setAside($0) } ?? .missing }
-        if let copy = try openIfFitting(settings) { return copy }
-        guard let aside = file?.setAside(as: .givenUp) else { throw .missing }
-        guard purpose == .found, let copy = try openIfFitting(settings) else { throw .givenUp(aside) }
+        if purpose == .found, let file, file.restored.exists { try takeRestored(file) }
+        var wasUsed = true
+        if let copy = try openIfFitting(settings, &wasUsed) { return copy }
+        guard let file else { throw .missing }
+        let aside = retire(file, wasUsed: wasUsed)
+        guard purpose == .found, let copy = try openIfFitting(settings, &wasUsed) else {
+            throw aside.map { .givenUp($0) } ?? .missing
+        }
         return copy
     }
 
-    private func openIfFitting(_ settings: JobStoreSettings) throws(JobStoreFault) -> JobCopy? {
+    /// Returns its new name, if it is worth keeping.
+    private func retire(_ file: JobFile, wasUsed: Bool) -> String? {
+        guard !wasUsed else { return file.setAside(as: .givenUp) }
+        file.remove()
+        return nil
+    }
+
+    /// A restored file of another log is left over from a restore that was cut short.
+    private func takeRestored(_ file: JobFile) throws(JobStoreFault) {
+        guard (try? JobLogState(in: try Database(file.restored.path)))?.log == log else { return }
+        if file.exists { _ = retire(file, wasUsed: (try? JobCopy(try Database(file.path), partition))?.isUsed ?? true) }
+        try JobStoreFault.catching { try file.replace(with: file.restored) }
+    }
+
+    private func openIfFitting(_ settings: JobStoreSettings, _ wasUsed: inout Bool) throws(JobStoreFault) -> JobCopy? {
         try JobStoreFault.catching {
             try file?.prepare()
             let copy = try JobCopy(try Database(file?.path, settings.database(isInMemory: file == nil)), partition)
             guard copy.log.state.log != log else { return copy }
+            wasUsed = copy.isUsed
             // Jobs without a log were given up before the upgrade.
             let isOrphan = copy.log.state.log == nil && copy.machine.last.number > 0
             guard purpose == .upgrade || purpose == .found && !isOrphan else { return nil }
@@ -47,4 +68,9 @@ package struct JobOpening: Sendable {
             return copy
         }
     }
+}
+
+extension JobCopy {
+    /// Entries that are not applied may hold jobs too.
+    fileprivate var isUsed: Bool { machine.last.number > 0 || log.unapplied.contains { $0.content.kind == .command } }
 }

@@ -20,7 +20,7 @@ package struct JobSalvage: Sendable {
             try file.incoming.prepare()
             try rebuild(try JobCopy(try Database(file.incoming.path), partition), from: try Database(damaged))
         }
-        try JobStoreFault.catching { try file.replaceWithIncoming() }
+        try JobStoreFault.catching { try file.replace(with: file.incoming) }
     }
 
     private mutating func rebuild(_ copy: JobCopy, from old: Database) throws(DatabaseFault) {

@@ -14,8 +14,10 @@ final class JobStorage: @unchecked Sendable {
         case adopt(JobStoreSettings)
         /// The first one freezes the file.
         case readPart(transfer: UInt64, offset: UInt64)
+        /// The same for a backup, whose first piece needs the file as it is now.
+        case readForBackup(ticket: UInt64, offset: UInt64)
         case thaw
-        case close
+        case close(isDiverged: Bool)
     }
 
     enum Report: Sendable {
@@ -23,8 +25,18 @@ final class JobStorage: @unchecked Sendable {
         case early(JobResults)
         case done(JobResults?, written: UInt64?, JobStoreStatistics)
         case part(SnapshotPart)
+        case answer(ticket: UInt64, JobAnswer)
         /// The file is closed. Nothing follows.
         case ended(JobStoreFault?)
+    }
+
+    /// The file while it stands still.
+    private struct Frozen {
+        let state: JobLogState
+        /// Without bytes.
+        let figures: JobFilePart
+
+        var bytes: Int { Int(figures.size) }
     }
 
     /// As the file was opened.
@@ -36,19 +48,31 @@ final class JobStorage: @unchecked Sendable {
     /// Nil: closed.
     private var copy: JobCopy?
     private var settings: JobStoreSettings
-    private var frozen: (state: JobLogState, bytes: Int)?
+    private var frozen: Frozen?
     private var statistics = JobStoreStatistics()
+    /// As of the last transaction.
+    private var free: Int?
+    /// Until then a shortage ends only well above the reserve. Monotonic nanoseconds.
+    private var shortUntil: UInt64 = 0
+    /// The longest that the write-ahead log has been since it was emptied.
+    private var logFileBytes: Int
+    /// Seconds without a change.
+    private var idle = 0
+    /// Compacting is tried once, because a failure would cost the same again.
+    private var mayCompact = true
 
-    /// Of the write-ahead log, before it is written into the database. A longer log writes pages that change often
-    /// fewer times, and takes longer to write.
-    static let logBytesMax = 16 << 20
+    private static let shortageTime: UInt64 = 30_000_000_000
+    /// Nanoseconds for which one step removes free pages, and pages between two looks at the clock.
+    private static let shrinkTime: UInt64 = 50_000_000
+    private static let shrinkPages = 64
 
     init(_ opening: JobOpening, _ settings: JobStoreSettings) throws(JobStoreFault) {
         (file, self.settings) = (opening.file, settings)
         do throws(JobStoreFault) {
             let copy = try opening.open(settings)
             (stored, status) = try JobStoreFault.catching { (try copy.stored(), try copy.status()) }
-            self.copy = copy
+            (self.copy, logFileBytes) = (copy, file?.logBytes ?? 0)
+            file?.compacted.remove()
         } catch {
             throw opening.file?.setAsideIfDamaged(error) ?? error
         }
@@ -57,22 +81,30 @@ final class JobStorage: @unchecked Sendable {
     func work(_ items: [Item], send: (Report) -> Void) {
         guard copy != nil else { return }
         var fault: JobStoreFault?
-        do throws(DatabaseFault) {
-            try run(items, send)
-            guard case .close = items.last else { return }
+        do throws(JobStoreFault) {
+            try JobStoreFault.catching { try run(items, send) }
+            guard case .close(let isDiverged) = items.last else { return }
             // After an orderly end the next opening finds no write-ahead log to speak of.
-            try copy?.commit()
+            try JobStoreFault.catching { try copy?.commit() }
             if file != nil { try? copy?.database.checkpoint(emptiesLog: true) }
+            copy = nil
+            if isDiverged, let file { fault = .diverged(file.setAside(as: .diverged)) }
         } catch {
-            fault = .database(error)
+            fault = error
         }
         // After a fault SQLite writes nothing more to the file, and no checkpoint (Job rule 16).
         copy = nil
         send(.ended(fault.map { file?.setAsideIfDamaged($0) ?? $0 }))
     }
 
-    private func run(_ items: [Item], _ send: (Report) -> Void) throws(DatabaseFault) {
-        guard let copy else { return }
+    private func run(_ items: [Item], _ send: (Report) -> Void) throws {
+        let needsCompacting = try serve(items, send)
+        if needsCompacting, let file { try compact(file) }
+    }
+
+    /// Returns whether the file should be compacted, for which nothing may hold it open.
+    private func serve(_ items: [Item], _ send: (Report) -> Void) throws(DatabaseFault) -> Bool {
+        guard let copy else { return false }
         var tasks: [JobTask] = []
         for case .tasks(let more) in items { tasks += more }
         for case .adopt(let settings) in items {
@@ -83,10 +115,12 @@ final class JobStorage: @unchecked Sendable {
         for item in items {
             switch item {
             case .readPart(let transfer, let offset): send(.part(try part(transfer, at: offset, copy)))
+            case .readForBackup(let ticket, let offset): send(.answer(ticket: ticket, try backupPart(at: offset, copy)))
             case .thaw: frozen = nil
             case .tasks, .adopt, .close: break
             }
         }
+        return tasks.hasTidy ? try giveSpaceBack(copy) : false
     }
 }
 
@@ -106,12 +140,13 @@ extension JobStorage {
             try copy.commit()
             statistics.shortage = try shortage(copy)
         }
-        if copy.machine.isChanged { statistics.commits += 1 }
-        if tasks.contains(where: { if case .tidy = $0 { true } else { false } }) {
+        if copy.machine.isChanged { (statistics.commits, idle) = (statistics.commits + 1, 0) }
+        if tasks.hasTidy {
             statistics.fileBytes = try copy.database.fileBytes + copy.database.logBytes
         }
         send(.done(isSent ? nil : results, written: results.write, statistics))
-        if copy.machine.isChanged { try checkpointIfLong(copy) }
+        logFileBytes = max(logFileBytes, copy.database.logBytes)
+        if copy.database.logBytes > space.logLimit { try checkpoint(copy, emptiesLog: space.isTight) }
     }
 
     /// On a full disk settling goes on, as it makes room; failing that, reading does (Job rule 15).
@@ -133,22 +168,90 @@ extension JobStorage {
         }
     }
 
-    /// Free pages of the file count as free disk, as files do not shrink (Job rule 15).
+    /// Free pages of the file count as free disk (Job rule 15).
     private func shortage(_ copy: JobCopy) throws(DatabaseFault) -> String? {
-        guard let file, let free = DiskSpace.free(at: file.path), free < settings.diskReserve,
-            try free + copy.database.fileBytes - copy.database.usedBytes < settings.diskReserve
-        else { return nil }
+        free = file.flatMap { DiskSpace.free(at: $0.path) }
+        // Logs grow and are emptied all the time, which would move leaders back and forth at the edge of the reserve.
+        let margin = EventLoop.nanoseconds < shortUntil ? settings.diskReserve / 8 : 0
+        guard let free, free - margin < settings.diskReserve else { return nil }
+        let room = try free + copy.database.fileBytes - copy.database.usedBytes
+        guard room - margin < settings.diskReserve else { return nil }
+        if room < settings.diskReserve { shortUntil = EventLoop.nanoseconds + Self.shortageTime }
         return "the disk has less than \(ByteSize.render(settings.diskReserve)) free (jobs.diskReserve)"
     }
+}
 
-    private func checkpointIfLong(_ copy: JobCopy) throws(DatabaseFault) {
-        guard file != nil, frozen == nil, copy.database.logBytes > Self.logBytesMax else { return }
-        do throws(DatabaseFault) {
-            try copy.database.checkpoint()
-        } catch {
-            // Without room the log stays as it is, and grows; what is in it is safe.
-            guard error.kind == .full else { throw error }
+extension [JobTask] {
+    fileprivate var hasTidy: Bool { contains { if case .tidy = $0 { true } else { false } } }
+}
+
+// MARK: - Space
+
+extension JobStorage {
+    private var space: JobSpace { JobSpace(free: free, settings) }
+
+    private func checkpoint(_ copy: JobCopy, emptiesLog: Bool) throws(DatabaseFault) {
+        guard file != nil, frozen == nil else { return }
+        try unlessFull(copy) { () throws(DatabaseFault) in
+            try copy.database.checkpoint(emptiesLog: emptiesLog)
+            if emptiesLog { logFileBytes = 0 }
         }
+    }
+
+    /// Without room the file and its log stay as they are; what is in them is safe.
+    private func unlessFull(_ copy: JobCopy, _ body: () throws(DatabaseFault) -> Void) throws(DatabaseFault) {
+        do throws(DatabaseFault) {
+            try body()
+        } catch {
+            guard error.kind == .full else { throw error }
+            if copy.database.isInTransaction { try copy.database.execute("ROLLBACK") }
+        }
+    }
+
+    /// Once a second, between transactions. Returns whether the file should be compacted.
+    private func giveSpaceBack(_ copy: JobCopy) throws(DatabaseFault) -> Bool {
+        idle += 1
+        guard file != nil, frozen == nil else { return false }
+        let database = copy.database
+        let step = space.step(
+            fileBytes: try database.fileBytes, usedBytes: try database.usedBytes, canShrink: try database.canShrink)
+        if case .shrink(let bytes) = step {
+            try unlessFull(copy) { () throws(DatabaseFault) in try shrink(database, by: bytes) }
+            try checkpoint(copy, emptiesLog: true)
+        } else if space.emptiesLog(ofBytes: logFileBytes, idle: idle) {
+            try checkpoint(copy, emptiesLog: true)
+        }
+        return step == .compact && mayCompact
+    }
+
+    private func shrink(_ database: Database, by bytes: Int) throws(DatabaseFault) {
+        let end = EventLoop.nanoseconds + Self.shrinkTime
+        try database.execute("BEGIN IMMEDIATE")
+        for _ in 0...bytes / database.pageBytes / Self.shrinkPages {
+            try database.shrink(pages: Self.shrinkPages)
+            if EventLoop.nanoseconds > end { break }
+        }
+        try database.execute("COMMIT")
+    }
+
+    private func compact(_ file: JobFile) throws {
+        guard let partition = copy?.machine.partition else { return }
+        mayCompact = false
+        defer { file.compacted.remove() }
+        do {
+            try copy?.saveAll()
+            try copy?.database.checkpoint(emptiesLog: true)
+            try file.compacted.prepare()
+            try copy?.database.writeCompactCopy(to: file.compacted.path)
+            // Opening it changes its kind of journal, which syncs it.
+            try Database(file.compacted.path).checkpoint(emptiesLog: true)
+        } catch let fault as DatabaseFault where fault.kind == .full && copy?.database.isInTransaction == false {
+            return
+        }
+        copy = nil
+        try file.replace(with: file.compacted)
+        copy = try JobCopy(try Database(file.path, settings.database(isInMemory: false)), partition)
+        logFileBytes = 0
     }
 }
 
@@ -156,8 +259,8 @@ extension JobStorage {
 
 extension JobStorage {
     private func part(_ transfer: UInt64, at offset: UInt64, _ copy: JobCopy) throws(DatabaseFault) -> SnapshotPart {
-        let (state, bytes) = if let frozen { frozen } else { try freeze(copy) }
-        frozen = (state, bytes)
+        let frozen = try freeze(copy)
+        let (state, bytes) = (frozen.state, frozen.bytes)
         var part = SnapshotPart()
         (part.transfer, part.offset) = (transfer, offset)
         (part.last, part.members) = (state.applied, state.members.members)
@@ -166,9 +269,23 @@ extension JobStorage {
         return part
     }
 
-    private func freeze(_ copy: JobCopy) throws(DatabaseFault) -> (state: JobLogState, bytes: Int) {
+    private func backupPart(at offset: UInt64, _ copy: JobCopy) throws(DatabaseFault) -> JobAnswer {
+        if offset == 0, let frozen, frozen.state.applied != copy.log.state.applied { return .refused(.busy) }
+        guard file != nil, offset == 0 || offset < frozen?.figures.size ?? 0 else { return .refused(.notFound) }
+        var part = try freeze(copy).figures
+        part.bytes = try copy.database.readFile(at: Int(offset), min(Int(part.size - offset), JobFilePart.bytesMax))
+        return .filePart(part)
+    }
+
+    private func freeze(_ copy: JobCopy) throws(DatabaseFault) -> Frozen {
+        if let frozen { return frozen }
         try copy.commit()
         try copy.database.checkpoint()
-        return (copy.log.state, try copy.database.fileBytes)
+        var figures = JobFilePart()
+        (figures.size, figures.queues) = (UInt64(try copy.database.fileBytes), copy.machine.queues.rows.count)
+        for row in copy.machine.queues.rows { figures.counts = zip(figures.counts, row.counts).map(+) }
+        let frozen = Frozen(state: copy.log.state, figures: figures)
+        self.frozen = frozen
+        return frozen
     }
 }

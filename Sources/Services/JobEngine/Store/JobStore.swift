@@ -16,9 +16,11 @@ package final class JobStore: @unchecked Sendable {
         case send(CopyMessage, to: RaftMember)
         /// Jobs became ready while this copy leads. Those of paused queues are not among them.
         case ready([ReadyJobs])
-        /// The role, the members or the room on the disk have changed.
+        /// The role, the members, or something that an operator should know has changed.
         case changed
         case fault(RaftFault)
+        /// The partition's time was ahead by so many milliseconds, and has been set back.
+        case rewound(by: UInt64)
         /// A member found this copy's snapshot damaged.
         case snapshotRejected
         /// The file is closed, by `close` or by a fault, and all requests are answered.
@@ -27,8 +29,10 @@ package final class JobStore: @unchecked Sendable {
 
     package private(set) var statistics = JobStoreStatistics()
 
-    private var replica: JobReplica
+    package private(set) var replica: JobReplica
     private var transfers: SnapshotTransfers
+    /// The backups that are reading the file, each with the monotonic time at which it is given up.
+    private var backups: [UInt64: UInt64] = [:]
     private let loop: EventLoop
     /// Nil: closing or closed.
     private var thread: WorkThread<JobStorage.Item>?
@@ -45,18 +49,29 @@ package final class JobStore: @unchecked Sendable {
         let members: RaftMembers
         let isSettled: Bool
         let shortage: String?
+        let isDiskHung: Bool
+        let isUsed: Bool
     }
 
     /// Heartbeats leave at multiples of this many milliseconds, so those of all partitions travel together.
     private static let beatGrid: UInt64 = 100
-    private static let raftSettings: RaftSettings = {
+    /// Milliseconds between two pieces of a backup.
+    private static let backupPauseMax: UInt64 = 30_000
+    /// Milliseconds that a busy node's loop may take to parse and copy one MiB of a payload.
+    private static let stallPerMiB: UInt64 = 40
+
+    private static func raftSettings(_ store: JobStoreSettings) -> RaftSettings {
         var settings = RaftSettings()
         // Short of the grid, so that a late timer skips no beat.
         settings.heartbeat = 60
         settings.transferInterval = 3_000
         settings.absenceMax = 3_600_000
+        // A node that handles the largest job is silent meanwhile, which must cause no election (Job rule 34).
+        let stall = UInt64(max(0, store.payloadMax >> 20 - 1)) * stallPerMiB
+        (settings.silenceMin, settings.silenceMax) = (settings.silenceMin + stall, settings.silenceMax + stall)
+        settings.resendAfter += 4 * stall
         return settings
-    }()
+    }
 
     /// Opens the file on another thread, and calls `completion` on the loop. The store rests until `start`.
     package static func open(
@@ -75,8 +90,8 @@ package final class JobStore: @unchecked Sendable {
     ) throws(JobStoreFault) {
         var random = LoopRandom()
         let raft = RaftCore(
-            own: opening.own, logID: opening.log, stored: storage.stored, settings: Self.raftSettings,
-            seed: random.next(), at: loop.monotonicNow)
+            own: opening.own, logID: opening.log, stored: storage.stored, settings: Self.raftSettings(settings),
+            seed: random.next(), termMin: Term(rawValue: loop.now), at: loop.monotonicNow)
         replica = JobReplica(raft, storage.status, settings)
         transfers = SnapshotTransfers(seed: random.next())
         self.loop = loop
@@ -96,9 +111,11 @@ package final class JobStore: @unchecked Sendable {
     }
 
     /// `ended` follows.
-    package func close() {
+    package func close() { close(isDiverged: false) }
+
+    private func close(isDiverged: Bool) {
         timer?.close()
-        thread?.send(.close)
+        thread?.send(.close(isDiverged: isDiverged))
         thread?.stop()
         (timer, thread) = (nil, nil)
     }
@@ -119,6 +136,13 @@ extension JobStore {
     }
 
     package func ask(_ query: JobQuery, completion: @escaping Completion) {
+        var completion = completion
+        if case .filePart(let transfer, let offset) = query {
+            guard offset == 0 else { return read(transfer, at: offset, completion) }
+            completion = { [self, completion] answer in
+                if case .filePart = answer { read(transfer, at: 0, completion) } else { completion(answer) }
+            }
+        }
         if let ticket = admit(completion) { replica.ask(ticket, query, at: moment) }
     }
 
@@ -129,8 +153,8 @@ extension JobStore {
 
     private func admit(_ completion: @escaping Completion) -> UInt64? {
         loop.assertInLoop()
-        guard thread != nil, waiting.count < JobStoreSettings.waitingMax else {
-            let answer: JobAnswer? = thread == nil ? nil : .refused(.busy)
+        guard thread != nil, !replica.isDiskHung, waiting.count < JobStoreSettings.waitingMax else {
+            let answer: JobAnswer? = thread == nil ? nil : replica.isDiskHung ? answerWithoutDisk : .refused(.busy)
             loop.atEndOfTurn { completion(answer) }
             return nil
         }
@@ -140,9 +164,24 @@ extension JobStore {
         return latestTicket
     }
 
+    /// Another voter is about to lead, if there is one.
+    private var answerWithoutDisk: JobAnswer? { replica.raft.members.voters.count > 1 ? nil : .refused(.storageFailed) }
+
+    private func answerAll(_ answer: JobAnswer?) {
+        let unanswered = waiting.sorted { $0.key < $1.key }
+        waiting = [:]
+        for (_, completion) in unanswered { completion(answer) }
+    }
+
+    /// - Parameter areMembersCurrent: see `JobReplica`.
+    package func adopt(_ clock: ClusterClock, areMembersCurrent: Bool) {
+        if clock.trust != replica.clock.trust { flushSoon() }
+        (replica.clock, replica.areMembersCurrent) = (clock, areMembersCurrent)
+    }
+
     package func adopt(_ settings: JobStoreSettings) {
-        guard settings != replica.settings else { return }
-        replica.settings = settings
+        guard settings != replica.settings, !replica.isDiskHung else { return }
+        (replica.settings, replica.raft.settings) = (settings, Self.raftSettings(settings))
         thread?.send(.adopt(settings))
         flushSoon()
     }
@@ -155,8 +194,7 @@ extension JobStore {
 
     package func receive(_ message: CopyMessage, from member: RaftMember) {
         switch message {
-        case .raft(let message): replica.raft.receive(message, from: member, at: now)
-        case .noCopy(let log): if log == replica.raft.logID { replica.raft.lacksCopy(member, at: now) }
+        case .raft, .noCopy, .probe, .checksum, .differs: replica.receive(message, from: member, at: now)
         case .receipt(let number, let receipt):
             guard let transfer = transfers.all[number], transfer.member == member else { return }
             if receipt == .next, let offset = transfer.offset {
@@ -193,8 +231,37 @@ extension JobStore {
     private func endTransfer(_ number: UInt64, _ receipt: SnapshotReceipt) {
         guard let transfer = transfers.end(number, receipt, at: now) else { return }
         replica.raft.snapshotEnded(for: transfer.member, at: receipt == .installed ? transfer.last : nil, at: now)
-        if transfers.all.isEmpty { thread?.send(.thaw) }
+        thawIfUnread()
         if receipt == .damaged { loop.atEndOfTurn { [tell] in tell(.snapshotRejected) } }
+    }
+}
+
+// MARK: - Backups
+
+extension JobStore {
+    private func read(_ transfer: UInt64, at offset: UInt64, _ completion: @escaping Completion) {
+        guard offset == 0 || backups[transfer] != nil else {
+            return loop.atEndOfTurn { completion(.refused(.notFound)) }
+        }
+        let ticket = admit { [self] answer in
+            if !answer.hasMore(after: offset) { endBackup(transfer) }
+            completion(answer)
+        }
+        guard let ticket else { return }
+        backups[transfer] = now + Self.backupPauseMax
+        thread?.send(.readForBackup(ticket: ticket, offset: offset))
+    }
+
+    private func endBackup(_ transfer: UInt64) {
+        if backups.removeValue(forKey: transfer) != nil { thawIfUnread() }
+    }
+
+    private func thawIfUnread() { if transfers.all.isEmpty, backups.isEmpty { thread?.send(.thaw) } }
+}
+
+extension JobAnswer? {
+    fileprivate func hasMore(after offset: UInt64) -> Bool {
+        if case .filePart(let part) = self { offset + UInt64(part.bytes.count) < part.size } else { false }
     }
 }
 
@@ -206,16 +273,17 @@ extension JobStore {
         case .early(let results): replica.take(results, at: moment)
         case .done(let results, let written, let statistics):
             (self.statistics, replica.hasRoom) = (statistics, statistics.shortage == nil)
-            if let written { replica.raft.written(written, at: now) }
+            replica.synced(write: written, at: now)
             if let results { replica.take(results, at: moment) }
         case .part(var part):
             (part.log, part.term) = (replica.raft.logID, replica.raft.promise.term)
             if thread != nil, let member = transfers.sending(part, at: now) { tell(.send(.part(part), to: member)) }
+        case .answer(let ticket, let answer): waiting.removeValue(forKey: ticket)?(answer)
         case .ended(let fault):
             close()
-            let (unanswered, tell) = (waiting.sorted { $0.key < $1.key }, tell)
-            (waiting, self.tell) = ([:], { _ in })
-            for (_, completion) in unanswered { completion(nil) }
+            let tell = tell
+            self.tell = { _ in }
+            answerAll(nil)
             tell(.ended(fault))
         }
         flushSoon()
@@ -237,6 +305,7 @@ extension JobStore {
         wakeAt = .max
         if raftDeadline <= now { replica.raft.tick(at: now) }
         endTransfers { $0.deadline <= now }
+        for (transfer, end) in backups where end <= now { endBackup(transfer) }
         flushSoon()
     }
 
@@ -250,17 +319,20 @@ extension JobStore {
         isFlushDue = false
         guard let thread else { return }
         let work = replica.takeWork(at: moment)
+        guard !work.isDiverged else { return close(isDiverged: true) }
         if !work.tasks.isEmpty { thread.send(.tasks(work.tasks)) }
         for member in work.snapshots { beginTransfer(for: member) }
         if replica.raft.role != .leader { endTransfers { _ in true } }
         setTimer(to: min(raftDeadline, replica.deadline))
-        for envelope in work.messages { tell(.send(.raft(envelope.message), to: envelope.to)) }
+        for (member, message) in work.messages { tell(.send(message, to: member)) }
+        if let lead = work.rewoundBy { tell(.rewound(by: lead)) }
         for fault in work.faults { tell(.fault(fault)) }
         for (ticket, answer) in work.answers { waiting.removeValue(forKey: ticket)?(answer) }
+        if replica.isDiskHung { answerAll(answerWithoutDisk) }
         if !work.ready.isEmpty { tell(.ready(work.ready)) }
         let outline = Outline(
             standing: replica.raft.standing, members: replica.raft.members, isSettled: replica.raft.isSettled,
-            shortage: statistics.shortage)
+            shortage: statistics.shortage, isDiskHung: replica.isDiskHung, isUsed: replica.status.isUsed)
         guard outline != told else { return }
         told = outline
         tell(.changed)

@@ -12,6 +12,8 @@ package enum JobStoreFault: Error, Hashable, CustomStringConvertible {
     case setAside(String)
     /// The file belonged to no log, or to one that an operator has given up, and lies under another name now.
     case givenUp(String)
+    /// The copy differed from the others, and lies under another name now (Job rule 41).
+    case diverged(String)
     case missing
     /// The system gives no thread.
     case thread(String)
@@ -20,15 +22,32 @@ package enum JobStoreFault: Error, Hashable, CustomStringConvertible {
         switch self {
         case .database(let fault): fault.description
         case .file(let path, let reason): "\(path): \(reason)"
-        case .laterVersion(let version):
-            "a later release of Tribe wrote it (version \(version) of its tables): run that release or a newer one"
+        case .laterVersion(let version): "a later release of Tribe wrote it (version \(version) of its tables)"
         case .foreign: "it isn't the job file of this partition"
         case .thread(let reason): reason
         case .setAside(let path): "the file was damaged and is now \(path)"
         case .givenUp(let path): "the file is not a copy of the current jobs and is now \(path)"
+        case .diverged(let path): "this copy differed from the others and is now \(path)"
         case .missing: "the file is missing"
         }
     }
+
+    /// What an operator can do.
+    package var remedy: String {
+        switch self {
+        case .laterVersion: Self.upgrade
+        case .database(let fault) where fault.kind == .tooNew: Self.upgrade
+        case .database(let fault) where fault.kind == .busy: "stop the other program that has the file open"
+        case .database, .file: "free disk space or repair the disk; the node keeps trying"
+        case .foreign: "move the file out of the data directory"
+        case .thread: "raise the limit of processes (ulimit -u, TasksMax)"
+        case .setAside: "check the disk. Another node sends a new copy; if none has one: tribe jobs salvage"
+        case .diverged, .givenUp: "another node sends a new copy"
+        case .missing: "restore a backup, or go on without its jobs: tribe jobs recover"
+        }
+    }
+
+    private static let upgrade = "run that release or a newer one; the file is sound and was left as it is"
 
     package var isDamage: Bool {
         if case .database(let fault) = self { fault.kind == .corrupt } else { false }

@@ -11,8 +11,10 @@ package struct JobStoreSettings: Hashable, Sendable {
     package static let bytesInMemoryMax = 64 << 20
     /// Milliseconds after an election in which no lease ends (Job rule 22).
     package var leaseGrace: UInt64 = 10_000
-    /// False: other nodes disagree with this clock, so a new leader goes on from the time of the last entry.
-    package var trustsClock = true
+    /// `jobs.payloadMax`.
+    package var payloadMax = 1 << 20
+    /// The partitions that share the disk.
+    package var filesOpen = 1
 
     /// Requests that may wait for an answer: beyond that they are refused as `busy`.
     package static let waitingMax = 100_000

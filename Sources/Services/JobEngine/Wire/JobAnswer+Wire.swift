@@ -15,10 +15,26 @@ extension JobAnswer {
         case queues = 6
         case changed = 7
         case refused = 8
+        case filePart = 9
     }
 
     package var bytes: [UInt8] {
-        var writer = WireWriter(capacity: 256)
+        var writer = WireWriter(capacity: byteCount)
+        write(to: &writer)
+        return writer.bytes
+    }
+
+    /// About how many bytes it takes.
+    package var byteCount: Int {
+        switch self {
+        case .leased(let jobs): jobs.reduce(256) { $0 + 256 + $1.payload.count }
+        case .job(let details): 1_024 + details.payload.count
+        case .filePart(let part): 256 + part.bytes.count
+        default: 256
+        }
+    }
+
+    package func write(to writer: inout WireWriter) {
         writer.append(Self.format)
         switch self {
         case .enqueued(let jobs):
@@ -50,8 +66,12 @@ extension JobAnswer {
         case .refused(let refusal):
             writer.append(Kind.refused.rawValue)
             writer.append(refusal.rawValue)
+        case .filePart(let part):
+            writer.append(Kind.filePart.rawValue)
+            writer.append(part.size)
+            for count in [part.queues] + part.counts { writer.append(count: count) }
+            writer.append(data: part.bytes)
         }
-        return writer.bytes
     }
 
     package init(reading bytes: Span<UInt8>) throws(WireFault) {
@@ -87,6 +107,12 @@ extension JobAnswer {
                 })
         case .changed: self = .changed(count: try reader.count(), hasMore: try reader.flag())
         case .refused: self = .refused(try reader.word())
+        case .filePart:
+            var part = JobFilePart()
+            (part.size, part.queues) = (try reader.number(), try reader.count())
+            for state in part.counts.indices { part.counts[state] = try reader.count() }
+            part.bytes = try reader.data()
+            self = .filePart(part)
         }
         try reader.finish()
     }

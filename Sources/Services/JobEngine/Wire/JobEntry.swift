@@ -33,14 +33,18 @@ package struct JobEntry: Hashable, Sendable {
     }
 
     package var bytes: [UInt8] {
-        var writer = WireWriter(capacity: 256)
+        var writer = WireWriter(capacity: command.byteCount)
+        write(to: &writer)
+        return writer.bytes
+    }
+
+    package func write(to writer: inout WireWriter) {
         writer.append(Self.format)
         writer.append(command.kind.rawValue)
         writer.append(time)
         writer.append((id ?? Self.noID).high)
         writer.append((id ?? Self.noID).low)
         writer.append(sized: command.write)
-        return writer.bytes
     }
 
     package init(reading bytes: Span<UInt8>) throws(WireFault) {

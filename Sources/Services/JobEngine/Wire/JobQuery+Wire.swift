@@ -11,6 +11,7 @@ extension JobQuery {
         case list = 2
         case queues = 3
         case queue = 4
+        case filePart = 5
     }
 
     package var bytes: [UInt8] {
@@ -29,6 +30,10 @@ extension JobQuery {
         case .queue(let name):
             writer.append(Kind.queue.rawValue)
             writer.append(text: name)
+        case .filePart(let transfer, let offset):
+            writer.append(Kind.filePart.rawValue)
+            writer.append(transfer)
+            writer.append(offset)
         }
         return writer.bytes
     }
@@ -44,6 +49,7 @@ extension JobQuery {
             self = .list(filter, after: position, limit: try reader.count())
         case .queues: self = .queues
         case .queue: self = .queue(try reader.text())
+        case .filePart: self = .filePart(transfer: try reader.number(), offset: try reader.number())
         }
         try reader.finish()
     }

@@ -1,0 +1,26 @@
+/// Decides what a starting node makes of the roster in its data directory.
+///
+/// A data directory may be a copy, started at other addresses for a drill. With the kept roster it would dial the
+/// cluster that it came from, and take its twin's place there.
+package enum KeptRoster: Hashable, Sendable {
+    /// The node is where it was: the kept roster counts, unless the file has a higher generation.
+    case valid
+    /// The node has moved or is a copy: it goes by the file alone.
+    case void
+    /// The file moves this node but not all others, without a higher generation. The node must not start.
+    case ambiguous(formerAddress: String)
+
+    package init(_ kept: Roster, file: Roster, own: NodeID) {
+        let former = kept[own]?.peerAddress
+        let addresses = Set(kept.nodes.map(\.peerAddress))
+        if former == file[own]?.peerAddress {
+            self = .valid
+        } else if !file.nodes.contains(where: { addresses.contains($0.peerAddress) }) {
+            self = .void
+        } else if let former {
+            self = file.generation > kept.generation ? .void : .ambiguous(formerAddress: former)
+        } else {
+            self = .valid
+        }
+    }
+}

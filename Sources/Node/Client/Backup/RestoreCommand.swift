@@ -1,0 +1,63 @@
+package import ArgumentParser
+import Host
+import Reactor
+
+/// `tribe restore`: fills a new cluster from a backup.
+package struct RestoreCommand: ParsableCommand {
+    package static let configuration = CommandConfiguration(
+        commandName: "restore",
+        abstract: "Fill a running cluster that holds no jobs from a backup.",
+        discussion: """
+            The cluster may have any size and name, but needs the same jobPartitions, and all its nodes must run. The \
+            node that is asked needs disk space for all jobs, and copies them to the others afterwards. An interrupted \
+            restore can be run again. The token needs the role admin. See docs/backup.md.
+
+            EXAMPLES
+              tribe restore shop.backup --url http://10.0.0.1:8080
+              tribe restore shop.backup --paused
+            """)
+
+    @Argument(help: "The backup file.")
+    var file: String
+
+    @Flag(help: "Restore every queue paused, so that no worker gets a job: for a drill.")
+    var paused = false
+
+    @OptionGroup var options: ClientOptions
+
+    /// Milliseconds beyond --timeout for one piece: the node checks a partition's whole file after its last one.
+    private static let pieceTime = 3_600_000
+
+    package init() {}
+
+    package func run() throws {
+        try reportingFailures {
+            let (backup, client) = (try BackupFile(file), try options.client())
+            _ = try backup.check()
+            var last: [UInt8] = []
+            try backup.forEachPiece(saying: "restored") { offset, bytes in
+                let answer = try client.ask(
+                    "POST", "/v1/restore?offset=\(offset)&paused=\(paused)",
+                    headers: [("Content-Type", "application/octet-stream")], body: bytes, waitingFor: Self.pieceTime)
+                guard answer.status == 200 else { throw NodeClient.failure(answer) }
+                last = answer.body
+            }
+            guard let document = try? JSONDocument(last), document.root.member("done")?.boolean == true else {
+                throw CommandFailure(kind: .negative, message: "the node has not confirmed the restore: run it again")
+            }
+            if options.json { Terminal.print(json: last) } else { HostProcess.writeToStandardOutput(text(document)) }
+        }
+    }
+
+    private func text(_ answer: JSONDocument) -> String {
+        let count = { answer.root.member($0)?.integer(as: Int.self) ?? 0 }
+        var text =
+            "restored \(count("jobs")) jobs, \(count("settings")) settings and \(count("cacheEntries")) cache entries\n"
+        if count("cacheEntriesSkipped") > 0 {
+            text += "left out \(count("cacheEntriesSkipped")) cache entries: expired, without room, or tagged in a "
+            text += "cluster of another name\n"
+        }
+        if paused { text += "all queues are paused: `tribe queues resume NAME` starts one\n" }
+        return text + "`tribe status --wait all` returns once the jobs have all their copies\n"
+    }
+}

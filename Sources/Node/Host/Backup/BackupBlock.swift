@@ -1,0 +1,187 @@
+package import Cluster
+import Reactor
+
+/// One block of a backup file. docs/backup.md describes the format, which every later release must read.
+package enum BackupBlock: Hashable, Sendable {
+    case header(BackupHeader)
+    case jobs(JobPiece)
+    case settings([Setting])
+    /// Entries as `EntryCodec` writes them.
+    case cache([[UInt8]])
+    case end
+    /// The node could not finish, for this reason. The status of its answer was sent long before.
+    case failure(String)
+
+    /// A piece of a job partition's database. One at offset 0 replaces all earlier pieces of its partition.
+    package struct JobPiece: Hashable, Sendable {
+        package var partition: UInt16 = 0
+        package var offset: UInt64 = 0
+        /// Of the whole database; 0: the partition never had a job.
+        package var size: UInt64 = 0
+        package var queues = 0
+        /// The partition's jobs, by the name of their state.
+        package var jobs: [String: Int] = [:]
+        package var bytes: [UInt8] = []
+
+        package init() {}
+    }
+
+    /// A value of the registry.
+    package struct Setting: Hashable, Sendable {
+        package let key: String
+        package let value: [UInt8]
+        package let author: String
+        package let reason: String
+        package let until: UInt64?
+    }
+
+    enum Kind: UInt8 {
+        case header = 1
+        case jobs = 2
+        case settings = 3
+        case cache = 4
+        case end = 5
+        case failure = 6
+    }
+}
+
+package struct BackupHeader: Hashable, Sendable {
+    package let cluster: String
+    /// The release that wrote it.
+    package let version: String
+    /// Milliseconds since 1970.
+    package let time: UInt64
+    package let jobPartitions: Int
+    package let hasCache: Bool
+
+    package init(cluster: String, version: String, time: UInt64, jobPartitions: Int, hasCache: Bool) {
+        (self.cluster, self.version, self.time) = (cluster, version, time)
+        (self.jobPartitions, self.hasCache) = (jobPartitions, hasCache)
+    }
+}
+
+extension BackupBlock.Setting {
+    package init(_ record: RegistryRecord) {
+        self.init(
+            key: record.key, value: record.value ?? [], author: record.author, reason: record.reason,
+            until: record.until)
+    }
+}
+
+/// Frames blocks:
+///
+///     file   "TRIBEBAK" | format 4 | block …
+///     block  kind 1 | length 4 | contents | checksum 8
+///
+/// Each checksum is seeded with the one before it, so a block that is missing, moved or from another backup is noticed.
+package struct BackupWriter: Sendable {
+    private var checksum: UInt64 = 0
+
+    static let mark = Array("TRIBEBAK".utf8)
+    static let format: UInt32 = 1
+
+    package init() {}
+
+    /// The header comes first, and brings the start of the file with it.
+    package mutating func bytes(of block: BackupBlock) -> [UInt8] {
+        var writer = WireWriter()
+        if case .header = block {
+            writer.append(raw: Self.mark)
+            writer.append(Self.format)
+        }
+        let start = writer.bytes.count
+        writer.append(block.kind.rawValue)
+        writer.append(sized: block.write)
+        let bytes = writer.bytes
+        checksum = XXH3.hash(bytes.span.extracting(start...), seed: checksum)
+        writer.append(checksum)
+        return writer.bytes
+    }
+}
+
+extension BackupBlock {
+    fileprivate var kind: Kind {
+        switch self {
+        case .header: .header
+        case .jobs: .jobs
+        case .settings: .settings
+        case .cache: .cache
+        case .end: .end
+        case .failure: .failure
+        }
+    }
+
+    fileprivate func write(to writer: inout WireWriter) {
+        switch self {
+        case .header(let header):
+            writer.append(text: header.cluster)
+            writer.append(text: header.version)
+            writer.append(header.time)
+            writer.append(UInt16(header.jobPartitions))
+            writer.append(header.hasCache)
+        case .jobs(let piece):
+            writer.append(piece.partition)
+            writer.append(piece.offset)
+            writer.append(piece.size)
+            writer.append(count: piece.queues)
+            writer.append(list: piece.jobs.sorted { $0.key < $1.key }) { writer, jobs in
+                writer.append(text: jobs.key)
+                writer.append(count: jobs.value)
+            }
+            writer.append(data: piece.bytes)
+        case .settings(let settings):
+            writer.append(list: settings) { writer, setting in
+                writer.append(text: setting.key)
+                writer.append(data: setting.value)
+                writer.append(text: setting.author)
+                writer.append(text: setting.reason)
+                writer.append(optional: setting.until) { $0.append($1) }
+            }
+        case .cache(let entries): writer.append(list: entries) { $0.append(data: $1) }
+        case .end: break
+        case .failure(let reason): writer.append(text: reason)
+        }
+    }
+
+    init(_ kind: Kind, reading contents: Span<UInt8>) throws(WireFault) {
+        var reader = WireReader(contents)
+        switch kind {
+        case .header:
+            self = .header(
+                BackupHeader(
+                    cluster: try reader.text(), version: try reader.text(), time: try reader.number(),
+                    jobPartitions: Int(try reader.number(UInt16.self)), hasCache: try reader.flag()))
+        case .jobs:
+            var piece = JobPiece()
+            (piece.partition, piece.offset, piece.size) = (
+                try reader.number(), try reader.number(), try reader.number()
+            )
+            piece.queues = try Self.count(&reader)
+            for _ in 0..<(try reader.number(UInt32.self)) {
+                let state = try reader.text()
+                piece.jobs[state] = try Self.count(&reader)
+            }
+            piece.bytes = try reader.data()
+            self = .jobs(piece)
+        case .settings:
+            self = .settings(
+                try reader.list(max: contents.count) { reader throws(WireFault) in
+                    Setting(
+                        key: try reader.text(), value: try reader.data(), author: try reader.text(),
+                        reason: try reader.text(), until: try reader.optionalNumber())
+                })
+        case .cache:
+            self = .cache(try reader.list(max: contents.count) { reader throws(WireFault) in try reader.data() })
+        case .end: self = .end
+        case .failure: self = .failure(try reader.text())
+        }
+        try reader.finish()
+    }
+
+    /// Small enough for any sum of them.
+    private static func count(_ reader: inout WireReader) throws(WireFault) -> Int {
+        let count = try reader.count()
+        guard count <= UInt32.max else { throw .invalid }
+        return count
+    }
+}

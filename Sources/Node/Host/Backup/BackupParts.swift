@@ -1,0 +1,24 @@
+package import Reactor
+package import Web
+
+/// One service's part of a backup that is being written. Used on the first loop.
+package protocol BackupSource: AnyObject {
+    /// Brings the next block, or nil after the last one. One call is under way at a time.
+    func next(completion: @escaping (Result<BackupBlock?, Problem>) -> Void)
+}
+
+/// One service's part of a restore. Used on the first loop, one call at a time; a problem ends the restore.
+package protocol RestoreSink: AnyObject {
+    /// Gets every block, from the header to the end, and acts on those that concern it.
+    func take(_ block: BackupBlock, completion: @escaping (Problem?) -> Void)
+
+    /// The restore is over, finished or not.
+    func close()
+
+    /// Adds its figures to the answer.
+    func write(to json: inout JSONWriter)
+}
+
+extension RestoreSink {
+    package func close() {}
+}

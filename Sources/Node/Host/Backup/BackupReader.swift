@@ -1,0 +1,152 @@
+import Cluster
+import Reactor
+
+/// Why a file is no sound backup.
+package enum BackupFault: Error, Hashable, CustomStringConvertible {
+    case foreign
+    case laterFormat(UInt32)
+    /// The block that begins at this byte.
+    case damaged(at: Int)
+    case truncated
+    case unfinished(reason: String)
+
+    package var description: String {
+        switch self {
+        case .foreign: "it is not a backup of Tribe"
+        case .laterFormat(let format): "a later release of Tribe wrote it (format \(format)): use that or a newer one"
+        case .damaged(let offset): "it is damaged in the block at byte \(offset)"
+        case .truncated: "it is incomplete: its end is missing"
+        case .unfinished(let reason): "the node could not finish it: \(reason)"
+        }
+    }
+}
+
+/// Reads a backup from bytes that arrive in pieces of any length, checks all of it, and sums up its contents. It holds
+/// one block at a time. A pure core.
+package struct BackupReader: Sendable {
+    package private(set) var header: BackupHeader?
+    /// By partition: its latest piece, without bytes, and with the offset of the next one.
+    private var partitions: [UInt16: BackupBlock.JobPiece] = [:]
+    private var settings = 0
+    private var cacheEntries = 0
+    private var hasEnded = false
+
+    private var buffer: [UInt8] = []
+    /// Bytes of the file that lie before `buffer`.
+    private var passed = 0
+    private var checksum: UInt64 = 0
+
+    private static let startBytes = 12
+    private static let headBytes = 5
+    private static let checksumBytes = 8
+    /// Of a block: the longest value of the cache, and a megabyte.
+    private static let contentsMax = 65 << 20
+
+    package init() {}
+
+    /// Bytes so far.
+    package var count: Int { passed + buffer.count }
+
+    package var completePartitions: Int { partitions.values.count { $0.offset == $0.size } }
+
+    /// Returns the blocks that are whole now.
+    package mutating func read(_ bytes: Span<UInt8>) throws(BackupFault) -> [BackupBlock] {
+        buffer.append(span: bytes)
+        var (blocks, place): ([BackupBlock], Int) = ([], 0)
+        if passed == 0 {
+            guard try hasStart else { return [] }
+            place = Self.startBytes
+        }
+        while let (block, length) = try block(at: place) {
+            guard try note(block) else { throw .damaged(at: passed + place) }
+            blocks.append(block)
+            place += length
+        }
+        buffer.removeFirst(place)
+        passed += place
+        return blocks
+    }
+
+    /// To be called at the end of the file.
+    package func finish() throws(BackupFault) {
+        guard hasEnded else { throw count == 0 ? .foreign : .truncated }
+    }
+
+    private var hasStart: Bool {
+        get throws(BackupFault) {
+            guard zip(buffer, BackupWriter.mark).allSatisfy(==) else { throw .foreign }
+            guard buffer.count >= Self.startBytes else { return false }
+            let format = UInt32(number(at: BackupWriter.mark.count, size: 4))
+            guard format == BackupWriter.format else { throw format == 0 ? .foreign : .laterFormat(format) }
+            return true
+        }
+    }
+
+    private func number(at place: Int, size: Int) -> UInt64 {
+        buffer[place..<place + size].reversed().reduce(0) { $0 << 8 | UInt64($1) }
+    }
+
+    /// Nil: it has not arrived yet.
+    private mutating func block(at place: Int) throws(BackupFault) -> (BackupBlock, length: Int)? {
+        let damage = BackupFault.damaged(at: passed + place)
+        guard !hasEnded || place == buffer.count else { throw damage }
+        guard buffer.count >= place + Self.headBytes else { return nil }
+        let length = Int(number(at: place + 1, size: 4))
+        guard length <= Self.contentsMax, let kind = BackupBlock.Kind(rawValue: buffer[place]) else { throw damage }
+        let end = place + Self.headBytes + length
+        guard buffer.count >= end + Self.checksumBytes else { return nil }
+        let bytes = buffer
+        checksum = XXH3.hash(bytes.span.extracting(place..<end), seed: checksum)
+        guard checksum == number(at: end, size: Self.checksumBytes),
+            let block = try? BackupBlock(kind, reading: bytes.span.extracting(end - length..<end))
+        else { throw damage }
+        return (block, end + Self.checksumBytes - place)
+    }
+
+    /// False: the block cannot stand here.
+    private mutating func note(_ block: BackupBlock) throws(BackupFault) -> Bool {
+        guard let header else {
+            if case .header(let first) = block, first.time < 1 << 47 { header = first }
+            return header != nil
+        }
+        switch block {
+        case .header: return false
+        case .jobs(var piece):
+            let known = partitions[piece.partition]
+            guard piece.partition < header.jobPartitions,
+                piece.offset == 0 || piece.offset == known?.offset && piece.size == known?.size,
+                piece.offset + UInt64(piece.bytes.count) <= piece.size
+            else { return false }
+            (piece.offset, piece.bytes) = (piece.offset + UInt64(piece.bytes.count), [])
+            partitions[piece.partition] = piece
+        case .settings(let more): settings += more.count
+        case .cache(let entries): cacheEntries += entries.count
+        case .end:
+            hasEnded = true
+            return completePartitions == header.jobPartitions
+        case .failure(let reason): throw .unfinished(reason: reason)
+        }
+        return true
+    }
+}
+
+// MARK: - Contents
+
+extension BackupReader {
+    package struct Contents: Hashable, Sendable {
+        package let queues: Int
+        /// By state.
+        package let jobs: [String: Int]
+        package let settings: Int
+        package let cacheEntries: Int
+
+        package var jobCount: Int { jobs.values.reduce(0, +) }
+    }
+
+    package var contents: Contents {
+        Contents(
+            queues: partitions.values.reduce(0) { $0 + $1.queues },
+            jobs: Dictionary(partitions.values.flatMap(\.jobs), uniquingKeysWith: +), settings: settings,
+            cacheEntries: cacheEntries)
+    }
+}

@@ -1,0 +1,78 @@
+import Cluster
+package import Host
+import JobEngine
+import Reactor
+package import Web
+
+/// Reads the file of one job partition after the other from its leader, each as it was at one moment. If the leader
+/// changes meanwhile, that partition begins again.
+package final class JobBackup: BackupSource {
+    private let parts: JobService.Parts
+    private var left: ArraySlice<JobPartitionID>
+    private var random = LoopRandom()
+    private var transfer: UInt64 = 0
+    private var offset: UInt64 = 0
+    /// When the current partition first failed, in monotonic milliseconds.
+    private var troubleSince: UInt64?
+
+    /// Milliseconds: for one piece, between two attempts, and for all attempts at a partition.
+    private static let pieceTime: UInt64 = 15_000
+    private static let pause: UInt64 = 250
+    private static let patience: UInt64 = 60_000
+
+    package init(_ node: NodeContext) throws(Problem) {
+        parts = try JobService.of(node).partsForBackup()
+        left = JobService.of(node).partitions[...]
+    }
+
+    package func next(completion: @escaping (Result<BackupBlock?, Problem>) -> Void) {
+        guard let partition = left.first else { return completion(.success(nil)) }
+        if offset == 0 { transfer = random.next() }
+        let query = JobQuery.filePart(transfer: transfer, offset: offset)
+        parts.calls.begin(.query(query), in: partition, time: Self.pieceTime) { [self] reply in
+            guard case .answer(.filePart(let part)) = reply else { return tryAgain(after: reply, completion) }
+            var piece = BackupBlock.JobPiece()
+            (piece.partition, piece.offset, piece.size) = (partition.rawValue, offset, part.size)
+            (piece.queues, piece.bytes) = (part.queues, part.bytes)
+            for (state, count) in zip(JobState.allCases, part.counts) { piece.jobs[state.word] = count }
+            offset += UInt64(part.bytes.count)
+            if offset >= part.size { (left, offset, troubleSince) = (left.dropFirst(), 0, nil) }
+            completion(.success(.jobs(piece)))
+        }
+    }
+
+    private func tryAgain(after reply: JobReply, _ completion: @escaping (Result<BackupBlock?, Problem>) -> Void) {
+        let loop = parts.held.loop
+        let since = troubleSince ?? loop.monotonicNow
+        troubleSince = since
+        let problem: Problem? =
+            switch reply {
+            case .answer(.refused(.notFound)), .answer(.refused(.busy)), .late, .full:
+                loop.monotonicNow < since + Self.patience
+                    ? nil : Problem(.deadline, "A job partition keeps changing its leader, or is being copied.")
+            default: Problem(reply) ?? Problem(.internalError, "A node gave an answer of another kind.")
+            }
+        if let problem { return completion(.failure(problem)) }
+        if case .answer = reply { offset = 0 }
+        var timer: LoopTimer?
+        timer = LoopTimer(loop: loop) { [self] in
+            timer.take()?.close()
+            next(completion: completion)
+        }
+        timer?.start(after: Self.pause)
+    }
+}
+
+extension JobService {
+    func partsForBackup() throws(Problem) -> Parts {
+        guard let parts, !isDraining else { throw Problem(.draining, "The node is stopping.") }
+        guard begin.dataDirectory != nil else {
+            throw Problem(.conflict, "This node keeps everything in memory. Backups are for nodes of `tribe start`.")
+        }
+        let older = parts.held.peers.linked.keys.filter { !parts.held.peers.isCurrent($0) }.sorted()
+        guard older.isEmpty else {
+            throw Problem(.conflict, "The release of \(older.phrase) has no backups: finish the upgrade first.")
+        }
+        return parts
+    }
+}

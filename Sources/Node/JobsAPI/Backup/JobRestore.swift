@@ -1,0 +1,114 @@
+import Cluster
+package import Host
+import JobEngine
+import Logging
+import Raft
+package import Reactor
+package import Web
+
+/// Puts the job files of a backup on this node's disk, and at the end has the cluster agree that all partitions begin
+/// anew with them. From there they are copied to their homes like any other log. Until then nothing has changed.
+package final class JobRestore: RestoreSink {
+    private let parts: JobService.Parts
+    private let pausesQueues: Bool
+    private let files: [RestoredFile]
+    /// Of the files that are whole.
+    private var logs: [JobPartitionID: UInt64] = [:]
+    private var jobs: [UInt16: Int] = [:]
+    private var random = LoopRandom()
+    /// The files have to be removed if the restore ends now.
+    private var isStaging = false
+
+    /// Milliseconds for the other nodes to answer.
+    private static let answerTime: UInt64 = 15_000
+
+    package init(_ node: NodeContext, pausesQueues: Bool) throws(Problem) {
+        parts = try JobService.of(node).partsForBackup()
+        self.pausesQueues = pausesQueues
+        files = parts.held.all.compactMap { partition in partition.file.map { RestoredFile(of: $0, partition.id) } }
+    }
+
+    private var held: HeldPartitions { parts.held }
+
+    package func take(_ block: BackupBlock, completion: @escaping (Problem?) -> Void) {
+        switch block {
+        case .header(let header):
+            guard header.jobPartitions == files.count else {
+                let detail =
+                    "The backup has \(header.jobPartitions) job partitions and this cluster \(files.count). Set "
+                    + "jobPartitions to \(header.jobPartitions), and start the nodes with empty data directories."
+                return completion(Problem(.conflict, detail))
+            }
+            // Before the fence, so that a restore sent to a cluster in use does not disturb it.
+            findObjection { [self] problem in
+                if problem == nil { (held.isRestoring, isStaging) = (true, true) }
+                completion(problem)
+            }
+        case .jobs(let piece): stage(piece, completion)
+        case .end:
+            findObjection { [self] problem in
+                if let problem { completion(problem) } else { commit(completion) }
+            }
+        case .settings, .cache, .failure: completion(nil)
+        }
+    }
+
+    package func close() {
+        held.isRestoring = false
+        guard isStaging else { return }
+        for file in files { file.discard() }
+    }
+
+    package func write(to json: inout JSONWriter) { json.member("jobs", jobs.values.reduce(0, +)) }
+
+    private func findObjection(completion: @escaping (Problem?) -> Void) {
+        let roster = parts.cluster.view.snapshot.roster.nodes.map(\.id)
+        let missing = roster.filter { $0 != held.own.id && held.peers.linked[$0] == nil }
+        guard missing.isEmpty else {
+            return completion(Problem(.noQuorum, "A restore needs all nodes, and \(missing.phrase) can't be reached."))
+        }
+        var (problem, count): (Problem?, Int) = (nil, 0)
+        let countdown = Countdown(from: held.all.count) {
+            let detail = "This cluster holds \(count) jobs, finished ones included. Restore into one that has none."
+            completion(count > 0 ? Problem(.conflict, detail) : problem)
+        }
+        for partition in held.all {
+            parts.calls.begin(.query(.queues), in: partition.id, time: Self.answerTime) { reply in
+                problem = problem ?? Problem(reply)
+                if case .answer(.queues(let queues)) = reply { count += queues.flatMap(\.counts).reduce(0, +) }
+                countdown.arrive()
+            }
+        }
+    }
+
+    private func stage(_ piece: BackupBlock.JobPiece, _ completion: @escaping (Problem?) -> Void) {
+        let (id, file) = (JobPartitionID(rawValue: piece.partition), files[Int(piece.partition)])
+        let isLast = piece.offset + UInt64(piece.bytes.count) == piece.size
+        let log = isLast && piece.size > 0 ? random.next() : nil
+        (logs[id], jobs[piece.partition]) = (log, piece.jobs.values.reduce(0, +))
+        held.loop.offload { [own = held.own, now = held.loop.now, pausesQueues] in
+            Result { () throws(JobStoreFault) in
+                guard piece.size > 0 else { return file.discard() }
+                try file.append(piece.bytes, at: piece.offset)
+                if let log { try file.finish(log: log, as: own, pausesQueues: pausesQueues, now: now) }
+            }
+        } completion: { result in
+            guard case .failure(let fault) = result else { return completion(nil) }
+            let cause = fault.isDamage ? "was damaged when the backup was made" : "cannot be restored"
+            completion(Problem(.storageFailed, "Job partition \(id.rawValue) \(cause): \(fault)."))
+        }
+    }
+
+    private func commit(_ completion: @escaping (Problem?) -> Void) {
+        let founders = Dictionary(uniqueKeysWithValues: held.all.map { ($0.id, held.own.id) })
+        // The record may come into force even if this node gives up waiting for it.
+        isStaging = false
+        parts.keeper.giveUp([], founders: founders, logs: logs, time: Self.answerTime) { [self] isInForce in
+            guard isInForce, let plane = parts.keeper.plane, logs.allSatisfy({ plane[$0].log == $1 }) else {
+                return completion(Problem(.deadline, "The other nodes have not agreed in time. Run the restore again."))
+            }
+            held.logger.info("a backup was restored", metadata: ["jobs": "\(jobs.values.reduce(0, +))"])
+            completion(nil)
+        }
+    }
+}

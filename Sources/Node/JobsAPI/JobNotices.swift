@@ -1,0 +1,31 @@
+import Cluster
+import Reactor
+
+/// The words for trouble that is not that of one copy: what has happened, then what to do.
+enum JobNotices {
+    static func outranked(by nodes: [NodeID]) -> String {
+        "its jobs began apart from those of \(nodes.phrase), for example while it ran alone. If it never had a job, it "
+            + "joins them in a moment. Otherwise run it alone until workers have finished its jobs, then stop it, move "
+            + "the files jobs* out of its data directory, and start it in the cluster"
+    }
+
+    static func diverged(_ count: Int, example: String) -> String {
+        "\(count) of its job files differed from the other copies and were set aside, such as \(example). They may "
+            + "hold jobs that the cluster lacks: see docs/job-store.md, then move them out of the data directory"
+    }
+
+    static func timeAhead(_ count: Int, isCorrected: Bool) -> String {
+        "a wrong clock has moved the time of \(count) job partitions ahead; "
+            + (isCorrected ? "it is set back within seconds" : "it is set back once all their nodes run this release")
+    }
+
+    static func rewound(by lead: UInt64) -> String {
+        "a wrong clock had moved the time of job partitions \(DurationText.render(.seconds(lead / 1_000))) ahead, and "
+            + "it was set back. Jobs that were delayed in that time may be as late: tribe jobs retry starts one now"
+    }
+
+    static let disputed =
+        "copies of a job partition differ, and too few are running to tell which is right: start the missing nodes"
+
+    static let restoring = "a backup is being restored, and no jobs are taken until that ends"
+}

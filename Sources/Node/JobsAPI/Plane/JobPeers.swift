@@ -1,0 +1,163 @@
+import Cluster
+import Host
+import JobEngine
+import Raft
+import Reactor
+
+/// The other nodes as the job plane sees them: their reports, and the way of messages to each. Used on the first loop;
+/// `JobPaths` decides.
+final class JobPeers {
+    private(set) var view: ClusterView
+    /// Nodes with a link that knows jobs.
+    private(set) var linked: [NodeID: NodeUID] = [:]
+    /// Messages to and from this node may have been lost, because they take another way now.
+    var onDetour: (NodeID) -> Void = { _ in }
+
+    private var paths = JobPaths()
+    private var reports: [NodeID: (from: PeerIdentity, report: JobReport)] = [:]
+    /// Nodes whose last link spoke version 4 of the peer protocol, or a later one.
+    private var current: Set<NodeID> = []
+    /// What the others were told last, but for the figures that change with every entry. Nil: they are to be told.
+    private var told: JobReport?
+    private let transmit: ([PeerMessage]) -> Void
+
+    private static let currentVersion: UInt16 = 4
+
+    init(_ view: ClusterView, transmit: @escaping ([PeerMessage]) -> Void) {
+        (self.view, self.transmit) = (view, transmit)
+    }
+
+    /// Members of the roster, and those that still hand over what they hold.
+    private var others: [Member] { (view.snapshot.members + view.snapshot.departing).filter { $0.id != own.id } }
+    private var own: PeerIdentity { view.snapshot.own }
+
+    /// Whether the node is known to have checksums, rewinds and backups.
+    func isCurrent(_ node: NodeID) -> Bool { node == own.id || current.contains(node) }
+
+    func reaches(_ member: RaftMember) -> Bool {
+        switch paths.paths[member.id] {
+        case .direct: linked[member.id] == member.uid
+        case .through: others.contains { $0.id == member.id && $0.identity?.uid == member.uid }
+        case nil: false
+        }
+    }
+
+    /// The nodes whose messages go through `relay`.
+    func behind(_ relay: NodeID) -> [NodeID] { paths.paths.filter { $0.value == .through(relay) }.map(\.key) }
+
+    func clusterChanged(_ view: ClusterView) {
+        let snapshot = view.snapshot
+        if self.view.snapshot.links != snapshot.links { told = nil }
+        (self.view, linked) = (view, [:])
+        for member in others where snapshot.links[member.id] != nil {
+            let version = snapshot.protocols[member.id] ?? 0
+            if version >= FrameType.jobs.versionMin { linked[member.id] = member.identity?.uid }
+            if version >= Self.currentVersion { current.insert(member.id) } else { current.remove(member.id) }
+        }
+        choosePaths()
+    }
+
+    /// Once a second.
+    func tick() {
+        told = nil
+        paths.tick()
+        choosePaths()
+    }
+
+    private func choosePaths() {
+        let unheard = reports.compactMapValues { $0.report.notes?.unheard }
+        let present = others.filter(\.isPresent).map(\.id)
+        let before = paths.paths
+        for node in paths.choose(linked: Set(linked.keys), present: present, unheard: unheard) {
+            told = nil
+            if paths.paths[node] != .direct { reports[node] = nil }
+            // A link that breaks says so itself.
+            if before[node] != nil, before[node] != .direct || paths.paths[node] != nil { onDetour(node) }
+        }
+    }
+}
+
+// MARK: - Messages
+
+extension JobPeers {
+    func send(_ messages: [PeerMessage]) { transmit(messages.map(routed)) }
+
+    private func routed(_ message: PeerMessage) -> PeerMessage {
+        guard case .through(let relay) = paths.paths[message.to] else { return message }
+        let bytes = JobMessage(.relay).bytes(capacity: 80 + message.payload.count) {
+            $0.append(message.to)
+            $0.append(raw: message.payload)
+        }
+        return PeerMessage(.jobs, bytes, to: relay, over: message.kind)
+    }
+
+    /// Passes on the body of a `relay` message.
+    func pass(_ body: Span<UInt8>, from sender: PeerIdentity) {
+        var reader = WireReader(body)
+        guard let node = try? reader.nodeID(), linked[node] != nil, isCurrent(node) else { return }
+        let message = body.extracting(last: reader.remaining)
+        let bytes = JobMessage(.relayed).bytes(capacity: 100 + message.count) {
+            $0.append(sender)
+            $0.append(span: message)
+        }
+        if bytes.count <= Frame.messageMax { transmit([JobCalls.message(bytes, to: node)]) }
+    }
+}
+
+// MARK: - Reports
+
+extension JobPeers {
+    /// Returns whether it is news.
+    func receive(_ report: JobReport, from peer: PeerIdentity, isRelayed: Bool) -> Bool {
+        let wasHeard = paths.hears(peer.id)
+        if !isRelayed { paths.heard(peer.id) }
+        let isNews = reports[peer.id]?.from != peer || reports[peer.id]?.report != report
+        let hasOtherWays = reports[peer.id]?.report.notes?.unheard != report.notes?.unheard
+        reports[peer.id] = (peer, report)
+        if report.notes != nil { current.insert(peer.id) }
+        if hasOtherWays || wasHeard != paths.hears(peer.id) { choosePaths() }
+        return isNews
+    }
+
+    /// Nodes that are not among them are unreachable.
+    var all: [NodeID: JobPeer] {
+        var peers: [NodeID: JobPeer] = [:]
+        for member in others {
+            if paths.paths[member.id] != nil, let (peer, report) = reports[member.id], peer == member.identity {
+                peers[member.id] = .linked(peer.uid, report)
+            } else if member.isPresent || !view.snapshot.isJoined {
+                peers[member.id] = .awaited
+            }
+        }
+        return peers
+    }
+
+    /// For this node's report.
+    var unheard: [NodeID] { others.map(\.id).filter { !paths.hears($0) || !isCurrent($0) } }
+
+    func tell(_ report: JobReport) {
+        var outline = report
+        for id in report.copies.keys {
+            outline.copies[id]?.last = .zero
+            outline.copies[id]?.behind = []
+        }
+        guard outline != told, !linked.isEmpty else { return }
+        told = outline
+        var bare = report
+        bare.notes = nil
+        let full = JobMessage(.reportWithNotes).bytes { $0.append(raw: report.bytes) }
+        let direct = linked.keys.map { node in
+            PeerMessage(
+                .jobs, isCurrent(node) ? full : JobMessage(.report).bytes { $0.append(raw: bare.bytes) }, to: node)
+        }
+        // A silent link gets them too, so that its other end notices when it works again.
+        transmit(
+            direct + paths.paths.filter { $0.value != .direct }.map { routed(PeerMessage(.jobs, full, to: $0.key)) })
+    }
+}
+
+extension JobPeer {
+    var report: JobReport? {
+        if case .linked(_, let report) = self { report } else { nil }
+    }
+}

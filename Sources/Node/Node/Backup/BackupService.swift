@@ -1,0 +1,98 @@
+import CacheAPI
+import Host
+import JobsAPI
+import Reactor
+import Settings
+import Web
+
+/// The routes that write and restore backups, and the list of what is in them.
+final class BackupService: NodeService, @unchecked Sendable {
+    // Used on the first loop only.
+
+    private var restore: RestoreSession?
+
+    static let routes: [APIRoute] = [
+        APIRoute(Route(.get, "/v1/backup", .getBackup, .anywhere(backup))),
+        APIRoute(Route(.post, "/v1/restore", .restoreBackup, .anywhere(takePiece))) { _ in APIRoute.batchBodyMax },
+    ]
+
+    /// Milliseconds for one piece of a restore: the last one of a partition has its whole file checked.
+    private static let pieceTime: UInt64 = 3_600_000
+    private static let flags = [("true", true), ("false", false)]
+
+    init(_ start: ServiceStart) {}
+
+    func drain() { restore?.cancel() }
+
+    private static let backup: APIRoute.Handler = { service, exchange, _ in
+        let head = exchange.head
+        var query = QueryFields(head.query)
+        let hasCache = query.word("cache", of: flags) ?? false
+        guard query.finish(exchange), admits(exchange) else { return }
+        let (node, settings) = (service.node, service.node.settings)
+        let header = BackupHeader(
+            cluster: settings.cluster, version: TribeVersion.text, time: exchange.loop.now,
+            jobPartitions: settings.jobPartitions, hasCache: hasCache)
+        BackupStream(node, exchange).start(with: header) { () throws(Problem) in
+            [try JobBackup(node), RegistryBackup(node)] + (hasCache ? [CacheBackup(node)] : [])
+        }
+    }
+
+    private static let takePiece: APIRoute.Handler = { service, exchange, body in
+        let head = exchange.head
+        var query = QueryFields(head.query)
+        let offset = query.integer("offset", in: 0...1 << 50) ?? 0
+        let isPaused = query.word("paused", of: flags) ?? false
+        guard query.finish(exchange), admits(exchange) else { return }
+        exchange.expire(after: pieceTime)
+        let (node, bytes) = (service.node, [UInt8](span: body))
+        node.group.loops[0].execute {
+            of(node).take(bytes, at: offset, isPaused: isPaused, node) { result in
+                exchange.loop.executeHereOrThere {
+                    guard exchange.isAnswerable else { return }
+                    switch result {
+                    case .success(let json): ClusterHandlers.answer(exchange, json.span)
+                    case .failure(let problem): exchange.respond(problem)
+                    }
+                }
+            }
+        }
+    }
+
+    private static func admits(_ exchange: HTTPExchange) -> Bool {
+        guard let token = exchange.caller as? Token, !token.hasAllKeys || token.queues?.meansAll == false else {
+            return true
+        }
+        exchange.respond(.forbidden, "The token is bound to some keys or queues, and a backup is about all of them.")
+        return false
+    }
+
+    private func take(
+        _ bytes: [UInt8], at offset: Int, isPaused: Bool, _ node: NodeContext,
+        completion: @escaping (Result<[UInt8], Problem>) -> Void
+    ) {
+        guard offset == 0 else {
+            guard let restore, restore.expects(offset) else {
+                let detail = "No restore at this node waits for this offset: begin again at offset 0."
+                return completion(.failure(Problem(.conflict, detail)))
+            }
+            return restore.take(bytes, completion: completion)
+        }
+        guard let former = restore.take() else { return begin(bytes, isPaused: isPaused, node, completion) }
+        // Its client may have been interrupted.
+        former.cancel { [self] in take(bytes, at: 0, isPaused: isPaused, node, completion: completion) }
+    }
+
+    private func begin(
+        _ bytes: [UInt8], isPaused: Bool, _ node: NodeContext,
+        _ completion: @escaping (Result<[UInt8], Problem>) -> Void
+    ) {
+        do throws(Problem) {
+            let jobs = try JobRestore(node, pausesQueues: isPaused)
+            restore = RestoreSession(first: jobs, others: [RegistryRestore(node), CacheRestore(node)], node)
+            restore?.take(bytes, completion: completion)
+        } catch {
+            completion(.failure(error))
+        }
+    }
+}

@@ -1,0 +1,51 @@
+import Web
+
+// The routes of backups, as `/openapi.json` describes them.
+
+extension Operation {
+    static let getBackup = Operation(
+        "getBackup", "Download a backup of all jobs and run-time settings",
+        detail: """
+            The cluster keeps serving. A failure after the answer has begun is written into the file, so check it with \
+            `tribe backup --check`.
+            """,
+        tag: .system, role: .admin,
+        parameters: [.query("cache", .boolean, "true: add the entries of the cache.")],
+        answers: [Answer(200, "The backup file.", [Content(type: "application/octet-stream", schema: .bytes)])],
+        problems: [.invalidParameter, .conflict, .draining])
+
+    static let restoreBackup = Operation(
+        "restoreBackup", "Restore a backup into a cluster that holds no jobs",
+        detail: """
+            Send the file to one node in pieces of up to 16 MiB, one after the other and at most a minute apart. Jobs \
+            and settings appear with the last piece. Offset 0 begins again.
+            """,
+        tag: .system, role: .admin,
+        parameters: [
+            .query("offset", .integer, "Where this piece lies in the file. Default: 0."),
+            .query("paused", .boolean, "true, at offset 0: all queues are restored paused."),
+        ],
+        body: Body(
+            detail: "A piece of the backup file.",
+            content: [Content(type: "application/octet-stream", schema: .bytes)]),
+        answers: [
+            Answer(
+                200, "The piece was taken.",
+                [
+                    .json(
+                        .object([
+                            .required("offset", .integer, "Of the next piece."),
+                            .required("done", .boolean, "true: that was the last piece, and the backup is restored."),
+                            .required("jobs", .integer, "Jobs so far."),
+                            .required("settings", .integer, "Run-time settings that were set."),
+                            .required("cacheEntries", .integer, "Entries of the cache so far."),
+                            .required(
+                                "cacheEntriesSkipped", .integer,
+                                "Entries that have expired, found no room, or have tags of a cluster of another name."),
+                        ]))
+                ])
+        ],
+        problems: [
+            .invalidParameter, .malformedBody, .conflict, .noQuorum, .draining, .deadline, .storageFull, .storageFailed,
+        ])
+}

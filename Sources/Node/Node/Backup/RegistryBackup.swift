@@ -1,0 +1,49 @@
+import Cluster
+import Host
+import Reactor
+import Web
+
+/// The values of the registry: breaker settings, alert rules, silences. They fit into one block.
+final class RegistryBackup: BackupSource {
+    private var block: BackupBlock?
+
+    init(_ node: NodeContext) { block = .settings(node.registry.view.records.map(BackupBlock.Setting.init)) }
+
+    func next(completion: @escaping (Result<BackupBlock?, Problem>) -> Void) { completion(.success(block.take())) }
+}
+
+/// Keeps the values of a backup until its end has shown it to be whole, and then sets them as their authors did.
+final class RegistryRestore: RestoreSink {
+    private let registry: NodeRegistry
+    private var settings: ArraySlice<BackupBlock.Setting> = []
+    private var count = 0
+
+    init(_ node: NodeContext) { registry = node.registry }
+
+    func take(_ block: BackupBlock, completion: @escaping (Problem?) -> Void) {
+        if case .settings(let all) = block { settings = all[...] }
+        if block == .end { setNext(completion) } else { completion(nil) }
+    }
+
+    func write(to json: inout JSONWriter) { json.member("settings", count) }
+
+    private func setNext(_ completion: @escaping (Problem?) -> Void) {
+        settings = settings.drop { $0.until ?? .max <= HostProcess.wallMilliseconds }
+        guard let next = settings.popFirst() else { return completion(nil) }
+        registry.change(next.key, to: next.value, by: next.author, reason: next.reason, until: next.until) { [self] in
+            switch $0 {
+            case .done, .overtaken: count += 1
+            case .refused(.ended): break
+            case .refused:
+                return completion(Problem(.conflict, "The setting \(next.key) is beyond the registry's limits."))
+            case .notKept(let reason): return completion(Problem(.storageFull, "Settings cannot be saved: \(reason)."))
+            }
+            setNext(completion)
+        }
+    }
+}
+
+extension NodeContext {
+    /// On the first loop.
+    fileprivate var registry: NodeRegistry { LoopParts.of(group.loops[0]).nodeCluster.registry }
+}

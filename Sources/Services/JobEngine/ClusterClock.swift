@@ -1,0 +1,68 @@
+package import Cluster
+
+/// The time that most nodes agree on, which leaders go by instead of their own clock (Job rule 19). A pure core.
+package struct ClusterClock: Hashable, Sendable {
+    package enum Trust: Hashable, Sendable {
+        /// The node has just started and waits for other clocks. Nothing gets a time.
+        case unknown
+        /// No other clock has been heard since the start. A partition goes on from the time of its last entry.
+        case unchecked
+        /// No majority agrees. The slowest clock counts, because a late job does less harm than an early one.
+        case disputed
+        /// The cluster has one node.
+        case sole
+        case agreed
+    }
+
+    package private(set) var trust: Trust
+    /// The time minus the monotonic clock, in milliseconds. Nil: the machine's wall clock is the time.
+    private var origin: Int64?
+    private let startedAt: UInt64
+    /// This node's clock was the one that counted when it last heard another. Nil: it has heard none.
+    private var wasOwnRight: Bool?
+
+    /// Milliseconds: between clocks that agree, and how long `unknown` and `unchecked` last at most.
+    private static let tolerance: Int64 = 1_000
+    private static let unknownTime: UInt64 = 3_000
+    private static let uncheckedTime: UInt64 = 60_000
+
+    package static let machine = ClusterClock(.sole, startedAt: 0)
+
+    /// - Parameter now: monotonic milliseconds.
+    package init(startingAt now: UInt64) { self.init(.unknown, startedAt: now) }
+
+    private init(_ trust: Trust, startedAt: UInt64) { (self.trust, self.startedAt) = (trust, startedAt) }
+
+    /// Most nodes agree, and this one is among them. Late messages alone cannot bring that about.
+    var isCertain: Bool { trust == .agreed && wasOwnRight == true }
+
+    /// Milliseconds since 1970.
+    package func wall(at moment: Moment) -> UInt64 {
+        origin.map { UInt64(max(0, $0 + Int64(moment.monotonic))) } ?? moment.wall
+    }
+
+    /// To be called when the other clocks change, and once a second.
+    ///
+    /// - Parameters:
+    ///   - others: the wall clock of each other node that is present, minus this node's monotonic clock.
+    ///   - nodes: in the roster.
+    package mutating func compare(with others: [Int64], nodes: Int, at moment: Moment) {
+        guard nodes > 1 else {
+            (trust, origin, wasOwnRight) = (.sole, nil, true)
+            return
+        }
+        let own = Int64(moment.wall) - Int64(moment.monotonic)
+        let all = (others + [own]).sorted()
+        let agreed = zip(all, all.dropFirst(nodes / 2)).first { $1 - $0 <= Self.tolerance }?.0
+        let uptime = moment.monotonic - startedAt
+        guard agreed != nil || trust != .unknown || uptime >= Self.unknownTime else { return }
+        guard !others.isEmpty else {
+            trust = wasOwnRight == nil && uptime < Self.uncheckedTime ? .unchecked : .disputed
+            if wasOwnRight != false { origin = own }
+            return
+        }
+        let lowest = agreed ?? all[0]
+        wasOwnRight = abs(own - lowest) <= Self.tolerance
+        (trust, origin) = (agreed == nil ? .disputed : .agreed, wasOwnRight == true ? own : lowest)
+    }
+}

@@ -1,0 +1,34 @@
+import Cluster
+import Reactor
+
+extension JobMachine {
+    /// Jobs that one checksum covers.
+    private static let checksumRows = 500
+
+    /// Hashes the counters of the partition and of all its queues, which differ for good once two copies have applied
+    /// other entries, and some jobs from `first` on. Returns where the next checksum should begin.
+    func checksum(from first: JobID) throws(DatabaseFault) -> (value: UInt64, next: JobID) {
+        var writer = WireWriter(capacity: 64 + 120 * queues.rows.count)
+        writer.append(last.number)
+        writer.append(last.job.rawValue)
+        for row in queues.rows {
+            writer.append(text: row.name)
+            writer.append(row.isPaused)
+            for count in row.counts + [row.settledBytes, row.enqueued, row.completed, row.failed] {
+                writer.append(UInt64(truncatingIfNeeded: count))
+            }
+        }
+        let select = try database.prepare(
+            """
+            SELECT id, queue, state, rank, attempt, lost, token, size, checksum, type, head
+            FROM jobs LEFT JOIN bodies USING (id) WHERE id >= ? ORDER BY id LIMIT ?
+            """)
+        let ids = try select.bind(first.rawValue).bind(Self.checksumRows).all { row in
+            for column: Int32 in 0...8 { writer.append(row.uint(column)) }
+            for column: Int32 in 9...10 { writer.append(data: row.blob(column)) }
+            return row.uint(0)
+        }
+        let next = ids.count == Self.checksumRows ? JobID(rawValue: ids[ids.count - 1] + 1) : .lowest
+        return (XXH3.hash(writer.bytes.span, seed: 0), next)
+    }
+}

@@ -1,0 +1,38 @@
+import DequeModule
+import Raft
+
+/// Notices a disk that no longer answers, and limits what waits for it (Job rule 42). A pure core.
+///
+/// It counts the upkeep tasks that a copy is sent once a second, not time, so a paused process is no hung disk.
+struct DiskWatch: Sendable {
+    private var unanswered = 0
+    private var writes: Deque<(number: UInt64, bytes: Int)> = []
+    private var bytes = 0
+
+    /// Seconds without an answer, and the bytes of `jobs.payloadMax` that earn one more: a payload is written four
+    /// times, and holds up the other partitions on its disk too.
+    private static let patience = 3
+    private static let bytesPerSecond = 8 << 20
+    /// Of entries that wait for the disk. No more are proposed beyond it.
+    private static let bytesMax = 64 << 20
+
+    func isHung(_ settings: JobStoreSettings) -> Bool {
+        unanswered > Self.patience + settings.payloadMax / Self.bytesPerSecond
+    }
+
+    var isFull: Bool { bytes >= Self.bytesMax }
+
+    mutating func tick() { unanswered += 1 }
+
+    mutating func sent(_ write: RaftWrite) {
+        let size = write.entries.reduce(0) { $0 + $1.size }
+        writes.append((write.number, size))
+        bytes += size
+    }
+
+    /// A transaction is on the disk. `number`: of the last write in it.
+    mutating func answered(write number: UInt64?) {
+        unanswered = 0
+        while let number, let first = writes.first, first.number <= number { bytes -= writes.removeFirst().bytes }
+    }
+}

@@ -1,0 +1,52 @@
+/// Decides when a partition gives disk space back (Job rule 45). Pure; sizes are bytes.
+struct JobSpace {
+    enum Step: Equatable {
+        /// Removes free pages, up to this many bytes.
+        case shrink(Int)
+        /// Replaces a file of an earlier release, which cannot shrink, with a copy that has no free pages.
+        case compact
+    }
+
+    private let free: Int
+    private let settings: JobStoreSettings
+
+    /// Of the write-ahead log, before it is written into the database. A longer log writes pages that change often
+    /// fewer times, and takes longer to write.
+    static let logBytesMax = 16 << 20
+    private static let logBytesMin = 256 << 10
+    /// A log is emptied after so many seconds without a change, unless it is this short: a file that has to grow takes
+    /// longer to sync.
+    private static let idleTime = 5
+    private static let idleLogBytes = 1 << 20
+    /// Free pages that a file keeps for new jobs while the disk has room: this much, or a quarter of the file.
+    private static let spareBytes = 8 << 20
+    private static let shrinkBytesMax = 64 << 20
+    /// Compacting holds the partition up, so a file with more jobs than this waits until the disk is nearly full.
+    private static let compactBytesMax = 256 << 20
+
+    /// - Parameter free: on the disk; nil if the system does not say.
+    init(free: Int?, _ settings: JobStoreSettings) { (self.free, self.settings) = (free ?? .max, settings) }
+
+    /// The logs of all partitions at their longest would reach into the reserve.
+    var isTight: Bool { free - settings.filesOpen * Self.logBytesMax < settings.diskReserve }
+
+    /// On a tight disk all logs together stay within a quarter of the reserve.
+    var logLimit: Int {
+        guard isTight else { return Self.logBytesMax }
+        return min(max(settings.diskReserve / 4 / settings.filesOpen, Self.logBytesMin), Self.logBytesMax)
+    }
+
+    /// - Parameter idle: seconds since the last change.
+    func emptiesLog(ofBytes bytes: Int, idle: Int) -> Bool {
+        bytes > (isTight ? logLimit : 2 * logLimit) || idle >= Self.idleTime && bytes > Self.idleLogBytes
+    }
+
+    func step(fileBytes: Int, usedBytes: Int, canShrink: Bool) -> Step? {
+        let spare = fileBytes - usedBytes
+        guard spare > (isTight ? Self.logBytesMin : max(Self.spareBytes, fileBytes / 4)) else { return nil }
+        // Pages that move go through the log.
+        guard !canShrink else { return .shrink(min(spare, free / 2, Self.shrinkBytesMax)) }
+        let isWorthIt = spare > usedBytes && (usedBytes <= Self.compactBytesMax || isTight)
+        return isWorthIt && free / 2 > usedBytes ? .compact : nil
+    }
+}

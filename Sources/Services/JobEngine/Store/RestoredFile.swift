@@ -1,0 +1,55 @@
+package import Cluster
+package import Raft
+import Reactor
+
+/// A partition's file out of a backup, on its way to this disk. It is not used before the record of founders names its
+/// log (see `JobOpening`), so a restore that is cut short changes nothing. All of it blocks.
+package final class RestoredFile: @unchecked Sendable {
+    // Has one user at a time, who hands it on with the work.
+
+    private let file: JobFile
+    private let partition: JobPartitionID
+    private var draft: DraftFile?
+
+    package init(of file: JobFile, _ partition: JobPartitionID) {
+        (self.file, self.partition) = (file.restored, partition)
+    }
+
+    /// A piece at offset 0 begins the file anew.
+    package func append(_ bytes: [UInt8], at offset: UInt64) throws(JobStoreFault) {
+        try JobStoreFault.catching {
+            if offset == 0 {
+                discard()
+                draft = try DraftFile(of: file.path)
+            }
+            try draft?.append(bytes.span)
+        }
+    }
+
+    /// Checks every page, and makes the file the beginning of a new log, without the votes, terms and members of the
+    /// old one.
+    ///
+    /// - Parameter now: milliseconds since 1970. Lease tokens go on from the microsecond, which is above all that the
+    ///   old cluster has given out, also after the backup.
+    package func finish(log: UInt64, as own: RaftMember, pausesQueues: Bool, now: UInt64) throws(JobStoreFault) {
+        try JobStoreFault.catching {
+            try draft?.commit()
+            let database = try Database(file.path)
+            try database.verify()
+            try JobSchema.migrate(database, partition)
+            try database.execute("BEGIN IMMEDIATE; DELETE FROM entries; DELETE FROM vote; DELETE FROM requests;")
+            try database.prepare("UPDATE meta SET entry = max(entry, ?)").bind(now * 1_000).run()
+            if pausesQueues { try database.execute("UPDATE queues SET paused = 1;") }
+            let tables = try JobTables(database)
+            for id in try tables.damagedPayloads(in: database) { try tables.markPayloadLost(of: id) }
+            try database.execute("COMMIT;")
+            try JobCopy(database, partition).found(log, as: own)
+            try database.checkpoint(emptiesLog: true)
+        }
+    }
+
+    package func discard() {
+        draft = nil
+        file.remove()
+    }
+}

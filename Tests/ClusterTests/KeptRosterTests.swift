@@ -1,0 +1,27 @@
+import Cluster
+import Testing
+
+struct KeptRosterTests {
+    private static func roster(_ generation: Int, _ ports: [Int?]) -> Roster {
+        let nodes = ports.enumerated().compactMap { place, port in
+            port.map { RosterNode(id: NodeID("n\(place + 1)")!, host: "10.0.0.1", peer: $0, http: 1, resp: 2) }
+        }
+        return Roster(cluster: "shop", generation: generation, nodes: nodes, replicas: 2)
+    }
+
+    @Test(
+        arguments: [
+            (1, [11, 12], KeptRoster.valid), (2, [11, 22], .valid), (1, [21, 22], .void), (3, [21, 12], .void),
+            (2, [21, 12], .ambiguous(formerAddress: "10.0.0.1:11")),
+        ] as [(Int, [Int?], KeptRoster)])
+    func aNodeAtAnotherAddressNeverDialsByItsKeptRoster(generation: Int, ports: [Int?], verdict: KeptRoster) {
+        #expect(
+            KeptRoster(Self.roster(2, [11, 12]), file: Self.roster(generation, ports), own: NodeID("n1")!) == verdict)
+    }
+
+    @Test func aRemovedNodeKeepsTheRosterThatRemovedItUnlessItIsACopy() {
+        let (kept, own) = (Self.roster(2, [nil, 12]), NodeID("n1")!)
+        #expect(KeptRoster(kept, file: Self.roster(1, [11, 12]), own: own) == .valid)
+        #expect(KeptRoster(kept, file: Self.roster(1, [21, 22]), own: own) == .void)
+    }
+}

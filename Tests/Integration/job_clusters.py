@@ -1,0 +1,97 @@
+"""Clusters with jobs in every partition, and what an operator does to them."""
+import shutil
+from contextlib import contextmanager
+from pathlib import Path
+
+from cluster import Cluster, tribe
+from job_groups import groups, wait_until_settled
+from test_cluster_jobs import post
+from waiting import wait_until
+
+# Few partitions make a start quick; these queues reach all of them.
+SETTINGS = {"jobPartitions": 4}
+QUEUES = [f"q{number}" for number in range(16)]
+
+
+@contextmanager
+def planned(count: int = 3, **settings):
+    """A cluster whose nodes have not started."""
+    cluster = Cluster(count, settings=SETTINGS | settings)
+    everybody = list(cluster.nodes)
+    try:
+        yield cluster
+    finally:
+        cluster.nodes = list({*everybody, *cluster.nodes})
+        cluster.end()
+
+
+@contextmanager
+def running(count: int = 3, **settings):
+    with planned(count, **settings) as cluster:
+        wait_until_settled(cluster.start().nodes)
+        yield cluster
+
+
+def data(node) -> Path:
+    return node.folder / "data"
+
+
+def try_to_fill(node, each: int = 1, **members) -> list[dict]:
+    """The result of each job, or the problem of all."""
+    jobs = [{"type": "t", "queue": queue, **members} for queue in QUEUES for _ in range(each)]
+    answer = post(node, "/v1/jobs/batch", {"jobs": jobs}).json()
+    return answer.get("results", [answer])
+
+
+def fill(node, each: int = 1, **members) -> set[str]:
+    results = try_to_fill(node, each, **members)
+    assert {result["status"] for result in results} == {202}, results[:3]
+    return {result["id"] for result in results}
+
+
+def takes_jobs(node) -> bool:
+    return {result["status"] for result in try_to_fill(node)} == {202}
+
+
+def all_jobs(node) -> dict[str, dict]:
+    jobs, cursor = {}, ""
+    while cursor is not None:
+        page = node.get("/v1/jobs?limit=1000" + (cursor and f"&cursor={cursor}"))
+        jobs |= {job["id"]: job for job in page["items"]}
+        cursor = page["next"]
+    return jobs
+
+
+def count(node, state: str) -> int:
+    return sum(queue["counts"][state] for queue in node.get("/v1/queues")["items"])
+
+
+def wait_until_copied(cluster):
+    wait_until_settled(cluster.running())
+    wait_until(lambda: not any(copy["behind"] for group in groups(cluster.running()[0]) for copy in group["copies"]),
+               "all copies are complete")
+
+
+def status_says(node, words: str) -> str:
+    """Waits until `tribe status` fails with these words, and returns all that it says."""
+    def look():
+        status = tribe("status", "--url", node.url)
+        text = " ".join(status.stdout.split())
+        return text if status.returncode == 1 and words in text else None
+    return wait_until(look, f"tribe status says '{words}'", 30, 0.2)
+
+
+def wait_until_all_is_well(node):
+    status = tribe("status", "--wait", "all", "--timeout", "50s", "--url", node.url)
+    assert status.returncode == 0, status.stdout + status.stderr
+
+
+def copy_data(node, to: Path):
+    """As a snapshot of its volume would."""
+    node.pause()
+    try:
+        threads = Path(f"/proc/{node.process.pid}/task")
+        wait_until(lambda: all(") T " in stat.read_text() for stat in threads.glob("*/stat")), "all threads stop")
+        shutil.copytree(data(node), to)
+    finally:
+        node.resume()

@@ -1,0 +1,225 @@
+"""tribe backup and tribe restore, and the procedure of docs/backup.md as it is written."""
+import json
+import os
+import re
+import subprocess
+import tarfile
+from pathlib import Path
+
+import pytest
+import tokens
+from cluster import tribe
+from expectations import expect_problem, put
+from http_client import Connection
+from job_clusters import (
+    QUEUES,
+    all_jobs,
+    count,
+    data,
+    fill,
+    planned,
+    running,
+    try_to_fill,
+    wait_until_all_is_well,
+)
+from job_groups import groups, wait_until_settled
+from resp_client import RESPConnection
+from servers import TRIBE, Tribe
+from test_cluster_jobs import complete, lease, post
+from waiting import wait_until
+
+ROOT = Path(__file__).parents[2]
+MIB = 1 << 20
+
+
+def request(node, method: str, path: str, body: bytes | None = None, **headers: str):
+    with Connection(node.port) as client:
+        return client.request(method, path, headers, body)
+
+
+def run(node, *words) -> subprocess.CompletedProcess:
+    return tribe(*map(str, words), "--url", node.url)
+
+
+def succeed(node, *words) -> dict:
+    done = run(node, *words, "--json")
+    assert done.returncode == 0, done.stderr
+    return json.loads(done.stdout)
+
+
+class Origin:
+    """Three nodes with jobs in all states, settings and cache entries, and their backup."""
+
+    def __init__(self, cluster, file: Path):
+        self.cluster, self.node, self.file = cluster, cluster["n1"], file
+        fill(self.node, each=20, payload="x" * 10_000)
+        fill(self.node, delay="1h")
+        done, dead, retrying, self.leased = lease(self.node, "q0", count=4)
+        assert complete(self.node, done) == 200
+        for job, members in ((dead, {"retry": False}), (retrying, {"retryIn": "1h"})):
+            failure = {"token": job["token"], "error": {"message": "no"}, **members}
+            assert post(self.node, f"/v1/jobs/{job['id']}/fail", failure).status == 200
+        self.unique = self.enqueue_unique(self.node).json()["id"]
+        assert request(self.node, "PUT", "/v1/breakers/payments", b'{"minimumCalls": 77}').status == 200
+        with Connection(self.node.port) as client:
+            for number in range(200):
+                put(client, f"/v1/cache/key-{number}?ttl=1h", b"%d" % number)
+            put(client, "/v1/cache/tagged?tags=rooms", bytes(600_000))
+        with RESPConnection(self.node.resp_port) as redis:
+            redis.pipeline([("SELECT", "3"), ("SET", "other", "database")])
+        self.jobs = all_jobs(self.node)
+        self.summary = succeed(self.node, "backup", file, "--cache")
+        (self.later,) = lease(self.node, "q0", count=1)
+
+    @staticmethod
+    def enqueue_unique(node):
+        return post(node, "/v1/jobs", {"type": "t", "queue": "q1", "unique": {"key": "once"}})
+
+
+@pytest.fixture(scope="module")
+def origin(tmp_path_factory):
+    with running() as cluster:
+        yield Origin(cluster, tmp_path_factory.mktemp("backup") / "shop.backup")
+
+
+def test_a_backup_is_private_and_lists_its_contents(origin):
+    assert origin.file.stat().st_mode & 0o777 == 0o600 and list(origin.file.parent.iterdir()) == [origin.file]
+    summary = json.loads(tribe("backup", "--check", str(origin.file), "--json").stdout)
+    assert summary == origin.summary and summary["bytes"] == origin.file.stat().st_size
+    assert (summary["jobs"], summary["queues"]) == (len(origin.jobs), len(QUEUES))
+    assert (summary["settings"], summary["cacheEntries"]) == (1, 202)
+    assert "1 dead, 1 leased" in tribe("backup", "--check", str(origin.file)).stdout
+
+
+@pytest.mark.parametrize("nodes, name", [(1, "test"), (4, "other")])
+def test_a_cluster_of_any_size_and_name_gets_everything(origin, nodes, name):
+    with running(nodes, cluster=name) as cluster:
+        node = cluster.nodes[-1]
+        answer = succeed(node, "restore", origin.file)
+        assert (answer["jobs"], answer["cacheEntriesSkipped"]) == (len(origin.jobs), 0 if name == "test" else 1)
+        assert all_jobs(cluster["n1"]) == origin.jobs
+        wait_until_all_is_well(node)
+        assert {len(group["copies"]) for group in groups(node)} == {min(nodes, 3)}
+        assert node.get("/v1/breakers/payments")["settings"]["minimumCalls"] == 77
+        assert request(node, "GET", "/v1/cache/key-7").body == b"7"
+        assert request(node, "GET", "/v1/cache/tagged").status == (200 if name == "test" else 404)
+        with RESPConnection(node.resp_port) as redis:
+            assert 3_000 < redis.call("TTL", "key-7") <= 3_600
+            assert redis.pipeline([("SELECT", "3"), ("GET", "other")])[1] == b"database"
+        node.kill()
+        if nodes == 1:
+            node.start()
+        node = cluster["n1"]
+        assert Origin.enqueue_unique(node).json()["id"] == origin.unique
+        assert complete(node, origin.leased) == 200
+        (job,) = lease(node, "q0", count=1)
+        assert job["id"] == origin.later["id"] and int(origin.later["token"], 16) < int(job["token"], 16)
+
+
+def test_a_cluster_with_jobs_or_other_partitions_refuses_and_stays_as_it_is(origin):
+    with running(1) as used, running(1, jobPartitions=2) as other:
+        ids = fill(used["n1"])
+        for node, words in ((used["n1"], "holds 16 jobs"), (other["n1"], "Set jobPartitions to 4")):
+            refused = run(node, "restore", origin.file)
+            assert refused.returncode == 1 and words in refused.stderr
+            assert request(node, "GET", "/v1/cache/key-7").status == 404 and not list(data(node).glob("*.restored*"))
+        assert set(all_jobs(used["n1"])) == ids
+        fill(used["n1"])
+
+
+def test_a_damaged_or_truncated_file_is_refused_before_anything_changes(origin, tmp_path):
+    whole, file = origin.file.read_bytes(), tmp_path / "bad"
+    place = len(whole) - 1_000
+    cases = {"is damaged": whole[:place] + bytes([whole[place] ^ 1]) + whole[place + 1:], "incomplete": whole[:-1],
+             "not a backup": b"", "damaged in": whole + b"\n", "later release": whole[:8] + b"\2" + whole[9:]}
+    with running(1) as cluster:
+        (node,) = cluster.nodes
+        for words, contents in cases.items():
+            file.write_bytes(contents)
+            for refused in (tribe("backup", "--check", str(file)), run(node, "restore", file)):
+                assert refused.returncode == 1 and words in refused.stderr
+        assert request(node, "GET", "/v1/cache/key-7").status == 404
+        expect_problem(request(node, "POST", "/v1/restore", cases["is damaged"]), 400, "malformed_body")
+        assert all_jobs(node) == {}
+        fill(node)
+
+
+@pytest.mark.parametrize("kills", [False, True], ids=["client", "node"])
+def test_an_interrupted_restore_changes_no_job_and_can_be_run_again(origin, kills):
+    with running() as cluster:
+        node, other, _ = cluster.nodes
+        part = origin.file.read_bytes()[:3 * MIB]
+        assert request(node, "POST", "/v1/restore", part).json()["done"] is False
+        expect_problem(request(node, "POST", "/v1/restore?offset=5", part), 409, "conflict")
+        assert "being restored" in try_to_fill(other)[0]["detail"] and all_jobs(other) == {}
+        if kills:
+            node.kill()
+            node.start()
+            wait_until_settled(cluster.nodes)
+        succeed(node, "restore", origin.file)
+        assert all_jobs(other) == origin.jobs
+        wait_until_all_is_well(other)
+        assert not [file for member in cluster.nodes for file in data(member).glob("*.restored*")]
+
+
+def test_a_backup_survives_the_death_of_a_leader_and_a_failed_one_leaves_the_old_file(tmp_path):
+    file = tmp_path / "shop.backup"
+    with running(jobPartitions=1) as cluster, running(1, jobPartitions=1) as target:
+        leader = cluster[groups(cluster["n1"])[0]["leader"]]
+        node, other = cluster.others(leader)
+        ids = {job_id for _ in range(12) for job_id in fill(node, payload="x" * 200_000)}
+        # The node reads the partition no faster than its client reads the answer.
+        with subprocess.Popen(["curl", "-sf", f"{node.url}/v1/backup"], stdout=subprocess.PIPE) as curl:
+            start = curl.stdout.read(MIB)
+            leader.kill()
+            fill(node)
+            file.write_bytes(start + curl.stdout.read())
+        succeed(target["n1"], "restore", file)
+        assert ids < set(all_jobs(target["n1"])), "the partition was read again, from its new leader"
+        before = file.read_bytes()
+        other.kill()
+        failed = run(node, "backup", file)
+        assert failed.returncode == 1 and "no backup was written" in failed.stderr
+        assert "cannot be reached" in failed.stderr
+        assert file.read_bytes() == before and list(tmp_path.iterdir()) == [file]
+
+
+def test_only_an_unbound_admin_may_and_only_where_there_is_a_disk(tmp_path):
+    entries = [tokens.entry("admin", ["admin"]), tokens.entry("app", ["read", "write"]),
+               tokens.entry("bound", ["admin"], queues=["mail"])]
+    with Tribe(tokens=tokens.write(tmp_path / "tokens.json", entries)) as node:
+        for method, path in (("GET", "/v1/backup"), ("POST", "/v1/restore")):
+            for name in ("app", "bound"):
+                expect_problem(request(node, method, path, **tokens.bearer(name)), 403, "forbidden")
+            assert "in memory" in expect_problem(request(node, method, path, **tokens.bearer("admin")), 409)["detail"]
+
+
+def test_the_first_format_is_still_restored(tmp_path):
+    """It was made by `tribe backup --cache` from one node with two job partitions."""
+    with tarfile.open(Path(__file__).with_name("backup_format_1.tar.xz")) as archive:
+        (tmp_path / "old").write_bytes(archive.extractfile("shop.backup").read())
+    with running(1, jobPartitions=2) as cluster:
+        (node,) = cluster.nodes
+        succeed(node, "restore", tmp_path / "old")
+        assert [job["payload"] for job in lease(node, "mail")] == [{"booking": 1}, {"booking": 2}]
+        assert request(node, "GET", "/v1/cache/greeting").body == b"hello"
+        assert node.get("/v1/breakers/payments")["settings"]["minimumCalls"] == 77
+
+
+def test_the_procedure_of_the_manual(origin, tmp_path):
+    nightly, drill, real = re.findall(r"```sh\n(.*?)```", (ROOT / "docs/backup.md").read_text(), re.DOTALL)[:3]
+
+    def follow(steps: str, node):
+        environment = os.environ | {"PATH": f"{TRIBE.parent}:{os.environ['PATH']}", "TRIBE_URL": node.url}
+        done = subprocess.run(["sh", "-ec", steps], cwd=tmp_path, env=environment, capture_output=True, text=True,
+                              timeout=100, check=False)
+        assert done.returncode == 0, done.stdout + done.stderr
+
+    follow(nightly, origin.node)
+    ready = count(origin.node, "ready")
+    with planned(1, cluster="drill") as cluster:
+        follow(drill, cluster["n1"].start())
+        assert count(cluster["n1"], "ready") == ready and lease(cluster["n1"], *QUEUES) == []
+    with planned() as cluster:
+        follow(real, cluster.start()["n2"])
+        assert wait_until(lambda: lease(cluster["n1"], "q5"), "workers get jobs")

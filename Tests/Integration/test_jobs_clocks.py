@@ -1,0 +1,87 @@
+"""A node whose clock is an hour ahead starts no job early."""
+import subprocess
+import time
+from datetime import UTC, datetime, timedelta
+from pathlib import Path
+
+import pytest
+from job_clusters import (
+    QUEUES,
+    all_jobs,
+    count,
+    fill,
+    planned,
+    running,
+    status_says,
+    wait_until_all_is_well,
+)
+from job_groups import wait_until_settled
+from test_cluster_jobs import lease
+from waiting import wait_until
+
+
+@pytest.fixture(scope="module")
+def ahead(tmp_path_factory):
+    """Goes before the command of a node."""
+    library = tmp_path_factory.mktemp("clock") / "wrong_clock.so"
+    subprocess.run(["clang", "-shared", "-fPIC", "-o", library, Path(__file__).with_name("wrong_clock.c")], check=True)
+    return ("env", f"LD_PRELOAD={library}")
+
+
+def in_half_an_hour() -> str:
+    return (datetime.now(UTC) + timedelta(minutes=30)).strftime("%Y-%m-%dT%H:%M:%SZ")
+
+
+def seconds_until(text: str) -> float:
+    return datetime.fromisoformat(text).timestamp() - time.time()
+
+
+def restart(node, prefix=()):
+    node.kill()
+    node.prefix = prefix
+    node.start()
+
+
+@pytest.mark.parametrize("nodes", [2, 3])
+def test_after_all_nodes_restart_the_one_with_the_wrong_clock_first(ahead, nodes):
+    with running(nodes) as cluster:
+        wrong, *others = cluster.nodes
+        fill(wrong, delay="30m")
+        for node in others:
+            node.kill()
+        restart(wrong, ahead)
+        if nodes == 2:
+            wait_until(lambda: lease(wrong, *QUEUES) == [], "it leads its partitions alone")
+        for node in others:
+            node.start()
+        status_says(others[0], "from the clocks of most others")
+        fill(others[0], runAt=in_half_an_hour())
+        assert lease(others[0], *QUEUES) == []
+        restart(wrong)
+        wait_until_all_is_well(others[0])
+        fill(others[0], runAt=in_half_an_hour())
+        assert (count(wrong, "ready"), count(wrong, "scheduled")) == (0, 3 * len(QUEUES))
+
+
+@pytest.mark.parametrize("nodes", [1, 3])
+def test_partitions_whose_time_is_ahead_say_so_and_are_set_back(ahead, nodes):
+    with planned(nodes) as cluster:
+        first = cluster["n1"]
+        for node in cluster.nodes:
+            node.prefix = ahead
+        wait_until_settled(cluster.start().nodes)
+        fill(first)
+        leased = {job["id"] for job in lease(first, *QUEUES, count=1)}
+        for node in cluster.nodes:
+            node.kill()
+        for node in cluster.nodes:
+            node.prefix = ()
+            node.start()
+        status_says(first, "moved the time of")
+        dated, delayed = fill(first, runAt=in_half_an_hour()), fill(first, delay="1s")
+        wait_until_all_is_well(first)
+        dated |= fill(first, runAt=in_half_an_hour())
+        wait_until(lambda: all(all_jobs(first)[job_id]["state"] == "ready" for job_id in delayed), "they are due", 30)
+        jobs = all_jobs(first)
+        assert all(1_700 < seconds_until(jobs[job_id]["runAt"]) < 1_830 for job_id in dated)
+        assert all(seconds_until(jobs[job_id]["expiresAt"]) <= 60 for job_id in leased)
