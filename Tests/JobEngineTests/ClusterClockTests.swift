@@ -29,6 +29,10 @@ struct ClusterClockTests {
         #expect(clock.wall(at: Self.moment(6_000, error: own)) == Self.moment(6_000).wall)
     }
 
+    @Test func termsGoByTheSlowestClockEvenBeforeAnyIsTrusted() {
+        #expect(Self.clock(own: Self.hour, others: [0], nodes: 3, after: 100).slowestStart == UInt64(Self.start))
+    }
+
     @Test func aNodeThatHearsNobodyWaitsThenIsCarefulThenTrustsItself() {
         let trust = [100, 5_000, 70_000].map { Self.clock(own: 0, others: [], nodes: 2, after: $0).trust }
         #expect(trust == [.unknown, .unchecked, .disputed])

@@ -15,6 +15,10 @@ struct RaftSimulationTests {
         #expect(ClusterSimulation(seed: 1_543, plane: .jobs).run().violation == nil)
     }
 
+    @Test func termsAreNotRepeatedByARestoreAfterAClockWasAhead() {
+        #expect(ClusterSimulation(seed: 41, plane: .jobs).run().violation == nil)
+    }
+
     @Test(arguments: [
         (Mutant.acknowledgeUnheld, Invariant.oneHistory), (.foundAgain, .oneGenesis), (.leadByOwnClock, .notEarly),
     ])

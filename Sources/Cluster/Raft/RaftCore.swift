@@ -21,7 +21,7 @@ package struct RaftCore: Hashable, Sendable {
     /// Draws the timeouts.
     private let seed: UInt64
     /// This member stands for no lower term; see `init`.
-    let termMin: Term
+    package var termMin: Term
     /// False while its disk does not answer: it still votes, but stands for no election.
     package var isFitToLead = true
 

@@ -18,6 +18,8 @@ package struct ClusterClock: Hashable, Sendable {
     /// The time minus the monotonic clock, in milliseconds. Nil: the machine's wall clock is the time.
     private var origin: Int64?
     private let startedAt: UInt64
+    /// When this node started, by the slowest clock. Nil: it has heard no other.
+    private(set) var slowestStart: UInt64?
     /// This node's clock was the one that counted when it last heard another. Nil: it has heard none.
     private var wasOwnRight: Bool?
 
@@ -53,6 +55,7 @@ package struct ClusterClock: Hashable, Sendable {
         }
         let own = Int64(moment.wall) - Int64(moment.monotonic)
         let all = (others + [own]).sorted()
+        if !others.isEmpty { slowestStart = UInt64(max(0, all[0] + Int64(startedAt))) }
         let agreed = zip(all, all.dropFirst(nodes / 2)).first { $1 - $0 <= Self.tolerance }?.0
         let uptime = moment.monotonic - startedAt
         guard agreed != nil || trust != .unknown || uptime >= Self.unknownTime else { return }

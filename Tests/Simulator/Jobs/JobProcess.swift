@@ -181,6 +181,7 @@ struct JobProcess: SimulatedProcess {
         clock.compare(with: Array(clockOrigins.values), nodes: configuration.machines, at: moment)
         let trusted = mutant == .leadByOwnClock ? .machine : clock
         replica?.clock = trusted
+        if mutant == .repeatTerms { replica?.raft.termMin = .zero }
     }
 
     /// The mutant takes whatever lies within its committed entries for what it has.

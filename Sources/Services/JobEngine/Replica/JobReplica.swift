@@ -13,7 +13,10 @@ package struct JobReplica: Sendable {
     package var settings: JobStoreSettings
     /// False: the disk is below its reserve.
     package var hasRoom = true
-    package var clock = ClusterClock.machine
+    package var clock = ClusterClock.machine {
+        // Terms that a wrong clock had moved ahead could be repeated after a restore, until time caught up with them.
+        didSet { if let start = clock.slowestStart { raft.termMin = Term(rawValue: start) } }
+    }
     /// False: a member may be of a release that knows neither checksums nor rewinds.
     package var areMembersCurrent = true
     package private(set) var status: JobCopyStatus
