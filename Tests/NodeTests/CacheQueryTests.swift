@@ -36,7 +36,7 @@ import Testing
     }
 
     @Test(arguments: [
-        ("ttl=", "ttl"), ("ttl=0s", "ttl"), ("ttl=5.5", "ttl"), ("ttl=-1s", "ttl"), ("ttl=36501d", "ttl"),
+        ("ttl=", "ttl"), ("ttl=0s", "ttl"), ("ttl=5,5", "ttl"), ("ttl=-1s", "ttl"), ("ttl=36501d", "ttl"),
         ("stale=5s", "stale"), ("refresh=1s&wait=61s", "wait"), ("wait=1s", "wait"), ("wait=0s", "wait"),
         ("refresh=0s", "refresh"), ("refresh=11m", "refresh"),
         ("acks=5", "acks"), ("acks=x", "acks"), ("acks=", "acks"), ("limit=0", "limit"), ("limit=1001", "limit"),

@@ -15,7 +15,8 @@ struct UnitsDurationTests {
     }
 
     @Test(arguments: [
-        "", "s", "1.5h", "1h30m", "-5s", "+5s", "5 s", " 5s", "5s ", "5S", "5Ms", "5w", "5us", "5ns", "5mss",
+        "", "s", "1.h", ".5h", "1,5h", "1.2.3s", "1h30m", "-5s", "+5s", "5 s", " 5s", "5s ", "5S", "5Ms", "5w", "5us",
+        "5ns", "5mss",
         "5sm",
         "٣s", "5e3s", "0x5s", "5\u{0}s", "inf",
     ])
@@ -24,7 +25,7 @@ struct UnitsDurationTests {
     }
 
     @Test(arguments: [
-        "36501d", "99999999999999999999", "3153600000001ms", "876001h", "9223372036854775807ms",
+        "36501d", "36500.001d", "99999999999999999999", "3153600000001ms", "876001h", "9223372036854775807ms",
         "9223372036854775808ms",
         "18446744073709551616s", "99999999999999999999999999999d", "106751991168d",
     ])
@@ -55,6 +56,20 @@ struct UnitsDurationTests {
         ] as [(Duration, Int64)])
     func partsOfAMillisecondRoundUp(duration: Duration, milliseconds: Int64) {
         #expect(duration.milliseconds == milliseconds)
+    }
+
+    @Test(
+        arguments: [
+            ("12.5ms", .microseconds(12_500)), ("0.045", .milliseconds(45)), ("1.5h", .seconds(5_400)),
+            ("0.30000000000000004", .milliseconds(300)), ("2.0d", .seconds(172_800)),
+        ] as [(String, Duration)])
+    func aDurationMayHaveAFraction(text: String, duration: Duration) throws {
+        #expect(try DurationText.parse(text.utf8.span) == duration)
+    }
+
+    @Test(arguments: [(0, "0ms"), (1_999, "1s"), (87_475, "1m 27s"), (7_230_000, "2h"), (90_000_000, "1d 1h")])
+    func peopleGetTheTwoLargestUnits(milliseconds: Int, text: String) {
+        #expect(DurationText.approximate(milliseconds: UInt64(milliseconds)) == text)
     }
 
     @Test func faultsSayWhatIsExpected() {

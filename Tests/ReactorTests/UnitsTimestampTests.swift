@@ -31,27 +31,38 @@ struct UnitsTimestampTests {
     }
 
     @Test(arguments: [
-        "", "Z", "2020-02-29", "2020-02-29T00:00:00", "2020-02-29 00:00:00Z", "2020-02-29t00:00:00Z",
-        "2020-02-29T00:00:00z",
+        "", "Z", "2020-02-29", "2020-02-29T00:00:00+24:00", "2020-02-29T00:00:00+01:60", "2020-02-29T00:00:00+1",
+        "2020-02-29T00:00:00 01", "2020-02-29T00:00:00+", "2020-02-29T00:00:00 ", "2020-02-29T00:00:00+01:0",
         "2020-2-29T00:00:00Z", "2020-02-29T00:00Z", "20200229T000000Z", "2020-02-29T00:00:00.Z",
         "2020-02-29T00:00:00,5Z",
-        "2020-02-29T00:00:00.0000000001Z", "2020-02-29T00:00:00.5", "2020-02-29T00:00:00Z ", " 2020-02-29T00:00:00Z",
+        "2020-02-29T00:00:00.0000000001Z", "2020-02-29T00:00:00Z ", " 2020-02-29T00:00:00Z",
         "+020-02-29T00:00:00Z", "-001-02-29T00:00:00Z", "12020-02-29T00:00:00Z", "2020/02/29T00:00:00Z",
-        "2020-02-29T00-00-00Z", "2020-02-29T00:00:00+0000", "2020-02-29T00:00:00+0a:00", "2020-02-29T00:00:00GMT",
+        "2020-02-29T00-00-00Z", "2020-02-29T00:00:00+0a:00", "2020-02-29T00:00:00GMT",
     ])
     func otherSpellingsAreMalformed(text: String) {
         #expect(throws: Timestamp.Fault.malformed) { try Timestamp(rfc3339: text.utf8.span) }
     }
 
-    @Test(arguments: ["2020-02-29T00:00:00+01:00", "2020-02-29T00:00:00.123-05:30", "2020-02-29T00:00:00-00:00"])
-    func anotherZoneThanUTCIsRefused(text: String) {
-        #expect(throws: Timestamp.Fault.notUTC) { try Timestamp(rfc3339: text.utf8.span) }
+    @Test(arguments: [
+        "2020-02-29T09:00:00+01:00", "2020-02-29T02:30:00.000-05:30", "2020-02-29T08:00:00-00:00",
+        "2020-02-29 08:00:00+00:00", "2020-02-29t08:00:00z", "2020-02-29 10:00:00+02", "2020-02-29T09:00:00+0100",
+        "2020-02-29 09:00:00 +0100", "2020-02-29 08:00:00 UTC", "2020-02-29T09:00:00 01:00",
+        "2020-02-28T23:00:00-09:00",
+    ])
+    func zonesAreReadAsProgramsPrintThem(text: String) throws {
+        #expect(try Timestamp(rfc3339: text.utf8.span).rfc3339.text == "2020-02-29T08:00:00.000Z")
+    }
+
+    @Test(arguments: ["2020-02-29T00:00:00", "2020-02-29 00:00:00.5"])
+    func aTimeWithoutAZoneIsRefused(text: String) {
+        #expect(throws: Timestamp.Fault.noZone) { try Timestamp(rfc3339: text.utf8.span) }
     }
 
     @Test(arguments: [
         "2021-02-29T00:00:00Z", "1900-02-29T00:00:00Z", "2020-02-30T00:00:00Z", "2020-04-31T00:00:00Z",
         "2020-00-01T00:00:00Z", "2020-13-01T00:00:00Z", "2020-01-00T00:00:00Z", "2020-01-32T00:00:00Z",
-        "2020-01-01T24:00:00Z", "2020-01-01T00:60:00Z", "2016-12-31T23:59:60Z",
+        "2020-01-01T24:00:00Z", "2020-01-01T00:60:00Z", "2016-12-31T23:59:60Z", "9999-12-31T23:59:59-01:00",
+        "0000-01-01T00:00:00+01:00",
     ])
     func timeThatNeverWasIsRefused(text: String) {
         #expect(throws: Timestamp.Fault.noSuchTime) { try Timestamp(rfc3339: text.utf8.span) }
@@ -60,7 +71,7 @@ struct UnitsTimestampTests {
     @Test func everyPrefixOfATimeIsReadOrRefused() {
         let text = Array("2020-02-29T12:34:56.789Z".utf8)
         for length in 0..<text.count {
-            #expect(throws: Timestamp.Fault.malformed) { try Timestamp(rfc3339: text.span.extracting(0..<length)) }
+            #expect(throws: Timestamp.Fault.self) { try Timestamp(rfc3339: text.span.extracting(0..<length)) }
         }
     }
 

@@ -96,7 +96,7 @@ extension JSONShape where Output == UInt64 {
         return JSONShape { value, faults in
             let seconds: Double? =
                 if let text = value.string {
-                    (try? DurationText.parse(text.utf8.span)).map { Double($0.milliseconds) / 1_000 }
+                    (try? DurationText.parse(text.utf8.span)).map { $0 / .seconds(1) }
                 } else {
                     value.double
                 }

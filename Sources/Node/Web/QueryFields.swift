@@ -61,7 +61,7 @@ package struct QueryFields {
         return nil
     }
 
-    /// An RFC 3339 time in UTC, as milliseconds since 1970.
+    /// An RFC 3339 time, as milliseconds since 1970.
     package mutating func time(_ name: String) -> UInt64? {
         guard let bytes = bytes(name) else { return nil }
         do throws(Timestamp.Fault) {

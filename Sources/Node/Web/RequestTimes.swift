@@ -4,8 +4,7 @@ package import Reactor
 enum RequestTimes {
     /// A duration with a unit (`30s`), or a bare number of seconds as in Redis.
     static func duration(_ text: Span<UInt8>) -> UInt64? {
-        if let time = try? DurationText.parse(text).milliseconds { return UInt64(time) }
-        return number(text).flatMap(seconds)
+        (try? DurationText.parse(text).milliseconds).map { UInt64($0) }
     }
 
     /// Plain decimal digits.
@@ -19,9 +18,10 @@ enum RequestTimes {
         return number
     }
 
-    static func seconds(_ count: Int64) -> UInt64? {
-        guard count >= 0, count <= DurationText.longest.milliseconds / 1_000 else { return nil }
-        return UInt64(count) * 1_000
+    /// Parts of a millisecond round up, but for the noise of binary fractions: 0.045 is 45 ms.
+    static func seconds(_ count: Double) -> UInt64? {
+        guard count >= 0, count <= Double(DurationText.longest.milliseconds / 1_000) else { return nil }
+        return (UInt64((count * 1e6).rounded()) + 999) / 1_000
     }
 
     static func phrase(_ range: ClosedRange<UInt64>) -> String {
@@ -39,7 +39,7 @@ extension JSONShape where Output == UInt64 {
                 return nil
             }
             let time =
-                value.string.map { RequestTimes.duration($0.utf8.span) } ?? value.int64.flatMap(RequestTimes.seconds)
+                value.string.map { RequestTimes.duration($0.utf8.span) } ?? value.double.flatMap(RequestTimes.seconds)
             guard let time, range.contains(time) else {
                 faults.add(.invalidValue, at: value, "expected \(RequestTimes.phrase(range)), got \(value.excerpt)")
                 return nil
@@ -48,9 +48,9 @@ extension JSONShape where Output == UInt64 {
         }
     }
 
-    /// An RFC 3339 time in UTC, as milliseconds since 1970.
+    /// An RFC 3339 time, as milliseconds since 1970.
     package static var time: JSONShape {
-        .text("a time such as \"2031-02-28T23:59:59Z\", since 1970") { text in
+        .text("a time since 1970 with its zone, such as \"2031-02-28T23:59:59Z\"") { text in
             (try? Timestamp(rfc3339: text.utf8.span)).flatMap { UInt64(exactly: $0.milliseconds) }
         }
     }

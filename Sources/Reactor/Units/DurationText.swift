@@ -1,6 +1,6 @@
 /// Durations as people write them: `500ms`, `30s`, `5m`, `24h`, `7d`, or `30` for seconds, as in Redis' `EX`.
 ///
-/// One whole number and at most one unit. No decimals, no sums (`1h30m`), no sign.
+/// One number, which may have a fraction (`12.5ms`, `0.045`), and at most one unit. No sums (`1h30m`), no sign.
 package enum DurationText {
     /// A hundred years. Any instant of ours plus this fits the 48 bits that a `Version` has for milliseconds.
     package static let longest = Duration.milliseconds(36_500 * 86_400_000)
@@ -12,7 +12,7 @@ package enum DurationText {
         /// What was expected, for the caller's error body.
         package var detail: String {
             switch self {
-            case .malformed: #"expected a whole number and a unit, like "500ms", "30s", "5m", "24h" or "7d""#
+            case .malformed: #"expected a number and a unit, like "500ms", "30s", "5m", "24h" or "7d""#
             case .tooLong: #"expected a duration of at most "36500d""#
             }
         }
@@ -21,11 +21,36 @@ package enum DurationText {
     package static func parse(_ text: Span<UInt8>) throws(Fault) -> Duration {
         let number = DecimalPrefix(of: text)
         guard number.length > 0 else { throw .malformed }
-        let isBare = number.length == text.count
-        let unit = units.first { isBare ? $0.name == "s" : isTail(of: text, from: number.length, $0.name) }
+        let (billionths, end) = try fraction(text, from: number.length)
+        let unit = units.first { end == text.count ? $0.name == "s" : isTail(of: text, from: end, $0.name) }
         guard let unit else { throw .malformed }
         guard let value = number.value, value <= longest.milliseconds / unit.milliseconds else { throw .tooLong }
-        return .milliseconds(Int64(value) * unit.milliseconds)
+        let whole = Duration.milliseconds(Int64(value) * unit.milliseconds)
+        guard billionths > 0 else { return whole }
+        let duration = whole + .nanoseconds(billionths * unit.milliseconds / 1_000)
+        guard duration <= longest else { throw .tooLong }
+        return duration
+    }
+
+    /// The digits behind a point at `start`, if there is one. Digits after the ninth are cut off.
+    private static func fraction(_ text: Span<UInt8>, from start: Int) throws(Fault) -> (billionths: Int64, end: Int) {
+        guard start < text.count, text[start] == UInt8(ascii: ".") else { return (0, start) }
+        var (billionths, weight, end): (Int64, Int64, Int) = (0, 100_000_000, start + 1)
+        while end < text.count, let digit = decimalDigit(text[end]) {
+            billionths += Int64(digit) * weight
+            (weight, end) = (weight / 10, end + 1)
+        }
+        guard end > start + 1 else { throw .malformed }
+        return (billionths, end)
+    }
+
+    /// For people, in the two largest units and cut off: `1m 27s`, `2h`, `350ms`.
+    package static func approximate(milliseconds: UInt64) -> String {
+        let time = Int64(clamping: milliseconds)
+        guard let place = units.dropLast().firstIndex(where: { time >= $0.milliseconds }) else { return "\(time)ms" }
+        let (large, small) = (units[place], units[place + 1])
+        let rest = small.name == "ms" ? 0 : time % large.milliseconds / small.milliseconds
+        return "\(time / large.milliseconds)\(large.name)" + (rest > 0 ? " \(rest)\(small.name)" : "")
     }
 
     /// The shortest exact spelling: the largest unit that divides it. Parts of a millisecond round up, so that a wait

@@ -22,35 +22,34 @@ package struct Timestamp: Hashable, Comparable, Sendable {
     package enum Fault: Error, Equatable {
         case malformed
         case noSuchTime
-        case notUTC
+        case noZone
 
         /// What was expected, for the caller's error body.
         package var detail: String {
             switch self {
             case .malformed: #"expected a time like "2031-02-28T23:59:59.999Z" (RFC 3339)"#
             case .noSuchTime: "expected a day that the calendar has and a time from 00:00:00 to 23:59:59"
-            case .notUTC: #"expected UTC: a time that ends in "Z""#
+            case .noZone: #"expected a time with its zone at the end: "Z" for UTC, or an offset like "+01:00""#
             }
         }
     }
 
-    /// Reads an RFC 3339 time in UTC: `Z` or `+00:00` at its end. The fraction of a second may be absent or up to
-    /// nine digits long; what is below a millisecond is cut off. Leap seconds (`:60`) are refused: POSIX time has no
-    /// number for them.
+    /// Reads an RFC 3339 time, and what Python, Ruby and PostgreSQL print instead: a space for the `T`, and zones such
+    /// as `+0100`, `+01` or ` UTC`. The fraction of a second may be absent or up to nine digits long; what is below a
+    /// millisecond is cut off. Leap seconds (`:60`) are refused: POSIX time has no number for them.
     package init(rfc3339 text: Span<UInt8>) throws(Fault) {
-        guard text.count >= 20, Self.hasSeparators(text), let year = Self.number(text, 0, 4),
+        guard text.count >= 19, Self.hasSeparators(text), let year = Self.number(text, 0, 4),
             let month = Self.number(text, 5, 2), let day = Self.number(text, 8, 2), let hour = Self.number(text, 11, 2),
             let minute = Self.number(text, 14, 2), let second = Self.number(text, 17, 2)
         else { throw .malformed }
         let (fraction, zone) = try Self.fraction(text)
-        guard isTail(of: text, from: zone, "Z") || isTail(of: text, from: zone, "+00:00") else {
-            throw Self.isOffset(text, from: zone) ? .notUTC : .malformed
-        }
+        let offset = try Self.offset(text, from: zone)
         guard 1...12 ~= month, 1...Self.days(in: month, of: year) ~= day, hour < 24, minute < 60, second < 60 else {
             throw .noSuchTime
         }
         let days = Self.days(year: year, month: month, day: day)
-        milliseconds = Int64((days * 86_400 + hour * 3_600 + minute * 60 + second) * 1_000 + fraction)
+        milliseconds = Int64((days * 86_400 + hour * 3_600 + (minute - offset) * 60 + second) * 1_000 + fraction)
+        guard Self.range.contains(milliseconds) else { throw .noSuchTime }
     }
 
     /// `2031-02-28T23:59:59.999Z`.
@@ -94,7 +93,7 @@ package struct Timestamp: Hashable, Comparable, Sendable {
 
 extension Timestamp {
     private static func hasSeparators(_ text: Span<UInt8>) -> Bool {
-        text[4] == UInt8(ascii: "-") && text[7] == UInt8(ascii: "-") && text[10] == UInt8(ascii: "T")
+        text[4] == UInt8(ascii: "-") && text[7] == UInt8(ascii: "-") && "Tt ".utf8.contains(text[10])
             && text[13] == UInt8(ascii: ":") && text[16] == UInt8(ascii: ":")
     }
 
@@ -109,7 +108,7 @@ extension Timestamp {
 
     /// The milliseconds after the whole second, and where the zone starts.
     private static func fraction(_ text: Span<UInt8>) throws(Fault) -> (milliseconds: Int, end: Int) {
-        guard text[19] == UInt8(ascii: ".") else { return (0, 19) }
+        guard text.count > 19, text[19] == UInt8(ascii: ".") else { return (0, 19) }
         var milliseconds = 0
         var index = 20
         while index < text.count, let digit = decimalDigit(text[index]) {
@@ -121,11 +120,22 @@ extension Timestamp {
         return (milliseconds, index)
     }
 
-    /// Whether a numeric offset like `-05:00` ends the text.
-    private static func isOffset(_ text: Span<UInt8>, from start: Int) -> Bool {
-        text.count == start + 6 && (text[start] == UInt8(ascii: "+") || text[start] == UInt8(ascii: "-"))
-            && number(text, start + 1, 2) != nil && text[start + 3] == UInt8(ascii: ":")
-            && number(text, start + 4, 2) != nil
+    /// Minutes ahead of UTC, from the zone that ends the text.
+    private static func offset(_ text: Span<UInt8>, from start: Int) throws(Fault) -> Int {
+        guard start < text.count else { throw .noZone }
+        if ["Z", "z", " UTC"].contains(where: { isTail(of: text, from: start, $0) }) { return 0 }
+        let isSpaced = text[start] == UInt8(ascii: " ")
+        var place = isSpaced ? start + 1 : start
+        let isSigned = place < text.count && "+-".utf8.contains(text[place])
+        let sign = isSigned && text[place] == UInt8(ascii: "-") ? -1 : 1
+        if isSigned { place += 1 }
+        let hasColon = text.count == place + 5 && text[place + 2] == UInt8(ascii: ":")
+        // In a query string, a plus that was not encoded arrives as a space.
+        guard isSigned || isSpaced && hasColon, hasColon || [2, 4].contains(text.count - place),
+            let hours = number(text, place, 2), hours < 24,
+            let minutes = text.count == place + 2 ? 0 : number(text, text.count - 2, 2), minutes < 60
+        else { throw .malformed }
+        return sign * (hours * 60 + minutes)
     }
 }
 

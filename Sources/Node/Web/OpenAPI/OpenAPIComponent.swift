@@ -12,7 +12,9 @@ package struct OpenAPIComponent: Sendable {
 
     package static let problem = OpenAPIComponent("Problem") { problemSchema }
     package static let problemEntry = OpenAPIComponent("ProblemEntry") { problemEntrySchema }
-    package static let duration = OpenAPIComponent("Duration") { .pattern("^[0-9]+(ms|s|m|h|d)$", example: "30s") }
+    package static let duration = OpenAPIComponent("Duration") {
+        .pattern(#"^[0-9]+(\.[0-9]+)?(ms|s|m|h|d)?$"#, example: "30s")
+    }
 }
 
 // MARK: - Problems
