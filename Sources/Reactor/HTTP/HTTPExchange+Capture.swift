@@ -8,7 +8,7 @@ package struct CapturedAnswer: Hashable, Sendable {
     package let body: [UInt8]
 
     /// Names of the fields that belong to one delivery of the answer and not to the answer.
-    private static let ofDelivery = ["Date", "X-Request-Id", "Content-Length", "Connection"]
+    private static let ofDelivery = ["Date", "X-Request-Id", "Content-Length", "Connection", "Keep-Alive"]
 
     /// `status`: one that this server answers with.
     package init(status: HTTPStatus, fields: [UInt8], body: [UInt8]) {

@@ -44,7 +44,7 @@ final class HTTPLoopServer: @unchecked Sendable {
         self.drainFlag = drainFlag
         self.service = service
         listener = try TCPListener(loop: loop, claim: claim) { [self] in accept($0) }
-        loop.watchDeadlines(limits.output)
+        adopt(limits)
     }
 }
 
@@ -55,6 +55,8 @@ extension HTTPLoopServer {
     func adopt(_ limits: HTTPServerLimits) {
         self.limits = limits
         loop.watchDeadlines(limits.output)
+        // Without it Node.js closes an idle connection after 4 s.
+        loop.keepAliveField = Array("Keep-Alive: timeout=\(limits.idleTime / 1_000)\r\n".utf8)
     }
 }
 

@@ -17,7 +17,11 @@ package struct HTTPResponse: ~Copyable {
         exchange.holder.appendAnswerFields(to: output)
         exchange.id.append(to: output)
         output.append("\r\n")
-        if exchange.closesConnection { output.append("Connection: close\r\n") }
+        if exchange.closesConnection {
+            output.append("Connection: close\r\n")
+        } else {
+            output.append(exchange.holder.keepAliveField)
+        }
     }
 
     // MARK: Fields

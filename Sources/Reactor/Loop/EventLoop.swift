@@ -37,6 +37,8 @@ package final class EventLoop: SerialExecutor, TaskExecutor, @unchecked Sendable
     /// The field lines that begin every answer, up to the id of the request; made anew each second for their `Date`.
     private var answerFields: [UInt8] = []
     private var answerSecond = 0
+    /// The field line that tells HTTP clients how long an idle connection stays open.
+    var keepAliveField: [UInt8] = []
     /// Connections answered outside their read callback, to be flushed at the end of this turn.
     private var unflushed: [TCPConnection] = []
     /// What is to be done before that.

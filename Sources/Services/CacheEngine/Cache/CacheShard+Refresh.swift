@@ -53,7 +53,7 @@ extension CacheShard {
     /// milliseconds.
     package func requestLease(_ key: Span<UInt8>, lease: UInt64, wait: UInt64, waiter: any RefreshWaiter) {
         var staleTags: [UInt64]?
-        _ = withEntry(key, allowStale: true) { entry in
+        _ = withEntry(key, allowStale: true, isCounted: false) { entry in
             staleTags = entry.tags.indices.map { entry.tags[$0] }
         }
         latestWaiter += 1
@@ -73,6 +73,11 @@ extension CacheShard {
         case .waiting: park(waiter, key)
         }
         settleLeases()
+    }
+
+    /// Whether a caller loads the key, and there is no stale value for the others.
+    package func isAwaited(_ key: Span<UInt8>) -> Bool {
+        leases.flight(of: key) != nil && !withEntry(key, allowStale: true, isCounted: false) { _ in }
     }
 
     private var leaseBytesMax: Int { account.budget / account.shards / Self.leasesFraction }

@@ -81,9 +81,9 @@ package actor CacheShard {
 extension CacheShard {
     /// Shows the entry under `key` to `body`, fresh, or stale if that is allowed. False: there is none.
     package func withEntry(
-        _ key: Span<UInt8>, allowStale: Bool = false, _ body: (borrowing CacheEntry) -> Void
+        _ key: Span<UInt8>, allowStale: Bool = false, isCounted: Bool = true, _ body: (borrowing CacheEntry) -> Void
     ) -> Bool {
-        box.contents.show(key, allowStale: allowStale, now: loop.now, body)
+        box.contents.show(key, allowStale: allowStale, isCounted: isCounted, now: loop.now, body)
     }
 
     /// `withEntry` for a fresh entry, for code that runs on the shard's loop and has not entered the shard.
