@@ -97,7 +97,7 @@ let package = Package(
 
         module("Services", "CacheEngine", ["Replication"]),
         module("Services", "JobEngine", ["Raft"]),
-        module("Services", "BreakerEngine", ["Cluster"]),
+        module("Services", "BreakerEngine", ["Cluster", "Reactor"]),
         module("Services", "MetricsEngine", ["Cluster"]),
 
         // CAssets embeds the page.

@@ -53,6 +53,9 @@ struct BreakerNodes {
         sides = [left, right]
     }
 
+    /// All nodes write to each other as to one of release e5bb77d.
+    mutating func speakVersion3() { for id in all { cores[id]!.olderMembers = Set(all) } }
+
     mutating func heal() {
         sides = []
         see(all)
@@ -78,10 +81,11 @@ struct BreakerNodes {
     /// Reports calls at `node`.
     mutating func report(
         _ name: String, at node: NodeID, calls: UInt32, failures: UInt32, slow: UInt32 = 0, caller: UInt64 = 1,
-        retryAfter: UInt64 = 0
+        retryAfter: UInt64 = 0, successes: UInt32? = nil
     ) {
         var news = BreakerNews(epoch: verdict(name, at: node).epoch)
-        news.count(CallCounts(calls: calls, failures: failures, slow: slow), of: CallerID(rawValue: caller))
+        let counts = CallCounts(calls: calls, failures: failures, slow: slow, successes: successes)
+        news.count(counts, of: CallerID(rawValue: caller))
         if retryAfter > 0 { news.note(retryAt: now + retryAfter, errorClass: "Busy") }
         tell(news, of: name, at: node)
     }

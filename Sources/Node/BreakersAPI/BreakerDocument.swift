@@ -12,11 +12,13 @@ struct BreakerDocument {
         timeLeft = status.timeLeft(monotonic: loop.monotonicNow, wall: loop.now)
     }
 
-    func write(to json: inout JSONWriter) {
+    /// `isNew`: the breaker was unknown before this request.
+    func write(to json: inout JSONWriter, isNew: Bool = false) {
         let counts = status.verdict.counts
         json.object { json in
             json.member("name", status.name)
             json.member("state", status.state.word)
+            if isNew { json.member("new", true) }
             if let timeLeft { json.member("nextProbe", Self.duration(timeLeft)) }
             if !status.verdict.reason.isEmpty { json.member("reason", status.verdict.reason) }
             json.object("window") { json in
@@ -45,6 +47,7 @@ struct BreakerDocument {
             json.member("minimumCalls", settings.minimumCalls)
             json.key("failureRate")
             json.double(settings.failureRate)
+            json.member("failuresInARow", settings.failuresInARow)
             json.key("slowCallRate")
             json.double(settings.slowCallRate)
             json.member("slowCallDuration", duration(settings.slowCallDuration))

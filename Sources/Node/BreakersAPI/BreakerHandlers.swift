@@ -32,6 +32,7 @@ enum BreakerHandlers {
         var json = JSONWriter(capacity: 64)
         json.object { json in
             json.member("state", (breaker?.status.state ?? .closed).word)
+            breaker?.status.writeSlowTime(to: &json)
             if let wait = breaker?.status.timeLeft(monotonic: loop.monotonicNow, wall: loop.now) {
                 json.member("retryAfter", DurationText.render(.milliseconds(Int64(wait))))
             }
@@ -91,6 +92,8 @@ extension CallReport {
         let token = fields.optional("token", .text("a token returned by acquire") { CallToken($0) })
         let outcome: Word? = fields.required("outcome", .word)
         var report = CallReport(token: token, outcome: outcome?.outcome ?? .ignored)
+        report.isRunning = outcome == .running
+        report.wasRunning = fields.optional("wasRunning", .boolean) ?? false
         report.duration = fields.optional("duration", .duration(in: 0...durationMax)) ?? 0
         report.status = fields.optional("status", .integer(in: 0...999))
         report.errorClass = fields.optional(
@@ -101,13 +104,13 @@ extension CallReport {
     }
 
     enum Word: String, CaseIterable {
-        case success, failure, ignored
+        case success, failure, ignored, running
 
         fileprivate var outcome: CallOutcome {
             switch self {
             case .success: .success
             case .failure: .failure
-            case .ignored: .ignored
+            case .ignored, .running: .ignored
             }
         }
     }

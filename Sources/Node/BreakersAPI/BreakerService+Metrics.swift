@@ -19,7 +19,8 @@ extension BreakerService {
         _ statuses: [BreakerStatus], _ figures: [[String: BreakerFigures]], _ openings: [String: UInt64]
     ) -> [MetricFamily] {
         var states = MetricFamily("tribe_breaker_state", .gauge, "1 for the state of each breaker.", merging: .highest)
-        var open = MetricFamily("tribe_breaker_open", .gauge, "1 while a breaker is open, else 0.", merging: .highest)
+        var open = MetricFamily(
+            "tribe_breaker_open", .gauge, "1 from when a breaker opens until it closes, else 0.", merging: .highest)
         var calls = MetricFamily("tribe_breaker_calls_total", .counter, "Reported calls.")
         var failures = MetricFamily("tribe_breaker_failures_total", .counter, "Reported calls that failed.")
         var opened = MetricFamily("tribe_breaker_opened_total", .counter, "Times the breaker opened by itself.")
@@ -29,7 +30,7 @@ extension BreakerService {
         for status in sampled.prefix(sampledMax) {
             let label = ("name", status.name)
             states.add(1, label, ("state", status.state.word))
-            open.add(status.state.isOpen ? 1 : 0, label)
+            open.add(status.state.isOpen || status.state == .halfOpen ? 1 : 0, label)
             var sum = BreakerFigures()
             for loop in figures { sum += loop[status.name] ?? BreakerFigures() }
             calls.add(sum.calls, label)

@@ -64,6 +64,7 @@ package final class BreakerService: NodeService, @unchecked Sendable {
         let members = snapshot.members.filter { member in
             member.isPresent && member.id != snapshot.own.id && snapshot.protocols[member.id] != 1
         }.compactMap(\.identity)
+        core?.olderMembers = Set(members.map(\.id).filter { snapshot.protocols[$0] ?? 0 < 4 })
         perform { core, moment, random in
             core.adopt(
                 members: members + [snapshot.own], order: snapshot.placement.order, at: moment, using: &random)

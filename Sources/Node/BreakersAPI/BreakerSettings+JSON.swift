@@ -18,6 +18,7 @@ extension BreakerSettings {
         settings.window = fields.optional("window", .duration(in: windows)) ?? settings.window
         settings.minimumCalls = fields.optional("minimumCalls", .integer(in: 1...1_000_000)) ?? settings.minimumCalls
         settings.failureRate = fields.optional("failureRate", .number(in: rates)) ?? settings.failureRate
+        settings.failuresInARow = fields.optional("failuresInARow", .integer(in: 0...100)) ?? settings.failuresInARow
         settings.slowCallRate = fields.optional("slowCallRate", .number(in: rates)) ?? settings.slowCallRate
         settings.slowCallDuration =
             fields.optional("slowCallDuration", .duration(in: 1...times.upperBound)) ?? settings.slowCallDuration

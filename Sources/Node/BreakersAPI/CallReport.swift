@@ -5,6 +5,10 @@ struct CallReport: Sendable {
     /// Nil: it was made without asking, or the caller did not keep its token.
     var token: CallToken?
     var outcome: CallOutcome
+    /// The call is slow and has not ended, so `outcome` means nothing yet.
+    var isRunning = false
+    /// The call was reported before, while it ran.
+    var wasRunning = false
     /// Milliseconds.
     var duration: UInt64 = 0
     var status: Int?

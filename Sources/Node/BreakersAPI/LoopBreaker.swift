@@ -18,14 +18,16 @@ final class LoopBreaker {
     init(_ status: BreakerStatus, now: UInt64) {
         (self.status, heldSince) = (status, now)
         news = BreakerNews(epoch: status.verdict.epoch)
-        permission = Self.permission(status.state, CallToken(epoch: status.verdict.epoch))
+        permission = Self.permission(status, CallToken(epoch: status.verdict.epoch))
     }
 
     func adopt(_ status: BreakerStatus, now: UInt64) {
         let epoch = status.verdict.epoch
         if epoch != self.status.verdict.epoch { (news, heldSince) = (BreakerNews(epoch: epoch), now) }
-        if epoch != self.status.verdict.epoch || status.state != self.status.state {
-            permission = Self.permission(status.state, CallToken(epoch: epoch))
+        if epoch != self.status.verdict.epoch || status.state != self.status.state
+            || status.settings.slowCallDuration != self.status.settings.slowCallDuration
+        {
+            permission = Self.permission(status, CallToken(epoch: epoch))
         }
         if epoch != probes?.epoch { probes = nil }
         self.status = status
@@ -48,7 +50,7 @@ final class LoopBreaker {
         case .halfOpen:
             if let probe = probes?.take() {
                 news.taken.append(probe)
-                return Self.permission(.halfOpen, CallToken(epoch: status.verdict.epoch, probe: probe))
+                return Self.permission(status, CallToken(epoch: status.verdict.epoch, probe: probe))
             }
             news.lacksProbes = true
         case .open, .forcedOpen: break
@@ -57,12 +59,13 @@ final class LoopBreaker {
         return refusal(wait: status.timeLeft(monotonic: monotonic, wall: wall) ?? 0)
     }
 
-    private static func permission(_ state: BreakerState, _ token: CallToken) -> [UInt8] {
+    private static func permission(_ status: BreakerStatus, _ token: CallToken) -> [UInt8] {
         var json = JSONWriter(capacity: 64)
         json.object { json in
             json.member("allow", true)
-            json.member("state", state.word)
+            json.member("state", status.state.word)
             json.member("token", token.text)
+            status.writeSlowTime(to: &json)
         }
         return json.bytes
     }
@@ -82,21 +85,22 @@ final class LoopBreaker {
 
     func take(_ report: CallReport, of caller: CallerID, now: UInt64) {
         let isIgnored = report.outcome == .ignored || report.status.map(status.settings.ignores) ?? false
-        let isSlow = report.duration >= status.settings.slowCallDuration
+        let isSlow = report.isRunning || report.duration >= status.settings.slowCallDuration
         let outcome = isIgnored && report.outcome != .success ? .ignored : report.outcome
-        figures.count(outcome)
+        if !report.isRunning { figures.count(outcome) }
         // How a call ended that was let through in an earlier epoch says nothing about this one.
         guard status.override?.state != .disabled, report.token.map({ $0.epoch == status.verdict.epoch }) ?? true else {
             return
         }
         switch status.verdict.state {
         case .closed:
-            guard outcome != .ignored else { return }
-            news.count(CallCounts(calls: 1, failures: outcome == .failure ? 1 : 0, slow: isSlow ? 1 : 0), of: caller)
+            guard let counts = Self.counts(of: report, outcome, isSlow: isSlow) else { return }
+            news.count(counts, of: caller)
             guard outcome == .failure else { return }
             news.note(retryAt: report.retryAfter.map { now + $0 } ?? 0, errorClass: report.errorClass)
         case .halfOpen:
-            let outcome = isSlow && outcome == .success ? .failure : outcome
+            guard !report.wasRunning else { return }
+            let outcome = report.isRunning || isSlow && outcome == .success ? .failure : outcome
             if let probe = report.token?.probe {
                 news.settle(probe, outcome)
             } else if !report.isLocal, report.duration <= now - heldSince {
@@ -104,6 +108,15 @@ final class LoopBreaker {
             }
         case .open, .forcedOpen, .disabled, .observe: break
         }
+    }
+
+    /// Nil: the report says nothing about the service.
+    private static func counts(of report: CallReport, _ outcome: CallOutcome, isSlow: Bool) -> CallCounts? {
+        if report.isRunning { return CallCounts(calls: 1, slow: 1, successes: 0) }
+        let failures: UInt32 = outcome == .failure ? 1 : 0
+        // The call is counted already. Even a refusal shows that it did not hang.
+        if report.wasRunning { return CallCounts(failures: failures, successes: 1 - failures) }
+        return outcome == .ignored ? nil : CallCounts(calls: 1, failures: failures, slow: isSlow ? 1 : 0)
     }
 }
 
@@ -120,6 +133,11 @@ extension BreakerStatus {
         case .open: max(verdict.until, monotonic) - monotonic + Self.probingTime
         case .forcedOpen: override?.until.map { max($0, wall) - wall + Self.probingTime } ?? settings.openFor
         }
+    }
+
+    /// Tells callers when to report a call that has not ended.
+    func writeSlowTime(to json: inout JSONWriter) {
+        json.member("slowAfter", DurationText.render(.milliseconds(Int64(settings.slowCallDuration))))
     }
 
     /// The state as callers need it to decide by themselves. On `loop`.

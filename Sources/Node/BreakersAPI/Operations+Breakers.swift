@@ -18,7 +18,7 @@ extension Operation {
                         .object([
                             .required("allow", .boolean, "false: do not call, use a fallback."),
                             .required("state", state, "The breaker's state."),
-                            .optional("token", .string, "Pass it on when you report the call."),
+                            .optional("token", .string, "Pass it on when you report the call."), slowAfter,
                             .optional("retryAfter", .component(.duration), "How long to wait before asking again."),
                             .optional("fallback", .object([]), "The fallback from the breaker's settings; any JSON."),
                         ]))
@@ -43,6 +43,7 @@ extension Operation {
                         .object([
                             .required("state", state, "The breaker's state."),
                             .optional("retryAfter", .component(.duration), "How long calls will be refused."),
+                            slowAfter,
                         ]))
                 ])
         ])
@@ -167,8 +168,14 @@ extension Operation {
 
     private static let state = Schema.words(["closed", "open", "half_open", "forced_open", "disabled", "observe"])
 
+    private static let slowAfter = Schema.Member.optional(
+        "slowAfter", .component(.duration), "Report a call as running once it has taken this long.")
+
     private static let call: [Schema.Member] = [
-        .required("outcome", .words(["success", "failure", "ignored"]), "ignored: says nothing about the service."),
+        .required(
+            "outcome", .words(["success", "failure", "ignored", "running"]),
+            "ignored: says nothing about the service. running: is slow and has not ended."),
+        .optional("wasRunning", .boolean, "The call was reported as running before, and is not counted twice."),
         .optional("token", .string, "The token returned by acquire."),
         .optional("duration", .component(.duration), "How long the call took."),
         .optional("status", .integerWithin(0...999), "HTTP status: some failures are the caller's (ignoreStatus)."),
@@ -180,6 +187,7 @@ extension Operation {
     private static let breaker = Schema.object([
         .required("name", .string, "Its name."),
         .required("state", state, "As callers see it."),
+        .optional("new", .boolean, "true: the breaker was unknown before this change."),
         .optional("nextProbe", .component(.duration), "When calls may go through again."),
         .optional("reason", .string, "Why it opened."),
         .required(
@@ -204,6 +212,7 @@ extension Operation {
         .optional("window", .component(.duration), "How long a call counts."),
         .optional("minimumCalls", .integer, "Minimum number of calls in the window before it can open."),
         .optional("failureRate", .number, "Share of failed calls that opens the breaker."),
+        .optional("failuresInARow", .integer, "Failures in a row, over more than the window, that open it. 0: never."),
         .optional("slowCallRate", .number, "Share of slow calls that opens it."),
         .optional("slowCallDuration", .component(.duration), "Duration above which a call is slow."),
         .optional(

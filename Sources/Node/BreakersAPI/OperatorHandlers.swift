@@ -15,10 +15,11 @@ enum OperatorHandlers {
         let text = [UInt8](span: body)
         let isEmpty = text.filter { !" \t\r\n".utf8.contains($0) } == Array("{}".utf8)
         let (node, loop) = (service.node, service.loop)
+        let isNew = BreakerHandlers.loopBreakers(node, loop)[name] == nil
         service.changeRegistry(BreakerRegistry.settingsKey(name), to: isEmpty ? nil : text, for: exchange) { _ in
             var json = JSONWriter(capacity: 1_024)
             if let breaker = BreakerHandlers.loopBreakers(node, loop)[name] {
-                BreakerDocument(breaker, loop).write(to: &json)
+                BreakerDocument(breaker, loop).write(to: &json, isNew: isNew)
             } else {
                 json.object { json in
                     json.member("name", name)
@@ -49,13 +50,14 @@ enum OperatorHandlers {
             }
             guard let (reason, time) = read else { return }
             let (node, loop) = (service.node, service.loop)
+            let isNew = BreakerHandlers.loopBreakers(node, loop)[name] == nil
             change(name, to: state, for: time, reason, service, exchange) {
                 var json = JSONWriter(capacity: 1_024)
                 guard let breaker = BreakerHandlers.loopBreakers(node, loop)[name] else {
                     return exchange.respond(
                         .overloaded, "The maximum number of breakers has been reached (breakers.max).")
                 }
-                BreakerDocument(breaker, loop).write(to: &json)
+                BreakerDocument(breaker, loop).write(to: &json, isNew: isNew)
                 BreakerHandlers.answer(exchange, json.span)
             }
         }

@@ -1,4 +1,5 @@
 import Cluster
+import Reactor
 
 /// One circuit breaker at the node that decides it.
 ///
@@ -9,6 +10,7 @@ package struct Breaker: Sendable {
     package private(set) var verdict = BreakerVerdict()
     /// While closed: what each node has counted in this epoch.
     private var reporters: [NodeID: Reporter] = [:]
+    private var streak = FailureStreak()
     /// While half open.
     private var probes = ProbeBook(count: 0)
     /// The service has asked to be left alone until then (monotonic milliseconds).
@@ -34,7 +36,7 @@ package struct Breaker: Sendable {
         verdict.state = state
         verdict.epoch = max(verdict.epoch + 1, moment.wall << 16)
         (verdict.until, verdict.lacksProbes) = (0, false)
-        (reporters, retryAt) = ([:], 0)
+        (reporters, streak, retryAt) = ([:], FailureStreak(), 0)
     }
 
     private mutating func close(at moment: Moment) {
@@ -59,7 +61,7 @@ package struct Breaker: Sendable {
         using random: inout some RandomNumberGenerator
     ) {
         guard held.epoch > verdict.epoch else { return }
-        (verdict, reporters, retryAt) = (held, [:], 0)
+        (verdict, reporters, streak, retryAt) = (held, [:], FailureStreak(), 0)
         // Only the earlier owner knew which probes were out.
         if held.state == .halfOpen { open(settings, at: moment, using: &random) }
     }
@@ -79,7 +81,10 @@ package struct Breaker: Sendable {
             return false
         }
         reporter.lead = Int64(now) - Int64(moment.monotonic)
-        for second in seconds { reporter.window.replace(second) }
+        for second in seconds {
+            reporter.window.replace(second)
+            streak.take(second, of: peer.id, lead: reporter.lead)
+        }
         reporters[peer.id] = reporter.window.seconds.isEmpty ? nil : reporter
         return true
     }
@@ -100,6 +105,8 @@ package struct Breaker: Sendable {
         switch verdict.state {
         case .closed:
             verdict.counts = countCalls(within: settings.window, at: moment)
+            // An operator's trial must not open the breaker later.
+            if mode != nil { streak = FailureStreak() }
             guard mode == nil, let reason = reasonToOpen(settings) else { return }
             (verdict.reason, verdict.openings) = (reason, 1)
             open(settings, at: moment, using: &random)
@@ -127,18 +134,21 @@ package struct Breaker: Sendable {
             let theirs = UInt64(max(Int64(moment.monotonic) + reporter.lead, 0))
             reporter.window.drop(before: (theirs - min(window, theirs)) / 1_000)
             reporters[id] = reporter.window.seconds.isEmpty ? nil : reporter
-            for second in reporter.window.seconds {
-                for counts in second.callers.values { total += counts }
-            }
+            for second in reporter.window.seconds { total += second.total }
         }
-        return total
+        // A slow call may have left the window before it failed.
+        return CallCounts(calls: total.calls, failures: min(total.failures, total.calls), slow: total.slow)
     }
 
     private func reasonToOpen(_ settings: BreakerSettings) -> String? {
         let total = verdict.counts
+        let error = errorClass.isEmpty ? "" : " (\(errorClass))"
+        if settings.failuresInARow > 0, streak.count >= settings.failuresInARow, streak.span > settings.window {
+            let time = DurationText.approximate(milliseconds: streak.span)
+            return "\(streak.count) calls in a row failed or hung, over \(time)\(error)"
+        }
         guard total.calls >= settings.minimumCalls else { return nil }
         if reaches(settings.failureRate, settings, { $0.failures }) {
-            let error = errorClass.isEmpty ? "" : " (\(errorClass))"
             return "\(total.failures) of \(total.calls) calls failed\(error)"
         }
         return reaches(settings.slowCallRate, settings) { $0.slow }
@@ -148,8 +158,7 @@ package struct Breaker: Sendable {
     /// Whether the share of bad calls is at least `rate`, also without the callers that had most of them.
     private func reaches(_ rate: Double, _ settings: BreakerSettings, _ bad: (CallCounts) -> UInt32) -> Bool {
         func isReached(by counts: CallCounts) -> Bool { Double(bad(counts)) >= rate * Double(counts.calls) }
-        var rest = verdict.counts
-        guard isReached(by: rest) else { return false }
+        guard isReached(by: verdict.counts) else { return false }
         var callers: [CallerID: CallCounts] = [:]
         for second in reporters.values.flatMap(\.window.seconds) {
             callers.merge(second.callers) { sum, counts in
@@ -159,8 +168,8 @@ package struct Breaker: Sendable {
             }
         }
         let worst = callers.values.sorted { (bad($0), $0.calls) > (bad($1), $1.calls) }
-        for counts in worst.prefix(min(settings.reporters, callers.count) - 1) { rest -= counts }
-        return isReached(by: rest)
+        let rest = worst.dropFirst(min(settings.reporters, callers.count) - 1)
+        return isReached(by: rest.reduce(into: CallCounts(), +=))
     }
 
     // MARK: Probes

@@ -50,14 +50,15 @@ extension BreakerCore {
     // MARK: Asking
 
     private mutating func send(_ reports: [BreakerReport], to owner: NodeID, now: UInt64) {
-        var writer = BreakerMessage.reportsHead(now: now)
+        let isFull = !olderMembers.contains(owner)
+        var writer = BreakerMessage.reportsHead(now: now, isFull: isFull)
         var told: [(name: String, change: UInt64)] = []
         for report in reports {
             var record = WireWriter()
-            record.append(report, now: now)
+            record.append(report, now: now, isFull: isFull)
             if writer.bytes.count + record.bytes.count > BreakerMessage.pageMax, !told.isEmpty {
                 ask(.reports(told), of: owner, writer.bytes)
-                (writer, told) = (BreakerMessage.reportsHead(now: now), [])
+                (writer, told) = (BreakerMessage.reportsHead(now: now, isFull: isFull), [])
             }
             writer.append(raw: record.bytes)
             told.append((report.name, entries[report.name]!.change))

@@ -11,12 +11,14 @@ enum BreakerMessage {
     /// Longest verdict with its name, and longest answer with its probes.
     static let verdictMax = 600
     static let answerMax = 1_100
-    /// Bytes of a question or answer. A single report has at most 44 KiB.
+    /// Bytes of a question or answer. A single report has at most 52 KiB.
     static let pageMax = 56 << 10
 
     fileprivate enum Kind: UInt8 {
         case reports = 1
         case verdicts = 2
+        /// From version 4 of the peer protocol: reports whose counts include successes.
+        case fullReports = 3
     }
 }
 
@@ -59,9 +61,9 @@ struct BreakerAnswer: Hashable, Sendable {
 
 extension BreakerMessage {
     /// The beginning of a question with reports.
-    static func reportsHead(now: UInt64) -> WireWriter {
+    static func reportsHead(now: UInt64, isFull: Bool) -> WireWriter {
         var writer = WireWriter()
-        writer.append(Kind.reports.rawValue)
+        writer.append((isFull ? Kind.fullReports : Kind.reports).rawValue)
         writer.append(now)
         return writer
     }
@@ -97,7 +99,7 @@ extension WireWriter {
         append(short: verdict.reason)
     }
 
-    mutating func append(_ report: BreakerReport, now: UInt64) {
+    mutating func append(_ report: BreakerReport, now: UInt64, isFull: Bool) {
         append(report.name, report.held, now: now)
         append(report.isWhole)
         append(UInt16(report.seconds.count))
@@ -108,6 +110,7 @@ extension WireWriter {
             for (caller, counts) in callers {
                 append(caller.rawValue)
                 append(counts)
+                if isFull { append(counts.successes) }
             }
         }
         append(UInt16(report.settled.count))
@@ -141,12 +144,13 @@ extension BreakerMessage {
     /// `now`: this node's monotonic clock.
     init(reading bytes: [UInt8], now: UInt64) throws(WireFault) {
         var reader = WireReader(bytes.span)
-        switch try reader.word(Kind.self) {
-        case .reports:
+        let kind = try reader.word(Kind.self)
+        switch kind {
+        case .reports, .fullReports:
             let theirs = try reader.number(UInt64.self)
             guard theirs < 1 << 48 else { throw .invalid }
             var reports: [BreakerReport] = []
-            while reader.remaining > 0 { reports.append(try reader.report(now: now)) }
+            while reader.remaining > 0 { reports.append(try reader.report(now: now, isFull: kind == .fullReports)) }
             self = .reports(reports, now: theirs)
         case .verdicts:
             var verdicts: [(name: String, verdict: BreakerVerdict)] = []
@@ -195,14 +199,16 @@ extension WireReader {
         return (name, verdict)
     }
 
-    fileprivate mutating func report(now: UInt64) throws(WireFault) -> BreakerReport {
+    fileprivate mutating func report(now: UInt64, isFull: Bool) throws(WireFault) -> BreakerReport {
         let (name, held) = try verdict(now: now)
         var report = BreakerReport(name: name, held: held, isWhole: try flag())
         for _ in 0..<(try number(UInt16.self)) {
             var second = CallWindow.Second(number: try number(), callers: [:])
             for _ in 0..<(try number(UInt8.self)) {
                 let caller = CallerID(rawValue: try number())
-                second.callers[caller] = try counts()
+                var counts = try counts()
+                if isFull { counts.successes = try number() }
+                second.callers[caller] = counts
             }
             report.seconds.append(second)
         }

@@ -6,6 +6,8 @@ package struct BreakerSettings: Hashable, Sendable {
     package var minimumCalls = 20
     /// The share of failed calls that opens the breaker.
     package var failureRate = 0.5
+    /// So many failures in a row open it too, if they span more than `window`. 0: never.
+    package var failuresInARow = 5
     /// The share of slow calls that opens it.
     package var slowCallRate = 1.0
     /// A call that takes this long is slow.

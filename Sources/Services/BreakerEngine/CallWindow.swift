@@ -3,21 +3,21 @@ package struct CallCounts: Hashable, Sendable {
     package var calls: UInt32 = 0
     package var failures: UInt32 = 0
     package var slow: UInt32 = 0
+    /// Calls that ended well. A call that is reported while it still runs is in `calls` and `slow` at that moment, and
+    /// in `successes` or `failures` when it ends.
+    package var successes: UInt32 = 0
 
-    package init(calls: UInt32 = 0, failures: UInt32 = 0, slow: UInt32 = 0) {
+    /// `successes`: nil means all calls that have not failed.
+    package init(calls: UInt32 = 0, failures: UInt32 = 0, slow: UInt32 = 0, successes: UInt32? = nil) {
         (self.calls, self.failures, self.slow) = (calls, failures, slow)
+        self.successes = successes ?? calls - min(failures, calls)
     }
 
     package static func += (left: inout CallCounts, right: CallCounts) {
         left.calls &+= right.calls
         left.failures &+= right.failures
         left.slow &+= right.slow
-    }
-
-    package static func -= (left: inout CallCounts, right: CallCounts) {
-        left.calls &-= right.calls
-        left.failures &-= right.failures
-        left.slow &-= right.slow
+        left.successes &+= right.successes
     }
 }
 
@@ -41,6 +41,8 @@ package struct CallWindow: Hashable, Sendable {
         package var callers: [CallerID: CallCounts]
         /// The number of the latest change, as the counting node numbers them.
         package var change: UInt64 = 0
+
+        var total: CallCounts { callers.values.reduce(into: CallCounts(), +=) }
     }
 
     /// Ascending; seconds without calls are missing.
@@ -83,6 +85,6 @@ extension [CallerID: CallCounts] {
         var others = self[.others] ?? CallCounts()
         for (_, counts) in sorted.dropFirst(count) { others += counts }
         let busiest = sorted.prefix(count).map { (caller: $0.key, counts: $0.value) }
-        return others.calls > 0 ? busiest + [(.others, others)] : busiest
+        return others != CallCounts() ? busiest + [(.others, others)] : busiest
     }
 }

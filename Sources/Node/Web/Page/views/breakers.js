@@ -98,6 +98,14 @@ async function changeSettings({ name, settings }) {
       },
       { name: 'minimumCalls', label: 'Minimum number of calls', value: settings.minimumCalls, ...numbers, min: 1 },
       { name: 'window', label: 'Within', value: settings.window, required: true, hint: 'Such as 30s; 1s to 2m.' },
+      {
+        name: 'failuresInARow',
+        label: 'Failures in a row that open it',
+        value: settings.failuresInARow,
+        ...numbers,
+        min: 0,
+        hint: 'For a service with few calls. 0: never.'
+      },
       { name: 'slowCallDuration', label: 'A call is slow after', value: settings.slowCallDuration, required: true },
       {
         name: 'openFor',
@@ -113,7 +121,8 @@ async function changeSettings({ name, settings }) {
     ...settings,
     ...answer,
     failureRate: answer.failureRate / 100,
-    minimumCalls: Number(answer.minimumCalls)
+    minimumCalls: Number(answer.minimumCalls),
+    failuresInARow: Number(answer.failuresInARow)
   }
   await attempt(() => request('PUT', `/v1/breakers/${segment(name)}`, changed), `The settings of ${name} are saved.`)
   list.refresh()
