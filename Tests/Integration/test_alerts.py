@@ -31,9 +31,10 @@ class Recorder(ThreadingHTTPServer):
         return f"http://127.0.0.1:{self.server_port}{path}"
 
     def lines(self, path: str = "/slack") -> list[str]:
-        """The lines of all messages to Slack, each message once: a second one with the same id says nothing new."""
+        """The lines of all messages to Slack, each message once: a second one with the same id says nothing new.
+        The last line of each is the link to the dashboard."""
         messages = {message_id: body for name, message_id, body in self.requests if name == path}
-        return [line.removeprefix("[test] ") for body in messages.values() for line in body["text"].split("\n")]
+        return [line.removeprefix("[test] ") for body in messages.values() for line in body["text"].split("\n")[:-1]]
 
 
 class RecorderHandler(BaseHTTPRequestHandler):

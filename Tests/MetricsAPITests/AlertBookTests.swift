@@ -58,7 +58,7 @@ struct AlertBookTests {
                 for message in AlertBook.messages(for: target, in: alerts) {
                     got.append(
                         "\(target) \(message.id) \(message.items.map(\.notice.kind.rawValue).joined(separator: "+"))")
-                    if isNoted { write(AlertBook.delivered(message.id, to: target, alerts)) }
+                    if isNoted { write(AlertBook.delivered(message, to: target, alerts)) }
                 }
             }
         }

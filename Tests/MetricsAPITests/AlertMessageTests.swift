@@ -7,6 +7,8 @@ import Web
 
 /// What targets get, and how often it is tried.
 struct AlertMessageTests {
+    private let sender = AlertMessage.Sender(cluster: "shop", url: "https://n1/", series: ["late": "age_seconds"])
+
     private func message(_ kind: Alert.Notice.Kind, queue: String, count: Int = 1) -> AlertMessage {
         var message = AlertMessage(test: "m1", by: "ann", NodeID("n1")!, 3_661_000)
         let rule = AlertRule("late", "Jobs are late", severity: .critical, series: "age", threshold: 300)
@@ -22,23 +24,24 @@ struct AlertMessageTests {
     }
 
     @Test func whatUsersNamedStaysTextInSlack() throws {
-        let bytes = message(.firing, queue: "<!channel> & <https://x|*y*>").slack(cluster: "shop")
+        let bytes = message(.firing, queue: "<!channel> & <https://x|*y*>").slack(from: sender)
         #expect(
             try text(bytes, "text")
-                == "[shop] 🔴 Jobs are late (queue: &lt;!channel&gt; &amp; &lt;https://x|*y*&gt;), now 12.5")
+                == "[shop] 🔴 Jobs are late (queue: &lt;!channel&gt; &amp; &lt;https://x|*y*&gt;), now 12.5 s\n"
+                + "https://n1/#/alerts")
         #expect(String(decoding: bytes, as: UTF8.self).contains(#""mrkdwn":false"#))
     }
 
     @Test func aLongMessageSaysHowMuchIsLeftOut() throws {
-        let bytes = message(.resolved, queue: "mail", count: 25).slack(cluster: "shop")
+        let bytes = message(.resolved, queue: "mail", count: 25).slack(from: sender)
         let lines = try text(bytes, "text")?.split(separator: "\n") ?? []
-        #expect(lines.count == 21)
+        #expect(lines.count == 22)
         #expect(lines.first == "[shop] ✅ Over, after 1h: Jobs are late (queue: mail)")
-        #expect(lines.last == "… and 5 more")
+        #expect(lines[20] == "… and 5 more")
     }
 
     @Test func webhooksGetWhatAlertmanagerSends() {
-        let bytes = message(.resolved, queue: "mail").alertmanager(cluster: "shop", node: "http://n1/")
+        let bytes = message(.resolved, queue: "mail").items[0].alertmanager(from: sender)
         let text = String(decoding: bytes, as: UTF8.self)
         for part in [
             #""version":"4""#, #""status":"resolved""#, #""alertname":"late""#, #""queue":"mail""#,
@@ -46,6 +49,34 @@ struct AlertMessageTests {
         ] {
             #expect(text.contains(part))
         }
+    }
+
+    @Test func theStartAndTheEndOfAnAlertAreOneGroup() throws {
+        let keys = try [(Alert.Notice.Kind.firing, "mail"), (.resolved, "mail"), (.firing, "other")].map {
+            try text(message($0, queue: $1).items[0].alertmanager(from: sender), "groupKey")
+        }
+        #expect(keys[0] == #"{}:{alertname="late", cluster="shop", queue="mail"}"#)
+        #expect(keys[0] == keys[1] && keys[0] != keys[2])
+    }
+
+    @Test(arguments: [
+        ("tribe_breaker_open", 1.0, nil), ("tribe_jobs_oldest_ready_seconds", 1_020.4, "17m"),
+        ("tribe_memory_usage_ratio", 0.934, "93%"), ("tribe_app_errors_per_minute", 14, "14 a minute"),
+        ("tribe_jobs_dead_recently", 1, "1 job"), ("tribe_jobs_file_bytes", 3_670_016, "3.5 MiB"),
+        ("own_seconds", -1e300, "-1e+300"),
+    ])
+    func valuesHaveTheUnitOfTheirMetric(series: String, value: Double, text: String?) {
+        #expect(AlertMessage.amount(value, of: series) == text)
+    }
+
+    @Test(arguments: [true, false]) func aRejectedMessageIsDroppedAndBlocksNothing(blamesMessage: Bool) {
+        var queue = AlertQueue()
+        for name in ["long", "short"] { queue.add(message(.firing, queue: name).singles[0]) }
+        let first = queue.next(now: 0)
+        #expect(queue.finish(.rejected(blamesMessage: blamesMessage), now: 0) == first)
+        #expect(queue.isBroken(now: 0) == !blamesMessage)
+        #expect(queue.next(now: 0)?.items[0].key.labels[0].value == "short")
+        #expect(queue.finish(.taken, now: 0) != nil && !queue.isBroken(now: 0))
     }
 
     @Test func aRefusedMessageIsTriedAgainLaterAndLater() {
@@ -61,21 +92,12 @@ struct AlertMessageTests {
             #expect(queue.next(now: now + pause - 1) == nil)
             now += pause
         }
+        #expect(queue.isBroken(now: now))
         #expect(queue.next(now: now) != nil)
         #expect(queue.finish(.refused(retryAfter: 60_000), now: now) == nil)
         #expect(queue.next(now: now + 59_999) == nil)
         #expect(queue.next(now: now + 60_000) != nil)
-        #expect(queue.finish(.taken, now: now) == "m1")
+        #expect(queue.finish(.taken, now: now)?.id == "m1")
         #expect(queue.next(now: .max) == nil)
-    }
-
-    @Test(arguments: [(ready: 3, workers: 0, figure: 3.0), (3, 1, 0), (0, 0, 0)])
-    func aQueueIsWithoutWorkersWhileJobsAreReadyAndNobodyWaits(ready: Int, workers: Int, figure: Double) {
-        var jobs = MetricFamily("tribe_jobs", .gauge, "")
-        jobs.add(ready, ("queue", "mail"), ("state", "ready"))
-        var waiting = MetricFamily("tribe_jobs_waiting_workers", .gauge, "")
-        waiting.add(workers, ("queue", "mail"))
-        let figures = AlertFigures.read([jobs, waiting], [])
-        #expect(figures.first { $0.series == AlertFigures.jobsWithoutWorkers }?.value == figure)
     }
 }

@@ -33,17 +33,30 @@ struct HealthTests {
 
     @Test func eachThingThatIsWrongHasAPenaltyAndAnIssue() {
         let breaker = Self.gauge("tribe_breaker_open", 1, ("name", "stripe"))
-        let queue = Self.gauge("tribe_jobs_oldest_ready_seconds", 420, ("queue", "mail"))
+        let queue = Self.gauge("tribe_jobs_oldest_ready_seconds", 1_020, ("queue", "mail"))
         let slow = Tally(count: 100, errors: 10, sum: 200e6)
         let health = Health(Self.figures(memory: 0.92, missing: [Self.other], requests: slow, [breaker, queue]))
         #expect(
             health.issues == [
                 "n2 does not answer", "n1 uses 92% of its memory", "10% of all requests fail",
                 "requests take 2000 ms on average", "the circuit breaker stripe is open",
-                "a job of the queue mail has been waiting for 7 minutes",
+                "a job of the queue mail has been waiting for 17 minutes",
             ])
         #expect(health.score == 100 - 15 - 15 - 20 - 15 - 10 - 15)
         #expect(health.status == .unhealthy)
+    }
+
+    @Test func aQueueThatCronEmptiesOrThatIsPausedCostsNothing() {
+        let age = { Self.gauge("tribe_jobs_oldest_ready_seconds", $0, ("queue", "mail")) }
+        #expect(Health(Self.figures([age(610)])).score == 100)
+        #expect(Health(Self.figures([age(9_000), Self.gauge("tribe_jobs_paused", 1, ("queue", "mail"))])).score == 100)
+    }
+
+    @Test(arguments: [([50.0], 100), ([50, 0.1, 0.1, 0.2], 100), ([3, 3, 3], 85)])
+    func oneLongRequestAmongFewIsNoSlowShop(seconds: [Double], score: Int) {
+        var figures = Self.figures(requests: Tally(count: UInt64(seconds.count), sum: seconds.reduce(0, +) * 1e6))
+        for time in seconds { figures.application.durations.record(microseconds: UInt64(time * 1e6)) }
+        #expect(Health(figures).score == score)
     }
 
     @Test func aFailingCheckCapsTheScoreAtSixty() {

@@ -48,13 +48,13 @@ groups:
         labels: {severity: warning}
         annotations: {summary: "{{ $value }} job partitions have too few sound copies"}
       - alert: TribeJobsLate
-        expr: "max by (queue) (tribe_jobs_oldest_ready_seconds) > 300"
+        expr: "max by (queue) (tribe_jobs_oldest_ready_seconds) > 900 unless max by (queue) (tribe_jobs_paused) > 0"
         for: 0s
         labels: {severity: warning}
         annotations: {summary: "A job of {{ $labels.queue }} has waited for {{ $value | humanizeDuration }}"}
       - alert: TribeJobsWithoutWorkers
-        expr: "sum by (queue) (tribe_jobs{state=\"ready\"}) > 0 unless sum by (queue) (tribe_jobs{state=\"leased\"}) > 0 unless sum by (queue) (tribe_jobs_waiting_workers) > 0"
-        for: 1m
+        expr: "sum by (queue) (tribe_jobs{state=\"ready\"}) > 0 unless sum by (queue) (tribe_jobs{state=\"leased\"}) > 0 unless sum by (queue) (tribe_jobs_waiting_workers) > 0 unless sum by (queue) (increase(tribe_jobs_completed_total[2m])) > 0 unless sum by (queue) (increase(tribe_jobs_failed_total[2m])) > 0 unless max by (queue) (tribe_jobs_paused) > 0"
+        for: 10m
         labels: {severity: critical}
         annotations: {summary: "No worker takes the jobs of {{ $labels.queue }}"}
       - alert: TribeJobsFailed
@@ -62,3 +62,8 @@ groups:
         for: 0s
         labels: {severity: warning}
         annotations: {summary: "{{ $value }} jobs of {{ $labels.queue }} failed permanently in the last 5 minutes"}
+      - alert: TribeAlertTargetFailing
+        expr: "max by (target) (tribe_alert_target_failing) > 0"
+        for: 0s
+        labels: {severity: warning}
+        annotations: {summary: "Tribe's own alerts do not reach {{ $labels.target }}"}

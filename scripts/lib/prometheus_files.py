@@ -29,6 +29,8 @@ class Panel:
     lines: tuple[tuple[str, str], ...]
 
 
+NOT_PAUSED = " unless max by (queue) (tribe_jobs_paused) > 0"
+
 ALERTS = [
     Alert("TribeNodeUnreachable", 'max by (member) (tribe_cluster_member_state{state="unreachable"}) > 0', "10s",
           "critical", "Node {{ $labels.member }} is unreachable"),
@@ -49,14 +51,18 @@ ALERTS = [
           "critical", "{{ $value }} job partitions have lost their majority"),
     Alert("TribeJobsQuorumAtRisk", "max(tribe_jobs_partitions_at_risk) > 0", "1m",
           "warning", "{{ $value }} job partitions have too few sound copies"),
-    Alert("TribeJobsLate", "max by (queue) (tribe_jobs_oldest_ready_seconds) > 300", "0s",
+    Alert("TribeJobsLate", "max by (queue) (tribe_jobs_oldest_ready_seconds) > 900" + NOT_PAUSED, "0s",
           "warning", "A job of {{ $labels.queue }} has waited for {{ $value | humanizeDuration }}"),
     Alert("TribeJobsWithoutWorkers",
           'sum by (queue) (tribe_jobs{state="ready"}) > 0 unless sum by (queue) (tribe_jobs{state="leased"}) > 0'
-          " unless sum by (queue) (tribe_jobs_waiting_workers) > 0", "1m",
+          " unless sum by (queue) (tribe_jobs_waiting_workers) > 0"
+          " unless sum by (queue) (increase(tribe_jobs_completed_total[2m])) > 0"
+          " unless sum by (queue) (increase(tribe_jobs_failed_total[2m])) > 0" + NOT_PAUSED, "10m",
           "critical", "No worker takes the jobs of {{ $labels.queue }}"),
     Alert("TribeJobsFailed", "sum by (queue) (tribe_jobs_dead_recently) > 0", "0s",
           "warning", "{{ $value }} jobs of {{ $labels.queue }} failed permanently in the last 5 minutes"),
+    Alert("TribeAlertTargetFailing", "max by (target) (tribe_alert_target_failing) > 0", "0s",
+          "warning", "Tribe's own alerts do not reach {{ $labels.target }}"),
 ]
 
 BOARD = {

@@ -56,7 +56,9 @@ extension JobService {
             merging: .highest)
         var dead = MetricFamily(
             "tribe_jobs_dead_recently", .gauge, "Jobs that failed for good in the last 5 minutes, up to 1,000.")
+        var paused = MetricFamily("tribe_jobs_paused", .gauge, "1 while a queue is paused, else 0.", merging: .highest)
         for row in rows {
+            paused.add(row.queues.allSatisfy(\.isPaused) ? 1 : 0, ("queue", row.name))
             for state in JobState.allCases {
                 let count = row.queues.reduce(0) { $0 + $1.count(of: state) }
                 jobs.add(count, ("queue", row.name), ("state", state.word))
@@ -65,7 +67,7 @@ extension JobService {
             let oldest = row.queues.compactMap(\.oldestReadyAt).min()
             ages.add(oldest.map { Double(max(now, $0) - $0) / 1e3 } ?? 0, ("queue", row.name))
         }
-        return [jobs, ages, dead]
+        return [jobs, ages, dead, paused]
     }
 
     private static func totals(_ rows: [Row]) -> [MetricFamily] {

@@ -28,6 +28,7 @@ extension OpenAPIComponent {
 
     static let queueSchema = Schema.object([
         .required("name", .string, "Its name."),
+        .optional("new", .boolean, "true: the queue was unknown before this change."),
         .required("paused", .boolean, "Whether the queue is paused."),
         .required("counts", .dictionary(of: .integer), "Jobs by state."),
         .required(

@@ -19,9 +19,7 @@ enum QueueHandlers {
 
     private static func setPaused(_ call: JobCall, _ isPaused: Bool) {
         guard let queue = call.queueInPath() else { return }
-        var change = QueueChange()
-        change.isPaused = isPaused
-        configure(queue, change, call)
+        configure(queue, call) { change, _ in change.isPaused = isPaused }
     }
 
     /// What the body leaves out stays as it is, or as `jobs.retention` says for a queue that is new.
@@ -30,23 +28,31 @@ enum QueueHandlers {
         guard let queue = call.queueInPath() else { return }
         guard let asked = exchange.readJSON(body, { $0.optional("retention", RetentionBody.shape) ?? RetentionBody() })
         else { return }
+        let standard = JobRetention(call.node.settings.jobs)
+        configure(queue, call) { change, present in change.retention = asked.retention(over: present ?? standard) }
+    }
+
+    /// Creates the queue if it is unknown, and says so: the name may be misspelled. `edit` gets its retention so far.
+    private static func configure(
+        _ queue: String, _ call: JobCall, _ edit: @escaping @Sendable (inout QueueChange, JobRetention?) -> Void
+    ) {
         let partition = call.jobs.partition(of: queue)
-        call.jobs.ask(.queue(queue), in: partition, on: exchange.loop, time: call.time) { reply in
-            var present = JobRetention(call.node.settings.jobs)
-            if case .answer(.queues(let queues)) = reply, let queue = queues.first { present = queue.retention }
+        call.jobs.ask(.queue(queue), in: partition, on: call.exchange.loop, time: call.time) { reply in
+            guard call.exchange.isAnswerable else { return }
+            guard case .answer(let present) = reply else { return call.take(reply) { _ in } }
+            let former: QueueFigures? = if case .queues(let queues) = present { queues.first } else { nil }
             var change = QueueChange()
-            change.retention = asked.retention(over: present)
-            if exchange.isAnswerable { configure(queue, change, call) }
+            edit(&change, former?.retention)
+            call.run(.configure(queue: queue, change), in: partition) { answer(call, $0, isNew: former == nil) }
         }
     }
 
-    private static func configure(_ queue: String, _ change: QueueChange, _ call: JobCall) {
-        call.run(.configure(queue: queue, change), in: call.jobs.partition(of: queue)) { answer(call, $0) }
-    }
-
-    private static func answer(_ call: JobCall, _ answer: JobAnswer) {
+    private static func answer(_ call: JobCall, _ answer: JobAnswer, isNew: Bool = false) {
         guard case .queues(let queues) = answer, let queue = queues.first else { return call.unexpected(answer) }
-        call.answer { queue.write(to: &$0, now: call.exchange.loop.now) }
+        call.answer { json in
+            queue.write(to: &json, now: call.exchange.loop.now)
+            if isNew { json.member("new", true) }
+        }
     }
 
     // MARK: All jobs of a queue

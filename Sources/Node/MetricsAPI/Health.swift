@@ -40,10 +40,13 @@ struct Health: Equatable, Sendable {
     /// The score while any check fails, at best.
     private static let failingMax = 60
 
+    /// A ready job is late after this long: a cron route that runs every five minutes has had three chances.
+    static let lateSeconds = 900.0
+
     init(_ figures: ClusterFigures) {
         checks = [
             Self.nodes(figures), Self.memory(figures), Self.errors(figures), Self.responseTime(figures),
-            Self.breakers(figures), Self.jobs(figures), Self.cluster(figures),
+            Self.breakers(figures), Self.jobs(figures), Self.cluster(figures), Self.alerts(figures),
         ]
     }
 
@@ -95,7 +98,9 @@ extension Health {
     private static func responseTime(_ figures: ClusterFigures) -> Check {
         var check = Check(name: "responseTime")
         let milliseconds = figures.application.requests.average / 1_000
-        guard milliseconds > 1_000 else { return check }
+        // At night a cron route that takes its time may be the only request, or outweigh the few others.
+        let (count, median) = (figures.application.requests.count, figures.application.durations.percentile(0.5))
+        guard milliseconds > 1_000, count >= 100 || count >= 3 && median > 1e6 else { return check }
         let issue = "requests take \(Int(milliseconds)) ms on average"
         if milliseconds > 5_000 { check.fail(40, issue) } else { check.warn(15, issue) }
         return check
@@ -114,7 +119,9 @@ extension Health {
         for sample in samples("tribe_jobs_partitions_failed", figures) where sample.value.number > 0 {
             check.warn(15, max: 15, "a node has trouble with its job files or its disk: see tribe status")
         }
-        for sample in samples("tribe_jobs_oldest_ready_seconds", figures) where sample.value.number > 300 {
+        let paused = MetricFamily.pausedQueues(in: figures.families)
+        for sample in samples("tribe_jobs_oldest_ready_seconds", figures) where sample.value.number > lateSeconds {
+            guard !paused.contains(sample.firstLabel) else { continue }
             let minutes = Int(sample.value.number / 60)
             let issue = "a job of the queue \(sample.firstLabel) has been waiting for \(minutes) minutes"
             if minutes >= 60 { check.fail(40, issue) } else { check.warn(15, max: 15, issue) }
@@ -131,6 +138,14 @@ extension Health {
         return check
     }
 
+    private static func alerts(_ figures: ClusterFigures) -> Check {
+        var check = Check(name: "alerts")
+        for sample in samples("tribe_alert_target_failing", figures) where sample.value.number > 0 {
+            check.warn(15, max: 15, "alerts do not reach \(sample.firstLabel): `tribe alerts test` shows why")
+        }
+        return check
+    }
+
     private static func samples(_ name: String, _ figures: ClusterFigures) -> [MetricFamily.Sample] {
         figures.families.first { $0.name == name }?.samples ?? []
     }
@@ -139,7 +154,14 @@ extension Health {
 }
 
 extension MetricFamily.Sample {
-    fileprivate var firstLabel: String { labels.first?.1 ?? "" }
+    var firstLabel: String { labels.first?.1 ?? "" }
+}
+
+extension MetricFamily {
+    static func pausedQueues(in families: [MetricFamily]) -> Set<String> {
+        let samples = families.first { $0.name == "tribe_jobs_paused" }?.samples ?? []
+        return Set(samples.filter { $0.value.number > 0 }.map(\.firstLabel))
+    }
 }
 
 // MARK: - JSON

@@ -61,7 +61,10 @@ final class CurlTransfer {
             unsafe tribe_curl_set_long(handle, CURLOPT_LOW_SPEED_TIME, request.timeout / 1_000 + 1)
         }
         unsafe tribe_curl_set_list(handle, CURLOPT_HTTPHEADER, fields)
-        if let file = request.certificatesFile { unsafe tribe_curl_set_text(handle, CURLOPT_CAINFO, file) }
+        if let file = request.certificatesFile ?? SystemCertificates.file {
+            unsafe tribe_curl_set_text(handle, CURLOPT_CAINFO, file)
+        }
+        if let folder = SystemCertificates.folder { unsafe tribe_curl_set_text(handle, CURLOPT_CAPATH, folder) }
         if !request.checksCertificate {
             unsafe tribe_curl_set_long(handle, CURLOPT_SSL_VERIFYPEER, 0)
             unsafe tribe_curl_set_long(handle, CURLOPT_SSL_VERIFYHOST, 0)

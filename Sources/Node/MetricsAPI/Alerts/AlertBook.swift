@@ -157,11 +157,12 @@ struct AlertBook {
         return messages.values.sorted { ($0.at, $0.id) < ($1.at, $1.id) }
     }
 
-    /// `target` has taken the message.
-    static func delivered(_ message: String, to target: String, _ alerts: [Alert]) -> [Directive] {
+    /// `target` has taken the message, or never will.
+    static func delivered(_ message: AlertMessage, to target: String, _ alerts: [Alert]) -> [Directive] {
         alerts.sorted { $0.key < $1.key }.compactMap { alert in
+            guard let item = message.items.first(where: { $0.key == alert.key }) else { return nil }
             var next = alert
-            next.forget(message) { $0 == target }
+            next.forget(item.notice.message) { $0 == target }
             guard next != alert else { return nil }
             return next.endedAt != nil && next.notices.isEmpty ? .remove(alert) : .store(next)
         }

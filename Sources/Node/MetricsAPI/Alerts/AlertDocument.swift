@@ -106,11 +106,11 @@ enum AlertDocument {
 
 extension AlertMessage {
     /// To try the targets.
-    init(test id: String, by author: String, _ node: NodeID, _ now: UInt64) {
+    init(test id: String, _ kind: Alert.Notice.Kind = .firing, by author: String, _ node: NodeID, _ now: UInt64) {
         self.init(id: id, at: now)
         let rule = AlertRule(
             "test", "Test message from \(author): alerts will arrive here", series: "test", threshold: 0)
-        let notice = Alert.Notice(message: id, kind: .firing, at: now, since: now, value: 1, owed: [])
+        let notice = Alert.Notice(message: id, kind: kind, at: now, since: now, value: 1, owed: [])
         items = [Item(Alert.Key(rule: rule.id, labels: [], node: node), rule, notice)]
     }
 }

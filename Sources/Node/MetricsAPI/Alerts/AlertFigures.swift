@@ -13,37 +13,57 @@ struct AlertFigure: Equatable, Sendable {
 }
 
 /// Makes figures for alerts of the cluster's metrics: each metric under its name, and some that combine several.
-enum AlertFigures {
-    /// By queue: ready jobs while nobody works on any or waits for some, else 0.
+struct AlertFigures {
+    /// By queue: attempts that had ended at the last reading.
+    private var attempts: [String: Double] = [:]
+
+    /// By queue: ready jobs, if no worker runs one, waits for one or has ended one since the last reading; else 0.
     static let jobsWithoutWorkers = "tribe_alerts_jobs_without_workers"
     /// By member: 1 if it is unreachable, else 0.
     static let memberUnreachable = "tribe_alerts_member_unreachable"
 
-    static func read(_ families: [MetricFamily], _ members: [Member]) -> [AlertFigure] {
+    /// Whether a rule on `series` can have a value.
+    static func has(_ series: String, _ families: [MetricFamily]) -> Bool {
+        [jobsWithoutWorkers, memberUnreachable].contains(series) || families.contains { $0.name == series }
+    }
+
+    mutating func read(_ families: [MetricFamily], _ members: [Member]) -> [AlertFigure] {
+        let paused = MetricFamily.pausedQueues(in: families)
         let metrics = families.flatMap { family in
             family.samples.map { sample in
                 let labels = sample.labels.map { AlertLabel(name: $0.0, value: $0.1) }
-                return AlertFigure(family.name, labels, sample.value.number)
+                // The jobs of a paused queue are meant to wait.
+                let isExcused = family.name == "tribe_jobs_oldest_ready_seconds" && paused.contains(sample.firstLabel)
+                return AlertFigure(family.name, labels, isExcused ? 0 : sample.value.number)
             }
         }
         let unreachable = members.map { member in
             AlertFigure(
-                memberUnreachable, [AlertLabel(name: "member", value: member.id.text)],
+                Self.memberUnreachable, [AlertLabel(name: "member", value: member.id.text)],
                 member.state == .unreachable ? 1 : 0)
         }
-        return metrics + jobs(metrics) + unreachable
+        return metrics + jobs(metrics, paused: paused) + unreachable
     }
 
-    private static func jobs(_ metrics: [AlertFigure]) -> [AlertFigure] {
-        var queues: [String: [String: Double]] = [:]
-        for figure in metrics where figure.series == "tribe_jobs" || figure.series == "tribe_jobs_waiting_workers" {
+    private mutating func jobs(_ metrics: [AlertFigure], paused: Set<String>) -> [AlertFigure] {
+        var queues: [String: (ready: Double, workers: Double, attempts: Double)] = [:]
+        for figure in metrics {
             guard let queue = figure["queue"] else { continue }
-            queues[queue, default: [:]][figure["state"] ?? "workers"] = figure.value
+            switch (figure.series, figure["state"]) {
+            case ("tribe_jobs", "ready"): queues[queue, default: (0, 0, 0)].ready = figure.value
+            case ("tribe_jobs", "leased"), ("tribe_jobs_waiting_workers", _):
+                queues[queue, default: (0, 0, 0)].workers += figure.value
+            case ("tribe_jobs_completed_total", _), ("tribe_jobs_failed_total", _):
+                queues[queue, default: (0, 0, 0)].attempts += figure.value
+            default: break
+            }
         }
-        return queues.sorted { $0.key < $1.key }.map { queue, counts in
-            let isAttended = counts["leased"] ?? 0 > 0 || counts["workers"] ?? 0 > 0
+        defer { attempts = queues.mapValues(\.attempts) }
+        return queues.sorted { $0.key < $1.key }.map { queue, now in
+            // A cron route comes and goes between two readings.
+            let isAttended = now.workers > 0 || now.attempts > attempts[queue] ?? now.attempts
             let label = [AlertLabel(name: "queue", value: queue)]
-            return AlertFigure(jobsWithoutWorkers, label, isAttended ? 0 : counts["ready"] ?? 0)
+            return AlertFigure(Self.jobsWithoutWorkers, label, isAttended || paused.contains(queue) ? 0 : now.ready)
         }
     }
 }

@@ -41,9 +41,18 @@ enum AlertHandlers {
         }
         var json = JSONWriter()
         json.object { changed.writeMembers(to: &$0) }
+        let (node, home) = (service.node, service.loop)
         service.changeRegistry(AlertDocument.rulePrefix + id, to: json.bytes, reason: reason, for: exchange) {
             pending in
-            answer(exchange, pending)
+            ClusterFigures.gather(node) { figures in
+                let isKnown = AlertFigures.has(changed.series, figures.families)
+                let warning =
+                    "No node has a metric \(changed.series) at present, so the rule has no value to judge. "
+                    + "GET /metrics?scope=cluster lists the metrics."
+                home.executeHereOrThere {
+                    if exchange.isAnswerable { answer(exchange, pending, warning: isKnown ? nil : warning) }
+                }
+            }
         }
     }
 
@@ -148,9 +157,10 @@ enum AlertHandlers {
 
     // MARK: Answers
 
-    private static func answer(_ exchange: HTTPExchange, _ pending: [NodeID]) {
+    private static func answer(_ exchange: HTTPExchange, _ pending: [NodeID], warning: String? = nil) {
         var json = JSONWriter()
         json.object { json in
+            if let warning { json.member("warning", warning) }
             json.array("pending") { json in for id in pending { json.string(id.text) } }
         }
         answer(exchange, json.span)

@@ -22,24 +22,64 @@ struct AlertMessage: Equatable, Sendable {
         init(_ key: Alert.Key, _ rule: AlertRule, _ notice: Alert.Notice) {
             (self.key, summary, severity, self.notice) = (key, rule.summary, rule.severity, notice)
         }
+    }
 
-        /// As a line for people: `Jobs are waiting and no worker takes them (queue: mail), now 12`.
-        fileprivate var text: String {
-            let labels = key.labels.map { "\($0.name): \($0.value)" }.joined(separator: ", ")
-            let subject = labels.isEmpty ? summary : "\(summary) (\(labels))"
-            let lasted = DurationText.render(.milliseconds(Int64(clamping: notice.at &- min(notice.since, notice.at))))
-            switch notice.kind {
-            case .firing:
-                return "\(severity == .critical ? "🔴" : "🟠") \(subject), now \(AlertMessage.short(notice.value))"
-            case .reminder: return "🔁 Still, after \(lasted): \(subject), now \(AlertMessage.short(notice.value))"
-            case .resolved: return "✅ Over, after \(lasted): \(subject)"
-            }
-        }
+    /// One message for each alert, for targets that open an incident for each group.
+    var singles: [AlertMessage] {
+        items.map { AlertMessage(id: "\(id)-\($0.fingerprint)", at: at, items: [$0]) }
+    }
+
+    /// The same for all messages of a node.
+    struct Sender: Sendable {
+        let cluster: String
+        /// Of the node's dashboard.
+        let url: String
+        /// The metric of each rule, by its id: the name tells the unit.
+        var series: [String: String] = [:]
     }
 
     fileprivate static func short(_ value: Double) -> String {
         let rounded = (value * 1_000).rounded() / 1_000
         return rounded == rounded.rounded() && abs(rounded) < 1e15 ? "\(Int(rounded))" : "\(rounded)"
+    }
+
+    /// With the unit that the name of its metric gives it. Nil: the metric only says yes or no.
+    static func amount(_ value: Double, of series: String) -> String? {
+        let number = short(value)
+        let isOrdinary = (0..<1e12).contains(value)
+        func counted(_ noun: String) -> String { "\(number) \(noun)\(value == 1 ? "" : "s")" }
+        switch series {
+        case "tribe_breaker_open", AlertFigures.memberUnreachable, "": return nil
+        case "tribe_jobs", "tribe_jobs_dead_recently", AlertFigures.jobsWithoutWorkers: return counted("job")
+        case _ where series.hasPrefix("tribe_jobs_partitions_"): return counted("partition")
+        case _ where series.hasSuffix("_seconds") && isOrdinary:
+            return value < 60 ? "\(number) s" : DurationText.approximate(milliseconds: UInt64(value * 1_000))
+        case _ where series.hasSuffix("_bytes"): return "\(short((value / 104_857.6).rounded() / 10)) MiB"
+        case _ where series.hasSuffix("_ratio"): return "\(short((value * 100).rounded()))%"
+        case _ where series.hasSuffix("_per_minute"): return "\(number) a minute"
+        default: return number
+        }
+    }
+}
+
+extension AlertMessage.Item {
+    /// The same for the start and the end of an alert, whichever node sends them.
+    fileprivate var fingerprint: String {
+        let text = key.labels.reduce(key.rule) { "\($0)\n\($1.name)=\($1.value)" }
+        return String(XXH3.hash(text.utf8.span, seed: 0), radix: 16)
+    }
+
+    /// As a line for people: `Jobs are waiting and no worker takes them (queue: mail), now 12 jobs`.
+    fileprivate func text(_ sender: AlertMessage.Sender) -> String {
+        let labels = key.labels.map { "\($0.name): \($0.value)" }.joined(separator: ", ")
+        let subject = labels.isEmpty ? summary : "\(summary) (\(labels))"
+        let lasted = DurationText.approximate(milliseconds: notice.at - min(notice.since, notice.at))
+        let now = AlertMessage.amount(notice.value, of: sender.series[key.rule] ?? "").map { ", now \($0)" } ?? ""
+        switch notice.kind {
+        case .firing: return "\(severity == .critical ? "🔴" : "🟠") \(subject)\(now)"
+        case .reminder: return "🔁 Still, after \(lasted): \(subject)\(now)"
+        case .resolved: return "✅ Over, after \(lasted): \(subject)"
+        }
     }
 }
 
@@ -50,12 +90,13 @@ extension AlertMessage {
     private static let linesMax = 20
 
     /// For an incoming webhook. What users named stays text: nothing in it becomes a link, a mention or markup.
-    func slack(cluster: String) -> [UInt8] {
-        var lines = items.prefix(Self.linesMax).map(\.text)
+    func slack(from sender: Sender) -> [UInt8] {
+        var lines = items.prefix(Self.linesMax).map { $0.text(sender) }
         if items.count > lines.count { lines.append("… and \(items.count - lines.count) more") }
+        lines.append(sender.url + "#/alerts")
         var json = JSONWriter()
         json.object { json in
-            json.member("text", Self.escaped("[\(cluster)] " + lines.joined(separator: "\n")))
+            json.member("text", Self.escaped("[\(sender.cluster)] " + lines.joined(separator: "\n")))
             json.member("mrkdwn", false)
             json.member("link_names", false)
             json.member("unfurl_links", false)
@@ -71,48 +112,48 @@ extension AlertMessage {
 
 // MARK: - Alertmanager
 
-extension AlertMessage {
-    /// What Prometheus' Alertmanager sends to webhooks, version 4.
-    func alertmanager(cluster: String, node url: String) -> [UInt8] {
+extension AlertMessage.Item {
+    /// What Prometheus' Alertmanager sends to webhooks, version 4, when it groups by all labels.
+    func alertmanager(from sender: AlertMessage.Sender) -> [UInt8] {
+        let status = notice.kind == .resolved ? "resolved" : "firing"
+        let own = [AlertLabel(name: "alertname", value: key.rule), AlertLabel(name: "cluster", value: sender.cluster)]
+        let group = (own + key.labels.filter { !["alertname", "cluster", "severity"].contains($0.name) }).sorted()
+        let labels = group + [AlertLabel(name: "severity", value: severity.rawValue)]
+        let pairs = group.map { "\($0.name)=\($0.value.debugDescription)" }
         var json = JSONWriter()
         json.object { json in
             json.member("version", "4")
-            json.member("groupKey", id)
+            json.member("groupKey", "{}:{\(pairs.joined(separator: ", "))}")
             json.member("truncatedAlerts", 0)
-            json.member("status", items.allSatisfy { $0.notice.kind == .resolved } ? "resolved" : "firing")
+            json.member("status", status)
             json.member("receiver", "tribe")
-            json.object("groupLabels") { _ in }
-            json.object("commonLabels") { $0.member("cluster", cluster) }
-            json.object("commonAnnotations") { _ in }
-            json.member("externalURL", url)
-            json.array("alerts") { json in for item in items { item.write(to: &json, cluster: cluster, url) } }
+            json.object("groupLabels") { AlertLabel.write(group, to: &$0) }
+            json.object("commonLabels") { AlertLabel.write(labels, to: &$0) }
+            json.object("commonAnnotations", writeAnnotations)
+            json.member("externalURL", sender.url)
+            json.array("alerts") { json in
+                json.object { json in
+                    json.member("status", status)
+                    json.object("labels") { AlertLabel.write(labels, to: &$0) }
+                    json.object("annotations", writeAnnotations)
+                    writeTimes(to: &json)
+                    json.member("generatorURL", sender.url + "#/alerts")
+                    json.member("fingerprint", fingerprint)
+                }
+            }
         }
         return json.bytes
     }
-}
 
-extension AlertMessage.Item {
-    fileprivate func write(to json: inout JSONWriter, cluster: String, _ url: String) {
-        let isOver = notice.kind == .resolved
-        json.object { json in
-            json.member("status", isOver ? "resolved" : "firing")
-            json.object("labels") { json in
-                json.member("alertname", key.rule)
-                json.member("cluster", cluster)
-                json.member("severity", severity.rawValue)
-                let own: Set = ["alertname", "cluster", "severity"]
-                AlertLabel.write(key.labels.filter { !own.contains($0.name) }, to: &json)
-            }
-            json.object("annotations") { json in
-                json.member("summary", summary)
-                json.member("value", AlertMessage.short(notice.value))
-            }
-            json.member("startsAt", time: notice.since)
-            // An alert that goes on has the zero time of Go.
-            if isOver { json.member("endsAt", time: notice.at) } else { json.member("endsAt", "0001-01-01T00:00:00Z") }
-            json.member("generatorURL", url)
-            let text = key.labels.reduce(key.rule) { "\($0)\n\($1.name)=\($1.value)" }
-            json.member("fingerprint", String(XXH3.hash(text.utf8.span, seed: 0), radix: 16))
-        }
+    private func writeAnnotations(to json: inout JSONWriter) {
+        json.member("summary", summary)
+        json.member("value", AlertMessage.short(notice.value))
+    }
+
+    private func writeTimes(to json: inout JSONWriter) {
+        json.member("startsAt", time: notice.since)
+        // An alert that goes on has the zero time of Go.
+        guard notice.kind == .resolved else { return json.member("endsAt", "0001-01-01T00:00:00Z") }
+        json.member("endsAt", time: notice.at)
     }
 }

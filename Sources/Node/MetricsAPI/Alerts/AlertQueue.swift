@@ -4,24 +4,34 @@ struct AlertQueue {
     /// What came of a request.
     enum Answer: Equatable {
         case taken
-        /// `retryAfter`: milliseconds that the target asked for.
+        /// It may be taken later. `retryAfter`: milliseconds that the target asked for.
         case refused(retryAfter: UInt64?)
+        /// It will never be taken. `blamesMessage`: other messages may be, so the URL and its secret are right.
+        case rejected(blamesMessage: Bool)
     }
 
     private var messages: [AlertMessage] = []
     private var isSending = false
+    /// Attempts in a row that were not taken.
     private var failures = 0
-    /// Monotonic milliseconds.
+    /// Monotonic milliseconds, as is the next.
     private(set) var pausedUntil: UInt64 = 0
+    private var brokenUntil: UInt64 = 0
 
     /// What does not fit stays in the registry, and comes again.
     static let messagesMax = 100
     /// Milliseconds between two attempts: from the first, twice as many each time.
     static let pauses: ClosedRange<UInt64> = 1_000...300_000
     static let retryAfterMax: UInt64 = 3_600_000
+    /// After so many failures in a row the target counts as broken.
+    private static let failuresMax = 3
+    /// For this long (ms) after the last one: without a message, nothing would show that it was repaired.
+    private static let brokenTime = retryAfterMax + 60_000
 
-    /// Attempts at the first message that have failed.
-    var isFailing: Bool { failures > 0 }
+    /// The first message waits for another attempt.
+    var isRetrying: Bool { failures > 0 && !messages.isEmpty }
+
+    func isBroken(now: UInt64) -> Bool { now < brokenUntil }
 
     mutating func add(_ message: AlertMessage) {
         guard messages.count < Self.messagesMax, !messages.contains(where: { $0.id == message.id }) else { return }
@@ -35,18 +45,26 @@ struct AlertQueue {
         return first
     }
 
-    /// The id of the message that is done with.
-    mutating func finish(_ answer: Answer, now: UInt64) -> String? {
+    /// The target has taken a message, perhaps one from outside this queue.
+    mutating func recover() { (failures, pausedUntil, brokenUntil) = (0, 0, 0) }
+
+    /// The message that is done with, delivered or dropped.
+    mutating func finish(_ answer: Answer, now: UInt64) -> AlertMessage? {
         isSending = false
         switch answer {
-        case .taken:
-            failures = 0
-            return messages.isEmpty ? nil : messages.removeFirst().id
+        case .taken: recover()
+        case .rejected(let blamesMessage): fail(isBroken: !blamesMessage, now: now)
         case .refused(let retryAfter):
             let pause = min(Self.pauses.lowerBound << UInt64(min(failures, 20)), Self.pauses.upperBound)
-            failures += 1
             pausedUntil = now + max(pause, min(retryAfter ?? 0, Self.retryAfterMax))
+            fail(isBroken: false, now: now)
             return nil
         }
+        return messages.isEmpty ? nil : messages.removeFirst()
+    }
+
+    private mutating func fail(isBroken: Bool, now: UInt64) {
+        failures += 1
+        if isBroken || failures >= Self.failuresMax { brokenUntil = now + Self.brokenTime }
     }
 }

@@ -78,6 +78,9 @@ struct AlertLabel: Hashable, Comparable, Sendable {
 }
 
 extension AlertRule {
+    /// Milliseconds. A cron route that runs every five minutes may miss one run.
+    private static let cronPatience: UInt64 = 11 * 60_000
+
     /// The rules that every cluster has until an operator changes them.
     static let defaults = [
         AlertRule(
@@ -89,8 +92,7 @@ extension AlertRule {
             series: "tribe_app_errors_per_minute", threshold: 10, for: 30_000, endLevel: 5),
         AlertRule(
             "jobs-late", "Jobs are waiting too long", series: "tribe_jobs_oldest_ready_seconds",
-            threshold: 300,
-            endLevel: 60),
+            threshold: Health.lateSeconds, endLevel: 60),
         AlertRule(
             "jobs-no-quorum", "Queues have stopped: most of their copies are unavailable", severity: .critical,
             series: "tribe_jobs_partitions_without_quorum", threshold: 0, for: 10_000),
@@ -99,7 +101,7 @@ extension AlertRule {
             series: "tribe_jobs_partitions_at_risk", threshold: 0, for: 60_000),
         AlertRule(
             "jobs-without-workers", "Jobs are waiting and no worker takes them", severity: .critical,
-            series: AlertFigures.jobsWithoutWorkers, threshold: 0, for: 60_000),
+            series: AlertFigures.jobsWithoutWorkers, threshold: 0, for: cronPatience),
         AlertRule(
             "member-unreachable", "A node of the cluster is unreachable", severity: .critical,
             series: AlertFigures.memberUnreachable, threshold: 0, for: 10_000),

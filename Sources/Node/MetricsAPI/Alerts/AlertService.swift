@@ -1,9 +1,9 @@
 package import Cluster
 package import Host
 import Logging
-import Reactor
+package import Reactor
 package import Settings
-import Web
+package import Web
 
 /// Watches the figures of the cluster and tells people when something is wrong.
 ///
@@ -26,6 +26,7 @@ package final class AlertService: NodeService, @unchecked Sendable {
     /// The members that are present, and since when (monotonic) that has been so.
     private var present: (ids: [NodeID], since: UInt64) = ([], 0)
 
+    private var figures = AlertFigures()
     private var book = AlertBook()
     private var targets: [AlertTarget] = []
     private var queues: [String: AlertQueue] = [:]
@@ -124,6 +125,8 @@ package final class AlertService: NodeService, @unchecked Sendable {
         loop.offload {
             AlertTarget.all(of: settings)
         } completion: { [self] targets in
+            for target in targets where !self.targets.contains(target) { queues[target.name]?.recover() }
+            queues = queues.filter { name, _ in targets.contains { $0.name == name } }
             self.targets = targets
             ClusterFigures.gather(node) { [self] in judge($0, node, cluster) }
         }
@@ -137,7 +140,7 @@ package final class AlertService: NodeService, @unchecked Sendable {
         let hasAllQueues = led == 0 || led >= Double(node.settings.jobPartitions)
         let input = AlertBook.Input(
             rules: AlertDocument.rules(in: view).map(\.rule),
-            figures: AlertFigures.read(answers.families, cluster.view.snapshot.members),
+            figures: figures.read(answers.families, cluster.view.snapshot.members),
             isComplete: answers.missing.isEmpty && hasAllQueues && now.monotonic >= present.since + Self.settlingTime,
             silences: AlertDocument.silences(in: view),
             targets: targets.map(\.name), repeatInterval: settings.repeatInterval,
@@ -191,7 +194,7 @@ package final class AlertService: NodeService, @unchecked Sendable {
         guard let cluster, isEvaluator else { return }
         let alerts = AlertDocument.alerts(in: cluster.registry.view)
         for target in targets {
-            for message in AlertBook.messages(for: target.name, in: alerts) {
+            for message in AlertBook.messages(for: target.name, in: alerts).flatMap(target.parts) {
                 queues[target.name, default: AlertQueue()].add(message)
             }
             send(to: target)
@@ -200,35 +203,56 @@ package final class AlertService: NodeService, @unchecked Sendable {
 
     private func send(to target: AlertTarget) {
         guard let client, let node, let message = queues[target.name]?.next(now: loop.monotonicNow) else { return }
-        let request = target.request(message, cluster: clusterName, node: "http://\(node.httpAddress)/")
-        client.send(request) { [self] outcome in
-            let now = loop.monotonicNow
-            if let failure = outcome.alertFailure {
+        client.send(target.request(message, from: sender(node))) { [self] outcome in
+            let (now, answer) = (loop.monotonicNow, AlertQueue.Answer(outcome))
+            if let failure = outcome.alertFailure(at: target.url) {
+                let isDropped = if case .rejected = answer { true } else { false }
+                let rules = Set(message.items.map(\.key.rule)).sorted().joined(separator: ", ")
                 logger.warning(
-                    "an alert notification was not delivered",
-                    metadata: ["by": "\(target.name)", "reason": "\(failure)"])
+                    isDropped
+                        ? "an alert notification was refused and dropped" : "an alert notification was not delivered",
+                    metadata: ["by": "\(target.name)", "rules": "\(rules)", "reason": "\(failure)"])
             }
-            if let sent = queues[target.name]?.finish(AlertQueue.Answer(outcome), now: now) {
+            if let sent = queues[target.name]?.finish(answer, now: now) {
                 store(AlertBook.delivered(sent, to: target.name, AlertDocument.alerts(in: cluster?.registry.view)))
                 send(to: target)
-            } else if let wait = queues.values.filter(\.isFailing).map(\.pausedUntil).filter({ $0 > now }).min() {
+            } else if let wait = queues.values.filter(\.isRetrying).map(\.pausedUntil).filter({ $0 > now }).min() {
                 retry?.start(after: wait - now)
             }
+        }
+    }
+
+    private func sender(_ node: NodeContext) -> AlertMessage.Sender {
+        let rules = cluster.map { AlertDocument.rules(in: $0.registry.view) } ?? []
+        return AlertMessage.Sender(
+            cluster: clusterName, url: "\(node.settings.tls.files == nil ? "http" : "https")://\(node.httpAddress)/",
+            series: Dictionary(uniqueKeysWithValues: rules.map { ($0.rule.id, $0.rule.series) }))
+    }
+
+    package func gather(on home: EventLoop, completion: @escaping @Sendable ([MetricFamily]) -> Void) {
+        loop.executeHereOrThere { [self] in
+            var family = MetricFamily(
+                "tribe_alert_target_failing", .gauge, "1 while alerts do not reach a target, else 0.", merging: .highest
+            )
+            for target in targets {
+                let isBroken = queues[target.name]?.isBroken(now: loop.monotonicNow) ?? false
+                family.add(isBroken ? 1 : 0, ("target", target.name))
+            }
+            home.executeHereOrThere { [family] in completion([family]) }
         }
     }
 
     /// Tells whoever watches this watcher that alerts are evaluated and messages get out.
     private func beat() {
         let now = loop.monotonicNow
-        guard let url = settings.heartbeatURL, now >= heartbeatAt, !queues.values.contains(where: \.isFailing) else {
-            return
-        }
+        let isFailing = queues.values.contains { $0.isRetrying || $0.isBroken(now: now) }
+        guard let url = settings.heartbeatURL, now >= heartbeatAt, !isFailing else { return }
         heartbeatAt = now + Self.heartbeatInterval
         var request = HTTPTransfer.Request("GET", url)
         (request.alias, request.timeout) = ("alerts.heartbeatURL", AlertTarget.answerTime)
         request.bodyMax = AlertTarget.answerBytesMax
         client?.send(request) { [logger] outcome in
-            guard let failure = outcome.alertFailure else { return }
+            guard let failure = outcome.alertFailure(at: url) else { return }
             logger.warning("the heartbeat request failed", metadata: ["reason": "\(failure)"])
         }
     }
@@ -238,23 +262,30 @@ package final class AlertService: NodeService, @unchecked Sendable {
     /// What came of a message to one target; `failure` nil: it was taken.
     typealias TestResult = (target: String, failure: String?)
 
-    /// Sends a message to each target at once, within the time that a request has. `completion` is called on the first
-    /// loop.
+    /// Sends an alert to each target at once, within the time that a request has, and then its end, so that no incident
+    /// stays open. `completion` is called on the first loop.
     func test(by author: String, completion: @escaping @Sendable ([TestResult]) -> Void) {
         guard let node, let client else { return completion([]) }
         var random = SystemRandom()
-        let message = AlertMessage(test: UUIDText.v4(using: &random).text, by: author, node.identity.peer.id, loop.now)
-        let settings = settings
+        let messages = [Alert.Notice.Kind.firing, .resolved].map { kind in
+            AlertMessage(test: UUIDText.v4(using: &random).text, kind, by: author, node.identity.peer.id, loop.now)
+        }
+        let (settings, sender) = (settings, sender(node))
         loop.offload {
             AlertTarget.all(of: settings)
         } completion: { [self] targets in
             var results: [TestResult] = []
             if targets.isEmpty { completion([]) }
             for target in targets {
-                var request = target.request(message, cluster: clusterName, node: "http://\(node.httpAddress)/")
+                var request = target.request(messages[0], from: sender)
                 request.timeout = Self.testTime
-                client.send(request) { outcome in
-                    results.append((target.name, outcome.alertFailure))
+                client.send(request) { [self] outcome in
+                    let failure = outcome.alertFailure(at: target.url)
+                    if failure == nil {
+                        queues[target.name]?.recover()
+                        client.send(target.request(messages[1], from: sender)) { _ in }
+                    }
+                    results.append((target.name, failure))
                     if results.count == targets.count { completion(results.sorted { $0.target < $1.target }) }
                 }
             }

@@ -39,7 +39,11 @@ package struct AlertTarget: Equatable, Sendable {
         return SettingForm<String>.isURL(String(line)) ? String(line) : nil
     }
 
-    func request(_ message: AlertMessage, cluster: String, node: String) -> HTTPTransfer.Request {
+    /// The requests that `message` takes: Slack gets the news of an evaluation together.
+    func parts(of message: AlertMessage) -> [AlertMessage] { kind == .slack ? [message] : message.singles }
+
+    /// `message`: one of `parts`.
+    func request(_ message: AlertMessage, from sender: AlertMessage.Sender) -> HTTPTransfer.Request {
         var request = HTTPTransfer.Request("POST", url)
         request.alias = name
         request.timeout = Self.answerTime
@@ -48,8 +52,8 @@ package struct AlertTarget: Equatable, Sendable {
         request.headers = [("Content-Type", "application/json"), ("webhook-id", message.id)]
         request.body =
             switch kind {
-            case .slack: message.slack(cluster: cluster)
-            case .webhook: message.alertmanager(cluster: cluster, node: node)
+            case .slack: message.slack(from: sender)
+            case .webhook: message.items[0].alertmanager(from: sender)
             }
         return request
     }
@@ -69,6 +73,10 @@ extension AlertQueue.Answer {
             self = .taken
             return
         }
+        guard response.status >= 500 || [408, 425, 429].contains(response.status) else {
+            self = .rejected(blamesMessage: [400, 409, 413, 422].contains(response.status))
+            return
+        }
         // Dates, the other form of the field, are rare and not worth a parser.
         let seconds = response.header("Retry-After").flatMap { UInt64($0) }
         self = .refused(retryAfter: seconds.map { min($0, AlertQueue.retryAfterMax) * 1_000 })
@@ -76,11 +84,22 @@ extension AlertQueue.Answer {
 }
 
 extension HTTPClient.Outcome {
-    /// What went wrong, for a log line; nil: nothing.
-    var alertFailure: String? {
+    /// Characters of a target's answer that are shown.
+    private static let reasonMax = 200
+
+    /// What went wrong, with the target's own words; nil: nothing.
+    func alertFailure(at url: String) -> String? {
         switch self {
-        case .success(let response): (200..<300).contains(response.status) ? nil : "status \(response.status)"
-        case .failure(let fault): "\(fault)"
+        case .success(let response):
+            guard !(200..<300).contains(response.status) else { return nil }
+            var words = String(decoding: response.body.prefix(4_096), as: UTF8.self)
+            // Error pages quote the URL, which is a secret.
+            for part in url.split(whereSeparator: "/?&=@:".contains).dropFirst() where part.count >= 6 {
+                words = words.replacing(part, with: "…")
+            }
+            let line = words.split(whereSeparator: \.isWhitespace).joined(separator: " ").prefix(Self.reasonMax)
+            return "status \(response.status)" + (line.isEmpty ? "" : ": \(line)")
+        case .failure(let fault): return "\(fault)"
         }
     }
 }

@@ -31,7 +31,8 @@ extension Operation {
         detail: "Omitted fields keep their values. A new rule needs `series` and `threshold`. It is evaluated at once.",
         tag: .metrics, role: .admin, parameters: [ruleID],
         body: .json(.object(settings.map(\.asOptional) + [reason]), "The fields to change."),
-        answers: [told], problems: [.conflict, .storageFull])
+        answers: [Answer(200, "The change has been applied.", [.json(.object([pending, warning]))])],
+        problems: [.conflict, .storageFull])
 
     static let deleteAlertRule = Operation(
         "deleteAlertRule", "Delete an alert rule",
@@ -83,7 +84,7 @@ extension Operation {
 
     static let testAlerts = Operation(
         "testAlerts", "Send a test message to every target",
-        detail: "This node sends it immediately.",
+        detail: "This node sends it immediately, and then its end.",
         tag: .metrics, role: .admin,
         answers: [
             Answer(
@@ -104,6 +105,7 @@ extension Operation {
     private static let reason = Schema.Member.optional("reason", .string, "The reason, for the audit log.")
     private static let pending = Schema.Member.required(
         "pending", .array(.string), "Unreachable nodes; they get the change when they return.")
+    private static let warning = Schema.Member.optional("warning", .string, "No node has the rule's metric.")
     private static let told = Answer(200, "The change has been applied.", [.json(.object([pending]))])
     private static let labels = Schema.Member.required(
         "labels", .dictionary(of: .string), "Only values that have all of these labels.")

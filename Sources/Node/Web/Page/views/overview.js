@@ -7,7 +7,14 @@ import { live, line, page, perMinute, Resource, timeline } from '../live.js'
 import { plot, tableSwitch } from '../plot.js'
 import { empty, meter, problem, section, shape, state, stateIn, table } from '../parts.js'
 
-const places = { nodes: 'cluster', memory: 'cluster', cluster: 'cluster', circuitBreakers: 'breakers', jobs: 'jobs' }
+const places = {
+  nodes: 'cluster',
+  memory: 'cluster',
+  cluster: 'cluster',
+  circuitBreakers: 'breakers',
+  jobs: 'jobs',
+  alerts: 'alerts'
+}
 const advice = {
   cluster: 'View cluster',
   breakers: 'View breakers',
@@ -283,7 +290,7 @@ function queues({ queues }) {
               number: true,
               cell: (queue) =>
                 queue.ready > 0
-                  ? queue.oldestSeconds > 300
+                  ? queue.oldestSeconds > 900
                     ? state('warn', span(queue.oldestSeconds))
                     : span(queue.oldestSeconds)
                   : '–'

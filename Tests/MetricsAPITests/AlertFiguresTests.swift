@@ -1,0 +1,56 @@
+import Cluster
+import Testing
+import Web
+
+@testable import MetricsAPI
+
+/// The default rules about queues, evaluated every 10 s as a node does.
+struct AlertFiguresTests {
+    private func families(ready: Int, age: Int = 0, workers: Int = 0, done: Int = 0, isPaused: Bool = false)
+        -> [MetricFamily]
+    {
+        var jobs = MetricFamily("tribe_jobs", .gauge, "")
+        jobs.add(ready, ("queue", "mail"), ("state", "ready"))
+        let others = [
+            "waiting_workers": workers, "oldest_ready_seconds": age, "completed_total": done,
+            "paused": isPaused ? 1 : 0,
+        ]
+        return [jobs]
+            + others.map { name, value in
+                var family = MetricFamily("tribe_jobs_" + name, .gauge, "")
+                family.add(value, ("queue", "mail"))
+                return family
+            }
+    }
+
+    /// A job arrives each second, so no reading finds the queue empty. Returns when each rule first fired, in minutes.
+    private func day(cronStopsAt stop: Int = .max, isPaused: Bool = false) -> [String: Int] {
+        var (figures, book, fired) = (AlertFigures(), AlertBook(), [String: Int]())
+        for second in stride(from: 5, to: 86_400, by: 10) {
+            let drained = min(second, stop) / 300 * 300
+            let read = families(ready: second - drained, age: second - drained, done: drained, isPaused: isPaused)
+            let input = AlertBook.Input(
+                rules: AlertRule.defaults, figures: figures.read(read, []), repeatInterval: .max, message: "m",
+                own: NodeID("n1")!, now: Moment(monotonic: UInt64(second) * 1_000, wall: UInt64(second) * 1_000))
+            for case .store(let alert) in book.evaluate(input, []) where fired[alert.key.rule] == nil {
+                fired[alert.key.rule] = second / 60
+            }
+        }
+        return fired
+    }
+
+    @Test func aQueueThatCronEmptiesEveryFiveMinutesRaisesNothing() { #expect(day() == [:]) }
+
+    @Test func aPausedQueueRaisesNothing() { #expect(day(cronStopsAt: 0, isPaused: true) == [:]) }
+
+    @Test func aQueueWhoseCronHasStoppedDoes() {
+        #expect(day(cronStopsAt: 3_600) == ["jobs-without-workers": 71, "jobs-late": 75])
+    }
+
+    @Test(arguments: [(ready: 3, workers: 0, figure: 3.0), (3, 1, 0), (0, 0, 0)])
+    func aQueueIsWithoutWorkersWhileJobsAreReadyAndNobodyWaits(ready: Int, workers: Int, figure: Double) {
+        var figures = AlertFigures()
+        let read = figures.read(families(ready: ready, workers: workers), [])
+        #expect(read.first { $0.series == AlertFigures.jobsWithoutWorkers }?.value == figure)
+    }
+}
