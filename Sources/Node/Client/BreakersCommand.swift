@@ -27,6 +27,7 @@ package struct BreakersCommand: ParsableCommand {
     static func change(_ name: String, _ action: String, _ body: [UInt8], _ options: ClientOptions) throws {
         let answer = try options.client().request(
             "POST", path(name) + "/" + action, headers: [("Content-Type", "application/json")], body: body)
+        answer.warnIfNew("breaker", name)
         try show(answer.body, options)
     }
 
@@ -142,6 +143,7 @@ extension BreakersCommand {
                 let headers = [(name: "Content-Type", value: "application/json")]
                 let answer = try options.client().request(
                     "PUT", BreakersCommand.path(name), headers: headers, body: json.bytes)
+                answer.warnIfNew("breaker", name)
                 try BreakersCommand.show(answer.body, options)
             }
         }

@@ -5,14 +5,15 @@ import Reactor
 package struct ClientOptions: ParsableArguments {
     @Option(
         help: ArgumentHelp(
-            "The node to ask. (default: TRIBE_URL, else http://127.0.0.1:8080)",
+            "The node to ask, or several with commas between. (default: TRIBE_URL, else http://127.0.0.1:8080)",
             discussion: "The token comes from TRIBE_TOKEN, trusted certificates from the file named by TRIBE_CA_FILE.",
             valueName: "url"))
     var url: String?
 
     @Option(
         help: ArgumentHelp(
-            "How long to wait: 500ms, 5s. (default: 5s; drain: 5m; status --wait: 30s)", valueName: "duration"))
+            "How long to wait: 500ms, 5s. (default: 5s; drain: 5m; status --wait: 30s; worker: no limit for a job)",
+            valueName: "duration"))
     var timeout: String?
 
     @Flag(help: "Print JSON, for programs.")
@@ -23,16 +24,11 @@ package struct ClientOptions: ParsableArguments {
     package init() {}
 
     package func client() throws -> NodeClient {
-        var client = NodeClient(base: url ?? Self.firstNode ?? Self.urlDefault)
+        var client = NodeClient(base: url ?? Self.variable("TRIBE_URL") ?? Self.urlDefault)
         client.token = Self.variable("TRIBE_TOKEN")
         client.certificatesFile = Self.variable("TRIBE_CA_FILE")
         if let timeout { client.timeout = try Self.milliseconds(timeout, of: "--timeout") }
         return client
-    }
-
-    /// Applications list several nodes in the same variable.
-    private static var firstNode: String? {
-        variable("TRIBE_URL")?.split(separator: ",").first.map(String.init)
     }
 
     /// An empty one is as good as none.
@@ -45,8 +41,7 @@ package struct ClientOptions: ParsableArguments {
         guard let duration = try? DurationText.parse(text.utf8.span), duration > .zero else {
             throw ValidationError("\(name): '\(text)' is not a duration such as 500ms, 5s or 1m")
         }
-        let (seconds, attoseconds) = duration.components
-        return max(1, Int(clamping: seconds * 1_000 + attoseconds / 1_000_000_000_000_000))
+        return Int(duration.milliseconds)
     }
 }
 

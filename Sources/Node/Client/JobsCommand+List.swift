@@ -73,7 +73,8 @@ extension NodeClient {
         var (left, cursor, missing): (Int, String?, String?) = (max, nil, nil)
         repeat {
             let query = parameters + ["limit=\(min(left, 1_000))"] + (cursor.map { ["cursor=\($0)"] } ?? [])
-            let page = try JSONDocument(try request("GET", path + "?" + query.joined(separator: "&")).body)
+            let answer = try request("GET", path + "?" + query.joined(separator: "&"))
+            let page = try JSONDocument(answer.body, limits: .payloads)
             if var items = page.root.member("items")?.elements {
                 while let item = items.next() {
                     left -= 1

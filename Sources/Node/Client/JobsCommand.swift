@@ -90,6 +90,7 @@ extension JobsCommand {
             guard let payload else { return nil }
             var bytes = Array(payload.utf8)
             if payload == "-" { bytes = try HostFile.contents(of: "/dev/stdin", bytesMax: Self.payloadMax, []) }
+            bytes = PlainText.utf8(bytes)
             if let fault = Self.fault(in: bytes) {
                 throw CommandFailure(kind: .usage, message: "the payload is not valid JSON: \(fault)")
             }
@@ -101,7 +102,7 @@ extension JobsCommand {
 
         private static func fault(in json: [UInt8]) -> JSONFault? {
             do throws(JSONFault) {
-                _ = try JSONDocument(json, limits: JSONLimits(bytesMax: payloadMax))
+                _ = try JSONDocument(json, limits: .payloads)
                 return nil
             } catch {
                 return error
@@ -134,7 +135,7 @@ extension JobsCommand {
                 let answer = try options.client().ask("GET", path, waitingFor: time)
                 guard answer.status == 200 else { throw NodeClient.failure(answer) }
                 guard !options.json else { return Terminal.print(json: answer.body) }
-                let document = try JSONDocument(answer.body)
+                let document = try JSONDocument(answer.body, limits: .payloads)
                 HostProcess.writeToStandardOutput(JobText.details(document.root))
             }
         }
@@ -178,5 +179,14 @@ extension JobsCommand {
             let answer = try client.request("POST", "/v1/jobs/\(NodeClient.percentEncoded(id))/\(word)")
             if options.json { Terminal.print(json: answer.body) }
         }
+    }
+}
+
+extension JSONLimits {
+    /// For JSON that holds payloads. Nodes take half an emoji, as JavaScript writes it, and hand it out unchanged.
+    static var payloads: JSONLimits {
+        var limits = JSONLimits(depthMax: JSONLimits().depthMax + 8, nodesMax: 1 << 24, bytesMax: 1 << 30)
+        limits.halfPairs = .replaced
+        return limits
     }
 }

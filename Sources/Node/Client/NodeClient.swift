@@ -1,20 +1,21 @@
 package import Reactor
 
-/// Asks one node over HTTP, and turns what goes wrong into one line for people.
+/// Asks a node over HTTP, and turns what goes wrong into one line for people.
 package struct NodeClient {
-    /// Scheme, host and port, without a slash at the end.
-    let base: String
+    let addresses: NodeAddresses
     var token: String?
     var certificatesFile: String?
     /// Milliseconds.
-    package var timeout = 5_000
+    package var timeout = timeoutDefault
     /// False: whoever answers is taken at his word. Only where nothing secret is sent.
     package var checksCertificate = true
 
-    package init(base: String) {
-        self.base = base.hasSuffix("/") ? String(base.dropLast()) : base
-    }
+    /// `base`: the address of a node, or several with commas between.
+    package init(base: String) { addresses = NodeAddresses(base) }
 
+    static let timeoutDefault = 5_000
+    /// Milliseconds that one of several nodes has to show that it is there.
+    private static let probeTime = 2_000
     private static let tokenField = "Authorization"
 
     /// The answer to a request, whatever its status. `path` begins with a slash and is percent-encoded.
@@ -22,11 +23,32 @@ package struct NodeClient {
         _ method: String, _ path: String, headers: [(name: String, value: String)] = [], body: [UInt8]? = nil,
         waitingFor wait: Int = 0, sink: HTTPTransfer.Sink? = nil
     ) throws(CommandFailure) -> HTTPTransfer.Response {
-        var request = HTTPTransfer.Request(method, base + path)
-        request.headers = headers
-        if let token { request.headers.append((Self.tokenField, "Bearer \(token)")) }
-        request.body = body
-        request.timeout = timeout + wait
+        var mayRepeat = addresses.all.count > 1 && method == "GET" && sink == nil
+        while true {
+            let base = try addresses.choose { url throws(CommandFailure) in
+                var probe = HTTPTransfer.Request("GET", url + "/readyz")
+                probe.timeout = min(timeout, Self.probeTime)
+                return try perform(probe).status == 200
+            }
+            var request = HTTPTransfer.Request(method, base + path)
+            (request.headers, request.body, request.timeout) = (headers, body, timeout + wait)
+            if let token { request.headers.append((Self.tokenField, "Bearer \(token)")) }
+            do {
+                let response = try perform(request, sink: sink)
+                if response.status == 503 { addresses.forgetChoice() }
+                return response
+            } catch {
+                addresses.forgetChoice()
+                guard error.kind == .unreachable, mayRepeat else { throw error }
+                mayRepeat = false
+            }
+        }
+    }
+
+    private func perform(
+        _ request: HTTPTransfer.Request, sink: HTTPTransfer.Sink? = nil
+    ) throws(CommandFailure) -> HTTPTransfer.Response {
+        var request = request
         request.certificatesFile = certificatesFile
         request.checksCertificate = checksCertificate
         do {
@@ -91,4 +113,10 @@ package struct NodeClient {
 extension HTTPTransfer.Response {
     /// The body with one line feed at its end, whether the node has sent one or not.
     package var line: [UInt8] { body.last == UInt8(ascii: "\n") ? body : body + [UInt8(ascii: "\n")] }
+
+    /// Warns if the answer to a change says that its queue or breaker did not exist: the name may be misspelled.
+    func warnIfNew(_ noun: String, _ name: String) {
+        guard let document = try? JSONDocument(body), document.root.member("new")?.boolean == true else { return }
+        HostProcess.writeToStandardError("tribe: the \(noun) '\(name)' was unknown, and has been created\n")
+    }
 }

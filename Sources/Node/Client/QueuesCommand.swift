@@ -96,6 +96,7 @@ extension QueuesCommand {
 
     private static func change(_ name: String, _ word: String, _ options: ClientOptions) throws {
         let answer = try options.client().request("POST", path(name, word))
+        answer.warnIfNew("queue", name)
         if options.json { Terminal.print(json: answer.body) }
     }
 

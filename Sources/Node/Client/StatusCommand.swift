@@ -30,6 +30,8 @@ package struct StatusCommand: ParsableCommand {
     @OptionGroup var options: ClientOptions
 
     private static let waitDefault = "30s"
+    /// Milliseconds.
+    private static let attemptTimeMin = 1_500
     private static let path = "/v1/cluster/status"
 
     package init() {}
@@ -53,30 +55,42 @@ package struct StatusCommand: ParsableCommand {
     private func waitUntil(_ condition: Condition) throws {
         var client = try options.client()
         let wait = try ClientOptions.milliseconds(options.timeout ?? Self.waitDefault, of: "--timeout")
+        var latest: String?
         // Whether all is well is a question to every node, which has enough to do as it starts.
         let isMet = try Polling(for: wait, every: condition == .all ? 200 : 10).until { left in
             client.timeout = left
             do throws(CommandFailure) {
-                return try self.isMet(condition, client)
+                latest = try obstacle(to: condition, client)
+                return latest == nil
             } catch {
                 guard error.kind == .unreachable else { throw error }
+                // The last attempts have too little time to say anything new.
+                if left > Self.attemptTimeMin || latest == nil { latest = error.message }
                 return false
             }
         }
         guard isMet else {
-            throw CommandFailure(kind: .unreachable, message: "\(client.base) was not ready in time")
+            let (nodes, time) = (client.addresses.all.joined(separator: ", "), DurationText.render(.milliseconds(wait)))
+            let subject = condition == .all ? "the cluster of \(nodes)" : nodes
+            throw CommandFailure(
+                kind: .unreachable, message: "\(subject) was not ready in time (\(time)): \(latest ?? "")")
         }
     }
 
-    private func isMet(_ condition: Condition, _ client: NodeClient) throws(CommandFailure) -> Bool {
+    /// Nil: the condition is met.
+    private func obstacle(to condition: Condition, _ client: NodeClient) throws(CommandFailure) -> String? {
         switch condition {
-        case .ready: return try client.ask("GET", "/readyz").status == 200
+        case .ready:
+            let answer = try client.ask("GET", "/readyz")
+            let words = String(decoding: answer.body.prefix(200), as: UTF8.self).prefix { !$0.isNewline }
+            return answer.status == 200 ? nil : "it answers \(answer.status) \(words)"
         case .all:
             let answer = try client.ask("GET", Self.path)
             // The node is busy, as one may be that has just started.
-            if answer.status == 503 { return false }
+            if answer.status == 503 { return NodeClient.failure(answer).message }
             guard answer.status == 200 else { throw NodeClient.failure(answer) }
-            return StatusReport(answer.body)?.isWell ?? false
+            guard let report = StatusReport(answer.body) else { return "the answer to \(Self.path) cannot be read" }
+            return report.isWell ? nil : report.issues.joined(separator: "; ")
         }
     }
 }

@@ -26,8 +26,9 @@ enum CommandLineManual {
 
         | options of several commands | |
         |---|---|
-        | `--url <url>` | The node to ask; default: `TRIBE_URL`, else `http://127.0.0.1:8080` |
-        | `--timeout <duration>` | How long to wait; default: 5s, `drain` 5m, `status --wait` 30s |
+        | `--url <url>` | The node to ask, or several with commas; default: `TRIBE_URL`, else `http://127.0.0.1:8080` |
+        | `--timeout <duration>` | How long to wait; default: 5s, `drain` 5m, `status --wait` 30s. For `worker`: \
+        the limit of an attempt, by default none |
         | `--json` | Print JSON for programs, one object per line in lists |
         | `--loops <n>`, `--memory <size>` | Event loops and cache memory of the node |
         | `--set <key=value>` | Any [setting](settings.md); may be repeated |
@@ -35,10 +36,11 @@ enum CommandLineManual {
 
         | variable | |
         |---|---|
-        | `TRIBE_URL` | The node to ask. Applications may list several with commas; commands use the first. \
+        | `TRIBE_URL` | The node to ask, or several with commas: a command uses the first that is ready. \
         Proxy variables are ignored |
         | `TRIBE_TOKEN` | The access token. It cannot be passed as an argument, because other users could see it there |
         | `TRIBE_CA_FILE` | PEM file of certificates to trust for `https`, instead of the system's |
+        | `SSL_CERT_FILE`, `SSL_CERT_DIR` | Where the system's certificates are, for commands and for a node's alerts |
 
         | exit code | |
         |---:|---|

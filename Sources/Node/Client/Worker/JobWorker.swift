@@ -12,6 +12,8 @@ final class JobWorker: @unchecked Sendable {
     private var runs: [JobRun] = []
     private var isLeasing = false
     private var isStopping = false
+    /// A command ran or ended during the latest request for jobs, and may have enqueued more.
+    private var wasBusy = false
     /// Milliseconds until the next attempt to reach a node.
     private var pause = pauseMin
     /// Why it ends before it was told to.
@@ -42,7 +44,7 @@ final class JobWorker: @unchecked Sendable {
 
     private func lease() {
         guard !isStopping, !isLeasing, runs.count < plan.concurrency else { return }
-        isLeasing = true
+        (isLeasing, wasBusy) = (true, !runs.isEmpty)
         let (plan, room) = (plan, plan.concurrency - runs.count)
         loop.offload {
             plan.leaseJobs(max: room)
@@ -62,7 +64,11 @@ final class JobWorker: @unchecked Sendable {
             return giveBack(jobs)
         }
         for job in jobs { start(job) }
-        if jobs.isEmpty, plan.endsWhenEmpty { isStopping = true }
+        if jobs.isEmpty, plan.endsWhenEmpty {
+            // The end of each command leads to another request.
+            guard runs.isEmpty else { return }
+            isStopping = !wasBusy
+        }
         endIfDone()
         lease()
     }
@@ -92,51 +98,58 @@ final class JobWorker: @unchecked Sendable {
     // MARK: Running
 
     private func start(_ job: WorkerJob) {
-        let run = JobRun(job)
+        let run = JobRun(job, now: loop.monotonicNow)
         runs.append(run)
         do {
-            run.child = try ChildProcess(
-                loop: loop, program: "/bin/sh", arguments: ["-c", plan.command], input: job.payload,
-                variables: job.variables
-            ) { [self] source, line in
+            run.command = try ShellCommand(plan.command, for: job, loop: loop) { [self] source, line in
                 // With --json standard output is this program's.
                 if source == .output, !plan.printsJSON { return HostProcess.writeToStandardOutput(line + "\n") }
                 HostProcess.writeToStandardError(line + "\n")
-                if source == .errors { run.note(line) }
+                if source == .errors { run.errors.add(line) }
             } onEnd: { [self] how in
                 ended(run, how)
             }
         } catch {
-            run.note("\(error)")
+            run.errors.add("\(error)")
             return ended(run, .exited(code: 127))
         }
-        let heartbeat = LoopTimer(loop: loop) { [self] in extend(run) }
-        heartbeat.start(after: plan.lease / 3, every: plan.lease / 3)
-        run.heartbeat = heartbeat
+        run.heartbeat = LoopTimer(loop: loop) { [self] in extend(run) }
+        run.heartbeat?.start(after: plan.lease / 3, every: plan.lease / 3)
+        guard let time = plan.timeout else { return }
+        run.timeout = LoopTimer(loop: loop) {
+            run.isTimedOut = true
+            run.command?.stop()
+        }
+        run.timeout?.start(after: time)
     }
 
     private func extend(_ run: JobRun) {
-        guard !run.isLost else {
-            run.child?.send(.kill)
-            return
-        }
-        let (plan, job) = (plan, run.job)
+        guard !run.isLost else { return }
+        let (plan, job, asked) = (plan, run.job, loop.monotonicNow)
         loop.offload {
             plan.report("extend", job) { $0.member("lease", "\(plan.lease)ms") }
         } completion: { [self] status in
-            guard status == 404 || status == 409, run.heartbeat != nil else { return }
-            say("job \(job.id) was cancelled or given to another worker: stopping its command")
+            if status == 200 { run.extendedAt = max(run.extendedAt, loop.monotonicNow) }
+            let isRefused = status == 404 || status == 409
+            guard isRefused || asked > run.extendedAt + plan.lease, !run.isLost, let command = run.command else {
+                return
+            }
+            let reason =
+                isRefused ? "was cancelled or given to another worker" : "has lost its lease, as no node extends it"
+            say("job \(job.id) \(reason): stopping its command")
             run.isLost = true
-            run.child?.send(.terminate)
+            command.stop()
         }
     }
 
     private func ended(_ run: JobRun, _ how: ChildProcess.End) {
         run.heartbeat?.close()
-        run.heartbeat = nil
-        run.child = nil
+        run.timeout?.close()
+        (run.heartbeat, run.timeout, run.command) = (nil, nil, nil)
         guard !run.isLost else { return finish(run, "lost") }
-        settle(run, JobOutcome(how, run.errors, discardCode: plan.discardCode), until: loop.monotonicNow + plan.lease)
+        var outcome = JobOutcome(how, run.errors, discardCode: plan.discardCode)
+        if run.isTimedOut, let time = plan.timeout { outcome = JobOutcome(timeout: time, run.errors) }
+        settle(run, outcome, until: loop.monotonicNow + plan.lease)
     }
 
     /// Insists for as long as the lease lasts: a job that is done but not noted as such would be done again.
@@ -174,10 +187,8 @@ final class JobWorker: @unchecked Sendable {
 
     /// The first time it waits for the commands that run, the second time it ends them.
     private func stop() {
-        if isStopping {
-            for run in runs { run.child?.send(.kill) }
-            return end.signal(code: 1)
-        }
+        // The end of this process cuts the lifelines of all commands.
+        if isStopping { return end.signal(code: 1) }
         isStopping = true
         endIfDone()
     }
@@ -203,50 +214,17 @@ final class JobWorker: @unchecked Sendable {
 /// A job and the command that does it.
 private final class JobRun {
     let job: WorkerJob
-    var child: ChildProcess?
-    /// Extends the lease; nil once the command has ended.
+    /// Nil once it has ended, as are the timers.
+    var command: ShellCommand?
+    /// Extends the lease.
     var heartbeat: LoopTimer?
+    var timeout: LoopTimer?
+    /// When a node last granted or extended the lease: monotonic milliseconds.
+    var extendedAt: UInt64
     /// Another worker has the job, or nobody is to do it.
     var isLost = false
-    /// The last lines of the command's standard error.
-    private(set) var errors: [String] = []
+    var isTimedOut = false
+    var errors = ErrorOutput()
 
-    private static let linesMax = 20
-
-    init(_ job: WorkerJob) { self.job = job }
-
-    func note(_ line: String) {
-        errors.append(line)
-        if errors.count > Self.linesMax { errors.removeFirst() }
-    }
-}
-
-/// How a command's end settles its job.
-struct JobOutcome: Sendable, Equatable {
-    let name: String
-    /// The last part of the route.
-    let word: String
-    private var message = ""
-    private var detail = ""
-
-    init(_ end: ChildProcess.End, _ errors: [String], discardCode: Int?) {
-        guard end != .exited(code: 0) else {
-            (name, word) = ("completed", "complete")
-            return
-        }
-        name = discardCode.map { end == .exited(code: $0) } ?? false ? "discarded" : "failed"
-        word = "fail"
-        message = errors.last { !$0.isEmpty } ?? "the command \(end)"
-        detail = (["the command \(end)"] + errors).joined(separator: "\n")
-    }
-
-    func write(to json: inout JSONWriter) {
-        guard word == "fail" else { return }
-        json.object("error") { json in
-            json.member("class", "command")
-            json.member("message", message)
-            json.member("detail", detail)
-        }
-        if name == "discarded" { json.member("retry", false) }
-    }
+    init(_ job: WorkerJob, now: UInt64) { (self.job, extendedAt) = (job, now) }
 }

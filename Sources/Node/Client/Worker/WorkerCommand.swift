@@ -7,17 +7,20 @@ package struct WorkerCommand: ParsableCommand {
         commandName: "worker",
         abstract: "Run a command for each job of a queue.",
         discussion: """
-            The command runs in /bin/sh. It gets the job's JSON payload on standard input and the details in \
-            TRIBE_JOB_ID, TRIBE_JOB_TYPE, TRIBE_JOB_QUEUE, TRIBE_JOB_ATTEMPT and TRIBE_JOB_TOKEN. Exit code 0 \
-            completes the job. Any other code is a failed attempt that is retried later, with the end of standard \
-            error as its reason. The lease is renewed while the command runs. If the job is cancelled, the command \
-            gets SIGTERM, then SIGKILL.
+            The command runs in /bin/sh. It gets the job's JSON payload and a line feed on standard input, and the \
+            details in TRIBE_JOB_ID, TRIBE_JOB_TYPE, TRIBE_JOB_QUEUE, TRIBE_JOB_ATTEMPT and TRIBE_JOB_TOKEN. Exit code \
+            0 completes the job. Any other code is a failed attempt that is retried later, with the end of standard \
+            error as its reason. Processes that the command leaves in the background do not keep the job.
+
+            The lease is renewed while the command runs, without limit unless --timeout sets one for an attempt. If \
+            that is over, the job is cancelled or the lease is lost, the command gets SIGTERM, and 5 seconds later it \
+            and all its children get SIGKILL. If the worker dies, they get SIGKILL at once.
 
             On SIGTERM or Ctrl-C the worker takes no more jobs, waits for running commands and exits with 0. A second \
             signal stops the commands too; their jobs go to another worker when the leases expire.
 
             EXAMPLES
-              tribe worker --queue mail --exec './send-mail'
+              tribe worker --queue mail --exec './send-mail' --timeout 2m
               tribe worker --queue urgent --queue default --concurrency 4 --exec 'node work.js'
               tribe worker --queue import --exec 'jq -r .url | xargs curl -fsS' --discard-code 22
               tribe worker --queue mail --exec './send-mail' --until-empty
@@ -74,7 +77,11 @@ package struct WorkerCommand: ParsableCommand {
             HostProcess.ignoreBrokenPipes()
             let lease = try ClientOptions.milliseconds(lease ?? "30s", of: "--lease")
             guard lease >= 1_000 else { throw CommandFailure(kind: .usage, message: "--lease: at least 1s") }
-            var plan = WorkerPlan(command: exec, client: try options.client(), lease: UInt64(lease))
+            var client = try options.client()
+            let timeout = options.timeout.map { _ in UInt64(client.timeout) }
+            client.timeout = NodeClient.timeoutDefault
+            var plan = WorkerPlan(command: exec, client: client, lease: UInt64(lease))
+            plan.timeout = timeout
             plan.queues = queues.isEmpty ? ["default"] : queues
             plan.types = types
             plan.concurrency = concurrency ?? 1
@@ -95,6 +102,8 @@ struct WorkerPlan: Sendable {
     let client: NodeClient
     /// Milliseconds.
     let lease: UInt64
+    /// Milliseconds for one attempt; nil: no limit.
+    var timeout: UInt64?
     var queues: [String] = []
     var types: [String] = []
     var concurrency = 1
@@ -164,8 +173,7 @@ struct WorkerJob: Sendable {
 
     /// From the answer to a lease.
     static func read(_ body: [UInt8]) throws(CommandFailure) -> [WorkerJob] {
-        let limits = JSONLimits(nodesMax: 1 << 24, bytesMax: 1 << 30)
-        guard let document = try? JSONDocument(body, limits: limits),
+        guard let document = try? JSONDocument(body, limits: .payloads),
             var elements = document.root.member("jobs")?.elements
         else { throw CommandFailure(kind: .negative, message: "the node's answer cannot be read") }
         var jobs: [WorkerJob] = []
