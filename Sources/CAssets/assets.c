@@ -61,7 +61,7 @@ static const uint8_t views_overview_js[] = {
 #embed "../Node/Web/Page/views/overview.js"
 };
 static const uint8_t tribe_ts[] = {
-#embed "../../clients/typescript/src/tribe.ts"
+#embed "../../clients/typescript/dist/tribe.ts"
 };
 static const uint8_t tribe_client_tgz[] = {
 #embed "../../clients/typescript/dist/tribe-client.tgz"

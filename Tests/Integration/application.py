@@ -4,6 +4,7 @@ import os
 import subprocess
 from pathlib import Path
 
+from relay import Relay
 from servers import REPOSITORY
 
 CLIENT = REPOSITORY / "clients/typescript/dist/tribe.js"
@@ -24,13 +25,18 @@ class Application:
     `kept` for what later calls need, and `values` by their names. `begin` does not wait; `finish` does.
     """
 
+    # The fixture `way` sets them.
+    client = CLIENT
+    delay = 0.0
+
     def __init__(self, *urls: str, **variables: str):
         inherited = {name: value for name, value in os.environ.items() if not name.startswith("TRIBE_")}
+        self.relays = [Relay(url, self.delay) for url in urls if self.delay]
         if urls:
-            variables["TRIBE_URL"] = ",".join(urls)
+            variables["TRIBE_URL"] = ",".join([relay.url for relay in self.relays] or urls)
         self.process = subprocess.Popen(
             ["node", SCRIPT], stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True,
-            env=inherited | {"TRIBE_CLIENT": str(CLIENT)} | variables)
+            env=inherited | {"TRIBE_CLIENT": str(self.client)} | variables)
         self.begun = 0
         self.answers: dict[int, dict] = {}
 
@@ -40,6 +46,8 @@ class Application:
     def __exit__(self, *_):
         self.process.kill()
         self.process.communicate()
+        for relay in self.relays:
+            relay.close()
 
     def run(self, code: str, **values):
         return self.finish(self.begin(code, **values))

@@ -1,5 +1,6 @@
 """Nodes to test: release binaries on free ports, driven from outside and looked at again when they have ended."""
 import sys
+import tarfile
 import uuid
 from pathlib import Path
 
@@ -8,6 +9,7 @@ import pytest
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "scripts/lib"))
 
 import tokens  # noqa: E402
+from application import Application  # noqa: E402
 from cluster import Cluster  # noqa: E402
 from http_client import Connection  # noqa: E402
 from job_groups import wait_until_settled  # noqa: E402
@@ -156,3 +158,14 @@ def key() -> str:
 @pytest.fixture
 def path(key) -> str:
     return f"/v1/cache/{key}"
+
+
+@pytest.fixture(params=["near", "far", "released"])
+def way(request, monkeypatch, tmp_path):
+    """How an `Application` gets to its nodes: directly, with 100 ms of delay each way, or with e5bb77d's client."""
+    if request.param == "far":
+        monkeypatch.setattr(Application, "delay", 0.1)
+    if request.param == "released":
+        with tarfile.open(Path(__file__).with_name("tribe_client_e5bb77d.tgz")) as package:
+            (tmp_path / "tribe.mjs").write_bytes(package.extractfile("package/dist/tribe.js").read())
+        monkeypatch.setattr(Application, "client", tmp_path / "tribe.mjs")

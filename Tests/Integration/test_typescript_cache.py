@@ -4,7 +4,7 @@ from application import Application, JavaScriptError
 from expectations import expect_value, is_served
 from waiting import wait_until
 
-pytestmark = pytest.mark.clustered
+pytestmark = [pytest.mark.clustered, pytest.mark.usefixtures("way")]
 
 # `load` counts how often it is called.
 LOAD = "const load = () => { kept.loads = (kept.loads ?? 0) + 1; return { name: 'Ada', number: kept.loads } };"

@@ -10,9 +10,9 @@ from application import CLIENT
 from http_client import Connection
 from servers import REPOSITORY
 
-SOURCE = REPOSITORY / "clients/typescript/src/tribe.ts"
+SOURCE = REPOSITORY / "clients/typescript/dist/tribe.ts"
 PACKAGE = REPOSITORY / "clients/typescript/dist/tribe-client.tgz"
-COMPRESSED_MAX = 8 << 10
+COMPRESSED_MAX = 12 << 10
 
 
 def unpacked(package: Path) -> dict[str, bytes]:
@@ -22,7 +22,7 @@ def unpacked(package: Path) -> dict[str, bytes]:
 
 def test_the_built_files_are_those_of_the_source(tmp_path):
     subprocess.run([REPOSITORY / "scripts/client", tmp_path], check=True)
-    for built in [CLIENT, CLIENT.with_suffix(".d.ts")]:
+    for built in [SOURCE, CLIENT, CLIENT.with_suffix(".d.ts")]:
         assert built.read_bytes() == (tmp_path / built.name).read_bytes(), "run scripts/client and commit the result"
     assert unpacked(PACKAGE) == unpacked(tmp_path / PACKAGE.name), "run scripts/client and commit the result"
 

@@ -5,8 +5,10 @@ from cluster import Cluster
 from expectations import is_served
 from waiting import wait_until
 
+pytestmark = pytest.mark.usefixtures("way")
 
-@pytest.fixture(scope="module")
+
+@pytest.fixture
 def cluster():
     cluster = Cluster(3)
     try:

@@ -31,7 +31,7 @@ export interface CacheOptions {
 export interface EnqueueOptions {
     /** Default: `'default'`. */
     queue?: string;
-    /** Do not start before this much time has passed. */
+    /** Do not start before this much time has passed. A negative one means now. */
     delay?: TimeSpan;
     /** Do not start before this time. */
     runAt?: Date;
@@ -39,7 +39,16 @@ export interface EnqueueOptions {
     priority?: number;
     /** The first attempt included. Default: 20. */
     maxAttempts?: number;
-    /** While a job with this key waits or runs, another one is not added: `enqueue` gives the id of the first. */
+    /** Pauses between attempts. Default: from 15 seconds, doubling up to an hour. */
+    backoff?: {
+        kind?: 'fixed' | 'linear' | 'exponential';
+        base?: TimeSpan;
+        max?: TimeSpan;
+        jitter?: number;
+    };
+    /** Up to 9, to search by. */
+    tags?: string[];
+    /** While a job with this key waits or runs, its queue takes no other: `enqueue` gives the id of the first. */
     unique?: string;
     /** For callers that try again later: of all calls with the same key within 24 hours, one adds a job. */
     idempotencyKey?: string;
@@ -51,6 +60,12 @@ export interface WorkOptions {
     concurrency?: number;
     /** If this process dies, its jobs go to others after this time. A job may run for longer. Default: `'30s'`. */
     lease?: TimeSpan;
+    /** An attempt fails after this time, and `job.signal` is aborted. Default: no limit. */
+    timeout?: TimeSpan;
+    /** Whether a value that the handler returned is a failed attempt. Default: see `Handler`. */
+    isFailure?: (result: any) => boolean;
+    /** Stores what the handler returns, up to 64 KiB of JSON, for `getJob`. */
+    keepResult?: boolean;
 }
 export interface ProcessOptions extends WorkOptions {
     /** End after this many jobs. */
@@ -63,18 +78,53 @@ export interface Job {
     type: string;
     /** 1 for the first attempt. */
     attempt: number;
-    /** Aborted when the job was cancelled, or given to another worker because this one was not heard in time. */
+    /** Aborted when the job is cancelled, its `timeout` is over, or its lease is lost. */
     signal: AbortSignal;
 }
-/** Does a job. To return is success, to throw is a failed attempt, and `throw new Discard()` makes it the last one. */
+/**
+ * Does a job. To throw is a failed attempt, and so is returning `{ data: null, error }` or a `Response` with 5xx or 429.
+ * `throw new Discard()` makes the attempt the last one.
+ */
 export declare type Handler<Payload> = (payload: Payload, job: Job) => unknown;
+/** A job as `getJob` finds it. Times are text. */
+export interface JobDetails<Payload = unknown> {
+    id: string;
+    queue: string;
+    type: string;
+    state: 'scheduled' | 'ready' | 'held' | 'leased' | 'retrying' | 'completed' | 'dead' | 'cancelled';
+    payload: Payload;
+    /** With the option `keepResult`. */
+    result?: unknown;
+    attempt: number;
+    maxAttempts: number;
+    enqueuedAt: string;
+    /** The last ten. */
+    attempts: {
+        number: number;
+        outcome: string;
+        error?: {
+            class: string;
+            message: string;
+            detail: string;
+        };
+    }[];
+}
+export interface CallOptions<Result = unknown> {
+    /** The call fails after this time, and its signal is aborted. Default: no limit. */
+    timeout?: TimeSpan;
+    /** Throws the caller's own mistakes, such as a declined card, instead of giving the fallback. */
+    throwCallerErrors?: boolean;
+    /** Whether a returned value counts as a failure. Default: `{ data: null, error }`, a `Response` with 5xx or 429. */
+    isFailure?: (result: Result) => boolean;
+}
 export interface Breaker {
     /**
      * Calls a service, unless it is known to be down. Gives `fallback` if it is, or if `call` throws; without a fallback
-     * it throws. `null` is a fallback.
+     * it throws. `null` is a fallback, `undefined` is none. A value that `call` returns is always handed on.
      */
     call<Result>(call: () => Result | Promise<Result>): Promise<Result>;
     call<Result, Fallback>(call: () => Result | Promise<Result>, fallback: Fallback): Promise<Result | Fallback>;
+    call<Result, Fallback>(call: (signal: AbortSignal) => Result | Promise<Result>, fallback: Fallback, options: CallOptions<Result>): Promise<Result | Exclude<Fallback, undefined>>;
 }
 export interface Tracker {
     /** A request that was answered. `route` is a pattern like `/products/:id`, so that there are not too many. */
@@ -92,7 +142,7 @@ export interface Tribe {
      * The cached value, or else what `load` returns, which is then cached. Of all callers that miss a key at the same
      * time, in all processes, one loads. Without a node the value comes from the memory of this process, or from `load`.
      *
-     * Values travel as JSON; a `Date` and a `bigint` come back as such.
+     * Values travel as JSON; a `Date`, `bigint`, `Map` or `Set` comes back as such.
      *
      * @example const products = await cacheWithRefresh('products', () => db.product.findMany(), { ttl: 300 })
      */
@@ -104,16 +154,20 @@ export interface Tribe {
     /** Deletes a cached value. False: no node could be told, so others may get the old value until its `ttl` ends. */
     del(key: string): Promise<boolean>;
     /**
-     * Deletes every cached value with a tag, on all nodes. False: no node could be told.
+     * Deletes every cached value with a tag, or whose key has a prefix, on all nodes. False: no node could be told.
      *
      * @example await invalidate({ tag: 'products' })
      */
     invalidate(values: {
         tag: string;
+    } | {
+        prefix: string;
     }): Promise<boolean>;
     /**
      * Adds a job and resolves once it is on disk. Rejects with a `TribeError` if it may not be. `duplicate`: a job with
      * the same `unique` key was there, and `id` is that one's.
+     *
+     * The handler gets a `bigint`, `Map` or `Set` in the payload as such, and a `Date` as text.
      *
      * @example await enqueue('send_email', { to: 'user@example.com', subject: 'Welcome!' }, { delay: '10m' })
      */
@@ -135,6 +189,14 @@ export interface Tribe {
     worker<Payload>(type: string, handler: Handler<Payload>, options?: WorkOptions): {
         stop(): Promise<void>;
     };
+    /** The job with this id; `null` if there is none. `wait`: for up to a minute, until it has ended. */
+    getJob<Payload = unknown>(id: string, options?: {
+        wait?: TimeSpan;
+    }): Promise<JobDetails<Payload> | null>;
+    /** Cancels a job. False: it has already ended, or is unknown. */
+    cancelJob(id: string): Promise<boolean>;
+    /** Runs a job now that has ended or waits for its time. False: it is running, or is unknown. */
+    retryJob(id: string): Promise<boolean>;
     /**
      * The circuit breaker of this name, shared by all processes.
      *
@@ -151,13 +213,20 @@ export interface Tribe {
     track: Tracker;
     /**
      * Wraps a route handler, Request to Response, so that each request is counted and timed. `route` is the path unless
-     * given, with `:id` for numbers and UUIDs.
+     * given, with the names of Next.js' `params` for their values, and `:id` for whatever else looks like an id.
      *
      * @example export const GET = withMetrics(async request => Response.json(await listProducts()))
      */
     withMetrics<Arguments extends unknown[], Result extends {
         status: number;
     }>(handler: (...all: Arguments) => Result | Promise<Result>, route?: string): (...all: Arguments) => Promise<Result>;
+    /**
+     * A route handler for `/api/health`, `/api/admin/metrics` and `/api/admin/circuit-breakers` on the application's own
+     * domain. Unless `isAdmin` returns `true`, a request gets only status and score. The token needs the role admin.
+     *
+     * @example export const GET = adminHandler(async () => (await auth())?.user.role === 'admin')
+     */
+    adminHandler(isAdmin: (request: Request) => boolean | Promise<boolean>): (request: Request) => Promise<Response>;
 }
 /** What a node refused, or that none answered. */
 export declare class TribeError extends Error {
@@ -171,6 +240,8 @@ export declare class TribeError extends Error {
 /** Thrown by a job's handler: the job has failed for good and is not tried again. */
 export declare class Discard extends Error {
     name: string;
+    /** Survives a subclass's own name, and a bundle with two copies of this file. */
+    readonly isDiscard = true;
 }
 /** A client with settings of its own. The functions below are those of one that is configured by variables. */
 export declare function createTribe(settings?: Settings): Tribe;
@@ -182,9 +253,13 @@ export declare const invalidate: Tribe['invalidate'];
 export declare const enqueue: Tribe['enqueue'];
 export declare const processQueue: Tribe['processQueue'];
 export declare const worker: Tribe['worker'];
+export declare const getJob: Tribe['getJob'];
+export declare const cancelJob: Tribe['cancelJob'];
+export declare const retryJob: Tribe['retryJob'];
 export declare const breaker: Tribe['breaker'];
 export declare const safeStripeCall: Tribe['safeStripeCall'];
 export declare const safeEmailCall: Tribe['safeEmailCall'];
 export declare const safeDatabaseCall: Tribe['safeDatabaseCall'];
 export declare const track: Tribe['track'];
 export declare const withMetrics: Tribe['withMetrics'];
+export declare const adminHandler: Tribe['adminHandler'];

@@ -70,3 +70,13 @@ test("the caller's own mistakes open nothing", async test => {
   for (let number = 0; number < 30; number++) await breaker('stripe').call(declined, null)
   assert.equal(await breaker('stripe').call(works, null), 'answer')
 })
+
+test('after a failure, a "closed" counts only for a moment', async test => {
+  const node = await startNode(test, () => closed)
+  const { breaker, settled } = connect(node)
+  await breaker('stripe').call(fails, null)
+  await settled()
+  passTime(test, 300)
+  await breaker('stripe').call(works)
+  assert.equal(asked(node), 2)
+})

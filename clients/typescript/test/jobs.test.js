@@ -41,7 +41,7 @@ test('without a node enqueue rejects, and soon, once the outage is known', async
   const { enqueue } = connect({ url: 'http://127.0.0.1:1' }, node)
   await assert.rejects(enqueue('greet', {}), { name: 'TribeError', code: 'unreachable' })
   const before = node.requests.length
-  await assert.rejects(enqueue('greet', {}), { code: 'unreachable', message: /no answer in 250 ms/ })
+  await assert.rejects(enqueue('greet', {}), { code: 'unreachable', message: /no answer in 1000 ms/ })
   assert(node.requests.slice(before).filter(({ path }) => path !== '/readyz').length <= 1)
 })
 

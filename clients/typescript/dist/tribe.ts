@@ -1,0 +1,1445 @@
+/**
+ * Tribe for web applications: a cache, a job queue, circuit breakers and metrics, in one file without dependencies.
+ *
+ * It needs nothing but `fetch`, and runs on servers: Node.js 18 and later, Bun, Deno, edge runtimes. Two variables set
+ * it up:
+ *
+ *     TRIBE_URL=http://10.0.0.1:8080,http://10.0.0.2:8080     the next node is asked when one does not answer
+ *     TRIBE_TOKEN=…                                           with the roles read, write and jobs
+ *
+ * The cache, breakers and metrics never throw because of Tribe: without a node, pages still work. Jobs tell the truth:
+ * `enqueue` rejects unless the job is on disk.
+ */
+
+/** A time span: seconds, or text with a unit. `300`, `'5m'` and `'250ms'` are time spans. */
+export type TimeSpan = number | `${number}${'ms' | 's' | 'm' | 'h' | 'd'}`
+
+export interface Settings {
+  /** Addresses of nodes, with commas between. Default: the variable `TRIBE_URL`. */
+  url?: string
+  /** Default: the variable `TRIBE_TOKEN`. */
+  token?: string
+  /** Keeps a serverless function alive for work that outlasts the response. Default: that of the platform, if any. */
+  waitUntil?: (work: Promise<unknown>) => void
+}
+
+export interface CacheOptions {
+  /** How long the value is fresh. Default: until it is deleted. */
+  ttl?: TimeSpan
+  /** How long after that callers still get the old value, while one of them loads a new one. Default: not at all. */
+  stale?: TimeSpan
+  /** Names of groups, for `invalidate({ tag })`. */
+  tags?: string[]
+}
+
+export interface EnqueueOptions {
+  /** Default: `'default'`. */
+  queue?: string
+  /** Do not start before this much time has passed. A negative one means now. */
+  delay?: TimeSpan
+  /** Do not start before this time. */
+  runAt?: Date
+  /** 9 goes first, 0 last. Default: 5. */
+  priority?: number
+  /** The first attempt included. Default: 20. */
+  maxAttempts?: number
+  /** Pauses between attempts. Default: from 15 seconds, doubling up to an hour. */
+  backoff?: { kind?: 'fixed' | 'linear' | 'exponential'; base?: TimeSpan; max?: TimeSpan; jitter?: number }
+  /** Up to 9, to search by. */
+  tags?: string[]
+  /** While a job with this key waits or runs, its queue takes no other: `enqueue` gives the id of the first. */
+  unique?: string
+  /** For callers that try again later: of all calls with the same key within 24 hours, one adds a job. */
+  idempotencyKey?: string
+}
+
+export interface WorkOptions {
+  /** Default: `'default'`. */
+  queue?: string
+  /** Jobs that run at the same time. Default: 1. */
+  concurrency?: number
+  /** If this process dies, its jobs go to others after this time. A job may run for longer. Default: `'30s'`. */
+  lease?: TimeSpan
+  /** An attempt fails after this time, and `job.signal` is aborted. Default: no limit. */
+  timeout?: TimeSpan
+  /** Whether a value that the handler returned is a failed attempt. Default: see `Handler`. */
+  isFailure?: (result: any) => boolean
+  /** Stores what the handler returns, up to 64 KiB of JSON, for `getJob`. */
+  keepResult?: boolean
+}
+
+export interface ProcessOptions extends WorkOptions {
+  /** End after this many jobs. */
+  max?: number
+  /** Start no job after this time. Default: `'50s'`, as serverless functions often have a minute. */
+  time?: TimeSpan
+}
+
+export interface Job {
+  id: string
+  type: string
+  /** 1 for the first attempt. */
+  attempt: number
+  /** Aborted when the job is cancelled, its `timeout` is over, or its lease is lost. */
+  signal: AbortSignal
+}
+
+/**
+ * Does a job. To throw is a failed attempt, and so is returning `{ data: null, error }` or a `Response` with 5xx or 429.
+ * `throw new Discard()` makes the attempt the last one.
+ */
+export type Handler<Payload> = (payload: Payload, job: Job) => unknown
+
+/** A job as `getJob` finds it. Times are text. */
+export interface JobDetails<Payload = unknown> {
+  id: string
+  queue: string
+  type: string
+  state: 'scheduled' | 'ready' | 'held' | 'leased' | 'retrying' | 'completed' | 'dead' | 'cancelled'
+  payload: Payload
+  /** With the option `keepResult`. */
+  result?: unknown
+  attempt: number
+  maxAttempts: number
+  enqueuedAt: string
+  /** The last ten. */
+  attempts: { number: number; outcome: string; error?: { class: string; message: string; detail: string } }[]
+}
+
+export interface CallOptions<Result = unknown> {
+  /** The call fails after this time, and its signal is aborted. Default: no limit. */
+  timeout?: TimeSpan
+  /** Throws the caller's own mistakes, such as a declined card, instead of giving the fallback. */
+  throwCallerErrors?: boolean
+  /** Whether a returned value counts as a failure. Default: `{ data: null, error }`, a `Response` with 5xx or 429. */
+  isFailure?: (result: Result) => boolean
+}
+
+export interface Breaker {
+  /**
+   * Calls a service, unless it is known to be down. Gives `fallback` if it is, or if `call` throws; without a fallback
+   * it throws. `null` is a fallback, `undefined` is none. A value that `call` returns is always handed on.
+   */
+  call<Result>(call: () => Result | Promise<Result>): Promise<Result>
+  call<Result, Fallback>(call: () => Result | Promise<Result>, fallback: Fallback): Promise<Result | Fallback>
+  call<Result, Fallback>(
+    call: (signal: AbortSignal) => Result | Promise<Result>, fallback: Fallback, options: CallOptions<Result>
+  ): Promise<Result | Exclude<Fallback, undefined>>
+}
+
+export interface Tracker {
+  /** A request that was answered. `route` is a pattern like `/products/:id`, so that there are not too many. */
+  request(route: string, status: number, milliseconds: number): void
+  /** A database query. */
+  query(milliseconds: number): void
+  /** A user who is active now. Nodes keep a hash of the id. */
+  user(id: string | number): void
+  error(error: unknown, route?: string): void
+  /** A call to another service. Those through a circuit breaker are counted by themselves. */
+  operation(name: string, ok: boolean, milliseconds: number): void
+}
+
+export interface Tribe {
+  /**
+   * The cached value, or else what `load` returns, which is then cached. Of all callers that miss a key at the same
+   * time, in all processes, one loads. Without a node the value comes from the memory of this process, or from `load`.
+   *
+   * Values travel as JSON; a `Date`, `bigint`, `Map` or `Set` comes back as such.
+   *
+   * @example const products = await cacheWithRefresh('products', () => db.product.findMany(), { ttl: 300 })
+   */
+  cacheWithRefresh<Value>(key: string, load: () => Value | Promise<Value>, options?: CacheOptions): Promise<Value>
+  /** The cached value; `null` if there is none. */
+  get<Value = unknown>(key: string): Promise<Value | null>
+  /** Caches a value. False: no node has it. */
+  set(key: string, value: unknown, options?: CacheOptions): Promise<boolean>
+  /** Deletes a cached value. False: no node could be told, so others may get the old value until its `ttl` ends. */
+  del(key: string): Promise<boolean>
+  /**
+   * Deletes every cached value with a tag, or whose key has a prefix, on all nodes. False: no node could be told.
+   *
+   * @example await invalidate({ tag: 'products' })
+   */
+  invalidate(values: { tag: string } | { prefix: string }): Promise<boolean>
+
+  /**
+   * Adds a job and resolves once it is on disk. Rejects with a `TribeError` if it may not be. `duplicate`: a job with
+   * the same `unique` key was there, and `id` is that one's.
+   *
+   * The handler gets a `bigint`, `Map` or `Set` in the payload as such, and a `Date` as text.
+   *
+   * @example await enqueue('send_email', { to: 'user@example.com', subject: 'Welcome!' }, { delay: '10m' })
+   */
+  enqueue<Payload>(
+    type: string, payload: Payload, options?: EnqueueOptions): Promise<{ id: string; duplicate: boolean }>
+  /**
+   * Does the waiting jobs of a type and returns how many there were: for a cron route. A job that fails is tried again
+   * later, with growing pauses.
+   *
+   * @example await processQueue('send_email', (mail: Mail) => mailer.send(mail))
+   */
+  processQueue<Payload>(
+    type: string, handler: Handler<Payload>, options?: ProcessOptions): Promise<{ done: number; failed: number }>
+  /** Does jobs of a type as they come, until it is stopped. `stop` resolves when the last one has ended. */
+  worker<Payload>(type: string, handler: Handler<Payload>, options?: WorkOptions): { stop(): Promise<void> }
+  /** The job with this id; `null` if there is none. `wait`: for up to a minute, until it has ended. */
+  getJob<Payload = unknown>(id: string, options?: { wait?: TimeSpan }): Promise<JobDetails<Payload> | null>
+  /** Cancels a job. False: it has already ended, or is unknown. */
+  cancelJob(id: string): Promise<boolean>
+  /** Runs a job now that has ended or waits for its time. False: it is running, or is unknown. */
+  retryJob(id: string): Promise<boolean>
+
+  /**
+   * The circuit breaker of this name, shared by all processes.
+   *
+   * @example const rates = await breaker('exchange-rates').call(() => fetchRates(), lastKnownRates)
+   */
+  breaker(name: string): Breaker
+  /** `breaker('stripe').call` */
+  safeStripeCall: Breaker['call']
+  /** `breaker('email').call` */
+  safeEmailCall: Breaker['call']
+  /** `breaker('database').call` */
+  safeDatabaseCall: Breaker['call']
+
+  /** Reports what the application does. Sent in the background once a second; lost if no node answers. */
+  track: Tracker
+  /**
+   * Wraps a route handler, Request to Response, so that each request is counted and timed. `route` is the path unless
+   * given, with the names of Next.js' `params` for their values, and `:id` for whatever else looks like an id.
+   *
+   * @example export const GET = withMetrics(async request => Response.json(await listProducts()))
+   */
+  withMetrics<Arguments extends unknown[], Result extends { status: number }>(
+    handler: (...all: Arguments) => Result | Promise<Result>, route?: string): (...all: Arguments) => Promise<Result>
+  /**
+   * A route handler for `/api/health`, `/api/admin/metrics` and `/api/admin/circuit-breakers` on the application's own
+   * domain. Unless `isAdmin` returns `true`, a request gets only status and score. The token needs the role admin.
+   *
+   * @example export const GET = adminHandler(async () => (await auth())?.user.role === 'admin')
+   */
+  adminHandler(isAdmin: (request: Request) => boolean | Promise<boolean>): (request: Request) => Promise<Response>
+}
+
+/** What a node refused, or that none answered. */
+export class TribeError extends Error {
+  override name = 'TribeError'
+  /** The status of the answer; 0 if there was none. */
+  status: number
+  /** The node's word for the problem, explained at `/v1/errors/{code}`; `'unreachable'` if no node answered. */
+  code: string
+
+  constructor(message: string, status = 0, code = 'unreachable') {
+    super(message)
+    this.status = status
+    this.code = code
+  }
+}
+
+/** Thrown by a job's handler: the job has failed for good and is not tried again. */
+export class Discard extends Error {
+  override name = 'Discard'
+  /** Survives a subclass's own name, and a bundle with two copies of this file. */
+  readonly isDiscard = true
+}
+
+// ---- Time ----
+
+const units: Record<string, number> = { ms: 1, s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 }
+
+/** Takes text without a unit too, as a variable of the environment has it. Throws if it is no time span. */
+function inMilliseconds(span: TimeSpan, name: string): number {
+  const [, number, unit = 's'] = /^(-?[\d.]+(?:e[+-]?\d+)?|Infinity)(ms|s|m|h|d)?$/.exec(String(span)) ?? []
+  const time = Number(number) * units[unit]!
+  if (Number.isNaN(time)) throw optionError(`${name}: '${span}' is not a time span such as 300, '5m' or '250ms'`)
+  return time
+}
+
+const optionError = (message: string) => new TribeError(message, 422, 'invalid_option')
+
+const spanText = (milliseconds: number) => `${Math.ceil(milliseconds)}ms`
+
+/** Runtimes warn of a negative time, and fire at once after one that needs more than 31 bits. */
+const after = (milliseconds: number, action: () => void) =>
+  setTimeout(action, Math.min(Math.max(milliseconds, 0), 2 ** 31 - 1))
+
+const sleep = (milliseconds: number) => new Promise<void>(resolve => after(milliseconds, resolve))
+
+/** The result of `work`, or of `otherwise` once the time is over. */
+async function within<Result>(
+  milliseconds: number, work: Result | Promise<Result>, otherwise: () => Result | Promise<Result>): Promise<Result> {
+  if (milliseconds === Infinity) return work
+  let timer: ReturnType<typeof after> | undefined
+  const late = new Promise<void>(resolve => { timer = after(milliseconds, resolve) }).then(otherwise)
+  try {
+    return await Promise.race([work, late])
+  } finally {
+    clearTimeout(timer)
+  }
+}
+
+/** Runs `work` until it ends or the time is over. Then it throws, and aborts with the same error. */
+async function limited<Result>(
+  milliseconds: number, controller: AbortController, work: () => Result | Promise<Result>): Promise<Result> {
+  return within(milliseconds, work(), () => {
+    const error = Object.assign(new Error(`No result within ${milliseconds} ms`), { name: 'TimeoutError' })
+    // Later, so that a call which returns something when it is aborted does not pass for a success.
+    after(0, () => controller.abort(error))
+    throw error
+  })
+}
+
+// ---- Text and values ----
+
+/** Half a character, as cut-off text may end with. It is no valid text, neither in addresses nor in JSON. */
+const halves = /[\ud800-\udfff]/gu
+
+/** A segment of a path. */
+const segment = (text: string) =>
+  encodeURIComponent(String(text).replace(halves, half => `%${half.charCodeAt(0).toString(16)}`))
+
+const shortened = (text: unknown, length: number) => String(text).slice(0, length).replace(halves, '')
+
+/**
+ * Marks what JSON cannot say: `"$date:2026-01-31T00:00:00.000Z"`, `"$bigint:5"`, `["$set:", 1, 2]`. Text that looks
+ * like a mark gets another `$`.
+ */
+const marked = /^\$+(date|bigint|map|set):/
+
+/**
+ * JSON with marks; undefined if there is no value. `hasTypes`: it has a bigint, Map or Set. Outside the cache a Date
+ * stays text, and `toJSON` is obeyed also for a bigint.
+ */
+function encode(value: unknown, isCached: boolean, warn: (text: string) => void) {
+  let hasTypes = false
+  const marks = new WeakSet<object>()
+  const text: string | undefined = JSON.stringify(value, function (this: any, name: string, json: unknown) {
+    if (name === '0' && marks.has(this)) return json
+    const original = isCached ? this[name] : json
+    if (original instanceof Date && json) return `$date:${json}`
+    if (typeof original === 'bigint') {
+      hasTypes = true
+      return `$bigint:${original}`
+    }
+    if (json instanceof Map || json instanceof Set) {
+      hasTypes = true
+      const list = [json instanceof Map ? '$map:' : '$set:', ...json]
+      marks.add(list)
+      return list
+    }
+    if (json instanceof RegExp || json instanceof Error || json instanceof Promise || ArrayBuffer.isView(json)) {
+      warn(`a ${json.constructor.name} travels as JSON, and will not come back as such`)
+    }
+    return typeof json === 'string' && marked.test(json) ? `$${json}` : json
+  })
+  return { text, hasTypes }
+}
+
+function decode(text: string): unknown {
+  const unmark = (_: string, value: unknown) => {
+    if (Array.isArray(value) && (value[0] === Map || value[0] === Set)) return new value[0](value.slice(1))
+    if (typeof value !== 'string' || !marked.test(value)) return value
+    if (value.startsWith('$date:')) return new Date(value.slice(6))
+    if (value.startsWith('$bigint:')) return BigInt(value.slice(8))
+    return value === '$map:' ? Map : value === '$set:' ? Set : value.replace(/^\$\$/, '$')
+  }
+  try {
+    return JSON.parse(text, text.includes('"$') ? unmark : undefined)
+  } catch {
+    // Stored by something else than this client.
+    return text
+  }
+}
+
+/** JSON for people and for other languages: a bigint becomes text. */
+const plainJSON = (value: unknown): string | undefined =>
+  JSON.stringify(value, (_, each) => typeof each === 'bigint' ? String(each) : each)
+
+// ---- Failures, as libraries report them ----
+
+/** An error, its cause, the cause of that one, and so on. */
+function causes(error: unknown): any[] {
+  const all = [error]
+  while (all.length < 5 && Object(all.at(-1)).cause) all.push(Object(all.at(-1)).cause)
+  return all
+}
+
+/** Ordinary errors get a digest too, which is a number. */
+const signalDigest = /^(NEXT_|DYNAMIC_SERVER_USAGE|BAILOUT_TO_C|HANGING_PROMISE_REJECTION)/
+
+/** Next.js throws to redirect, to show a 404 page and to end a prerender. Those errors must reach it. */
+const isSignal = (error: unknown) => causes(error).some(each =>
+  signalDigest.test(each?.digest) || each?.code === 'NEXT_STATIC_GEN_BAILOUT'
+  || each?.$$typeof === Symbol.for('react.postpone'))
+
+/** The HTTP status, wherever Stripe, Resend, axios, got, the AWS SDK and Google's libraries put it. */
+function statusOf(error: unknown): number | undefined {
+  return causes(error).flatMap(each => [
+    each?.statusCode, each?.status, each?.response?.status, each?.response?.statusCode, each?.$metadata?.httpStatusCode,
+    each?.errors && each.code,
+  ]).map(status => typeof status === 'string' ? Number(status) : status)
+    .find(status => Number.isInteger(status) && status >= 100 && status < 600)
+}
+
+/** Prisma's P2 codes are about one request, except those about pools, connectors and expired transactions. */
+const isBadQuery = (error: unknown) => causes(error).some(each =>
+  each?.name === 'PrismaClientValidationError' || /^P2(?!024|028|036|037)\d{3}$/.test(each?.code))
+
+/** A declined card or a duplicate row says nothing about the service. */
+function isCallerError(error: unknown): boolean {
+  const status = statusOf(error) ?? 0
+  return status >= 400 && status < 500 && ![408, 425, 429].includes(status) || isBadQuery(error)
+}
+
+/** Milliseconds for which the service has asked to be left alone. */
+function retryAfterOf(error: any): number | undefined {
+  const headers = error?.headers ?? error?.response?.headers
+  const seconds = Number(typeof headers?.get === 'function' ? headers.get('retry-after') : headers?.['retry-after'])
+  return seconds > 0 ? Math.min(seconds, 86_400) * 1000 : undefined
+}
+
+/** The error that a returned value stands for; undefined if it is a success. */
+function returnedError(result: any, isFailure?: (result: any) => boolean): Error | undefined {
+  const isResponse = typeof result?.ok === 'boolean' && typeof result.status === 'number' && 'headers' in result
+  // Supabase's auth has `data: { user: null, session: null }`.
+  const isRefusal = !isResponse && result?.error && 'data' in result
+    && (result.data === null || typeof result.data === 'object' && !Array.isArray(result.data)
+      && Object.values(result.data).every(value => value === null))
+  if (!(isFailure ? isFailure(result) : isRefusal || isResponse && (result.status >= 500 || result.status === 429))) {
+    return undefined
+  }
+  const { name, message } = describe(result?.error ?? result)
+  return Object.assign(new Error(isResponse ? `The answer was ${result.status} ${result.statusText}`.trim() : message), {
+    name: isResponse ? 'Response' : name, stack: '', headers: result?.headers,
+    status: statusOf(result?.error) ?? statusOf(result),
+  })
+}
+
+/** Whatever was thrown, in words: with its causes, and with the errors of an `AggregateError`. */
+function describe(error: unknown): { name: string; message: string; detail: string } {
+  try {
+    const all = causes(error).flatMap(each => [each, ...Array.isArray(each?.errors) ? each.errors.slice(0, 5) : []])
+    const words = all.map(each =>
+      typeof each?.message === 'string' ? each.message || each.code
+        : typeof each === 'object' ? plainJSON(each) : String(each))
+    const { name = 'Error', constructor } = typeof error === 'object' && error || {} as any
+    const stacks = all.map(each => each?.stack ?? (each?.message && plainJSON(each))).filter(stack => stack)
+    return {
+      name: shortened(name === 'Error' && error instanceof Error && constructor.name || name, 80),
+      message: shortened([...new Set(words)].filter(text => text).join(': '), 1000),
+      detail: stacks.map(stack => shortened(stack, 4000 / stacks.length)).join('\nCaused by: '),
+    }
+  } catch {
+    // An object that refers to itself, or whose getters throw.
+    return { name: 'Error', message: Object.prototype.toString.call(error), detail: '' }
+  }
+}
+
+// ---- The runtime ----
+
+declare const process: { env: Record<string, string | undefined> }
+declare const Deno: { permissions: { querySync(what: object): { state: string } } } | undefined
+
+/** A variable of the environment. `isNeeded`: worth a question, where Deno would ask for permission. */
+function variable(name: string, isNeeded = false): string | undefined {
+  try {
+    const isAllowed = isNeeded || typeof Deno === 'undefined'
+      || Deno.permissions.querySync({ name: 'env', variable: name }).state === 'granted'
+    return isAllowed ? process.env[name] : undefined
+  } catch {
+    return undefined
+  }
+}
+
+/** Node.js 18 has no global `crypto`. */
+const randomName = () => globalThis.crypto?.randomUUID?.()
+  ?? [Date.now(), Math.random(), Math.random()].map(number => number.toString(36).replace('0.', '')).join('-')
+
+function platformOf(settings: Settings) {
+  const warned = new Set<string>()
+
+  /** The application works on, so its log is the only place to find out. Once for each `topic`, and 100 at most. */
+  function warn(text: string, topic = text) {
+    if (warned.has(topic) || warned.size >= 100) return
+    warned.add(topic)
+    console.warn(`Tribe: ${text}`)
+  }
+
+  /** `known`: names with spaces between. */
+  function checkOptions(call: string, options: unknown, known: string) {
+    const names = known.split(' ')
+    for (const name of typeof options === 'object' ? Object.keys(options ?? {}) : [String(options)]) {
+      if (!names.includes(name)) warn(`${call} ignores the option '${name}'; it knows ${names.join(', ')}`)
+    }
+  }
+
+  /** Lets work go on that nobody waits for, and keeps a serverless function alive until it has ended. */
+  function inBackground(work: Promise<unknown>) {
+    const quiet = work.catch(() => undefined)
+    type Context = { get?(): { waitUntil?: Settings['waitUntil'] } | undefined }
+    const platform = globalThis as unknown as Record<symbol, Context | undefined>
+    try {
+      const context = platform[Symbol.for('@next/request-context')] ?? platform[Symbol.for('@vercel/request-context')]
+      if (settings.waitUntil) settings.waitUntil(quiet)
+      else context?.get?.()?.waitUntil?.(quiet)
+    } catch {
+      // Outside a request there is nothing to keep alive.
+    }
+  }
+
+  /** Gathers items and sends them as a JSON array: the first at once, the next ones `interval` milliseconds later. */
+  function batched(interval: number, send: (items: string) => Promise<unknown>): (item: object) => void {
+    let items: string[] = []
+    let sentAt = 0
+    let dueAt = 0
+    async function sendLater() {
+      dueAt = Math.max(sentAt + interval, Date.now())
+      await sleep(Math.min(dueAt - Date.now(), interval))
+      sentAt = Date.now()
+      const all = items
+      items = []
+      while (all.length) {
+        // A node takes 1,000 items and 1 MiB at once, and a character has up to 3 bytes.
+        let length = 0
+        const count = all.findIndex((item, index) => (length += item.length) > 300_000 || index === 1000)
+        await send(`[${all.splice(0, count > 0 ? count : all.length)}]`)
+      }
+    }
+    return item => {
+      // Some platforms drop the timers of a request that has ended.
+      if (!items.length || Date.now() > dueAt + 1000) inBackground(sendLater())
+      if (items.length < 10_000) items.push(JSON.stringify(item))
+    }
+  }
+
+  return { warn, checkOptions, inBackground, batched }
+}
+
+// ---- Asking nodes ----
+
+interface Node {
+  url: string
+  /** When each of its connections became idle. */
+  idle: number[]
+  /** Milliseconds of its quickest answer, about the round trip; 0: it has never answered. */
+  distance: number
+  /** Since when it does not answer; 0: it does. It is then left alone until it has answered in the background. */
+  failingSince: number
+  askAgainAt: number
+}
+
+interface Question {
+  /** JSON. */
+  body?: string
+  headers?: Record<string, string>
+  /** Milliseconds that a node has for its answer, without the way there. Default: 250. */
+  patience?: number
+  /** Milliseconds on top, during which the node may wait for something to happen. */
+  wait?: number
+  /** Ask failing nodes too, after the others. */
+  insist?: boolean
+  signal?: AbortSignal | undefined
+}
+
+interface Answer {
+  status: number
+  headers: Headers
+  text: string
+}
+
+type Connection = ReturnType<typeof connect>
+
+/** An idle connection is sure to last this long. Nodes offer more, but not every runtime or proxy listens. */
+const connectionTime = 3000
+
+function connect(settings: Settings) {
+  const platform = platformOf(settings)
+  const { warn, inBackground } = platform
+  let nodes: Node[] | undefined
+  let token: string | undefined
+  platform.checkOptions('createTribe', settings, 'url token waitUntil')
+
+  /** Variables are read when they are first needed: frameworks load `.env` files after they import this one. */
+  function allNodes(): Node[] {
+    if (nodes) return nodes
+    token = (settings.token ?? variable('TRIBE_TOKEN', settings.url === undefined))?.trim()
+    if (token && /[^ -~]/.test(token)) {
+      warn('TRIBE_TOKEN has a character that no token has, and is not sent')
+      token = undefined
+    }
+    const urls = (settings.url ?? variable('TRIBE_URL', true) ?? '').split(',')
+    return nodes = urls.map(url => url.trim().replace(/\/+$/, '')).filter(url => url).map(url => ({
+      url: url.includes('://') ? url : `http://${url}`, idle: [], distance: 0, failingSince: 0, askAgainAt: 0,
+    }))
+  }
+
+  /** Throws if the node does not answer, or says that it does not serve now. */
+  async function exchange(node: Node, method: string, path: string, question: Question): Promise<Answer> {
+    const began = Date.now()
+    node.idle = node.idle.filter(since => began - since < connectionTime)
+    // A new connection takes two more round trips, and a name lookup.
+    const isNew = node.idle.pop() === undefined
+    const patience = (!node.failingSince && question.patience || 250) + (isNew ? 750 : 0)
+    const limit = patience + node.distance * (isNew ? 3 : 1) + (question.wait ?? 0)
+    const controller = new AbortController()
+    const abort = () => controller.abort(new Error(`no answer in ${limit} ms`))
+    if (question.signal?.aborted) abort()
+    question.signal?.addEventListener('abort', abort)
+    // A process that was busy or frozen until the time was over still gets to read what came meanwhile.
+    let timer = after(limit / 2, () => {
+      const due = Date.now() + limit / 2
+      timer = after(limit / 2, () => { timer = after(Date.now() > due + 100 ? patience : 0, abort) })
+    })
+    try {
+      const response = await fetch(node.url + path, {
+        method,
+        headers: {
+          // So that a node which waits for another one says so in time, and is not taken for dead itself.
+          'X-Request-Timeout': `${Math.round(patience * 0.8)}ms`,
+          ...token && { Authorization: `Bearer ${token}` },
+          ...question.body !== undefined && { 'Content-Type': 'application/json' },
+          ...question.headers,
+        },
+        ...question.body !== undefined && { body: question.body },
+        signal: controller.signal,
+        cache: 'no-store',
+      })
+      clearTimeout(timer)
+      timer = after(10_000, abort)
+      const { status, headers } = response
+      const text = await response.text()
+      if (status === 503 && /^(draining|joining|refused)|"code":"draining"/.test(text)) {
+        throw new Error('it does not serve now')
+      }
+      const isWebPage = headers.get('Content-Type')?.includes('html') && !headers.has('Cache-Status')
+      if (isWebPage && status !== 413) throw new Error(`a web page came back, with status ${status}`)
+      node.idle.push(Date.now())
+      node.distance = Math.max(Math.min(node.distance || 500, Date.now() - began), 1)
+      node.failingSince = 0
+      return { status, headers, text }
+    } finally {
+      clearTimeout(timer)
+      question.signal?.removeEventListener('abort', abort)
+    }
+  }
+
+  /** Throws a `TribeError` and leaves the node alone for a while if it does not answer. */
+  async function askNode(node: Node, method: string, path: string, question: Question): Promise<Answer> {
+    for (let mayRepeat = node.distance > 0; ; mayRepeat = false) {
+      try {
+        return await exchange(node, method, path, question)
+      } catch (error) {
+        if (isSignal(error)) throw error
+        const { message } = describe(error)
+        const reason = `${node.url.replace(/\/\/.*@/, '//')}: ${message.replace(/\/\/\S*@/, '//')}`
+        if (question.signal?.aborted) throw new TribeError(reason)
+        node.idle = []
+        // A connection may have been closed while this process was frozen.
+        if (mayRepeat && /ECONNRESET|EPIPE|other side closed/.test(message)) continue
+        const now = Date.now()
+        node.failingSince ||= now
+        node.askAgainAt = now + Math.min(Math.max(now - node.failingSince, 500), 10_000)
+        if (!node.distance || /cert/i.test(message)) warn(`cannot reach ${reason}`, node.url)
+        throw new TribeError(reason)
+      }
+    }
+  }
+
+  /** Asks one node after the other until one answers; throws a `TribeError` if none does. */
+  async function ask(method: string, path: string, question: Question = {}): Promise<Answer> {
+    const all = allNodes()
+    if (!all.length) throw new TribeError('TRIBE_URL is not set', 0, 'no_url')
+    const failing = all.filter(node => node.failingSince)
+    for (const node of failing.filter(node => node.askAgainAt < Date.now())) {
+      // Sooner, unless the platform drops this request.
+      node.askAgainAt = Date.now() + 10_000
+      inBackground(askNode(node, 'GET', '/readyz', {}))
+    }
+    let reason = 'none did lately'
+    for (const node of [...all.filter(node => !node.failingSince), ...question.insist ? failing : []]) {
+      try {
+        return await askNode(node, method, path, question)
+      } catch (error) {
+        if (!(error instanceof TribeError)) throw error
+        reason = error.message
+        if (question.signal?.aborted) break
+      }
+    }
+    throw new TribeError(`No Tribe node answers (${reason})`)
+  }
+
+  /** For what must never fail because of Tribe: undefined if no node answers, or if it refuses. */
+  async function tryToAsk(method: string, path: string, question?: Question): Promise<Answer | undefined> {
+    const answer = await ask(method, path, question).catch(error => {
+      if (isSignal(error)) throw error
+      return undefined
+    })
+    if (!answer || answer.status < 400 || [404, 409].includes(answer.status)) return answer
+    const { status, code, message } = problemOf(answer)
+    if (status < 500) warn(`a node refuses ${method} ${path.replace(/\?.*/, '')}: ${message}`, code + status)
+    return undefined
+  }
+
+  return { ...platform, ask, tryToAsk, hasNodes: () => allNodes().length > 0 }
+}
+
+/** As RFC 9457 has it, in one line: `422 Invalid body: /priority expected 0 to 9, got 11`. */
+function problemOf({ status, text }: Answer): TribeError {
+  type Fault = { pointer?: string; parameter?: string; header?: string; detail: string }
+  let problem: { title?: string; detail?: string; code?: string; errors?: Fault[] } = {}
+  try {
+    problem = Object(JSON.parse(text))
+  } catch {
+    // Not from a node, but from something in between.
+  }
+  const { title = 'Refused', detail = 'no reason given', code = 'unknown', errors = [] } = problem
+  const faults = errors.map(fault => `${fault.pointer ?? fault.parameter ?? fault.header ?? ''} ${fault.detail}`.trim())
+  return new TribeError(`${status} ${title}: ${faults.join('; ') || detail}`, status, code)
+}
+
+// ---- The cache ----
+
+const leaseField = 'X-Tribe-Refresh'
+/** How long a load may take, and so how long others wait for it. */
+const loadTime = 20_000
+/** Characters of JSON that a process remembers, in case no node answers. */
+const memoryMax = 8_000_000
+/** What was changed elsewhere is not heard of during an outage, so a remembered value counts for a minute at most. */
+const memoryTime = 60_000
+
+/** How a value is stored: for how many milliseconds, and the query of its PUT. */
+interface Storing {
+  ttl: number
+  query: string
+}
+
+/** Gives every caller a copy of its own: a miss and a hit return the same, and nobody changes another's value. */
+type Found = Promise<() => unknown>
+
+function cacheOver({ tryToAsk, inBackground, hasNodes, warn, checkOptions }: Connection) {
+  const memory = new Map<string, { text: string; until: number }>()
+  let memorySize = 0
+  const loading = new Map<string, { found: Found; until: number }>()
+  /** Rises with each change by this process, so that a load which began before it is not remembered. */
+  let changes = 0
+
+  function forget(key: string) {
+    memorySize -= memory.get(key)?.text.length ?? 0
+    memory.delete(key)
+  }
+
+  function remember(key: string, text: string, milliseconds: number) {
+    forget(key)
+    memory.set(key, { text, until: Date.now() + (hasNodes() ? Math.min(milliseconds, memoryTime) : milliseconds) })
+    memorySize += text.length
+    for (const oldest of memory.keys()) {
+      if (memorySize <= memoryMax) break
+      forget(oldest)
+    }
+  }
+
+  function recall(key: string): string | undefined {
+    const entry = memory.get(key)
+    return entry && entry.until > Date.now() ? entry.text : undefined
+  }
+
+  function rememberAnswer(key: string, { headers, text }: Answer) {
+    const ttl = /ttl=(-?\d+)/.exec(headers.get('Cache-Status') ?? '')?.[1]
+    remember(key, text, ttl === undefined ? Infinity : Number(ttl) * 1000)
+  }
+
+  /** Undefined, after a warning: nothing can be stored with these options. */
+  function readOptions(call: string, options: CacheOptions): Storing | undefined {
+    checkOptions(call, options, 'ttl stale tags')
+    try {
+      const ttl = inMilliseconds(options.ttl ?? Infinity, 'ttl')
+      const stale = inMilliseconds(options.stale ?? 0, 'stale')
+      if (ttl <= 0) throw new Error(`ttl: ${options.ttl} is over at once`)
+      const query = [
+        ttl < Infinity && `ttl=${spanText(ttl)}`,
+        ttl < Infinity && stale > 0 && `stale=${spanText(Math.min(stale, 3650 * 86_400_000))}`,
+        options.tags?.length && `tags=${[options.tags].flat().map(segment)}`,
+      ]
+      return { ttl, query: query.filter(part => part).join('&') }
+    } catch (error) {
+      warn(`${call} caches nothing: ${describe(error).message}`)
+      return undefined
+    }
+  }
+
+  function textOf(value: unknown): string | undefined {
+    try {
+      return encode(value, true, warn).text
+    } catch (error) {
+      warn(`cannot cache this value: ${describe(error).message}`)
+      return undefined
+    }
+  }
+
+  const giveBack = (key: string, lease: string) =>
+    tryToAsk('DELETE', `/v1/cache/${segment(key)}/refresh`, { headers: { [leaseField]: lease } })
+
+  async function store(key: string, text: string, { query }: Storing, lease?: string): Promise<boolean> {
+    const answer = await tryToAsk('PUT', `/v1/cache/${segment(key)}?${query}`, {
+      body: text, patience: 1000, ...lease && { headers: { [leaseField]: lease } },
+    })
+    // Others would wait for a value that does not come.
+    if (lease && !answer) await giveBack(key, lease)
+    return answer !== undefined && answer.status < 300
+  }
+
+  async function loadAndStore(key: string, load: () => unknown, storing: Storing, lease?: string | null): Found {
+    const before = changes
+    let text: string | undefined
+    try {
+      const value = await load()
+      text = textOf(value)
+      if (text === undefined) return () => value
+    } finally {
+      if (lease && text === undefined) inBackground(giveBack(key, lease))
+    }
+    if (changes === before) remember(key, text, storing.ttl)
+    if (lease) inBackground(store(key, text, storing, lease))
+    return () => decode(text!)
+  }
+
+  async function findOrLoad(key: string, load: () => unknown, storing: Storing): Found {
+    // One caller gets the lease and loads; the others ask again and wait for the value. The first question finds out,
+    // without that wait, whether the node hangs.
+    const path = `/v1/cache/${segment(key)}?refresh=${spanText(loadTime)}`
+    let answer = await tryToAsk('GET', path)
+    if (answer?.status === 404 && !answer.headers.has(leaseField)) {
+      answer = await tryToAsk('GET', `${path}&wait=${spanText(loadTime)}`, { wait: loadTime })
+    }
+    const lease = answer?.headers.get(leaseField)
+    if (answer?.status === 200) {
+      const { text } = answer
+      rememberAnswer(key, answer)
+      if (lease) inBackground(loadAndStore(key, load, storing, lease))
+      return () => decode(text)
+    }
+    const text = answer ? undefined : recall(key)
+    return text === undefined ? loadAndStore(key, load, storing, lease) : () => decode(text)
+  }
+
+  /** Joins the load that this process has under way. If that takes too long, callers share one more. */
+  function share(key: string, begin: () => Found, isPatient = false): Found {
+    const other = loading.get(key)
+    const left = (other?.until ?? 0) - Date.now()
+    if (other && left > 0) {
+      // A redirect or a prerender belongs to the request that began the load.
+      const joined = other.found.catch(error => isSignal(error) ? begin() : Promise.reject(error))
+      return isPatient ? joined : within(left + 10, joined, () => share(key, begin, true))
+    }
+    const found = begin().finally(() => {
+      if (loading.get(key)?.found === found) loading.delete(key)
+    }) as Found
+    loading.set(key, { found, until: Date.now() + loadTime })
+    return found
+  }
+
+  /** After a change nobody joins a load that began before it. */
+  function hasChanged(key?: string) {
+    changes++
+    for (const each of key === undefined ? [...memory.keys()] : [key]) forget(each)
+    if (key === undefined) loading.clear()
+    else loading.delete(key)
+  }
+
+  async function remove(path: string, key?: string): Promise<boolean> {
+    const answer = await tryToAsk('DELETE', path, { patience: key === undefined ? 5000 : 2000, insist: true })
+    hasChanged(key)
+    return answer ? answer.status < 300 : !hasNodes()
+  }
+
+  return {
+    async cacheWithRefresh<Value>(key: string, load: () => Value | Promise<Value>, options: CacheOptions = {}) {
+      const storing = readOptions('cacheWithRefresh', options)
+      return storing ? (await share(key, () => findOrLoad(key, load, storing)))() as Value : load()
+    },
+
+    async get<Value>(key: string) {
+      const answer = await tryToAsk('GET', `/v1/cache/${segment(key)}`)
+      if (answer?.status === 200) rememberAnswer(key, answer)
+      else if (answer) forget(key)
+      const text = answer?.status === 200 ? answer.text : recall(key)
+      return text === undefined ? null : decode(text) as Value
+    },
+
+    async set(key: string, value: unknown, options: CacheOptions = {}) {
+      const storing = readOptions('set', options)
+      const text = textOf(value)
+      if (!storing || text === undefined) return false
+      const isStored = await store(key, text, storing)
+      hasChanged(key)
+      remember(key, text, storing.ttl)
+      return isStored || !hasNodes()
+    },
+
+    del: (key: string) => remove(`/v1/cache/${segment(key)}`, key),
+
+    invalidate(values: { tag?: string; prefix?: string }) {
+      checkOptions('invalidate', values, 'tag prefix')
+      const parts = (['tag', 'prefix'] as const).filter(name => values[name] !== undefined)
+      return remove(`/v1/cache?${parts.map(name => `${name}=${segment(values[name]!)}`).join('&')}`)
+    },
+  }
+}
+
+// ---- Jobs ----
+
+/** How long a node takes to start again: so long a request is tried before it fails. */
+const restartTime = 2000
+
+/** The tag of a job whose payload has marks. Other payloads are plain JSON, whatever their text looks like. */
+const typedTag = 'tribe:typed'
+
+const payloadOf = ({ payload, tags }: { payload: unknown; tags?: string[] }) =>
+  tags?.includes(typedTag) ? decode(JSON.stringify(payload)) : payload
+
+const isPassing = (error: unknown) => error instanceof TribeError
+  && (error.status >= 500 || error.status === 429 || ['unreachable', 'idempotency_key_in_flight'].includes(error.code))
+
+type JobRequests = ReturnType<typeof jobRequestsOver>
+
+function jobRequestsOver({ ask }: Connection) {
+  /** Queues that took no requests lately, though a caller tried for as long as it takes. */
+  const outages = new Set<string>()
+
+  /** Asks until a node has done it; without `content` by GET. After `deadline` it throws what stood in the way. */
+  async function insist(path: string, content: object | undefined, deadline: number, question: Question = {}) {
+    const body = content && { body: JSON.stringify(content) }
+    for (let pause = 100; ; pause = Math.min(pause * 2, 2000)) {
+      try {
+        const answer = await ask(body ? 'POST' : 'GET', path, { patience: 5000, ...question, ...body, insist: true })
+        if (answer.status >= 300) throw problemOf(answer)
+        return JSON.parse(answer.text || '{}')
+      } catch (error) {
+        if (!isPassing(error) || Date.now() + pause > deadline || question.signal?.aborted) throw error
+      }
+      await sleep(pause * (0.5 + Math.random() / 2))
+    }
+  }
+
+  /** The first caller in an outage waits for its end; those after it hear at once that there is one. */
+  async function askQueue(queue: string, path: string, content: object, question: Question) {
+    try {
+      const answer = await insist(path, content, Date.now() + (outages.has(queue) ? 0 : restartTime), question)
+      outages.delete(queue)
+      return answer
+    } catch (error) {
+      if (isPassing(error)) outages.add(queue)
+      throw error
+    }
+  }
+
+  return { insist, askQueue }
+}
+
+function jobsOver({ warn }: Connection, { insist, askQueue }: JobRequests) {
+  /** Null: the job is unknown, or not in a state for this. */
+  const askAbout = (id: string, rest: string, content?: object, wait = 0) =>
+    insist(`/v1/jobs/${segment(id)}${rest}`, content, Date.now() + restartTime, { wait }).catch(error => {
+      if (error instanceof TribeError && [404, 409].includes(error.status)) return null
+      throw error
+    })
+
+  return {
+    async enqueue(type: string, payload: unknown, options: EnqueueOptions = {}) {
+      const { idempotencyKey, delay, unique, ...rest } = options
+      // JSON would turn it into null, which means now.
+      if (rest.runAt instanceof Date && Number.isNaN(+rest.runAt)) throw optionError('runAt is an invalid Date')
+      const { text, hasTypes } = encode(payload, false, warn)
+      const path = `/v1/jobs${idempotencyKey ? '' : '?keyFor=10m'}`
+      // A header holds ASCII only.
+      const key = idempotencyKey ? String(idempotencyKey).replace(/[^ -~]+/g, segment) : newKey()
+      const { id, duplicate } = await askQueue(options.queue ?? 'default', path, {
+        type, payload, ...rest,
+        ...hasTypes && { payload: JSON.parse(text!), tags: [...rest.tags ?? [], typedTag] },
+        ...delay !== undefined && { delay: spanText(Math.max(inMilliseconds(delay, 'delay'), 0)) },
+        ...unique !== undefined && { unique: { key: unique, until: 'finished' } },
+      }, { headers: { 'Idempotency-Key': key } })
+      return { id, duplicate: duplicate === true }
+    },
+
+    async getJob<Payload>(id: string, options: { wait?: TimeSpan } = {}): Promise<JobDetails<Payload> | null> {
+      const wait = Math.max(inMilliseconds(options.wait ?? 0, 'wait'), 0)
+      const job = id ? await askAbout(id, wait ? `?wait=${spanText(wait)}` : '', undefined, wait) : null
+      return job && { ...job, payload: payloadOf(job) }
+    },
+
+    cancelJob: async (id: string) => await askAbout(id, '/cancel', {}) !== null,
+    retryJob: async (id: string) => await askAbout(id, '/retry', {}) !== null,
+  }
+}
+
+/** Begins with the time: nodes keep keys sorted on the disk, where neighbours cost less to write. */
+const newKey = () => `${Date.now().toString(36)}-${randomName()}`
+
+// ---- Workers ----
+
+interface LeasedJob extends Omit<Job, 'signal'> {
+  token: string
+  payload: unknown
+}
+
+/** Options with times in milliseconds. */
+interface Plan extends Omit<ProcessOptions, 'lease' | 'timeout'> {
+  handler: Handler<never>
+  lease: number
+  timeout: number
+}
+
+/** How an attempt ended: the last part of the route, the members of its body, and what was thrown. */
+interface Ending {
+  word: 'complete' | 'fail' | 'release'
+  report?: object
+  error?: unknown
+}
+
+const workOptions = 'queue concurrency lease timeout isFailure keepResult'
+/** Bytes of a result that a node keeps. */
+const resultMax = 65_536
+/** After a 429, no job is started for as long as the service asks, up to this time. */
+const pauseMax = 10_000
+
+function workersOver({ warn, checkOptions }: Connection, { insist, askQueue }: JobRequests) {
+  /** A result that cannot be kept is no reason to do the job again. */
+  function kept(value: unknown): object {
+    try {
+      const text = plainJSON(value) ?? 'null'
+      if (new TextEncoder().encode(text).length > resultMax) throw new Error('it has more than 64 KiB')
+      return { result: JSON.parse(text) }
+    } catch (error) {
+      warn(`the result of a job is not kept: ${describe(error).message}`)
+      return {}
+    }
+  }
+
+  async function attempt(job: LeasedJob, plan: Plan, controller: AbortController): Promise<Ending> {
+    const { token, payload, ...details } = job
+    try {
+      const result = await limited(plan.timeout, controller, () =>
+        plan.handler(payloadOf(job) as never, { ...details, signal: controller.signal }))
+      const error = returnedError(result, plan.isFailure)
+      if (error) throw error
+      return { word: 'complete', report: plan.keepResult ? kept(result) : {} }
+    } catch (error) {
+      if (isSignal(error)) {
+        warn(`the handler of '${job.type}' ended with a signal of Next.js, so its job stays in the queue`)
+        return { word: 'release', report: { retryIn: '1m' }, error }
+      }
+      const { name, ...words } = describe(error)
+      const isLast = Object(error).isDiscard === true || name === 'Discard'
+      return { word: 'fail', report: { error: { class: name, ...words }, ...isLast && { retry: false } }, error }
+    }
+  }
+
+  /** `isNoted`: a node has taken the report. */
+  async function perform(job: LeasedJob, plan: Plan): Promise<Ending & { isNoted: boolean }> {
+    const { token } = job
+    const { lease } = plan
+    const path = `/v1/jobs/${segment(job.id)}`
+    const controller = new AbortController()
+    let extendedAt = Date.now()
+    const heartbeat = setInterval(() => {
+      insist(`${path}/extend`, { token, lease: spanText(lease) }, Date.now() + lease / 3).then(
+        () => { extendedAt = Date.now() },
+        error => { if ([404, 409].includes(error.status) || Date.now() > extendedAt + lease) controller.abort() })
+    }, lease / 3)
+    const ending = await attempt(job, plan, controller).finally(() => clearInterval(heartbeat))
+    // As long as the lease lasts: what is done but not noted would be done again.
+    const isNoted = await insist(`${path}/${ending.word}`, { token, ...ending.report }, Date.now() + lease).then(
+      () => true, () => false)
+    return { ...ending, isNoted }
+  }
+
+  /** Leases no more jobs than it can start at once: a job that waits here could be done elsewhere. */
+  async function work(type: string, handler: Handler<never>, options: ProcessOptions, stopping?: AbortSignal) {
+    const { queue = 'default', concurrency = 1, max = Infinity } = options
+    const lease = inMilliseconds(options.lease ?? '30s', 'lease')
+    const plan = { ...options, handler, lease, timeout: inMilliseconds(options.timeout ?? Infinity, 'timeout') }
+    const wait = stopping ? 20_000 : 0
+    const ends = stopping ? Infinity : Date.now() + inMilliseconds(options.time ?? '50s', 'time')
+    const worker = `${variable('HOSTNAME') || 'client'}-${randomName().slice(-6)}`
+    const counts = { done: 0, failed: 0 }
+    const running = new Set<Promise<unknown>>()
+    let [started, pausedUntil] = [0, 0]
+    let signal: unknown
+
+    function start(job: LeasedJob) {
+      const run = perform(job, plan).then(({ word, error, isNoted }) => {
+        running.delete(run)
+        if (word === 'release') signal = error
+        else counts[isNoted && word === 'complete' ? 'done' : 'failed']++
+        // Otherwise every waiting job would spend an attempt on the same rate limit.
+        if (statusOf(error) === 429) pausedUntil = Date.now() + Math.min(retryAfterOf(error) ?? 1000, pauseMax)
+      })
+      running.add(run)
+      started++
+    }
+
+    while (started < max && Math.max(Date.now(), pausedUntil) < ends && !stopping?.aborted) {
+      if (pausedUntil > Date.now()) await sleep(pausedUntil - Date.now())
+      const wasBusy = running.size > 0
+      let jobs: LeasedJob[] = []
+      try {
+        ({ jobs } = await askQueue(queue, `/v1/queues/${segment(queue)}/lease`, {
+          worker, types: [type], max: Math.min(concurrency - running.size, max - started, 1000),
+          lease: spanText(lease), wait: spanText(wait),
+        }, { wait, signal: stopping }))
+      } catch (error) {
+        if (!stopping && !started) throw error
+        if (isSignal(error)) signal = error
+        if (!stopping || stopping.aborted) break
+        if (!isPassing(error)) warn(`the worker for '${type}' gets no jobs: ${describe(error).message}`)
+        await sleep(1000)
+      }
+      jobs.forEach(start)
+      // A handler that is still running may enqueue the next job.
+      const isEmpty = !jobs.length && !stopping
+      if (isEmpty && !wasBusy) break
+      if (running.size && (isEmpty || running.size >= concurrency)) await Promise.race(running)
+    }
+    await Promise.all(running)
+    if (signal && !stopping) throw signal
+    return counts
+  }
+
+  return {
+    processQueue(type: string, handler: Handler<never>, options: ProcessOptions = {}) {
+      checkOptions('processQueue', options, `${workOptions} max time`)
+      return work(type, handler, options)
+    },
+
+    worker(type: string, handler: Handler<never>, options: WorkOptions = {}) {
+      checkOptions('worker', options, workOptions)
+      const controller = new AbortController()
+      const ended = work(type, handler, options, controller.signal).catch(error =>
+        warn(`the worker for '${type}' cannot start: ${describe(error).message}`))
+      return {
+        async stop() {
+          controller.abort()
+          await ended
+        },
+      }
+    },
+  }
+}
+
+// ---- Circuit breakers ----
+
+/** A verdict of the cluster counts this long; every report of a call brings a new one. */
+const verdictTime = 5000
+/** Nodes answer a report before they have weighed it. After a failure, "closed" therefore counts only this long. */
+const doubtTime = 200
+/** When no node answers, a process decides by its own calls, with the nodes' default settings. */
+const ownRule = { calls: 20, window: 30_000, inARow: 5, openFor: 5000 }
+
+interface Permission {
+  allow: boolean
+  token?: string
+}
+
+/** The breaker of one process. */
+function ownBreaker() {
+  let calls: { at: number; failed: boolean }[] = []
+  let streak = { since: 0, count: 0 }
+  let openUntil = 0
+
+  return {
+    allows(): boolean {
+      if (Date.now() < openUntil) return false
+      // After a break one call goes first, and the others wait for how it ends.
+      if (openUntil) openUntil = Date.now() + ownRule.openFor
+      return true
+    },
+
+    note(failed: boolean) {
+      const now = Date.now()
+      if (!failed && openUntil) {
+        openUntil = 0
+        calls = []
+      }
+      streak = { since: streak.count ? streak.since : now, count: failed ? streak.count + 1 : 0 }
+      calls = [...calls, { at: now, failed }].slice(-ownRule.calls).filter(call => now - call.at < ownRule.window)
+      const isFrequent = calls.length === ownRule.calls && calls.filter(call => call.failed).length * 2 >= calls.length
+      const isLasting = streak.count >= ownRule.inARow && now - streak.since > ownRule.window
+      if (isFrequent || isLasting) openUntil = now + ownRule.openFor
+    },
+  }
+}
+
+function makeBreaker(name: string, { tryToAsk, batched, checkOptions }: Connection, track: Tracker): Breaker {
+  const path = `/v1/breakers/${segment(name)}`
+  const own = ownBreaker()
+  let verdict = { state: '', heardAt: 0, deniedUntil: 0 }
+  /** Milliseconds; undefined: the node takes no reports of running calls. */
+  let slowAfter: number | undefined
+  let failedAt = 0
+
+  function hear(answer: Answer | undefined): Permission | undefined {
+    if (answer?.status !== 200 || !answer.headers.get('Content-Type')?.includes('json')) return undefined
+    const said = JSON.parse(answer.text)
+    const { state, retryAfter = '5s' } = said
+    const heardAt = Date.now()
+    const isOpen = state === 'open' || state === 'forced_open' || said.allow === false
+    verdict = { state, heardAt, deniedUntil: isOpen ? heardAt + inMilliseconds(retryAfter, 'retryAfter') : 0 }
+    slowAfter = said.slowAfter && inMilliseconds(said.slowAfter, 'slowAfter')
+    return said
+  }
+
+  const send = batched(200, async reports => {
+    hear(await tryToAsk('POST', `${path}/report`, { body: `{"reports":${reports}}` }))
+  })
+
+  /** Asks a node only if there is no recent verdict, or if the breaker is about to let single calls through. */
+  async function askPermission(): Promise<Permission> {
+    const now = Date.now()
+    const age = now - verdict.heardAt
+    if (age < verdictTime && now < verdict.deniedUntil) return { allow: false }
+    const isTrusted = age < (verdict.heardAt < failedAt + 1000 ? doubtTime : verdictTime)
+    if (isTrusted && ['closed', 'disabled', 'observe'].includes(verdict.state)) return { allow: true }
+    return hear(await tryToAsk('POST', `${path}/acquire`)) ?? { allow: own.allows() }
+  }
+
+  /** Reports one call: once it is slow, and when it ends. */
+  function watch(token: string | undefined) {
+    const began = performance.now()
+    const isProbe = verdict.state === 'half_open'
+    let wasRunning = false
+
+    function report(outcome: string, details?: object) {
+      if (outcome === 'failure' || outcome === 'running') failedAt = Date.now()
+      const duration = spanText(Math.min(performance.now() - began, 86_400_000))
+      send({ outcome, duration, ...details, ...token ? { token } : { local: true }, ...wasRunning && { wasRunning } })
+    }
+
+    const timer = slowAfter && after(slowAfter, () => {
+      report('running')
+      wasRunning = true
+    })
+
+    /** `failure`: what was thrown or returned. `isCertain`: the caller's own rule said so, whatever the status. */
+    return (failure?: { error: unknown; isCertain?: boolean }) => {
+      clearTimeout(timer)
+      if (failure && isSignal(failure.error)) {
+        if (isProbe || wasRunning) report('ignored')
+        return
+      }
+      track.operation(name, !failure, performance.now() - began)
+      own.note(!!failure && (failure.isCertain || !isCallerError(failure.error)))
+      if (!failure) return report('success')
+      const { error, isCertain } = failure
+      const retryAfter = retryAfterOf(error)
+      // The node knows which statuses count.
+      report(isBadQuery(error) ? 'ignored' : 'failure', {
+        class: describe(error).name, status: isCertain ? undefined : statusOf(error),
+        retryAfter: retryAfter && spanText(retryAfter),
+      })
+    }
+  }
+
+  async function call(work: (signal?: AbortSignal) => unknown, fallback?: unknown, options?: CallOptions) {
+    checkOptions('a breaker', options ?? {}, 'timeout throwCallerErrors isFailure')
+    const timeout = inMilliseconds(options?.timeout ?? Infinity, 'timeout')
+    const { allow, token } = await askPermission()
+    if (!allow) {
+      if (fallback !== undefined) return fallback
+      throw new TribeError(`The circuit breaker '${name}' is open`, 503, 'breaker_open')
+    }
+    const finish = watch(token)
+    try {
+      const controller = new AbortController()
+      // Without options no argument: the function may have an optional parameter of its own.
+      const result = await limited(timeout, controller, () => options ? work(controller.signal) : work())
+      const error = returnedError(result, options?.isFailure)
+      finish(error && { error, isCertain: !!options?.isFailure })
+      return result
+    } catch (error) {
+      finish({ error })
+      if (fallback === undefined || isSignal(error) || options?.throwCallerErrors && isCallerError(error)) throw error
+      return fallback
+    }
+  }
+
+  return { call } as Breaker
+}
+
+function breakersOver(connection: Connection, track: Tracker) {
+  const breakers = new Map<string, Breaker>()
+
+  function breaker(name: string): Breaker {
+    const known = breakers.get(name) ?? makeBreaker(name, connection, track)
+    breakers.set(name, known)
+    return known
+  }
+
+  return {
+    breaker,
+    safeStripeCall: breaker('stripe').call,
+    safeEmailCall: breaker('email').call,
+    safeDatabaseCall: breaker('database').call,
+  }
+}
+
+// ---- Metrics ----
+
+function metricsOver({ tryToAsk, batched, inBackground }: Connection) {
+  const report = batched(1000, events =>
+    tryToAsk('POST', '/v1/metrics/events', { body: `{"events":${events}}`, patience: 1000 }))
+
+  // A node refuses a batch as a whole, so no event may have what it would refuse.
+  const name = (text: unknown) => shortened(text, 80) || 'unknown'
+  const duration = (milliseconds: number) => Math.min(Math.max(Number(milliseconds), 0), 86_400_000) / 1000 || 0
+  const statusCode = (status: number) => status >= 100 && status < 600 ? Math.floor(Number(status)) : 500
+
+  const track: Tracker = {
+    request: (route, status, milliseconds) =>
+      report({ kind: 'request', route: name(route), status: statusCode(status), duration: duration(milliseconds) }),
+    query: milliseconds => report({ kind: 'query', duration: duration(milliseconds) }),
+    user: id => report({ kind: 'user', id: name(id) }),
+    error(error, route) {
+      if (isSignal(error)) return
+      const { name: kind, message } = describe(error)
+      report({ kind: 'error', class: name(kind), message: shortened(message, 500), ...route && { route: name(route) } })
+    },
+    operation: (service, ok, milliseconds) => report({
+      kind: 'operation', name: name(service), outcome: ok ? 'success' : 'failure', duration: duration(milliseconds),
+    }),
+  }
+
+  function withMetrics<Arguments extends unknown[], Result extends { status: number }>(
+    handler: (...all: Arguments) => Result | Promise<Result>, route?: string) {
+    return async (...all: Arguments): Promise<Result> => {
+      const began = performance.now()
+
+      function count(status: number, failure?: { error: unknown }) {
+        const took = performance.now() - began
+        const send = (params: unknown) => {
+          const pattern = route ?? routeOf(String(Object(all[0]).url), Object(params))
+          if (failure) track.error(failure.error, pattern)
+          track.request(pattern, status, took)
+        }
+        // From Next.js 15 they are a promise, which a prerender never settles.
+        const params = route === undefined && Object(all[1]).params
+        inBackground((async () => send(params?.then ? await within(100, params, () => ({})) : params))())
+      }
+
+      try {
+        const response = await handler(...all)
+        count(response?.status ?? 200)
+        return response
+      } catch (error) {
+        if (!isSignal(error)) count(500, { error })
+        // Next.js also answers by throwing: NEXT_REDIRECT;push;/pay;307; and NEXT_HTTP_ERROR_FALLBACK;404.
+        const [, kind, status] = /^NEXT_(REDIRECT|NOT_FOUND|HTTP).*?(?:;(\d{3});?)?$/s.exec(Object(error).digest) ?? []
+        if (kind) count(Number(status ?? (kind === 'REDIRECT' ? 307 : 404)))
+        throw error
+      }
+    }
+  }
+
+  return { track, withMetrics }
+}
+
+/** Numbers, UUIDs, and long runs of letters with digits, such as a cuid, a ULID or Stripe's `cus_…`. */
+const idLike = /^(\d+|[\da-f]{8}-[\da-f-]{27}|[\da-f]{24,}|(?=.*\d)([a-z\d]{20,}|[a-z]+_[a-z\d]{14,}))$/i
+
+/** The path of a request, with a name for each part that differs from one to the next. */
+function routeOf(url: string, params: Record<string, unknown>): string {
+  const parts = url.replace(/^\w+:\/\/[^/]+|[?#].*/g, '').split('/')
+  // From the right, as a value may equal a fixed part before it.
+  let end = parts.length
+  for (const [name, value] of Object.entries(params).reverse()) {
+    const values = [value].flat().map(each => unescaped(String(each)))
+    let place = values.length ? end - values.length : -1
+    while (place >= 0 && values.some((each, index) => unescaped(parts[place + index]!) !== each)) place--
+    if (place < 0) continue
+    parts.splice(place, values.length, `:${name}${Array.isArray(value) ? '*' : ''}`)
+    end = place
+  }
+  return parts.map(part => idLike.test(part) ? ':id' : part).join('/') || '/'
+}
+
+function unescaped(text: string): string {
+  try {
+    return decodeURIComponent(text)
+  } catch {
+    return text
+  }
+}
+
+// ---- Health and admin routes on the application's domain ----
+
+const adminRoutes: Record<string, string[]> = {
+  '/api/health': ['GET', 'HEAD'],
+  '/api/admin/metrics': ['GET', 'HEAD'],
+  '/api/admin/circuit-breakers': ['GET', 'HEAD', 'POST'],
+}
+
+const respond = (status: number, content: string | object) => new Response(
+  typeof content === 'string' ? content : JSON.stringify(content),
+  { status, headers: { 'Content-Type': 'application/json', 'Cache-Control': 'no-store' } })
+
+const adminOver = ({ ask, warn }: Connection): Tribe['adminHandler'] => isAdmin => async request => {
+  const { pathname } = new URL(request.url)
+  const path = Object.keys(adminRoutes).find(route => pathname.replace(/\/$/, '').endsWith(route))
+  if (!path) return respond(404, { error: 'Not found' })
+  if (!adminRoutes[path]!.includes(request.method)) return respond(405, { error: 'Method not allowed' })
+  // Only `true`: a check that returns a session or an error response by mistake lets nobody in.
+  const isAllowed = await isAdmin(request) === true
+  if (!isAllowed && path !== '/api/health') return respond(403, { error: 'For administrators only' })
+  const isChange = request.method === 'POST'
+  // A form on another site cannot send this type, so it cannot use the administrator's cookie.
+  if (isChange && !request.headers.get('Content-Type')?.startsWith('application/json')) {
+    return respond(415, { error: 'Send Content-Type: application/json' })
+  }
+  try {
+    const answer = await ask(isChange ? 'POST' : 'GET', path, {
+      patience: 3000, insist: true, ...isChange && { body: await request.text() },
+    })
+    if ([401, 403].includes(answer.status)) throw problemOf(answer)
+    if (isAllowed) return respond(answer.status, answer.text)
+    const { status, score } = JSON.parse(answer.text)
+    return respond(answer.status, { status: score === undefined ? 'unknown' : status, score })
+  } catch (error) {
+    if (isSignal(error)) throw error
+    const { message } = describe(error)
+    warn(`${path} cannot be served: ${message}`, path)
+    return respond(503, { status: 'unknown', ...isAllowed && { error: message } })
+  }
+}
+
+// ---- All of it ----
+
+/** A client with settings of its own. The functions below are those of one that is configured by variables. */
+export function createTribe(settings: Settings = {}): Tribe {
+  const connection = connect(settings)
+  const metrics = metricsOver(connection)
+  const requests = jobRequestsOver(connection)
+  return {
+    ...cacheOver(connection), ...jobsOver(connection, requests), ...workersOver(connection, requests),
+    ...breakersOver(connection, metrics.track), ...metrics, adminHandler: adminOver(connection),
+  }
+}
+
+const standard = createTribe()
+export const cacheWithRefresh: Tribe['cacheWithRefresh'] = standard.cacheWithRefresh
+export const get: Tribe['get'] = standard.get
+export const set: Tribe['set'] = standard.set
+export const del: Tribe['del'] = standard.del
+export const invalidate: Tribe['invalidate'] = standard.invalidate
+export const enqueue: Tribe['enqueue'] = standard.enqueue
+export const processQueue: Tribe['processQueue'] = standard.processQueue
+export const worker: Tribe['worker'] = standard.worker
+export const getJob: Tribe['getJob'] = standard.getJob
+export const cancelJob: Tribe['cancelJob'] = standard.cancelJob
+export const retryJob: Tribe['retryJob'] = standard.retryJob
+export const breaker: Tribe['breaker'] = standard.breaker
+export const safeStripeCall: Tribe['safeStripeCall'] = standard.safeStripeCall
+export const safeEmailCall: Tribe['safeEmailCall'] = standard.safeEmailCall
+export const safeDatabaseCall: Tribe['safeDatabaseCall'] = standard.safeDatabaseCall
+export const track: Tribe['track'] = standard.track
+export const withMetrics: Tribe['withMetrics'] = standard.withMetrics
+export const adminHandler: Tribe['adminHandler'] = standard.adminHandler

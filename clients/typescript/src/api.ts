@@ -1,0 +1,244 @@
+/**
+ * Tribe for web applications: a cache, a job queue, circuit breakers and metrics, in one file without dependencies.
+ *
+ * It needs nothing but `fetch`, and runs on servers: Node.js 18 and later, Bun, Deno, edge runtimes. Two variables set
+ * it up:
+ *
+ *     TRIBE_URL=http://10.0.0.1:8080,http://10.0.0.2:8080     the next node is asked when one does not answer
+ *     TRIBE_TOKEN=…                                           with the roles read, write and jobs
+ *
+ * The cache, breakers and metrics never throw because of Tribe: without a node, pages still work. Jobs tell the truth:
+ * `enqueue` rejects unless the job is on disk.
+ */
+
+/** A time span: seconds, or text with a unit. `300`, `'5m'` and `'250ms'` are time spans. */
+export type TimeSpan = number | `${number}${'ms' | 's' | 'm' | 'h' | 'd'}`
+
+export interface Settings {
+  /** Addresses of nodes, with commas between. Default: the variable `TRIBE_URL`. */
+  url?: string
+  /** Default: the variable `TRIBE_TOKEN`. */
+  token?: string
+  /** Keeps a serverless function alive for work that outlasts the response. Default: that of the platform, if any. */
+  waitUntil?: (work: Promise<unknown>) => void
+}
+
+export interface CacheOptions {
+  /** How long the value is fresh. Default: until it is deleted. */
+  ttl?: TimeSpan
+  /** How long after that callers still get the old value, while one of them loads a new one. Default: not at all. */
+  stale?: TimeSpan
+  /** Names of groups, for `invalidate({ tag })`. */
+  tags?: string[]
+}
+
+export interface EnqueueOptions {
+  /** Default: `'default'`. */
+  queue?: string
+  /** Do not start before this much time has passed. A negative one means now. */
+  delay?: TimeSpan
+  /** Do not start before this time. */
+  runAt?: Date
+  /** 9 goes first, 0 last. Default: 5. */
+  priority?: number
+  /** The first attempt included. Default: 20. */
+  maxAttempts?: number
+  /** Pauses between attempts. Default: from 15 seconds, doubling up to an hour. */
+  backoff?: { kind?: 'fixed' | 'linear' | 'exponential'; base?: TimeSpan; max?: TimeSpan; jitter?: number }
+  /** Up to 9, to search by. */
+  tags?: string[]
+  /** While a job with this key waits or runs, its queue takes no other: `enqueue` gives the id of the first. */
+  unique?: string
+  /** For callers that try again later: of all calls with the same key within 24 hours, one adds a job. */
+  idempotencyKey?: string
+}
+
+export interface WorkOptions {
+  /** Default: `'default'`. */
+  queue?: string
+  /** Jobs that run at the same time. Default: 1. */
+  concurrency?: number
+  /** If this process dies, its jobs go to others after this time. A job may run for longer. Default: `'30s'`. */
+  lease?: TimeSpan
+  /** An attempt fails after this time, and `job.signal` is aborted. Default: no limit. */
+  timeout?: TimeSpan
+  /** Whether a value that the handler returned is a failed attempt. Default: see `Handler`. */
+  isFailure?: (result: any) => boolean
+  /** Stores what the handler returns, up to 64 KiB of JSON, for `getJob`. */
+  keepResult?: boolean
+}
+
+export interface ProcessOptions extends WorkOptions {
+  /** End after this many jobs. */
+  max?: number
+  /** Start no job after this time. Default: `'50s'`, as serverless functions often have a minute. */
+  time?: TimeSpan
+}
+
+export interface Job {
+  id: string
+  type: string
+  /** 1 for the first attempt. */
+  attempt: number
+  /** Aborted when the job is cancelled, its `timeout` is over, or its lease is lost. */
+  signal: AbortSignal
+}
+
+/**
+ * Does a job. To throw is a failed attempt, and so is returning `{ data: null, error }` or a `Response` with 5xx or 429.
+ * `throw new Discard()` makes the attempt the last one.
+ */
+export type Handler<Payload> = (payload: Payload, job: Job) => unknown
+
+/** A job as `getJob` finds it. Times are text. */
+export interface JobDetails<Payload = unknown> {
+  id: string
+  queue: string
+  type: string
+  state: 'scheduled' | 'ready' | 'held' | 'leased' | 'retrying' | 'completed' | 'dead' | 'cancelled'
+  payload: Payload
+  /** With the option `keepResult`. */
+  result?: unknown
+  attempt: number
+  maxAttempts: number
+  enqueuedAt: string
+  /** The last ten. */
+  attempts: { number: number; outcome: string; error?: { class: string; message: string; detail: string } }[]
+}
+
+export interface CallOptions<Result = unknown> {
+  /** The call fails after this time, and its signal is aborted. Default: no limit. */
+  timeout?: TimeSpan
+  /** Throws the caller's own mistakes, such as a declined card, instead of giving the fallback. */
+  throwCallerErrors?: boolean
+  /** Whether a returned value counts as a failure. Default: `{ data: null, error }`, a `Response` with 5xx or 429. */
+  isFailure?: (result: Result) => boolean
+}
+
+export interface Breaker {
+  /**
+   * Calls a service, unless it is known to be down. Gives `fallback` if it is, or if `call` throws; without a fallback
+   * it throws. `null` is a fallback, `undefined` is none. A value that `call` returns is always handed on.
+   */
+  call<Result>(call: () => Result | Promise<Result>): Promise<Result>
+  call<Result, Fallback>(call: () => Result | Promise<Result>, fallback: Fallback): Promise<Result | Fallback>
+  call<Result, Fallback>(
+    call: (signal: AbortSignal) => Result | Promise<Result>, fallback: Fallback, options: CallOptions<Result>
+  ): Promise<Result | Exclude<Fallback, undefined>>
+}
+
+export interface Tracker {
+  /** A request that was answered. `route` is a pattern like `/products/:id`, so that there are not too many. */
+  request(route: string, status: number, milliseconds: number): void
+  /** A database query. */
+  query(milliseconds: number): void
+  /** A user who is active now. Nodes keep a hash of the id. */
+  user(id: string | number): void
+  error(error: unknown, route?: string): void
+  /** A call to another service. Those through a circuit breaker are counted by themselves. */
+  operation(name: string, ok: boolean, milliseconds: number): void
+}
+
+export interface Tribe {
+  /**
+   * The cached value, or else what `load` returns, which is then cached. Of all callers that miss a key at the same
+   * time, in all processes, one loads. Without a node the value comes from the memory of this process, or from `load`.
+   *
+   * Values travel as JSON; a `Date`, `bigint`, `Map` or `Set` comes back as such.
+   *
+   * @example const products = await cacheWithRefresh('products', () => db.product.findMany(), { ttl: 300 })
+   */
+  cacheWithRefresh<Value>(key: string, load: () => Value | Promise<Value>, options?: CacheOptions): Promise<Value>
+  /** The cached value; `null` if there is none. */
+  get<Value = unknown>(key: string): Promise<Value | null>
+  /** Caches a value. False: no node has it. */
+  set(key: string, value: unknown, options?: CacheOptions): Promise<boolean>
+  /** Deletes a cached value. False: no node could be told, so others may get the old value until its `ttl` ends. */
+  del(key: string): Promise<boolean>
+  /**
+   * Deletes every cached value with a tag, or whose key has a prefix, on all nodes. False: no node could be told.
+   *
+   * @example await invalidate({ tag: 'products' })
+   */
+  invalidate(values: { tag: string } | { prefix: string }): Promise<boolean>
+
+  /**
+   * Adds a job and resolves once it is on disk. Rejects with a `TribeError` if it may not be. `duplicate`: a job with
+   * the same `unique` key was there, and `id` is that one's.
+   *
+   * The handler gets a `bigint`, `Map` or `Set` in the payload as such, and a `Date` as text.
+   *
+   * @example await enqueue('send_email', { to: 'user@example.com', subject: 'Welcome!' }, { delay: '10m' })
+   */
+  enqueue<Payload>(
+    type: string, payload: Payload, options?: EnqueueOptions): Promise<{ id: string; duplicate: boolean }>
+  /**
+   * Does the waiting jobs of a type and returns how many there were: for a cron route. A job that fails is tried again
+   * later, with growing pauses.
+   *
+   * @example await processQueue('send_email', (mail: Mail) => mailer.send(mail))
+   */
+  processQueue<Payload>(
+    type: string, handler: Handler<Payload>, options?: ProcessOptions): Promise<{ done: number; failed: number }>
+  /** Does jobs of a type as they come, until it is stopped. `stop` resolves when the last one has ended. */
+  worker<Payload>(type: string, handler: Handler<Payload>, options?: WorkOptions): { stop(): Promise<void> }
+  /** The job with this id; `null` if there is none. `wait`: for up to a minute, until it has ended. */
+  getJob<Payload = unknown>(id: string, options?: { wait?: TimeSpan }): Promise<JobDetails<Payload> | null>
+  /** Cancels a job. False: it has already ended, or is unknown. */
+  cancelJob(id: string): Promise<boolean>
+  /** Runs a job now that has ended or waits for its time. False: it is running, or is unknown. */
+  retryJob(id: string): Promise<boolean>
+
+  /**
+   * The circuit breaker of this name, shared by all processes.
+   *
+   * @example const rates = await breaker('exchange-rates').call(() => fetchRates(), lastKnownRates)
+   */
+  breaker(name: string): Breaker
+  /** `breaker('stripe').call` */
+  safeStripeCall: Breaker['call']
+  /** `breaker('email').call` */
+  safeEmailCall: Breaker['call']
+  /** `breaker('database').call` */
+  safeDatabaseCall: Breaker['call']
+
+  /** Reports what the application does. Sent in the background once a second; lost if no node answers. */
+  track: Tracker
+  /**
+   * Wraps a route handler, Request to Response, so that each request is counted and timed. `route` is the path unless
+   * given, with the names of Next.js' `params` for their values, and `:id` for whatever else looks like an id.
+   *
+   * @example export const GET = withMetrics(async request => Response.json(await listProducts()))
+   */
+  withMetrics<Arguments extends unknown[], Result extends { status: number }>(
+    handler: (...all: Arguments) => Result | Promise<Result>, route?: string): (...all: Arguments) => Promise<Result>
+  /**
+   * A route handler for `/api/health`, `/api/admin/metrics` and `/api/admin/circuit-breakers` on the application's own
+   * domain. Unless `isAdmin` returns `true`, a request gets only status and score. The token needs the role admin.
+   *
+   * @example export const GET = adminHandler(async () => (await auth())?.user.role === 'admin')
+   */
+  adminHandler(isAdmin: (request: Request) => boolean | Promise<boolean>): (request: Request) => Promise<Response>
+}
+
+/** What a node refused, or that none answered. */
+export class TribeError extends Error {
+  override name = 'TribeError'
+  /** The status of the answer; 0 if there was none. */
+  status: number
+  /** The node's word for the problem, explained at `/v1/errors/{code}`; `'unreachable'` if no node answered. */
+  code: string
+
+  constructor(message: string, status = 0, code = 'unreachable') {
+    super(message)
+    this.status = status
+    this.code = code
+  }
+}
+
+/** Thrown by a job's handler: the job has failed for good and is not tried again. */
+export class Discard extends Error {
+  override name = 'Discard'
+  /** Survives a subclass's own name, and a bundle with two copies of this file. */
+  readonly isDiscard = true
+}

@@ -1,0 +1,161 @@
+import { TribeError, type Breaker, type CallOptions, type Tracker } from './api.js'
+import type { Answer, Connection } from './connection.js'
+import { describe, isBadQuery, isCallerError, isSignal, retryAfterOf, returnedError, statusOf } from './failures.js'
+import { after, inMilliseconds, limited, spanText } from './time.js'
+import { segment } from './values.js'
+
+// ---- Circuit breakers ----
+
+/** A verdict of the cluster counts this long; every report of a call brings a new one. */
+const verdictTime = 5000
+/** Nodes answer a report before they have weighed it. After a failure, "closed" therefore counts only this long. */
+const doubtTime = 200
+/** When no node answers, a process decides by its own calls, with the nodes' default settings. */
+const ownRule = { calls: 20, window: 30_000, inARow: 5, openFor: 5000 }
+
+interface Permission {
+  allow: boolean
+  token?: string
+}
+
+/** The breaker of one process. */
+function ownBreaker() {
+  let calls: { at: number; failed: boolean }[] = []
+  let streak = { since: 0, count: 0 }
+  let openUntil = 0
+
+  return {
+    allows(): boolean {
+      if (Date.now() < openUntil) return false
+      // After a break one call goes first, and the others wait for how it ends.
+      if (openUntil) openUntil = Date.now() + ownRule.openFor
+      return true
+    },
+
+    note(failed: boolean) {
+      const now = Date.now()
+      if (!failed && openUntil) {
+        openUntil = 0
+        calls = []
+      }
+      streak = { since: streak.count ? streak.since : now, count: failed ? streak.count + 1 : 0 }
+      calls = [...calls, { at: now, failed }].slice(-ownRule.calls).filter(call => now - call.at < ownRule.window)
+      const isFrequent = calls.length === ownRule.calls && calls.filter(call => call.failed).length * 2 >= calls.length
+      const isLasting = streak.count >= ownRule.inARow && now - streak.since > ownRule.window
+      if (isFrequent || isLasting) openUntil = now + ownRule.openFor
+    },
+  }
+}
+
+function makeBreaker(name: string, { tryToAsk, batched, checkOptions }: Connection, track: Tracker): Breaker {
+  const path = `/v1/breakers/${segment(name)}`
+  const own = ownBreaker()
+  let verdict = { state: '', heardAt: 0, deniedUntil: 0 }
+  /** Milliseconds; undefined: the node takes no reports of running calls. */
+  let slowAfter: number | undefined
+  let failedAt = 0
+
+  function hear(answer: Answer | undefined): Permission | undefined {
+    if (answer?.status !== 200 || !answer.headers.get('Content-Type')?.includes('json')) return undefined
+    const said = JSON.parse(answer.text)
+    const { state, retryAfter = '5s' } = said
+    const heardAt = Date.now()
+    const isOpen = state === 'open' || state === 'forced_open' || said.allow === false
+    verdict = { state, heardAt, deniedUntil: isOpen ? heardAt + inMilliseconds(retryAfter, 'retryAfter') : 0 }
+    slowAfter = said.slowAfter && inMilliseconds(said.slowAfter, 'slowAfter')
+    return said
+  }
+
+  const send = batched(200, async reports => {
+    hear(await tryToAsk('POST', `${path}/report`, { body: `{"reports":${reports}}` }))
+  })
+
+  /** Asks a node only if there is no recent verdict, or if the breaker is about to let single calls through. */
+  async function askPermission(): Promise<Permission> {
+    const now = Date.now()
+    const age = now - verdict.heardAt
+    if (age < verdictTime && now < verdict.deniedUntil) return { allow: false }
+    const isTrusted = age < (verdict.heardAt < failedAt + 1000 ? doubtTime : verdictTime)
+    if (isTrusted && ['closed', 'disabled', 'observe'].includes(verdict.state)) return { allow: true }
+    return hear(await tryToAsk('POST', `${path}/acquire`)) ?? { allow: own.allows() }
+  }
+
+  /** Reports one call: once it is slow, and when it ends. */
+  function watch(token: string | undefined) {
+    const began = performance.now()
+    const isProbe = verdict.state === 'half_open'
+    let wasRunning = false
+
+    function report(outcome: string, details?: object) {
+      if (outcome === 'failure' || outcome === 'running') failedAt = Date.now()
+      const duration = spanText(Math.min(performance.now() - began, 86_400_000))
+      send({ outcome, duration, ...details, ...token ? { token } : { local: true }, ...wasRunning && { wasRunning } })
+    }
+
+    const timer = slowAfter && after(slowAfter, () => {
+      report('running')
+      wasRunning = true
+    })
+
+    /** `failure`: what was thrown or returned. `isCertain`: the caller's own rule said so, whatever the status. */
+    return (failure?: { error: unknown; isCertain?: boolean }) => {
+      clearTimeout(timer)
+      if (failure && isSignal(failure.error)) {
+        if (isProbe || wasRunning) report('ignored')
+        return
+      }
+      track.operation(name, !failure, performance.now() - began)
+      own.note(!!failure && (failure.isCertain || !isCallerError(failure.error)))
+      if (!failure) return report('success')
+      const { error, isCertain } = failure
+      const retryAfter = retryAfterOf(error)
+      // The node knows which statuses count.
+      report(isBadQuery(error) ? 'ignored' : 'failure', {
+        class: describe(error).name, status: isCertain ? undefined : statusOf(error),
+        retryAfter: retryAfter && spanText(retryAfter),
+      })
+    }
+  }
+
+  async function call(work: (signal?: AbortSignal) => unknown, fallback?: unknown, options?: CallOptions) {
+    checkOptions('a breaker', options ?? {}, 'timeout throwCallerErrors isFailure')
+    const timeout = inMilliseconds(options?.timeout ?? Infinity, 'timeout')
+    const { allow, token } = await askPermission()
+    if (!allow) {
+      if (fallback !== undefined) return fallback
+      throw new TribeError(`The circuit breaker '${name}' is open`, 503, 'breaker_open')
+    }
+    const finish = watch(token)
+    try {
+      const controller = new AbortController()
+      // Without options no argument: the function may have an optional parameter of its own.
+      const result = await limited(timeout, controller, () => options ? work(controller.signal) : work())
+      const error = returnedError(result, options?.isFailure)
+      finish(error && { error, isCertain: !!options?.isFailure })
+      return result
+    } catch (error) {
+      finish({ error })
+      if (fallback === undefined || isSignal(error) || options?.throwCallerErrors && isCallerError(error)) throw error
+      return fallback
+    }
+  }
+
+  return { call } as Breaker
+}
+
+export function breakersOver(connection: Connection, track: Tracker) {
+  const breakers = new Map<string, Breaker>()
+
+  function breaker(name: string): Breaker {
+    const known = breakers.get(name) ?? makeBreaker(name, connection, track)
+    breakers.set(name, known)
+    return known
+  }
+
+  return {
+    breaker,
+    safeStripeCall: breaker('stripe').call,
+    safeEmailCall: breaker('email').call,
+    safeDatabaseCall: breaker('database').call,
+  }
+}

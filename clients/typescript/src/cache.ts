@@ -1,0 +1,194 @@
+import type { CacheOptions } from './api.js'
+import type { Answer, Connection } from './connection.js'
+import { describe, isSignal } from './failures.js'
+import { inMilliseconds, spanText, within } from './time.js'
+import { decode, encode, segment } from './values.js'
+
+// ---- The cache ----
+
+const leaseField = 'X-Tribe-Refresh'
+/** How long a load may take, and so how long others wait for it. */
+const loadTime = 20_000
+/** Characters of JSON that a process remembers, in case no node answers. */
+const memoryMax = 8_000_000
+/** What was changed elsewhere is not heard of during an outage, so a remembered value counts for a minute at most. */
+const memoryTime = 60_000
+
+/** How a value is stored: for how many milliseconds, and the query of its PUT. */
+interface Storing {
+  ttl: number
+  query: string
+}
+
+/** Gives every caller a copy of its own: a miss and a hit return the same, and nobody changes another's value. */
+type Found = Promise<() => unknown>
+
+export function cacheOver({ tryToAsk, inBackground, hasNodes, warn, checkOptions }: Connection) {
+  const memory = new Map<string, { text: string; until: number }>()
+  let memorySize = 0
+  const loading = new Map<string, { found: Found; until: number }>()
+  /** Rises with each change by this process, so that a load which began before it is not remembered. */
+  let changes = 0
+
+  function forget(key: string) {
+    memorySize -= memory.get(key)?.text.length ?? 0
+    memory.delete(key)
+  }
+
+  function remember(key: string, text: string, milliseconds: number) {
+    forget(key)
+    memory.set(key, { text, until: Date.now() + (hasNodes() ? Math.min(milliseconds, memoryTime) : milliseconds) })
+    memorySize += text.length
+    for (const oldest of memory.keys()) {
+      if (memorySize <= memoryMax) break
+      forget(oldest)
+    }
+  }
+
+  function recall(key: string): string | undefined {
+    const entry = memory.get(key)
+    return entry && entry.until > Date.now() ? entry.text : undefined
+  }
+
+  function rememberAnswer(key: string, { headers, text }: Answer) {
+    const ttl = /ttl=(-?\d+)/.exec(headers.get('Cache-Status') ?? '')?.[1]
+    remember(key, text, ttl === undefined ? Infinity : Number(ttl) * 1000)
+  }
+
+  /** Undefined, after a warning: nothing can be stored with these options. */
+  function readOptions(call: string, options: CacheOptions): Storing | undefined {
+    checkOptions(call, options, 'ttl stale tags')
+    try {
+      const ttl = inMilliseconds(options.ttl ?? Infinity, 'ttl')
+      const stale = inMilliseconds(options.stale ?? 0, 'stale')
+      if (ttl <= 0) throw new Error(`ttl: ${options.ttl} is over at once`)
+      const query = [
+        ttl < Infinity && `ttl=${spanText(ttl)}`,
+        ttl < Infinity && stale > 0 && `stale=${spanText(Math.min(stale, 3650 * 86_400_000))}`,
+        options.tags?.length && `tags=${[options.tags].flat().map(segment)}`,
+      ]
+      return { ttl, query: query.filter(part => part).join('&') }
+    } catch (error) {
+      warn(`${call} caches nothing: ${describe(error).message}`)
+      return undefined
+    }
+  }
+
+  function textOf(value: unknown): string | undefined {
+    try {
+      return encode(value, true, warn).text
+    } catch (error) {
+      warn(`cannot cache this value: ${describe(error).message}`)
+      return undefined
+    }
+  }
+
+  const giveBack = (key: string, lease: string) =>
+    tryToAsk('DELETE', `/v1/cache/${segment(key)}/refresh`, { headers: { [leaseField]: lease } })
+
+  async function store(key: string, text: string, { query }: Storing, lease?: string): Promise<boolean> {
+    const answer = await tryToAsk('PUT', `/v1/cache/${segment(key)}?${query}`, {
+      body: text, patience: 1000, ...lease && { headers: { [leaseField]: lease } },
+    })
+    // Others would wait for a value that does not come.
+    if (lease && !answer) await giveBack(key, lease)
+    return answer !== undefined && answer.status < 300
+  }
+
+  async function loadAndStore(key: string, load: () => unknown, storing: Storing, lease?: string | null): Found {
+    const before = changes
+    let text: string | undefined
+    try {
+      const value = await load()
+      text = textOf(value)
+      if (text === undefined) return () => value
+    } finally {
+      if (lease && text === undefined) inBackground(giveBack(key, lease))
+    }
+    if (changes === before) remember(key, text, storing.ttl)
+    if (lease) inBackground(store(key, text, storing, lease))
+    return () => decode(text!)
+  }
+
+  async function findOrLoad(key: string, load: () => unknown, storing: Storing): Found {
+    // One caller gets the lease and loads; the others ask again and wait for the value. The first question finds out,
+    // without that wait, whether the node hangs.
+    const path = `/v1/cache/${segment(key)}?refresh=${spanText(loadTime)}`
+    let answer = await tryToAsk('GET', path)
+    if (answer?.status === 404 && !answer.headers.has(leaseField)) {
+      answer = await tryToAsk('GET', `${path}&wait=${spanText(loadTime)}`, { wait: loadTime })
+    }
+    const lease = answer?.headers.get(leaseField)
+    if (answer?.status === 200) {
+      const { text } = answer
+      rememberAnswer(key, answer)
+      if (lease) inBackground(loadAndStore(key, load, storing, lease))
+      return () => decode(text)
+    }
+    const text = answer ? undefined : recall(key)
+    return text === undefined ? loadAndStore(key, load, storing, lease) : () => decode(text)
+  }
+
+  /** Joins the load that this process has under way. If that takes too long, callers share one more. */
+  function share(key: string, begin: () => Found, isPatient = false): Found {
+    const other = loading.get(key)
+    const left = (other?.until ?? 0) - Date.now()
+    if (other && left > 0) {
+      // A redirect or a prerender belongs to the request that began the load.
+      const joined = other.found.catch(error => isSignal(error) ? begin() : Promise.reject(error))
+      return isPatient ? joined : within(left + 10, joined, () => share(key, begin, true))
+    }
+    const found = begin().finally(() => {
+      if (loading.get(key)?.found === found) loading.delete(key)
+    }) as Found
+    loading.set(key, { found, until: Date.now() + loadTime })
+    return found
+  }
+
+  /** After a change nobody joins a load that began before it. */
+  function hasChanged(key?: string) {
+    changes++
+    for (const each of key === undefined ? [...memory.keys()] : [key]) forget(each)
+    if (key === undefined) loading.clear()
+    else loading.delete(key)
+  }
+
+  async function remove(path: string, key?: string): Promise<boolean> {
+    const answer = await tryToAsk('DELETE', path, { patience: key === undefined ? 5000 : 2000, insist: true })
+    hasChanged(key)
+    return answer ? answer.status < 300 : !hasNodes()
+  }
+
+  return {
+    async cacheWithRefresh<Value>(key: string, load: () => Value | Promise<Value>, options: CacheOptions = {}) {
+      const storing = readOptions('cacheWithRefresh', options)
+      return storing ? (await share(key, () => findOrLoad(key, load, storing)))() as Value : load()
+    },
+
+    async get<Value>(key: string) {
+      const answer = await tryToAsk('GET', `/v1/cache/${segment(key)}`)
+      if (answer?.status === 200) rememberAnswer(key, answer)
+      else if (answer) forget(key)
+      const text = answer?.status === 200 ? answer.text : recall(key)
+      return text === undefined ? null : decode(text) as Value
+    },
+
+    async set(key: string, value: unknown, options: CacheOptions = {}) {
+      const storing = readOptions('set', options)
+      const text = textOf(value)
+      if (!storing || text === undefined) return false
+      const isStored = await store(key, text, storing)
+      hasChanged(key)
+      remember(key, text, storing.ttl)
+      return isStored || !hasNodes()
+    },
+
+    del: (key: string) => remove(`/v1/cache/${segment(key)}`, key),
+
+    invalidate(values: { tag?: string; prefix?: string }) {
+      checkOptions('invalidate', values, 'tag prefix')
+      const parts = (['tag', 'prefix'] as const).filter(name => values[name] !== undefined)
+      return remove(`/v1/cache?${parts.map(name => `${name}=${segment(values[name]!)}`).join('&')}`)
+    },
+  }
+}

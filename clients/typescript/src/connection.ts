@@ -1,0 +1,186 @@
+import { TribeError, type Settings } from './api.js'
+import { describe, isSignal } from './failures.js'
+import { platformOf, variable } from './platform.js'
+import { after } from './time.js'
+
+// ---- Asking nodes ----
+
+interface Node {
+  url: string
+  /** When each of its connections became idle. */
+  idle: number[]
+  /** Milliseconds of its quickest answer, about the round trip; 0: it has never answered. */
+  distance: number
+  /** Since when it does not answer; 0: it does. It is then left alone until it has answered in the background. */
+  failingSince: number
+  askAgainAt: number
+}
+
+export interface Question {
+  /** JSON. */
+  body?: string
+  headers?: Record<string, string>
+  /** Milliseconds that a node has for its answer, without the way there. Default: 250. */
+  patience?: number
+  /** Milliseconds on top, during which the node may wait for something to happen. */
+  wait?: number
+  /** Ask failing nodes too, after the others. */
+  insist?: boolean
+  signal?: AbortSignal | undefined
+}
+
+export interface Answer {
+  status: number
+  headers: Headers
+  text: string
+}
+
+export type Connection = ReturnType<typeof connect>
+
+/** An idle connection is sure to last this long. Nodes offer more, but not every runtime or proxy listens. */
+const connectionTime = 3000
+
+export function connect(settings: Settings) {
+  const platform = platformOf(settings)
+  const { warn, inBackground } = platform
+  let nodes: Node[] | undefined
+  let token: string | undefined
+  platform.checkOptions('createTribe', settings, 'url token waitUntil')
+
+  /** Variables are read when they are first needed: frameworks load `.env` files after they import this one. */
+  function allNodes(): Node[] {
+    if (nodes) return nodes
+    token = (settings.token ?? variable('TRIBE_TOKEN', settings.url === undefined))?.trim()
+    if (token && /[^ -~]/.test(token)) {
+      warn('TRIBE_TOKEN has a character that no token has, and is not sent')
+      token = undefined
+    }
+    const urls = (settings.url ?? variable('TRIBE_URL', true) ?? '').split(',')
+    return nodes = urls.map(url => url.trim().replace(/\/+$/, '')).filter(url => url).map(url => ({
+      url: url.includes('://') ? url : `http://${url}`, idle: [], distance: 0, failingSince: 0, askAgainAt: 0,
+    }))
+  }
+
+  /** Throws if the node does not answer, or says that it does not serve now. */
+  async function exchange(node: Node, method: string, path: string, question: Question): Promise<Answer> {
+    const began = Date.now()
+    node.idle = node.idle.filter(since => began - since < connectionTime)
+    // A new connection takes two more round trips, and a name lookup.
+    const isNew = node.idle.pop() === undefined
+    const patience = (!node.failingSince && question.patience || 250) + (isNew ? 750 : 0)
+    const limit = patience + node.distance * (isNew ? 3 : 1) + (question.wait ?? 0)
+    const controller = new AbortController()
+    const abort = () => controller.abort(new Error(`no answer in ${limit} ms`))
+    if (question.signal?.aborted) abort()
+    question.signal?.addEventListener('abort', abort)
+    // A process that was busy or frozen until the time was over still gets to read what came meanwhile.
+    let timer = after(limit / 2, () => {
+      const due = Date.now() + limit / 2
+      timer = after(limit / 2, () => { timer = after(Date.now() > due + 100 ? patience : 0, abort) })
+    })
+    try {
+      const response = await fetch(node.url + path, {
+        method,
+        headers: {
+          // So that a node which waits for another one says so in time, and is not taken for dead itself.
+          'X-Request-Timeout': `${Math.round(patience * 0.8)}ms`,
+          ...token && { Authorization: `Bearer ${token}` },
+          ...question.body !== undefined && { 'Content-Type': 'application/json' },
+          ...question.headers,
+        },
+        ...question.body !== undefined && { body: question.body },
+        signal: controller.signal,
+        cache: 'no-store',
+      })
+      clearTimeout(timer)
+      timer = after(10_000, abort)
+      const { status, headers } = response
+      const text = await response.text()
+      if (status === 503 && /^(draining|joining|refused)|"code":"draining"/.test(text)) {
+        throw new Error('it does not serve now')
+      }
+      const isWebPage = headers.get('Content-Type')?.includes('html') && !headers.has('Cache-Status')
+      if (isWebPage && status !== 413) throw new Error(`a web page came back, with status ${status}`)
+      node.idle.push(Date.now())
+      node.distance = Math.max(Math.min(node.distance || 500, Date.now() - began), 1)
+      node.failingSince = 0
+      return { status, headers, text }
+    } finally {
+      clearTimeout(timer)
+      question.signal?.removeEventListener('abort', abort)
+    }
+  }
+
+  /** Throws a `TribeError` and leaves the node alone for a while if it does not answer. */
+  async function askNode(node: Node, method: string, path: string, question: Question): Promise<Answer> {
+    for (let mayRepeat = node.distance > 0; ; mayRepeat = false) {
+      try {
+        return await exchange(node, method, path, question)
+      } catch (error) {
+        if (isSignal(error)) throw error
+        const { message } = describe(error)
+        const reason = `${node.url.replace(/\/\/.*@/, '//')}: ${message.replace(/\/\/\S*@/, '//')}`
+        if (question.signal?.aborted) throw new TribeError(reason)
+        node.idle = []
+        // A connection may have been closed while this process was frozen.
+        if (mayRepeat && /ECONNRESET|EPIPE|other side closed/.test(message)) continue
+        const now = Date.now()
+        node.failingSince ||= now
+        node.askAgainAt = now + Math.min(Math.max(now - node.failingSince, 500), 10_000)
+        if (!node.distance || /cert/i.test(message)) warn(`cannot reach ${reason}`, node.url)
+        throw new TribeError(reason)
+      }
+    }
+  }
+
+  /** Asks one node after the other until one answers; throws a `TribeError` if none does. */
+  async function ask(method: string, path: string, question: Question = {}): Promise<Answer> {
+    const all = allNodes()
+    if (!all.length) throw new TribeError('TRIBE_URL is not set', 0, 'no_url')
+    const failing = all.filter(node => node.failingSince)
+    for (const node of failing.filter(node => node.askAgainAt < Date.now())) {
+      // Sooner, unless the platform drops this request.
+      node.askAgainAt = Date.now() + 10_000
+      inBackground(askNode(node, 'GET', '/readyz', {}))
+    }
+    let reason = 'none did lately'
+    for (const node of [...all.filter(node => !node.failingSince), ...question.insist ? failing : []]) {
+      try {
+        return await askNode(node, method, path, question)
+      } catch (error) {
+        if (!(error instanceof TribeError)) throw error
+        reason = error.message
+        if (question.signal?.aborted) break
+      }
+    }
+    throw new TribeError(`No Tribe node answers (${reason})`)
+  }
+
+  /** For what must never fail because of Tribe: undefined if no node answers, or if it refuses. */
+  async function tryToAsk(method: string, path: string, question?: Question): Promise<Answer | undefined> {
+    const answer = await ask(method, path, question).catch(error => {
+      if (isSignal(error)) throw error
+      return undefined
+    })
+    if (!answer || answer.status < 400 || [404, 409].includes(answer.status)) return answer
+    const { status, code, message } = problemOf(answer)
+    if (status < 500) warn(`a node refuses ${method} ${path.replace(/\?.*/, '')}: ${message}`, code + status)
+    return undefined
+  }
+
+  return { ...platform, ask, tryToAsk, hasNodes: () => allNodes().length > 0 }
+}
+
+/** As RFC 9457 has it, in one line: `422 Invalid body: /priority expected 0 to 9, got 11`. */
+export function problemOf({ status, text }: Answer): TribeError {
+  type Fault = { pointer?: string; parameter?: string; header?: string; detail: string }
+  let problem: { title?: string; detail?: string; code?: string; errors?: Fault[] } = {}
+  try {
+    problem = Object(JSON.parse(text))
+  } catch {
+    // Not from a node, but from something in between.
+  }
+  const { title = 'Refused', detail = 'no reason given', code = 'unknown', errors = [] } = problem
+  const faults = errors.map(fault => `${fault.pointer ?? fault.parameter ?? fault.header ?? ''} ${fault.detail}`.trim())
+  return new TribeError(`${status} ${title}: ${faults.join('; ') || detail}`, status, code)
+}

@@ -1,0 +1,81 @@
+import { plainJSON, shortened } from './values.js'
+
+// ---- Failures, as libraries report them ----
+
+/** An error, its cause, the cause of that one, and so on. */
+function causes(error: unknown): any[] {
+  const all = [error]
+  while (all.length < 5 && Object(all.at(-1)).cause) all.push(Object(all.at(-1)).cause)
+  return all
+}
+
+/** Ordinary errors get a digest too, which is a number. */
+const signalDigest = /^(NEXT_|DYNAMIC_SERVER_USAGE|BAILOUT_TO_C|HANGING_PROMISE_REJECTION)/
+
+/** Next.js throws to redirect, to show a 404 page and to end a prerender. Those errors must reach it. */
+export const isSignal = (error: unknown) => causes(error).some(each =>
+  signalDigest.test(each?.digest) || each?.code === 'NEXT_STATIC_GEN_BAILOUT'
+  || each?.$$typeof === Symbol.for('react.postpone'))
+
+/** The HTTP status, wherever Stripe, Resend, axios, got, the AWS SDK and Google's libraries put it. */
+export function statusOf(error: unknown): number | undefined {
+  return causes(error).flatMap(each => [
+    each?.statusCode, each?.status, each?.response?.status, each?.response?.statusCode, each?.$metadata?.httpStatusCode,
+    each?.errors && each.code,
+  ]).map(status => typeof status === 'string' ? Number(status) : status)
+    .find(status => Number.isInteger(status) && status >= 100 && status < 600)
+}
+
+/** Prisma's P2 codes are about one request, except those about pools, connectors and expired transactions. */
+export const isBadQuery = (error: unknown) => causes(error).some(each =>
+  each?.name === 'PrismaClientValidationError' || /^P2(?!024|028|036|037)\d{3}$/.test(each?.code))
+
+/** A declined card or a duplicate row says nothing about the service. */
+export function isCallerError(error: unknown): boolean {
+  const status = statusOf(error) ?? 0
+  return status >= 400 && status < 500 && ![408, 425, 429].includes(status) || isBadQuery(error)
+}
+
+/** Milliseconds for which the service has asked to be left alone. */
+export function retryAfterOf(error: any): number | undefined {
+  const headers = error?.headers ?? error?.response?.headers
+  const seconds = Number(typeof headers?.get === 'function' ? headers.get('retry-after') : headers?.['retry-after'])
+  return seconds > 0 ? Math.min(seconds, 86_400) * 1000 : undefined
+}
+
+/** The error that a returned value stands for; undefined if it is a success. */
+export function returnedError(result: any, isFailure?: (result: any) => boolean): Error | undefined {
+  const isResponse = typeof result?.ok === 'boolean' && typeof result.status === 'number' && 'headers' in result
+  // Supabase's auth has `data: { user: null, session: null }`.
+  const isRefusal = !isResponse && result?.error && 'data' in result
+    && (result.data === null || typeof result.data === 'object' && !Array.isArray(result.data)
+      && Object.values(result.data).every(value => value === null))
+  if (!(isFailure ? isFailure(result) : isRefusal || isResponse && (result.status >= 500 || result.status === 429))) {
+    return undefined
+  }
+  const { name, message } = describe(result?.error ?? result)
+  return Object.assign(new Error(isResponse ? `The answer was ${result.status} ${result.statusText}`.trim() : message), {
+    name: isResponse ? 'Response' : name, stack: '', headers: result?.headers,
+    status: statusOf(result?.error) ?? statusOf(result),
+  })
+}
+
+/** Whatever was thrown, in words: with its causes, and with the errors of an `AggregateError`. */
+export function describe(error: unknown): { name: string; message: string; detail: string } {
+  try {
+    const all = causes(error).flatMap(each => [each, ...Array.isArray(each?.errors) ? each.errors.slice(0, 5) : []])
+    const words = all.map(each =>
+      typeof each?.message === 'string' ? each.message || each.code
+        : typeof each === 'object' ? plainJSON(each) : String(each))
+    const { name = 'Error', constructor } = typeof error === 'object' && error || {} as any
+    const stacks = all.map(each => each?.stack ?? (each?.message && plainJSON(each))).filter(stack => stack)
+    return {
+      name: shortened(name === 'Error' && error instanceof Error && constructor.name || name, 80),
+      message: shortened([...new Set(words)].filter(text => text).join(': '), 1000),
+      detail: stacks.map(stack => shortened(stack, 4000 / stacks.length)).join('\nCaused by: '),
+    }
+  } catch {
+    // An object that refers to itself, or whose getters throw.
+    return { name: 'Error', message: Object.prototype.toString.call(error), detail: '' }
+  }
+}

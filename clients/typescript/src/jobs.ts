@@ -1,0 +1,95 @@
+import { TribeError, type EnqueueOptions, type JobDetails, type TimeSpan } from './api.js'
+import { problemOf, type Connection, type Question } from './connection.js'
+import { randomName } from './platform.js'
+import { inMilliseconds, optionError, sleep, spanText } from './time.js'
+import { decode, encode, segment } from './values.js'
+
+// ---- Jobs ----
+
+/** How long a node takes to start again: so long a request is tried before it fails. */
+const restartTime = 2000
+
+/** The tag of a job whose payload has marks. Other payloads are plain JSON, whatever their text looks like. */
+const typedTag = 'tribe:typed'
+
+export const payloadOf = ({ payload, tags }: { payload: unknown; tags?: string[] }) =>
+  tags?.includes(typedTag) ? decode(JSON.stringify(payload)) : payload
+
+export const isPassing = (error: unknown) => error instanceof TribeError
+  && (error.status >= 500 || error.status === 429 || ['unreachable', 'idempotency_key_in_flight'].includes(error.code))
+
+export type JobRequests = ReturnType<typeof jobRequestsOver>
+
+export function jobRequestsOver({ ask }: Connection) {
+  /** Queues that took no requests lately, though a caller tried for as long as it takes. */
+  const outages = new Set<string>()
+
+  /** Asks until a node has done it; without `content` by GET. After `deadline` it throws what stood in the way. */
+  async function insist(path: string, content: object | undefined, deadline: number, question: Question = {}) {
+    const body = content && { body: JSON.stringify(content) }
+    for (let pause = 100; ; pause = Math.min(pause * 2, 2000)) {
+      try {
+        const answer = await ask(body ? 'POST' : 'GET', path, { patience: 5000, ...question, ...body, insist: true })
+        if (answer.status >= 300) throw problemOf(answer)
+        return JSON.parse(answer.text || '{}')
+      } catch (error) {
+        if (!isPassing(error) || Date.now() + pause > deadline || question.signal?.aborted) throw error
+      }
+      await sleep(pause * (0.5 + Math.random() / 2))
+    }
+  }
+
+  /** The first caller in an outage waits for its end; those after it hear at once that there is one. */
+  async function askQueue(queue: string, path: string, content: object, question: Question) {
+    try {
+      const answer = await insist(path, content, Date.now() + (outages.has(queue) ? 0 : restartTime), question)
+      outages.delete(queue)
+      return answer
+    } catch (error) {
+      if (isPassing(error)) outages.add(queue)
+      throw error
+    }
+  }
+
+  return { insist, askQueue }
+}
+
+export function jobsOver({ warn }: Connection, { insist, askQueue }: JobRequests) {
+  /** Null: the job is unknown, or not in a state for this. */
+  const askAbout = (id: string, rest: string, content?: object, wait = 0) =>
+    insist(`/v1/jobs/${segment(id)}${rest}`, content, Date.now() + restartTime, { wait }).catch(error => {
+      if (error instanceof TribeError && [404, 409].includes(error.status)) return null
+      throw error
+    })
+
+  return {
+    async enqueue(type: string, payload: unknown, options: EnqueueOptions = {}) {
+      const { idempotencyKey, delay, unique, ...rest } = options
+      // JSON would turn it into null, which means now.
+      if (rest.runAt instanceof Date && Number.isNaN(+rest.runAt)) throw optionError('runAt is an invalid Date')
+      const { text, hasTypes } = encode(payload, false, warn)
+      const path = `/v1/jobs${idempotencyKey ? '' : '?keyFor=10m'}`
+      // A header holds ASCII only.
+      const key = idempotencyKey ? String(idempotencyKey).replace(/[^ -~]+/g, segment) : newKey()
+      const { id, duplicate } = await askQueue(options.queue ?? 'default', path, {
+        type, payload, ...rest,
+        ...hasTypes && { payload: JSON.parse(text!), tags: [...rest.tags ?? [], typedTag] },
+        ...delay !== undefined && { delay: spanText(Math.max(inMilliseconds(delay, 'delay'), 0)) },
+        ...unique !== undefined && { unique: { key: unique, until: 'finished' } },
+      }, { headers: { 'Idempotency-Key': key } })
+      return { id, duplicate: duplicate === true }
+    },
+
+    async getJob<Payload>(id: string, options: { wait?: TimeSpan } = {}): Promise<JobDetails<Payload> | null> {
+      const wait = Math.max(inMilliseconds(options.wait ?? 0, 'wait'), 0)
+      const job = id ? await askAbout(id, wait ? `?wait=${spanText(wait)}` : '', undefined, wait) : null
+      return job && { ...job, payload: payloadOf(job) }
+    },
+
+    cancelJob: async (id: string) => await askAbout(id, '/cancel', {}) !== null,
+    retryJob: async (id: string) => await askAbout(id, '/retry', {}) !== null,
+  }
+}
+
+/** Begins with the time: nodes keep keys sorted on the disk, where neighbours cost less to write. */
+const newKey = () => `${Date.now().toString(36)}-${randomName()}`

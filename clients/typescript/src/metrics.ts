@@ -1,0 +1,92 @@
+import type { Tracker } from './api.js'
+import type { Connection } from './connection.js'
+import { describe, isSignal } from './failures.js'
+import { within } from './time.js'
+import { shortened } from './values.js'
+
+// ---- Metrics ----
+
+export function metricsOver({ tryToAsk, batched, inBackground }: Connection) {
+  const report = batched(1000, events =>
+    tryToAsk('POST', '/v1/metrics/events', { body: `{"events":${events}}`, patience: 1000 }))
+
+  // A node refuses a batch as a whole, so no event may have what it would refuse.
+  const name = (text: unknown) => shortened(text, 80) || 'unknown'
+  const duration = (milliseconds: number) => Math.min(Math.max(Number(milliseconds), 0), 86_400_000) / 1000 || 0
+  const statusCode = (status: number) => status >= 100 && status < 600 ? Math.floor(Number(status)) : 500
+
+  const track: Tracker = {
+    request: (route, status, milliseconds) =>
+      report({ kind: 'request', route: name(route), status: statusCode(status), duration: duration(milliseconds) }),
+    query: milliseconds => report({ kind: 'query', duration: duration(milliseconds) }),
+    user: id => report({ kind: 'user', id: name(id) }),
+    error(error, route) {
+      if (isSignal(error)) return
+      const { name: kind, message } = describe(error)
+      report({ kind: 'error', class: name(kind), message: shortened(message, 500), ...route && { route: name(route) } })
+    },
+    operation: (service, ok, milliseconds) => report({
+      kind: 'operation', name: name(service), outcome: ok ? 'success' : 'failure', duration: duration(milliseconds),
+    }),
+  }
+
+  function withMetrics<Arguments extends unknown[], Result extends { status: number }>(
+    handler: (...all: Arguments) => Result | Promise<Result>, route?: string) {
+    return async (...all: Arguments): Promise<Result> => {
+      const began = performance.now()
+
+      function count(status: number, failure?: { error: unknown }) {
+        const took = performance.now() - began
+        const send = (params: unknown) => {
+          const pattern = route ?? routeOf(String(Object(all[0]).url), Object(params))
+          if (failure) track.error(failure.error, pattern)
+          track.request(pattern, status, took)
+        }
+        // From Next.js 15 they are a promise, which a prerender never settles.
+        const params = route === undefined && Object(all[1]).params
+        inBackground((async () => send(params?.then ? await within(100, params, () => ({})) : params))())
+      }
+
+      try {
+        const response = await handler(...all)
+        count(response?.status ?? 200)
+        return response
+      } catch (error) {
+        if (!isSignal(error)) count(500, { error })
+        // Next.js also answers by throwing: NEXT_REDIRECT;push;/pay;307; and NEXT_HTTP_ERROR_FALLBACK;404.
+        const [, kind, status] = /^NEXT_(REDIRECT|NOT_FOUND|HTTP).*?(?:;(\d{3});?)?$/s.exec(Object(error).digest) ?? []
+        if (kind) count(Number(status ?? (kind === 'REDIRECT' ? 307 : 404)))
+        throw error
+      }
+    }
+  }
+
+  return { track, withMetrics }
+}
+
+/** Numbers, UUIDs, and long runs of letters with digits, such as a cuid, a ULID or Stripe's `cus_…`. */
+const idLike = /^(\d+|[\da-f]{8}-[\da-f-]{27}|[\da-f]{24,}|(?=.*\d)([a-z\d]{20,}|[a-z]+_[a-z\d]{14,}))$/i
+
+/** The path of a request, with a name for each part that differs from one to the next. */
+function routeOf(url: string, params: Record<string, unknown>): string {
+  const parts = url.replace(/^\w+:\/\/[^/]+|[?#].*/g, '').split('/')
+  // From the right, as a value may equal a fixed part before it.
+  let end = parts.length
+  for (const [name, value] of Object.entries(params).reverse()) {
+    const values = [value].flat().map(each => unescaped(String(each)))
+    let place = values.length ? end - values.length : -1
+    while (place >= 0 && values.some((each, index) => unescaped(parts[place + index]!) !== each)) place--
+    if (place < 0) continue
+    parts.splice(place, values.length, `:${name}${Array.isArray(value) ? '*' : ''}`)
+    end = place
+  }
+  return parts.map(part => idLike.test(part) ? ':id' : part).join('/') || '/'
+}
+
+function unescaped(text: string): string {
+  try {
+    return decodeURIComponent(text)
+  } catch {
+    return text
+  }
+}

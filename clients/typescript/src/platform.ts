@@ -1,0 +1,82 @@
+import type { Settings } from './api.js'
+import { sleep } from './time.js'
+
+// ---- The runtime ----
+
+declare const process: { env: Record<string, string | undefined> }
+declare const Deno: { permissions: { querySync(what: object): { state: string } } } | undefined
+
+/** A variable of the environment. `isNeeded`: worth a question, where Deno would ask for permission. */
+export function variable(name: string, isNeeded = false): string | undefined {
+  try {
+    const isAllowed = isNeeded || typeof Deno === 'undefined'
+      || Deno.permissions.querySync({ name: 'env', variable: name }).state === 'granted'
+    return isAllowed ? process.env[name] : undefined
+  } catch {
+    return undefined
+  }
+}
+
+/** Node.js 18 has no global `crypto`. */
+export const randomName = () => globalThis.crypto?.randomUUID?.()
+  ?? [Date.now(), Math.random(), Math.random()].map(number => number.toString(36).replace('0.', '')).join('-')
+
+export function platformOf(settings: Settings) {
+  const warned = new Set<string>()
+
+  /** The application works on, so its log is the only place to find out. Once for each `topic`, and 100 at most. */
+  function warn(text: string, topic = text) {
+    if (warned.has(topic) || warned.size >= 100) return
+    warned.add(topic)
+    console.warn(`Tribe: ${text}`)
+  }
+
+  /** `known`: names with spaces between. */
+  function checkOptions(call: string, options: unknown, known: string) {
+    const names = known.split(' ')
+    for (const name of typeof options === 'object' ? Object.keys(options ?? {}) : [String(options)]) {
+      if (!names.includes(name)) warn(`${call} ignores the option '${name}'; it knows ${names.join(', ')}`)
+    }
+  }
+
+  /** Lets work go on that nobody waits for, and keeps a serverless function alive until it has ended. */
+  function inBackground(work: Promise<unknown>) {
+    const quiet = work.catch(() => undefined)
+    type Context = { get?(): { waitUntil?: Settings['waitUntil'] } | undefined }
+    const platform = globalThis as unknown as Record<symbol, Context | undefined>
+    try {
+      const context = platform[Symbol.for('@next/request-context')] ?? platform[Symbol.for('@vercel/request-context')]
+      if (settings.waitUntil) settings.waitUntil(quiet)
+      else context?.get?.()?.waitUntil?.(quiet)
+    } catch {
+      // Outside a request there is nothing to keep alive.
+    }
+  }
+
+  /** Gathers items and sends them as a JSON array: the first at once, the next ones `interval` milliseconds later. */
+  function batched(interval: number, send: (items: string) => Promise<unknown>): (item: object) => void {
+    let items: string[] = []
+    let sentAt = 0
+    let dueAt = 0
+    async function sendLater() {
+      dueAt = Math.max(sentAt + interval, Date.now())
+      await sleep(Math.min(dueAt - Date.now(), interval))
+      sentAt = Date.now()
+      const all = items
+      items = []
+      while (all.length) {
+        // A node takes 1,000 items and 1 MiB at once, and a character has up to 3 bytes.
+        let length = 0
+        const count = all.findIndex((item, index) => (length += item.length) > 300_000 || index === 1000)
+        await send(`[${all.splice(0, count > 0 ? count : all.length)}]`)
+      }
+    }
+    return item => {
+      // Some platforms drop the timers of a request that has ended.
+      if (!items.length || Date.now() > dueAt + 1000) inBackground(sendLater())
+      if (items.length < 10_000) items.push(JSON.stringify(item))
+    }
+  }
+
+  return { warn, checkOptions, inBackground, batched }
+}

@@ -1,0 +1,47 @@
+import { TribeError, type TimeSpan } from './api.js'
+
+// ---- Time ----
+
+const units: Record<string, number> = { ms: 1, s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 }
+
+/** Takes text without a unit too, as a variable of the environment has it. Throws if it is no time span. */
+export function inMilliseconds(span: TimeSpan, name: string): number {
+  const [, number, unit = 's'] = /^(-?[\d.]+(?:e[+-]?\d+)?|Infinity)(ms|s|m|h|d)?$/.exec(String(span)) ?? []
+  const time = Number(number) * units[unit]!
+  if (Number.isNaN(time)) throw optionError(`${name}: '${span}' is not a time span such as 300, '5m' or '250ms'`)
+  return time
+}
+
+export const optionError = (message: string) => new TribeError(message, 422, 'invalid_option')
+
+export const spanText = (milliseconds: number) => `${Math.ceil(milliseconds)}ms`
+
+/** Runtimes warn of a negative time, and fire at once after one that needs more than 31 bits. */
+export const after = (milliseconds: number, action: () => void) =>
+  setTimeout(action, Math.min(Math.max(milliseconds, 0), 2 ** 31 - 1))
+
+export const sleep = (milliseconds: number) => new Promise<void>(resolve => after(milliseconds, resolve))
+
+/** The result of `work`, or of `otherwise` once the time is over. */
+export async function within<Result>(
+  milliseconds: number, work: Result | Promise<Result>, otherwise: () => Result | Promise<Result>): Promise<Result> {
+  if (milliseconds === Infinity) return work
+  let timer: ReturnType<typeof after> | undefined
+  const late = new Promise<void>(resolve => { timer = after(milliseconds, resolve) }).then(otherwise)
+  try {
+    return await Promise.race([work, late])
+  } finally {
+    clearTimeout(timer)
+  }
+}
+
+/** Runs `work` until it ends or the time is over. Then it throws, and aborts with the same error. */
+export async function limited<Result>(
+  milliseconds: number, controller: AbortController, work: () => Result | Promise<Result>): Promise<Result> {
+  return within(milliseconds, work(), () => {
+    const error = Object.assign(new Error(`No result within ${milliseconds} ms`), { name: 'TimeoutError' })
+    // Later, so that a call which returns something when it is aborted does not pass for a success.
+    after(0, () => controller.abort(error))
+    throw error
+  })
+}

@@ -1,0 +1,65 @@
+// ---- Text and values ----
+
+/** Half a character, as cut-off text may end with. It is no valid text, neither in addresses nor in JSON. */
+const halves = /[\ud800-\udfff]/gu
+
+/** A segment of a path. */
+export const segment = (text: string) =>
+  encodeURIComponent(String(text).replace(halves, half => `%${half.charCodeAt(0).toString(16)}`))
+
+export const shortened = (text: unknown, length: number) => String(text).slice(0, length).replace(halves, '')
+
+/**
+ * Marks what JSON cannot say: `"$date:2026-01-31T00:00:00.000Z"`, `"$bigint:5"`, `["$set:", 1, 2]`. Text that looks
+ * like a mark gets another `$`.
+ */
+const marked = /^\$+(date|bigint|map|set):/
+
+/**
+ * JSON with marks; undefined if there is no value. `hasTypes`: it has a bigint, Map or Set. Outside the cache a Date
+ * stays text, and `toJSON` is obeyed also for a bigint.
+ */
+export function encode(value: unknown, isCached: boolean, warn: (text: string) => void) {
+  let hasTypes = false
+  const marks = new WeakSet<object>()
+  const text: string | undefined = JSON.stringify(value, function (this: any, name: string, json: unknown) {
+    if (name === '0' && marks.has(this)) return json
+    const original = isCached ? this[name] : json
+    if (original instanceof Date && json) return `$date:${json}`
+    if (typeof original === 'bigint') {
+      hasTypes = true
+      return `$bigint:${original}`
+    }
+    if (json instanceof Map || json instanceof Set) {
+      hasTypes = true
+      const list = [json instanceof Map ? '$map:' : '$set:', ...json]
+      marks.add(list)
+      return list
+    }
+    if (json instanceof RegExp || json instanceof Error || json instanceof Promise || ArrayBuffer.isView(json)) {
+      warn(`a ${json.constructor.name} travels as JSON, and will not come back as such`)
+    }
+    return typeof json === 'string' && marked.test(json) ? `$${json}` : json
+  })
+  return { text, hasTypes }
+}
+
+export function decode(text: string): unknown {
+  const unmark = (_: string, value: unknown) => {
+    if (Array.isArray(value) && (value[0] === Map || value[0] === Set)) return new value[0](value.slice(1))
+    if (typeof value !== 'string' || !marked.test(value)) return value
+    if (value.startsWith('$date:')) return new Date(value.slice(6))
+    if (value.startsWith('$bigint:')) return BigInt(value.slice(8))
+    return value === '$map:' ? Map : value === '$set:' ? Set : value.replace(/^\$\$/, '$')
+  }
+  try {
+    return JSON.parse(text, text.includes('"$') ? unmark : undefined)
+  } catch {
+    // Stored by something else than this client.
+    return text
+  }
+}
+
+/** JSON for people and for other languages: a bigint becomes text. */
+export const plainJSON = (value: unknown): string | undefined =>
+  JSON.stringify(value, (_, each) => typeof each === 'bigint' ? String(each) : each)

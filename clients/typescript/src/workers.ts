@@ -1,0 +1,158 @@
+import type { Handler, Job, ProcessOptions, WorkOptions } from './api.js'
+import type { Connection } from './connection.js'
+import { describe, isSignal, retryAfterOf, returnedError, statusOf } from './failures.js'
+import { isPassing, payloadOf, type JobRequests } from './jobs.js'
+import { randomName, variable } from './platform.js'
+import { inMilliseconds, limited, sleep, spanText } from './time.js'
+import { plainJSON, segment } from './values.js'
+
+// ---- Workers ----
+
+interface LeasedJob extends Omit<Job, 'signal'> {
+  token: string
+  payload: unknown
+}
+
+/** Options with times in milliseconds. */
+interface Plan extends Omit<ProcessOptions, 'lease' | 'timeout'> {
+  handler: Handler<never>
+  lease: number
+  timeout: number
+}
+
+/** How an attempt ended: the last part of the route, the members of its body, and what was thrown. */
+interface Ending {
+  word: 'complete' | 'fail' | 'release'
+  report?: object
+  error?: unknown
+}
+
+const workOptions = 'queue concurrency lease timeout isFailure keepResult'
+/** Bytes of a result that a node keeps. */
+const resultMax = 65_536
+/** After a 429, no job is started for as long as the service asks, up to this time. */
+const pauseMax = 10_000
+
+export function workersOver({ warn, checkOptions }: Connection, { insist, askQueue }: JobRequests) {
+  /** A result that cannot be kept is no reason to do the job again. */
+  function kept(value: unknown): object {
+    try {
+      const text = plainJSON(value) ?? 'null'
+      if (new TextEncoder().encode(text).length > resultMax) throw new Error('it has more than 64 KiB')
+      return { result: JSON.parse(text) }
+    } catch (error) {
+      warn(`the result of a job is not kept: ${describe(error).message}`)
+      return {}
+    }
+  }
+
+  async function attempt(job: LeasedJob, plan: Plan, controller: AbortController): Promise<Ending> {
+    const { token, payload, ...details } = job
+    try {
+      const result = await limited(plan.timeout, controller, () =>
+        plan.handler(payloadOf(job) as never, { ...details, signal: controller.signal }))
+      const error = returnedError(result, plan.isFailure)
+      if (error) throw error
+      return { word: 'complete', report: plan.keepResult ? kept(result) : {} }
+    } catch (error) {
+      if (isSignal(error)) {
+        warn(`the handler of '${job.type}' ended with a signal of Next.js, so its job stays in the queue`)
+        return { word: 'release', report: { retryIn: '1m' }, error }
+      }
+      const { name, ...words } = describe(error)
+      const isLast = Object(error).isDiscard === true || name === 'Discard'
+      return { word: 'fail', report: { error: { class: name, ...words }, ...isLast && { retry: false } }, error }
+    }
+  }
+
+  /** `isNoted`: a node has taken the report. */
+  async function perform(job: LeasedJob, plan: Plan): Promise<Ending & { isNoted: boolean }> {
+    const { token } = job
+    const { lease } = plan
+    const path = `/v1/jobs/${segment(job.id)}`
+    const controller = new AbortController()
+    let extendedAt = Date.now()
+    const heartbeat = setInterval(() => {
+      insist(`${path}/extend`, { token, lease: spanText(lease) }, Date.now() + lease / 3).then(
+        () => { extendedAt = Date.now() },
+        error => { if ([404, 409].includes(error.status) || Date.now() > extendedAt + lease) controller.abort() })
+    }, lease / 3)
+    const ending = await attempt(job, plan, controller).finally(() => clearInterval(heartbeat))
+    // As long as the lease lasts: what is done but not noted would be done again.
+    const isNoted = await insist(`${path}/${ending.word}`, { token, ...ending.report }, Date.now() + lease).then(
+      () => true, () => false)
+    return { ...ending, isNoted }
+  }
+
+  /** Leases no more jobs than it can start at once: a job that waits here could be done elsewhere. */
+  async function work(type: string, handler: Handler<never>, options: ProcessOptions, stopping?: AbortSignal) {
+    const { queue = 'default', concurrency = 1, max = Infinity } = options
+    const lease = inMilliseconds(options.lease ?? '30s', 'lease')
+    const plan = { ...options, handler, lease, timeout: inMilliseconds(options.timeout ?? Infinity, 'timeout') }
+    const wait = stopping ? 20_000 : 0
+    const ends = stopping ? Infinity : Date.now() + inMilliseconds(options.time ?? '50s', 'time')
+    const worker = `${variable('HOSTNAME') || 'client'}-${randomName().slice(-6)}`
+    const counts = { done: 0, failed: 0 }
+    const running = new Set<Promise<unknown>>()
+    let [started, pausedUntil] = [0, 0]
+    let signal: unknown
+
+    function start(job: LeasedJob) {
+      const run = perform(job, plan).then(({ word, error, isNoted }) => {
+        running.delete(run)
+        if (word === 'release') signal = error
+        else counts[isNoted && word === 'complete' ? 'done' : 'failed']++
+        // Otherwise every waiting job would spend an attempt on the same rate limit.
+        if (statusOf(error) === 429) pausedUntil = Date.now() + Math.min(retryAfterOf(error) ?? 1000, pauseMax)
+      })
+      running.add(run)
+      started++
+    }
+
+    while (started < max && Math.max(Date.now(), pausedUntil) < ends && !stopping?.aborted) {
+      if (pausedUntil > Date.now()) await sleep(pausedUntil - Date.now())
+      const wasBusy = running.size > 0
+      let jobs: LeasedJob[] = []
+      try {
+        ({ jobs } = await askQueue(queue, `/v1/queues/${segment(queue)}/lease`, {
+          worker, types: [type], max: Math.min(concurrency - running.size, max - started, 1000),
+          lease: spanText(lease), wait: spanText(wait),
+        }, { wait, signal: stopping }))
+      } catch (error) {
+        if (!stopping && !started) throw error
+        if (isSignal(error)) signal = error
+        if (!stopping || stopping.aborted) break
+        if (!isPassing(error)) warn(`the worker for '${type}' gets no jobs: ${describe(error).message}`)
+        await sleep(1000)
+      }
+      jobs.forEach(start)
+      // A handler that is still running may enqueue the next job.
+      const isEmpty = !jobs.length && !stopping
+      if (isEmpty && !wasBusy) break
+      if (running.size && (isEmpty || running.size >= concurrency)) await Promise.race(running)
+    }
+    await Promise.all(running)
+    if (signal && !stopping) throw signal
+    return counts
+  }
+
+  return {
+    processQueue(type: string, handler: Handler<never>, options: ProcessOptions = {}) {
+      checkOptions('processQueue', options, `${workOptions} max time`)
+      return work(type, handler, options)
+    },
+
+    worker(type: string, handler: Handler<never>, options: WorkOptions = {}) {
+      checkOptions('worker', options, workOptions)
+      const controller = new AbortController()
+      const ended = work(type, handler, options, controller.signal).catch(error =>
+        warn(`the worker for '${type}' cannot start: ${describe(error).message}`))
+      return {
+        async stop() {
+          controller.abort()
+          await ended
+        },
+      }
+    },
+  }
+}
