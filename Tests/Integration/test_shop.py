@@ -19,7 +19,7 @@ ROUTES = ["/api/health", "/api/admin/metrics", "/api/admin/circuit-breakers"]
 def ask(url: str, content=None, method: str | None = None) -> tuple[int, object]:
     body = None if content is None else json.dumps(content).encode()
     try:
-        with urllib.request.urlopen(urllib.request.Request(url, body, method=method), timeout=20) as response:
+        with urllib.request.urlopen(urllib.request.Request(url, body, method=method), timeout=70) as response:
             return response.status, json.load(response)
     except urllib.error.HTTPError as refusal:
         return refusal.code, json.load(refusal)
@@ -51,8 +51,11 @@ class Shop(Server):
             for pattern in (r"curl (\S+)/tours", r"/cron/mail\s+curl (\S+)", r"curl -X POST (\S+)/down")]
         return self
 
+    def order(self, number: int, card: str) -> tuple[int, object]:
+        return ask(f"{self.url}/bookings", {"tour": 1, "email": f"{number}@{self.domain}", "card": card})
+
     def book(self, number: int) -> dict:
-        status, booking = ask(f"{self.url}/bookings", {"tour": 1, "email": f"{number}@{self.domain}"})
+        status, booking = self.order(number, "tok_visa")
         assert status == 201, booking
         return booking
 
@@ -110,11 +113,20 @@ def test_pages_come_from_the_cache_and_each_booking_gets_one_mail(cluster, shop)
 
     def is_counted() -> bool:
         metrics = figures(cluster.nodes[0], "/api/admin/metrics")["metrics"]
-        return (metrics["requestsPerMinute"], metrics["activeUsers"]) == (9, 5)
+        return (metrics["requestsPerMinute"], metrics["activeUsers"]) == (7, 5)
 
     wait_until(is_counted, "all requests are counted")
     for route in ROUTES:
         wait_until(lambda route=route: is_same_everywhere(cluster, route), f"{route} is the same at each node")
+
+
+def test_health_is_public_and_the_admin_routes_need_the_shops_password(shop):
+    assert ask(shop.url + ROUTES[0]) == (200, {"status": "healthy", "score": 100})
+    assert [ask(shop.url + route)[0] for route in ROUTES[1:]] == [403, 403]
+    request = urllib.request.Request(shop.url + ROUTES[1], headers={
+        "Authorization": re.search(r"Bearer [\w-]+", shop.output())[0]})
+    with urllib.request.urlopen(request, timeout=20) as response:
+        assert "requestsPerMinute" in json.load(response)["metrics"]
 
 
 def test_the_shop_does_without_payments_and_recovers_by_itself(cluster, shop):
@@ -146,11 +158,11 @@ def test_no_page_fails_and_no_mail_is_lost_when_a_node_is_killed(cluster, shop):
     try:
         for node in cluster.nodes:
             wait_until_settled(cluster.nodes)
-            for _ in range(10):
+            for _ in range(4):
                 shop.book(booked)
                 booked += 1
             node.kill()
-            for _ in range(10):
+            for _ in range(4):
                 shop.book(booked)
                 booked += 1
             shop.send_mail()

@@ -4,7 +4,7 @@
 //     PORT=0 node examples/shop                           on free ports
 //     TRIBE_URL=http://10.0.0.1:8080 node examples/shop   with another cluster than the one on this machine
 
-import { startService } from './services.js'
+import { startMail, startPayments } from './services.js'
 import { serve } from './serve.js'
 import * as shop from './shop.js'
 
@@ -12,8 +12,8 @@ process.env.TRIBE_URL ??= 'http://localhost:8080,http://localhost:8081,http://lo
 const port = Number(process.env.PORT ?? 3000)
 const portAfter = number => port && port + number
 
-const payments = await startService('payments', portAfter(1))
-const mail = await startService('mail', portAfter(2))
+const payments = await startPayments(portAfter(1))
+const mail = await startMail(portAfter(2))
 shop.connectTo({ payments, mail })
 
 const url = await serve({
@@ -21,6 +21,10 @@ const url = await serve({
   'POST /tours': shop.addTour,
   'POST /bookings': shop.book,
   'POST /cron/mail': shop.sendMail,
+  'GET /api/health': shop.admin,
+  'GET /api/admin/metrics': shop.admin,
+  'GET /api/admin/circuit-breakers': shop.admin,
+  'POST /api/admin/circuit-breakers': shop.admin,
 }, port)
 const node = process.env.TRIBE_URL.split(',')[0]
 
@@ -35,12 +39,23 @@ Book one. The confirmation is a job, and the cron route sends it:
     curl -X POST ${url}/cron/mail
     curl ${mail}
 
-Take payments down and book some more: after a while nobody waits for them. Then bring them back.
+A declined card is refused, and is no outage:
+
+    curl ${url}/bookings -d '{"tour": 1, "email": "ada@example.com", "card": "tok_chargeDeclined"}'
+
+Take payments down, or let them hang, and book some more: after a while nobody waits for them. Then bring them back.
+The mail service has the same switches.
 
     curl -X POST ${payments}/down
+    curl -X POST ${payments}/hang
     curl -X POST ${payments}/up
 
-Ask any node how the shop is doing:
+Ask the shop itself how it is doing:
+
+    curl ${url}/api/health
+    curl -H 'Authorization: Bearer ${shop.adminPassword}' ${url}/api/admin/metrics
+
+Or ask any node:
 
     curl ${node}/api/health
     curl ${node}/api/admin/metrics

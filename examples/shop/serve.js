@@ -11,11 +11,11 @@ export async function serve(routes, port) {
     let response
     try {
       const body = await text(incoming)
-      response = await handler(new Request(href, { method, ...body && { body } }))
+      response = await handler(new Request(href, { method, headers, ...body && { body } }))
     } catch (error) {
       response = Response.json({ error: error.message }, { status: 500 })
     }
-    outgoing.writeHead(response.status, { 'Content-Type': 'application/json' }).end(`${await response.text()}\n`)
+    outgoing.writeHead(response.status, Object.fromEntries(response.headers)).end(`${await response.text()}\n`)
   })
   await new Promise((resolve, reject) => server.listen(port, 'localhost', resolve).on('error', reject))
   return `http://localhost:${server.address().port}`

@@ -1,16 +1,20 @@
 // The back end of a shop that sells guided tours. Each function answers one route, as in most web frameworks.
 
+import { randomUUID } from 'node:crypto'
+import { setTimeout as sleep } from 'node:timers/promises'
 // An application imports this from 'tribe-client', or from its own copy of tribe.ts.
 import {
-  cacheWithRefresh, enqueue, invalidate, processQueue, safeStripeCall, track, withMetrics,
+  adminHandler, cacheWithRefresh, enqueue, invalidate, processQueue, safeEmailCall, safeStripeCall, track, withMetrics,
 } from '../../clients/typescript/dist/tribe.js'
 import * as database from './database.js'
+import { resendAt, stripeAt } from './libraries.js'
 
-let services
+let stripe, resend
 
 /** `payments` and `mail` are addresses. */
-export function connectTo(addresses) {
-  services = addresses
+export function connectTo({ payments, mail }) {
+  stripe = stripeAt(payments)
+  resend = resendAt(mail)
 }
 
 /** The page that everybody looks at. After the first visit nobody waits for the database. */
@@ -28,12 +32,19 @@ export const addTour = withMetrics(async request => {
 
 /** A booking waits for no service that is down: it can be paid on arrival, and confirmed later. */
 export const book = withMetrics(async request => {
-  const { tour: id, email } = await request.json()
+  const { tour: id, email, card = 'tok_visa' } = await request.json()
   track.user(email)
   const tour = (await findTours()).find(tour => tour.id === id)
   if (!tour) return Response.json({ error: 'There is no such tour.' }, { status: 404 })
 
-  const charge = await safeStripeCall(() => post(`${services.payments}/charges`, { email, amount: tour.price }), null)
+  let charge
+  try {
+    const order = { amount: tour.price * 100, currency: 'eur', source: card, receipt_email: email }
+    charge = await safeStripeCall(() => stripe.charges.create(order), null, { timeout: '10s', throwCallerErrors: true })
+  } catch (error) {
+    if (error.type !== 'StripeCardError') throw error
+    return Response.json({ error: error.message }, { status: 402 })
+  }
   const booking = await database.addBooking({ tour: tour.name, email, payment: charge ? 'paid' : 'due on arrival' })
   await confirm(booking)
   return Response.json(booking, { status: 201 })
@@ -53,14 +64,19 @@ async function confirm(booking) {
   }
 }
 
-/** For cron, every few minutes. */
-export const sendMail = withMetrics(async () => {
+/** For cron, every five minutes. It has no `withMetrics`: its long runs would pass for slow pages. */
+export async function sendMail() {
   for (const booking of await database.findUnconfirmedBookings()) await confirm(booking)
-  return Response.json(await processQueue('send_mail', mail => post(`${services.mail}/messages`, mail)))
-})
-
-async function post(url, content) {
-  const response = await fetch(url, { method: 'POST', body: JSON.stringify(content) })
-  if (!response.ok) throw Object.assign(new Error(`${url} answers ${response.status}`), { status: response.status })
-  return response.json()
+  return Response.json(await processQueue('send_mail', async (mail, job) => {
+    // No fallback: the job has to fail while the breaker is open. The key keeps a second attempt from sending twice.
+    const result = await safeEmailCall(
+      () => resend.emails.send(mail, { idempotencyKey: job.id }), undefined, { timeout: '10s' })
+    // The mail service takes two calls a second.
+    await sleep(500)
+    return result
+  }))
 }
+
+/** A real shop looks at the user's session instead. */
+export const adminPassword = randomUUID()
+export const admin = adminHandler(request => request.headers.get('Authorization') === `Bearer ${adminPassword}`)
