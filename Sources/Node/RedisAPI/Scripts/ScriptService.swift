@@ -19,6 +19,7 @@ package final class ScriptService: NodeService, @unchecked Sendable {
     private var links: [NodeID: UInt64] = [:]
     /// Texts whose last part has not arrived, by digest.
     private var arriving: [[UInt8]: [UInt8]] = [:]
+    private var flushCount = 0
 
     private static let arrivingMax = 16
 
@@ -35,7 +36,12 @@ package final class ScriptService: NodeService, @unchecked Sendable {
     func flush(completion: @escaping () -> Void) {
         let countdown = Countdown(from: links.count + 1, action: completion)
         for peer in links.keys { ask(peer, .flush) { _ in countdown.arrive() } }
-        onEveryLoop({ $0.forgetAll() }, completion: countdown.arrive)
+        forgetAll(completion: countdown.arrive)
+    }
+
+    private func forgetAll(completion: @escaping () -> Void) {
+        flushCount += 1
+        onEveryLoop({ $0.forgetAll() }, completion: completion)
     }
 
     func killOnPeers(completion: @escaping (_ wasRunning: Bool) -> Void) {
@@ -61,7 +67,7 @@ package final class ScriptService: NodeService, @unchecked Sendable {
         guard let question = try? ScriptQuestion(payload) else { return completion([]) }
         switch question {
         case .kill: completion([cluster.node.redis.scripts.kill() ? 1 : 0])
-        case .flush: onEveryLoop({ $0.forgetAll() }, completion: { completion([1]) })
+        case .flush: forgetAll { completion([1]) }
         case .load(let part):
             guard let script = assemble(part) else { return completion([arriving[part.digits] == nil ? 0 : 1]) }
             guard ScriptRunner.current.hasRoom(for: script) else { return completion([0]) }
@@ -99,7 +105,9 @@ package final class ScriptService: NodeService, @unchecked Sendable {
         let part = ScriptQuestion.Part(
             digits: script.digits, offset: offset, isLast: end == script.text.count,
             text: Array(script.text[offset..<end]))
-        ask(peer, .load(part)) { [self] wantsMore in
+        ask(peer, .load(part)) { [self, flushCount] wantsMore in
+            // A flush from a third node may have reached the peer before this part did.
+            guard flushCount == self.flushCount else { return ask(peer, .flush) { _ in completion(false) } }
             guard wantsMore == true, !part.isLast else { return completion(wantsMore != nil) }
             send(script, from: end, to: peer, completion: completion)
         }
