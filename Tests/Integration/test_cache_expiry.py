@@ -23,7 +23,7 @@ def test_durations_have_units_or_are_seconds(client, path, ttl):
 
 
 @pytest.mark.parametrize(
-    "query", ["ttl=5.5", "ttl=0s", "ttl=-1s", "ttl=", "ttl=1y", "ttl=1s&ttl=2s", "tll=5s", "stale=x"]
+    "query", ["ttl=5.5.5", "ttl=0s", "ttl=-1s", "ttl=", "ttl=1y", "ttl=1s&ttl=2s", "tll=5s", "stale=x"]
 )
 def test_a_query_that_cannot_be_meant_is_refused(client, path, query):
     problem = expect_problem(put(client, f"{path}?{query}"), 422, "invalid_parameter")
@@ -72,7 +72,14 @@ def test_touch_of_nothing_is_404(client, path):
     expect_problem(post_json(client, f"{path}/touch", {"ttl": "2h"}), 404, "not_found")
 
 
-@pytest.mark.parametrize("body", [{}, {"ttl": 5.5}, {"ttl": "5.5"}, {"ttl": "0s"}, {"ttl": "5s", "more": 1}, [], 1])
+@pytest.mark.parametrize("ttl", [90.5, "90.5", "1.5m"])
+def test_touch_takes_fractions(client, path, ttl):
+    put(client, path)
+    assert post_json(client, f"{path}/touch", {"ttl": ttl}).status == 204
+    assert "ttl=" in client.request("GET", path).headers["cache-status"]
+
+
+@pytest.mark.parametrize("body", [{}, {"ttl": True}, {"ttl": "5.5.5"}, {"ttl": "0s"}, {"ttl": "5s", "more": 1}, [], 1])
 def test_touch_refuses_a_body_that_is_something_else(client, path, body):
     put(client, path)
     problem = expect_problem(post_json(client, f"{path}/touch", body), 422, "invalid_body")

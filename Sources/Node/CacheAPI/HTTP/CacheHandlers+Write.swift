@@ -255,7 +255,7 @@ extension JSONShape where Output == UInt64 {
     static var ttl: JSONShape {
         JSONShape { value, faults in
             // A number is seconds.
-            let text = value.isInteger ? value.sourceText : value.string ?? ""
+            let text = value.kind == .number ? value.sourceText : value.string ?? ""
             let time = (try? DurationText.parse(text.utf8.span).milliseconds) ?? 0
             if time > 0, UInt64(time) <= CacheQuery.ttlMax { return UInt64(time) }
             faults.add(
