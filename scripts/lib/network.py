@@ -1,5 +1,4 @@
 """Hosts in network namespaces on one bridge, between which links can be cut. Needs root, iproute2 and nftables."""
-import os
 import subprocess
 import sys
 import tempfile
@@ -19,12 +18,11 @@ class Network:
 
     def __init__(self, count: int):
         self.count = count
-        self.prefix = f"tribe{os.getpid() % 10_000}"
-        self.bridge = f"{self.prefix}b"
+        self.subnet = self.prefix = self.bridge = ""
         self.slow_links: list[subprocess.Popen] = []
 
     def address(self, host: int) -> str:
-        return f"10.213.77.{host}"
+        return f"{self.subnet}.{host}"
 
     def name(self, host: int) -> str:
         return f"{self.prefix}h{host}"
@@ -34,9 +32,9 @@ class Network:
         return ("ip", "netns", "exec", self.name(host))
 
     def __enter__(self):
+        self._claim_subnet()
         try:
-            run("ip", "link", "add", self.bridge, "type", "bridge")
-            run("ip", "addr", "add", "10.213.77.254/24", "dev", self.bridge)
+            run("ip", "addr", "add", f"{self.address(254)}/24", "dev", self.bridge)
             run("ip", "link", "set", self.bridge, "up")
             for host in range(1, self.count + 1):
                 self._add(host)
@@ -44,6 +42,20 @@ class Network:
             self.__exit__()
             raise
         return self
+
+    def _claim_subnet(self) -> None:
+        """Makes the bridge of a subnet that has no route yet. A run that was killed leaves its bridge behind, which
+        would take this network's packets. The bridge's name is the lock against runs at the same time."""
+        routes = run("ip", "route").stdout
+        for number in range(1, 255):
+            self.subnet, self.prefix = f"10.213.{number}", f"tribenet{number}"
+            self.bridge = f"{self.prefix}b"
+            if f"{self.subnet}.0/24" in routes:
+                continue
+            made = run("ip", "link", "add", self.bridge, "type", "bridge", check=False)
+            if "File exists" not in made.stderr:
+                return made.check_returncode()
+        raise RuntimeError("all of 10.213.0.0/16 is in use: delete the bridges named tribenet*")
 
     def _add(self, host: int):
         name, outside = self.name(host), f"{self.prefix}v{host}"
