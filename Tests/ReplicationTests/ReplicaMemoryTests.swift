@@ -14,7 +14,7 @@ struct ReplicaMemoryTests {
         network[1].store.pressure = 104
         network.run(for: 50)
         #expect(network[1].store.held.isEmpty)
-        #expect(network[0].replica.followerPressure == 104)
+        #expect(network[0].replica.isFollowerPressed)
         #expect(network.entriesMoved == 0)
     }
 

@@ -14,13 +14,13 @@ extension PartitionReplica {
         switch message.body {
         case .record(let record): learn(record, from: copy.node)
         case .replicate, .compare, .exchange, .offer, .dismiss:
-            guard let record, record.primary == copy, message.reign <= record.reign else {
+            guard record?.primary == copy, message.reign <= record?.reign ?? .none else {
                 return answerRecord(to: copy.node)
             }
             obey(message, copy, &store)
         case .marks(let marks): heard(marks, of: copy)
         case .acknowledge, .gap, .equal, .differs, .versions, .exchanged, .ready, .holding, .surrender:
-            guard let record, let reigning, message.reign >= reigning.since, message.reign <= record.reign else {
+            guard let since = reigning?.since, message.reign >= since, message.reign <= record?.reign ?? .none else {
                 return answerRecord(to: copy.node)
             }
             hear(message.body, copy, &store)

@@ -8,10 +8,10 @@ extension PartitionReplica {
         guard let reigning else { return }
         let view = self.view
         var lost: Set<CopyID> = []
-        for follower in reigning.followers where !isLinked(follower.copy, follower.link) { lost.insert(follower.copy) }
+        for follower in writes.followers where !isLinked(follower.copy, follower.link) { lost.insert(follower.copy) }
         if !lost.isEmpty {
             noteUnheard(by: lost)
-            self.reigning?.followers.removeAll { lost.contains($0.copy) }
+            writes.followers.removeAll { lost.contains($0.copy) }
         }
         for copy in record?.complete ?? [] where copy != own {
             let peer = view.peer(copy.node)
@@ -37,15 +37,15 @@ extension PartitionReplica {
     }
 
     mutating func admitFollowers() {
-        guard let reigning else { return }
+        guard isPrimary else { return }
         trim()
         let targets = self.targets
-        let leaving = reigning.followers.filter { !targets.contains($0.copy.node) }
+        let leaving = writes.followers.filter { !targets.contains($0.copy.node) }
         for follower in leaving where !(record?.isComplete(follower.copy) ?? false) {
-            self.reigning?.followers.removeAll { $0 == follower }
-            if let session = self.reigning?.sessions.first(where: { $0.peer == follower.copy.node }) { end(session) }
+            writes.followers.removeAll { $0 == follower }
+            if let session = reigning?.sessions.first(where: { $0.peer == follower.copy.node }) { end(session) }
         }
-        for id in targets where reigning.follower(id) == nil {
+        for id in targets where writes.follower(id) == nil {
             guard let peer = view.peer(id), peer.isLinked, let copy = peer.copy, let link = peer.link else { continue }
             admit(copy, link)
         }
@@ -54,14 +54,15 @@ extension PartitionReplica {
     /// The record goes first, so that it knows whom it follows; then the stream, from the first
     /// record whose answer waits.
     private mutating func admit(_ copy: CopyID, _ link: UInt64) {
-        guard let record, let start = reigning?.logStart else { return }
+        guard let record else { return }
+        let start = writes.logStart
         let holdsAll = reigning?.phase == .serving && start == 0 && record.isComplete(copy)
         lastNumber += 1
         let follower = Follower(
             copy: copy, link: link, stream: lastNumber, since: now, start: start, base: holdsAll ? nil : start,
             sent: start, acknowledged: start)
-        let index = reigning?.followers.firstIndex { $0.copy > copy } ?? reigning?.followers.count ?? 0
-        reigning?.followers.insert(follower, at: index)
+        let index = writes.followers.firstIndex { $0.copy > copy } ?? writes.followers.count
+        writes.followers.insert(follower, at: index)
         reigning?.equal.remove(copy.node)
         reigning?.vacant[copy.node] = nil
         send(.record(record), to: copy.node)
@@ -80,7 +81,7 @@ extension PartitionReplica {
                 continue
             }
             guard let peer = view.peer(id), peer.isLinked, !peer.isLeaving, !hasDeclined(id) else { continue }
-            let isLagging = reigning?.followers.first { $0.copy.node == id }?.isLagging ?? false
+            let isLagging = writes.followers.first { $0.copy.node == id }?.isLagging ?? false
             targets.append(id)
             healthy += isLagging || peer.suspectSince != nil ? 0 : 1
         }
@@ -104,7 +105,7 @@ extension PartitionReplica {
     /// It is sent nothing more until it is admitted again.
     mutating func dismissFollower(_ copy: CopyID) {
         strike([copy])
-        reigning?.followers.removeAll { $0.copy == copy }
+        writes.followers.removeAll { $0.copy == copy }
         if let session = reigning?.sessions.first(where: { $0.peer == copy.node }) { end(session) }
     }
 

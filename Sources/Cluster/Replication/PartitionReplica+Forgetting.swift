@@ -17,8 +17,8 @@ extension PartitionReplica {
     /// The primary, that has had nothing to take from it: it may go if as many are complete as there should be copies,
     /// and all of them have what had come when that was found. One without room goes once all have it that have room.
     mutating func dismissIfHeld(_ copy: CopyID, root: UInt64, sequence: UInt64) {
-        guard let record, let reigning, reigning.follower(copy.node) == nil, !record.isComplete(copy) else { return }
-        let complete = reigning.followers.filter { record.isComplete($0.copy) }
+        guard let record, isPrimary, writes.follower(copy.node) == nil, !record.isComplete(copy) else { return }
+        let complete = writes.followers.filter { record.isComplete($0.copy) }
         let isEnough =
             hasDeclined(copy.node)
             ? complete.count + 1 >= copiesWithRoom
@@ -57,12 +57,12 @@ extension PartitionReplica {
 
     /// Copies that count no longer may not have heard of the last writes. To be called while they still follow.
     mutating func noteUnheard(by copies: Set<CopyID>) {
-        guard let reigning, let record else { return }
-        let followers = reigning.followers.filter { copies.contains($0.copy) && record.isComplete($0.copy) }
+        guard let record else { return }
+        let followers = writes.followers.filter { copies.contains($0.copy) && record.isComplete($0.copy) }
         let heard = followers.map(\.acknowledged).min() ?? .max
-        guard heard < reigning.sequence else { return }
-        for record in reigning.log.dropFirst(Int(max(heard, reigning.logStart) - reigning.logStart)) {
-            for entry in record.entries { self.reigning?.unheard[entry.keyHash] = entry.version }
+        guard heard < writes.sequence else { return }
+        for record in writes.log.dropFirst(Int(max(heard, writes.logStart) - writes.logStart)) {
+            for entry in record.entries { reigning?.unheard[entry.keyHash] = entry.version }
         }
     }
 

@@ -23,7 +23,7 @@ extension PartitionReplica {
     private var heirToBe: CopyID? {
         guard let record, let first = owners.first, first != own.node else { return nil }
         for id in view.order {
-            guard let follower = reigning?.followers.first(where: { $0.copy.node == id }),
+            guard let follower = writes.followers.first(where: { $0.copy.node == id }),
                 let peer = view.peer(id), peer.suspectSince == nil,
                 record.isComplete(follower.copy), !follower.isLagging
             else { continue }
@@ -33,7 +33,7 @@ extension PartitionReplica {
     }
 
     private mutating func offerIfSettled(_ heir: CopyID, _ store: inout some ReplicaStore & ~Copyable) {
-        guard let reigning, reigning.pending.isEmpty else { return }
+        guard isPrimary, writes.pending.isEmpty else { return }
         flush()
         lastNumber += 1
         self.reigning?.phase = .yielding(heir: heir, offer: lastNumber, until: now + settings.offerTime)
@@ -70,8 +70,8 @@ extension PartitionReplica {
             let record, !isMistrusted
         else { return }
         guard record.isComplete(copy) else { return keep() }
-        let followers = reigning?.followers ?? []
-        reigning = nil
+        let followers = writes.followers
+        (reigning, writes) = (nil, WriteStream())
         highest = highest.next
         let next = PartitionRecord(
             reign: highest, primary: copy, complete: record.complete, missed: record.missed, base: record.base)

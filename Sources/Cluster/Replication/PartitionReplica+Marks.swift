@@ -31,7 +31,8 @@ extension PartitionReplica {
         let news = marks.filter { recent.touched(by: $0.id) == nil }
         guard !news.isEmpty else { return }
         for mark in news { recent.insert(mark, now: now) }
-        guard let followers = reigning?.followers.filter(\.knowsMarks), !followers.isEmpty else { return }
+        let followers = writes.followers.filter(\.knowsMarks)
+        guard !followers.isEmpty else { return }
         flush()
         for follower in followers { send(news, to: follower.copy.node, over: .control) }
     }
@@ -39,8 +40,8 @@ extension PartitionReplica {
     /// What a follower has to know before it is complete: once on each link. Not with its first record, for then a node
     /// that comes back would get those of all partitions at once.
     mutating func tellMarks(to id: NodeID) {
-        guard let index = reigning?.follower(id), reigning?.followers[index].knowsMarks == false else { return }
-        reigning?.followers[index].knowsMarks = true
+        guard let index = writes.follower(id), !writes.followers[index].knowsMarks else { return }
+        writes.followers[index].knowsMarks = true
         sendMarks(to: id, over: .control)
     }
 

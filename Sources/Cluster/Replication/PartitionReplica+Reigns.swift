@@ -37,9 +37,8 @@ extension PartitionReplica {
 
     /// The answers that wait go to the new primary to be asked again (Cache rule 11).
     private mutating func stepDown() {
-        guard let ended = reigning else { return }
-        reigning = nil
-        for write in ended.pending { outbox.append(.refuse(write.token, .reignLost)) }
+        for write in writes.pending { outbox.append(.refuse(write.token, .reignLost)) }
+        (reigning, writes) = (nil, WriteStream())
     }
 
     private mutating func raise() {
@@ -66,7 +65,7 @@ extension PartitionReplica {
         record = new
         isReviewDue = true
         outbox.append(.publish(new))
-        for follower in reigning?.followers ?? [] { send(.record(new), to: follower.copy.node) }
+        for follower in writes.followers { send(.record(new), to: follower.copy.node) }
     }
 
     // MARK: Takeover
@@ -123,7 +122,7 @@ extension PartitionReplica {
     }
 
     private mutating func begin(since: Reign) {
-        reigning = Reigning(since: since)
+        (reigning, writes) = (Reigning(since: since), WriteStream())
         source = nil
         isSurrendering = false
     }

@@ -6,16 +6,23 @@ extension PartitionReplica {
     package static var hopsMax: Int { 2 }
 
     /// Whether it may stamp changes of the partition now.
-    package var isServing: Bool { !isMistrusted && reigning?.phase == .serving }
+    package var isServing: Bool { !isMistrusted && isInServingPhase }
 
-    package var isPrimary: Bool { reigning != nil }
+    // Pattern matches, because `==` would copy the whole of `reigning`.
+    package var isPrimary: Bool { if case .some = reigning { true } else { false } }
+    var isInServingPhase: Bool { if case .serving? = reigning?.phase { true } else { false } }
+
+    /// Whether it serves with no other node to tell, so that writes need neither a record nor a mark.
+    package var isSolo: Bool {
+        isServing && view.peers.isEmpty && writes.followers.isEmpty && record?.complete.count == 1
+    }
 
     /// Whether everything that was acknowledged is here: it serves, or is a complete copy.
     package var isWhole: Bool {
         isServing || !isMistrusted && reigning == nil && source != nil && record?.isComplete(own) ?? false
     }
 
-    var isFull: Bool { isServing && (reigning?.pending.count ?? 0) >= ReplicationLimits.pendingMax }
+    var isFull: Bool { writes.pending.count >= ReplicationLimits.pendingMax && isServing }
 
     /// Whether it remembers a request.
     package func knows(_ id: WriteID) -> Bool { recent.touched(by: id) != nil }
@@ -32,15 +39,9 @@ extension PartitionReplica {
 
     /// - Parameter hops: how many nodes have forwarded it already.
     package func route(isRead: Bool, hops: Int = 0) -> ReplicaRoute {
-        // Asked for every request: only what is looked at is taken out of its place.
-        guard !isMistrusted, record != nil else { return .wait }
-        if let phase = reigning?.phase {
-            switch phase {
-            case .serving: break
-            case .fetching, .yielding: return .wait
-            }
-            return isRead || !isFull ? .execute : .full
-        }
+        guard !isMistrusted else { return .wait }
+        if isInServingPhase { return isRead || !isFull ? .execute : .full }
+        guard !isPrimary else { return .wait }
         guard let reign = record?.primary, let primary = view.peer(reign.node), primary.copy == reign, primary.isPresent
         else { return .wait }
         if isRead, let since = primary.suspectSince, now >= since + settings.suspectReadTime {
@@ -51,7 +52,7 @@ extension PartitionReplica {
             if !readers.isEmpty, hops < Self.hopsMax { return .forward(readers) }
         }
         guard hops < Self.hopsMax else { return .wait }
-        if primary.isLinked { return .forward([primary.id]) }
+        if primary.isLinked { return routeToPrimary }
         let relays = hops + 1 < Self.hopsMax ? others(than: primary.id) : []
         return relays.isEmpty ? .wait : .forward(relays)
     }

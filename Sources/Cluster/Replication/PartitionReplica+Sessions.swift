@@ -52,7 +52,7 @@ extension PartitionReplica {
     /// How a node is to be compared with now; nil: it need not be.
     private func modeDue(_ id: NodeID, _ markCount: Int) -> SessionMode? {
         guard let reigning, let record else { return nil }
-        let follower = reigning.followers.first { $0.copy.node == id }
+        let follower = writes.followers.first { $0.copy.node == id }
         let isComplete = record.complete.contains { $0.node == id }
         switch reigning.phase {
         case .fetching(_, let waiting):
@@ -90,7 +90,7 @@ extension PartitionReplica {
         guard let link = peer.link, let record else { return }
         lastNumber += 1
         reigning?.volunteers.remove(peer.id)
-        if reigning?.follower(peer.id) == nil { send(.record(record), to: peer.id) }
+        if writes.follower(peer.id) == nil { send(.record(record), to: peer.id) }
         // A complete copy got all that it knows from here.
         let isComplete = record.complete.contains { $0.node == peer.id }
         let session = SyncSession(
@@ -110,7 +110,7 @@ extension PartitionReplica {
         guard var session = reigning?.sessions[index] else { return }
         let leavesMarks = expire(&store)
         session.time = wall << 16
-        session.sequence = reigning?.sequence ?? 0
+        session.sequence = writes.sequence
         session.root = store.digestRoot
         session.wasVacant = store.isVacant
         session.floor = floor
@@ -146,10 +146,10 @@ extension PartitionReplica {
     mutating func answeredEqual(_ number: UInt64, _ copy: CopyID) {
         guard let index = current(number, copy), let session = reigning?.sessions[index] else { return }
         confirm(session)
-        if session.mode == .equalise, let follower = reigning?.follower(copy.node) {
-            let acknowledged = reigning?.followers[follower].acknowledged ?? 0
-            reigning?.followers[follower].base = nil
-            reigning?.followers[follower].acknowledged = max(acknowledged, session.sequence)
+        if session.mode == .equalise, let follower = writes.follower(copy.node) {
+            let acknowledged = writes.followers[follower].acknowledged
+            writes.followers[follower].base = nil
+            writes.followers[follower].acknowledged = max(acknowledged, session.sequence)
             grantIfHeld(follower)
         }
         if session.mode == .pull {
@@ -162,10 +162,9 @@ extension PartitionReplica {
     mutating func answeredDifferent(_ number: UInt64, _ copy: CopyID, _ store: inout some ReplicaStore & ~Copyable) {
         guard let index = current(number, copy), reigning != nil else { return }
         reigning?.sessions[index].isDetailed = true
-        if reigning?.phase == .serving, let follower = reigning?.follower(copy.node) {
+        if reigning?.phase == .serving, let follower = writes.follower(copy.node) {
             // It has all of its stream, and perhaps not what was there before.
-            let start = reigning?.followers[follower].start
-            reigning?.followers[follower].base = start
+            writes.followers[follower].base = writes.followers[follower].start
             strike([copy])
         }
         ask(index, &store)
@@ -251,19 +250,19 @@ extension PartitionReplica {
     /// Cache rule 7: equality behind a stream that has not broken since makes complete, once what was answered in the
     /// meantime is acknowledged. Answers wait for it from the moment of its equality, so that this comes.
     mutating func grantIfHeld(_ index: Int) {
-        guard let reigning else { return }
-        let follower = reigning.followers[index]
-        guard follower.base == nil, !follower.isLagging, follower.acknowledged >= reigning.released else { return }
+        let follower = writes.followers[index]
+        guard follower.base == nil, !follower.isLagging, follower.acknowledged >= writes.released else { return }
         let copy = follower.copy
-        self.reigning?.equal.insert(copy.node)
+        if reigning?.equal.contains(copy.node) == false { reigning?.equal.insert(copy.node) }
+        guard record?.isComplete(copy) == false else { return }
         edit { record in
-            guard !record.complete.contains(copy), record.complete.count < PartitionRecord.namesMax else { return }
+            guard record.complete.count < PartitionRecord.namesMax else { return }
             record.complete = (record.complete.filter { $0.node != copy.node } + [copy]).sorted()
         }
     }
 
     private mutating func noteVacant(_ session: SyncSession) {
-        if reigning?.follower(session.peer) == nil { reigning?.vacant[session.peer] = session.link }
+        if writes.follower(session.peer) == nil { reigning?.vacant[session.peer] = session.link }
     }
 
     /// The node held nothing, when it was last asked, that is not here.

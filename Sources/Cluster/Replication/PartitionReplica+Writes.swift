@@ -13,17 +13,14 @@ extension PartitionReplica {
         _ record: ReplicaRecord?, behind entries: [ReplicaEntry] = [], token: WriteToken, demand: AckDemand = .usual,
         at moment: Moment
     ) {
-        precondition(reigning?.phase == .serving && !isMistrusted, "a write on a node that does not serve")
+        precondition(isServing, "a write on a node that does not serve")
         now = max(now, moment.monotonic)
-        let before = reigning?.sequence ?? 0
+        let before = writes.sequence
         executed(record, behind: entries)
-        let sequence = reigning?.sequence ?? 0
-        if demand != .usual { reigning?.demandCount += 1 }
-        reigning?.pending.append(
+        writes.append(
             PendingWrite(
-                token: token, first: min(before + 1, sequence), sequence: sequence, isRepeated: record == nil,
-                demand: demand,
-                patientUntil: now + settings.acknowledgeTime))
+                token: token, first: min(before + 1, writes.sequence), sequence: writes.sequence,
+                isRepeated: record == nil, demand: demand, patientUntil: now + settings.acknowledgeTime))
     }
 
     /// The same without an answer, and on a node that may serve no longer.
@@ -35,7 +32,7 @@ extension PartitionReplica {
     /// What ended by itself: expired, evicted, invalidated. Nobody waits for it; it leaves with the next `flush`, in as
     /// many records as it takes.
     package mutating func dropped(_ entries: [ReplicaEntry]) {
-        guard reigning != nil else { return }
+        guard !entries.isEmpty, isPrimary else { return }
         for piece in ReplicaRecord.pieces(of: entries) { append(ReplicaRecord(entries: piece)) }
     }
 
@@ -50,60 +47,44 @@ extension PartitionReplica {
         let departing = view.peers.lazy.filter { $0.isLeaving }.map(\.id).filter { !view.order.contains($0) }
         return !(view.order + departing).allSatisfy { id in
             if id == own.node { return true }
-            guard let index = reigning.follower(id) else {
+            guard let index = writes.follower(id) else {
                 return reigning.vacant[id].map { $0 == view.peer(id)?.link } ?? false
             }
-            return reigning.equal.contains(id) && record.isComplete(reigning.followers[index].copy)
+            return reigning.equal.contains(id) && record.isComplete(writes.followers[index].copy)
         }
     }
 
-    /// The fullest memory of those who follow, percent: the primary evicts while it is over 100 (Cache rule 22).
-    package var followerPressure: UInt8 { reigning?.followers.map(\.pressure).max() ?? 0 }
+    /// Whether a follower's memory is over its budget, so that the primary evicts for it (Cache rule 22).
+    package var isFollowerPressed: Bool { writes.followers.contains(where: \.isPressed) }
 
     mutating func append(_ record: ReplicaRecord) {
         if let mark = record.mark { recent.insert(mark, now: now) }
-        reigning?.sequence += 1
-        reigning?.log.append(record)
+        if isPrimary { writes.append(record) }
     }
 
     // MARK: Sending
 
-    /// Cuts what was not sent yet into batches, to each follower what it lacks.
+    /// Sends each follower the records that it lacks.
     mutating func flush() {
-        guard let last = reigning?.sequence, let start = reigning?.logStart, last > start else { return }
-        for index in 0..<(reigning?.followers.count ?? 0) {
-            guard let sent = reigning?.followers[index].sent, sent < last else { continue }
-            var number = max(sent, start) + 1
-            let batches = (reigning?.log ?? []).dropFirst(Int(number - 1 - start)).chunks(
-                countMax: ReplicationMessage.Batch.recordsMax, bytesMax: ReplicationLimits.controlBytes
-            ) { $0.byteCount }
-            for batch in batches {
-                stream(batch, first: number, to: index)
-                number += UInt64(batch.count)
-            }
+        for index in writes.followers.indices {
+            while let (records, first) = writes.unsent(to: index) { stream(records, first: first, to: index) }
         }
-    }
-
-    mutating func stream(_ records: [ReplicaRecord], first: UInt64, to index: Int) {
-        send(records, first: first, nil, to: index)
     }
 
     /// Tells all followers, after what was streamed to them.
     mutating func stream(_ upkeep: ReplicationMessage.Upkeep) {
-        for index in (reigning?.followers ?? []).indices {
-            send([], first: (reigning?.sequence ?? 0) + 1, upkeep, to: index)
-        }
+        for index in writes.followers.indices { stream([], first: writes.sequence + 1, upkeep, to: index) }
     }
 
-    private mutating func send(
-        _ records: [ReplicaRecord], first: UInt64, _ upkeep: ReplicationMessage.Upkeep?, to index: Int
+    mutating func stream(
+        _ records: [ReplicaRecord], first: UInt64, _ upkeep: ReplicationMessage.Upkeep? = nil, to index: Int
     ) {
-        guard let follower = reigning?.followers[index] else { return }
+        var follower = writes.followers[index]
         let batch = ReplicationMessage.Batch(
-            stream: follower.stream, first: first, isStart: !follower.hasStarted, records: records,
-            upkeep: upkeep)
-        reigning?.followers[index].hasStarted = true
-        reigning?.followers[index].sent = batch.last
+            stream: follower.stream, first: first, isStart: !follower.hasStarted, records: records, upkeep: upkeep)
+        follower.hasStarted = true
+        follower.sent = batch.last
+        writes.followers[index] = follower
         send(.replicate(batch), to: follower.copy.node)
     }
 
@@ -142,14 +123,14 @@ extension PartitionReplica {
     }
 
     mutating func acknowledged(_ sequence: UInt64, of stream: UInt64, pressure: UInt8, by copy: CopyID) {
-        guard let index = reigning?.follower(copy.node), var follower = reigning?.followers[index],
-            follower.copy == copy, follower.stream == stream, sequence <= follower.sent
-        else { return }
-        let wasLagging = follower.isLagging
+        guard let index = writes.follower(copy.node) else { return }
+        let before = writes.followers[index]
+        guard before.copy == copy, before.stream == stream, sequence <= before.sent else { return }
+        var follower = before
         follower.acknowledged = max(follower.acknowledged, sequence)
-        if wasLagging, !follower.isLagging { isReviewDue = true }
         follower.pressure = pressure
-        reigning?.followers[index] = follower
+        if before.isLagging && !follower.isLagging || before.isPressed != follower.isPressed { isReviewDue = true }
+        writes.followers[index] = follower
         grantIfHeld(index)
     }
 
@@ -157,66 +138,21 @@ extension PartitionReplica {
 
     /// Answers all writes that can be answered; strikes the copies that hold them up too long.
     mutating func settlePending() {
-        guard !isMistrusted, let first = reigning?.pending.first else { return }
+        guard !isMistrusted, let first = writes.pending.first else { return }
         if first.patientUntil <= now { strikeLate() }
-        guard let followers = reigning?.followers else { return }
         let others = copiesMax
-        let wantsCopy = others > 0 && view.copies > 1
-        let newest = followers.reduce(0) { max($0, $1.acknowledged) }
-        var waiting: [PendingWrite] = []
-        while let write = reigning?.pending.first {
-            // Nobody has it, nor what came after it.
-            if write.sequence > newest, now < write.patientUntil, wantsCopy, reigning?.demandCount == 0 { break }
-            reigning?.pending.removeFirst()
-            let copies = followers.reduce(1) { $0 + ($1.holds(write) ? 1 : 0) }
-            let isHeld = followers.allSatisfy { $0.base != nil || $0.isLagging || $0.holds(write.sequence) }
-            switch judge(write, copies: copies, isHeld: isHeld, others: others, wantsCopy: wantsCopy) {
-            case .waits:
-                waiting.append(write)
-                continue
-            case .isDone:
-                let released = reigning?.released ?? 0
-                reigning?.released = max(released, write.sequence)
-                outbox.append(.release(write.token, copies: copies))
-            case .isRefused: outbox.append(.refuse(write.token, .notEnoughCopies))
-            }
-            if write.demand != .usual { reigning?.demandCount -= 1 }
-        }
-        for write in waiting.reversed() { reigning?.pending.prepend(write) }
-    }
-
-    private enum Judgement {
-        case waits
-        case isDone
-        case isRefused
-    }
-
-    /// - Parameters:
-    ///   - isHeld: by every copy that is complete, or about to be.
-    ///   - others: other nodes that live.
-    ///   - wantsCopy: whether one copy is waited for where none was asked for.
-    private func judge(
-        _ write: PendingWrite, copies: Int, isHeld: Bool, others: Int, wantsCopy: Bool
-    ) -> Judgement {
-        switch write.demand {
-        case .usual:
-            return isHeld && (copies > 1 || !wantsCopy || now >= write.patientUntil) ? .isDone : .waits
-        case .copies(let demanded, let deadline):
-            if isHeld, copies > demanded { return .isDone }
-            return demanded > others || now >= deadline ? .isRefused : .waits
-        }
+        writes.settle(now: now, others: others, wantsCopy: others > 0 && view.copies > 1, into: &outbox)
     }
 
     /// Cache rule 8: before a write is answered without a copy, the record no longer counts that one.
     private mutating func strikeLate() {
-        guard let reigning else { return }
-        guard let late = reigning.pending.last(where: { $0.patientUntil <= now })?.sequence else { return }
+        guard let late = writes.pending.last(where: { $0.patientUntil <= now })?.sequence else { return }
         var struck: Set<CopyID> = []
-        for index in reigning.followers.indices where reigning.followers[index].acknowledged < late {
+        for (index, follower) in writes.followers.enumerated() where follower.acknowledged < late {
             // Another is to stand in.
-            if !reigning.followers[index].isLagging { isReviewDue = true }
-            self.reigning?.followers[index].catchesUpAt = reigning.sequence
-            struck.insert(reigning.followers[index].copy)
+            if !follower.isLagging { isReviewDue = true }
+            writes.followers[index].catchesUpAt = writes.sequence
+            struck.insert(follower.copy)
         }
         strike(struck)
     }

@@ -27,14 +27,21 @@ package struct PartitionReplica: Sendable {
     var view: ReplicaView
     /// The best that is known here. Nil: none yet.
     package internal(set) var record: PartitionRecord? {
-        didSet { if record?.primary != oldValue?.primary { ruledSince = now } }
+        didSet {
+            guard let primary = record?.primary, primary != oldValue?.primary else { return }
+            ruledSince = now
+            routeToPrimary = .forward([primary.node])
+        }
     }
+    /// Kept so that `route` allocates nothing.
+    private(set) var routeToPrimary = ReplicaRoute.wait
     /// When the primary became another one, as far as this node knows: monotonic.
     private(set) var ruledSince: UInt64
     /// The highest reign that was ever heard of; the next one is above it.
     var highest = Reign.none
     /// What this node does as primary; nil: it is not.
     var reigning: Reigning?
+    var writes = WriteStream()
     /// Nothing is stamped, released or taken over. Ends by `trusted`.
     var isMistrusted = true
     package internal(set) var recent = RecentWrites()
@@ -66,12 +73,15 @@ package struct PartitionReplica: Sendable {
     /// Something has changed on which it depends who reigns, who follows and who is compared with. Writes and their
     /// acknowledgements, which are most of what comes, change nothing of that.
     var isReviewDue = true
+    /// Rises with each review and stall. Other steps change neither the reign nor the comparisons.
+    package private(set) var revision: UInt64 = 0
     /// When time has changed it: the next deadline but for those of writes.
     private var reviewAt: UInt64 = 0
     /// Whether what expires or is evicted has to leave a mark (Cache rule 19), as of the last step.
     package private(set) var dropsLeaveMarks = true
     /// What `route` said last of a read and of a write.
-    var lastRoutes: [ReplicaRoute] = []
+    private var lastRoutes: [ReplicaRoute] = []
+    private var wasFull = false
     var outbox: [ReplicaDirective] = []
 
     struct Source: Hashable {
@@ -151,6 +161,7 @@ package struct PartitionReplica: Sendable {
     package mutating func stalled(at moment: Moment) -> [ReplicaDirective] {
         advance(to: moment)
         isMistrusted = true
+        revision += 1
         noteRoute()
         return take()
     }
@@ -185,7 +196,7 @@ package struct PartitionReplica: Sendable {
     package var nextDeadline: UInt64 {
         if isMistrusted { return now + settings.compareInterval }
         // What the last step has changed, a copy that it struck for one, may call for more.
-        return min(isReviewDue ? now + 1 : max(reviewAt, now + 1), reigning?.answerAt(now) ?? .max)
+        return min(isReviewDue ? now + 1 : max(reviewAt, now + 1), writes.answerAt(now))
     }
 
     /// When `review` has something to do that no input brings about. Deadlines that have passed were met by the last
@@ -205,7 +216,7 @@ package struct PartitionReplica: Sendable {
         case .serving: break
         }
         times += reigning.sessions.map { $0.heardAt + $0.patience }
-        times += reigning.followers.map { $0.since + settings.fillAfter }
+        times += writes.followers.map { $0.since + settings.fillAfter }
         for peer in view.peers where peer.isLinked {
             times += [reigning.retryAt[peer.id], reigning.comparedAt[peer.id]].compactMap { $0 }
         }
@@ -217,28 +228,26 @@ package struct PartitionReplica: Sendable {
     private mutating func advance(to moment: Moment) {
         now = max(now, moment.monotonic)
         wall = moment.wall
-        postponed = []
+        if !postponed.isEmpty { postponed = [] }
     }
 
     /// All that may follow from an input, in the order in which one thing allows the next.
     private mutating func finish(_ store: inout some ReplicaStore & ~Copyable) -> [ReplicaDirective] {
         recent.forget(before: now - min(now, settings.memoryTime))
-        if let phase = reigning?.phase {
-            // A handover waits for answers, and marks have to be forgotten.
-            let hasNewMarks = reigning?.forgetting == nil && store.markCount > 0
-            if phase != .serving || hasNewMarks { isReviewDue = true }
-        }
+        // A handover waits for answers, and marks have to be forgotten.
+        if isPrimary, !isInServingPhase || store.markCount > 0 && reigning?.forgetting == nil { isReviewDue = true }
         if now >= reviewAt { isReviewDue = true }
         if !isReviewDue { settlePending() }
         if isReviewDue { review(&store) }
         flush()
-        reigning?.trimLog()
-        if (lastRoutes.last == .full) != isFull { noteRoute() }
+        writes.trimLog()
+        if wasFull != isFull { noteRoute() }
         return take()
     }
 
     private mutating func review(_ store: inout some ReplicaStore & ~Copyable) {
         isReviewDue = false
+        revision += 1
         judgeOvertaken(&store)
         if !isMistrusted {
             raiseIfUsed()
@@ -281,13 +290,13 @@ package struct PartitionReplica: Sendable {
     private mutating func noteRoute() {
         let routes = [route(isRead: true), route(isRead: false)]
         guard routes != lastRoutes else { return }
-        lastRoutes = routes
+        (lastRoutes, wasFull) = (routes, routes[1] == .full)
         outbox.append(.routeChanged)
     }
 
     private mutating func take() -> [ReplicaDirective] {
-        let directives = outbox
-        outbox = []
+        var directives: [ReplicaDirective] = []
+        swap(&directives, &outbox)
         return directives
     }
 }

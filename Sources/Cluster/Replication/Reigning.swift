@@ -1,5 +1,4 @@
 import Cluster
-import DequeModule
 
 /// What a primary keeps for the time of its reign.
 struct Reigning: Sendable {
@@ -15,19 +14,6 @@ struct Reigning: Sendable {
     /// The first number of this reign; raising it does not begin another. This start of the node has not used it
     /// before, nor a higher one: an answer with a lower number is none to what was asked in this reign.
     let since: Reign
-    /// Sorted by node.
-    var followers: [Follower] = []
-    /// The number of the last record.
-    var sequence: UInt64 = 0
-    /// The last records, up to `sequence`: what was not sent yet, and what a node that begins to follow gets because
-    /// an answer still waits for copies of it.
-    var log: Deque<ReplicaRecord> = []
-    /// The highest number that was answered.
-    var released: UInt64 = 0
-    /// Writes whose answers wait, in their order.
-    var pending: Deque<PendingWrite> = []
-    /// Those of them that ask for a number of copies.
-    var demandCount = 0
     /// Sorted by node; one for each.
     var sessions: [SyncSession] = []
     /// Who was found to hold exactly what is held here, in this reign and on this link.
@@ -54,28 +40,7 @@ struct Reigning: Sendable {
         self.since = since
     }
 
-    /// The number before the first of the log.
-    var logStart: UInt64 { sequence - UInt64(log.count) }
-
-    func follower(_ id: NodeID) -> Int? { followers.firstIndex { $0.copy.node == id } }
-
     func session(with id: NodeID) -> Int? { sessions.firstIndex { $0.peer == id } }
-
-    /// When a write that waits is to be looked at, whoever acknowledges it.
-    func answerAt(_ now: UInt64) -> UInt64 {
-        let patience = pending.first { $0.patientUntil > now }?.patientUntil ?? .max
-        guard demandCount > 0 else { return patience }
-        return pending.reduce(patience) { time, write in
-            if case .copies(_, let deadline) = write.demand, deadline > now { min(time, deadline) } else { time }
-        }
-    }
-
-    /// Drops what everybody was sent and no answer waits for.
-    mutating func trimLog() {
-        let needed = pending.first.map { max($0.first, 1) - 1 } ?? sequence
-        guard needed > logStart else { return }
-        log.removeFirst(Int(needed - logStart))
-    }
 }
 
 /// Marks on their way out (Cache rule 19).
@@ -84,52 +49,6 @@ struct Forgetting: Hashable, Sendable {
     let time: UInt64
     /// Since when every node of the roster knows of them, monotonic milliseconds; nil: not all do.
     var knownSince: UInt64?
-}
-
-/// A node that gets every write of the reign from some number on.
-struct Follower: Hashable, Sendable {
-    let copy: CopyID
-    let link: UInt64
-    let stream: UInt64
-    /// When it began to follow.
-    let since: UInt64
-    /// The number before the first that it was sent.
-    let start: UInt64
-    /// What came up to this number it need not hold; nil: it holds all.
-    var base: UInt64?
-    var sent: UInt64
-    var acknowledged: UInt64
-    var hasStarted = false
-    /// It was told what has been executed of late. The stream has the rest.
-    var knowsMarks = false
-    /// It did not acknowledge in time, and is not waited for until it has acknowledged this. Not the last that it was
-    /// sent: under load there is always one more on the way.
-    var catchesUpAt: UInt64 = 0
-    /// How full its node's memory is, percent.
-    var pressure: UInt8 = 0
-
-    /// Another node stands in.
-    var isLagging: Bool { acknowledged < catchesUpAt }
-
-    func holds(_ sequence: UInt64) -> Bool {
-        sequence <= acknowledged && (base.map { sequence > $0 } ?? true)
-    }
-
-    func holds(_ write: PendingWrite) -> Bool {
-        holds(write.first) && holds(write.sequence) && (!write.isRepeated || base == nil)
-    }
-}
-
-struct PendingWrite: Hashable, Sendable {
-    let token: WriteToken
-    /// Its records are those from `first` to `sequence`.
-    let first: UInt64
-    let sequence: UInt64
-    /// It was executed before, perhaps in another reign: only who holds all is known to hold it.
-    let isRepeated: Bool
-    let demand: AckDemand
-    /// Until then complete copies are waited for.
-    let patientUntil: UInt64
 }
 
 /// One comparison with one node, from the primary's side.

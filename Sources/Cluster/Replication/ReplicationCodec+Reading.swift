@@ -118,6 +118,7 @@ extension ReplicationCodec {
         let count = try count(&reader, UInt16.self, max: ReplicationMessage.Batch.recordsMax)
         guard first > 0, first <= UInt64.max / 2 else { throw .invalid }
         var records: [ReplicaRecord] = []
+        records.reserveCapacity(count)
         for _ in 0..<count {
             let size = try Self.count(&reader, UInt16.self, max: ReplicaRecord.entriesMax)
             var entries: [ReplicaEntry] = []

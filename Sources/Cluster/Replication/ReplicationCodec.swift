@@ -1,4 +1,4 @@
-import Cluster
+package import Cluster
 
 /// Messages of replication as bytes. The payload of a frame of the type `replication` is one or more of them, each with
 /// its length (4) before it.
@@ -50,6 +50,17 @@ package enum ReplicationCodec {
         return writer.bytes
     }
 
+    /// Adds a message to the frames for `peer`.
+    package static func append(
+        _ message: ReplicationMessage, to peer: NodeID, over kind: LinkKind, in outbox: inout PeerOutbox
+    ) {
+        guard kind == .bulk || message.isAskedForAgain else {
+            return outbox.append(to: peer) { $0.append(sized: { write(message, to: &$0) }) }
+        }
+        outbox.append(
+            PeerMessage(.replication, payload(message), to: peer, over: kind, isAskedForAgain: message.isAskedForAgain))
+    }
+
     /// A payload of this message alone.
     package static func payload(_ message: ReplicationMessage) -> [UInt8] {
         var writer = WireWriter(capacity: 192)
@@ -61,6 +72,7 @@ package enum ReplicationCodec {
     package static func messages(in payload: Span<UInt8>) -> [Range<Int>] {
         var reader = WireReader(payload)
         var messages: [Range<Int>] = []
+        messages.reserveCapacity(min(payload.count / 32, 32))
         while let length = try? reader.number(UInt32.self), (try? reader.span(Int(length))) != nil {
             let end = payload.count - reader.remaining
             messages.append(end - Int(length)..<end)
@@ -69,16 +81,20 @@ package enum ReplicationCodec {
     }
 
     private static func write(_ message: ReplicationMessage, to writer: inout WireWriter) {
-        writer.append(kind(of: message.body).rawValue)
-        writer.append(message.partition.rawValue)
-        writer.append(message.reign.rawValue)
+        writer.appendNumbers {
+            $0.append(kind(of: message.body).rawValue)
+            $0.append(message.partition.rawValue)
+            $0.append(message.reign.rawValue)
+        }
         switch message.body {
         case .record(let record): write(record, to: &writer)
         case .replicate(let batch): write(batch, to: &writer)
         case .acknowledge(let stream, let sequence, let pressure):
-            writer.append(stream)
-            writer.append(sequence)
-            writer.append(pressure)
+            writer.appendNumbers {
+                $0.append(stream)
+                $0.append(sequence)
+                $0.append(pressure)
+            }
         case .gap, .holding, .surrender: break
         case .compare(let comparison): write(comparison, to: &writer)
         case .equal(let number), .differs(let number), .dismiss(let number), .ready(let number):
@@ -146,20 +162,22 @@ package enum ReplicationCodec {
     }
 
     private static func write(_ batch: ReplicationMessage.Batch, to writer: inout WireWriter) {
-        writer.append(batch.stream)
-        writer.append(batch.first)
-        writer.append(batch.isStart)
-        switch batch.upkeep {
-        case nil: writer.append(UInt8(0))
-        case .expire(let time, let leavesMarks):
-            writer.append(UInt8(1))
-            writer.append(time)
-            writer.append(leavesMarks)
-        case .forget(let time):
-            writer.append(UInt8(2))
-            writer.append(time)
+        writer.appendNumbers {
+            $0.append(batch.stream)
+            $0.append(batch.first)
+            $0.append(batch.isStart)
+            switch batch.upkeep {
+            case nil: $0.append(UInt8(0))
+            case .expire(let time, let leavesMarks):
+                $0.append(UInt8(1))
+                $0.append(time)
+                $0.append(leavesMarks)
+            case .forget(let time):
+                $0.append(UInt8(2))
+                $0.append(time)
+            }
+            $0.append(UInt16(batch.records.count))
         }
-        writer.append(UInt16(batch.records.count))
         for record in batch.records {
             writer.append(UInt16(record.entries.count))
             for entry in record.entries { write(entry, to: &writer) }
@@ -174,32 +192,32 @@ package enum ReplicationCodec {
     }
 
     private static func write(_ entry: ReplicaEntry, to writer: inout WireWriter) {
-        writer.append(entry.keyHash)
-        write(entry.version, to: &writer)
-        switch entry.content {
-        case .put(let bytes):
-            writer.append(UInt8(0))
-            writer.append(UInt32(bytes.count))
-            writer.append(raw: bytes)
-        case .drop(let reason, let leavesMark):
-            writer.append(UInt8(1))
-            writer.append(reason.rawValue)
-            writer.append(leavesMark)
-        case .clear: writer.append(UInt8(2))
+        writer.appendNumbers {
+            $0.append(entry.keyHash)
+            $0.append(entry.version.time)
+            $0.append(entry.version.node)
+            switch entry.content {
+            case .put(let bytes):
+                $0.append(UInt8(0))
+                $0.append(UInt32(bytes.count))
+            case .drop(let reason, let leavesMark):
+                $0.append(UInt8(1))
+                $0.append(reason.rawValue)
+                $0.append(leavesMark)
+            case .clear: $0.append(UInt8(2))
+            }
         }
-    }
-
-    private static func write(_ version: Version, to writer: inout WireWriter) {
-        writer.append(version.time)
-        writer.append(version.node)
+        if case .put(let bytes) = entry.content { writer.append(raw: bytes) }
     }
 
     private static func write(_ mark: WriteMark, to writer: inout WireWriter) {
-        writer.append(mark.id.high)
-        writer.append(mark.id.low)
-        writer.append(mark.executedAt)
-        writer.append(mark.touched.rawValue)
-        writer.append(UInt16(mark.outcome.count))
+        writer.appendNumbers {
+            $0.append(mark.id.high)
+            $0.append(mark.id.low)
+            $0.append(mark.executedAt)
+            $0.append(mark.touched.rawValue)
+            $0.append(UInt16(mark.outcome.count))
+        }
         writer.append(raw: mark.outcome)
     }
 
@@ -227,7 +245,8 @@ package enum ReplicationCodec {
             writer.append(UInt16(part.held.count))
             for held in part.held {
                 writer.append(held.keyHash)
-                write(held.version, to: &writer)
+                writer.append(held.version.time)
+                writer.append(held.version.node)
                 writer.append(held.isMark)
             }
         }

@@ -137,6 +137,7 @@ extension NodeSettings {
     /// have the same are told apart by the values (Cache rule 13).
     fileprivate var clockNode: UInt16 {
         guard let own = ownNode else { return 0 }
-        return UInt16(truncatingIfNeeded: XXH3.hash(own.id.text.utf8.span, seed: 0))
+        let name = own.id.text
+        return UInt16(truncatingIfNeeded: XXH3.hash(name.utf8.span, seed: 0))
     }
 }

@@ -82,15 +82,7 @@ package final class LoopCache: LoopPart {
     ) {
         guard let partition = exchange.withKey({ shard.partition(of: $0) }) else { return }
         shard.whenFree([partition]) { shard in
-            guard exchange.isAnswerable else { return }
-            let body = exchange.body
-            exchange.withKey { key in
-                if let body {
-                    action.answer(exchange, key, body.span, on: shard, node)
-                } else {
-                    action.answer(exchange, key, Span(), on: shard, node)
-                }
-            }
+            if exchange.isAnswerable { action.answer(exchange, on: shard, node) }
         }
     }
 }

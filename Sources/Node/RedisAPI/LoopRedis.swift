@@ -30,7 +30,8 @@ final class LoopRedis: LoopPart {
     /// From now on commands about keys go by way of `coordinator`. Before the first of them.
     func coordinate(by coordinator: Coordinator) {
         executor.coordinator = coordinator
-        coordinator.commands = ForwardedCommands()
+        executor.commandPool = CommandPool(coordinator)
+        coordinator.commands = executor.commandPool
     }
 
     func listen() throws { try resp.listen(on: executor.redis.claim) }

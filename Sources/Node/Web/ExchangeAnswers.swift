@@ -55,6 +55,7 @@ extension HTTPExchange {
 
     /// What curl sends for `-d` counts too: that no page of another origin gets here is settled by `BrowserRules`.
     private static func isJSON(_ type: Span<UInt8>) -> Bool {
+        if type.isEqualIgnoringCase(to: "application/json") { return true }
         let essence = String(copying: type).lowercased().prefix { $0 != ";" && $0 != " " }
         return essence == "application/json" || essence.hasSuffix("+json")
             || essence == "application/x-www-form-urlencoded"
@@ -63,9 +64,7 @@ extension HTTPExchange {
 
 extension String {
     package init(copying bytes: Span<UInt8>) {
-        var copy: [UInt8] = []
-        for index in bytes.indices { copy.append(bytes[index]) }
-        self.init(decoding: copy, as: UTF8.self)
+        self.init(decoding: Array(span: bytes), as: UTF8.self)
     }
 }
 

@@ -65,8 +65,7 @@ extension HTTPConnection {
 
     private func keep(_ bytes: Span<UInt8>) {
         if case .ended = phase { return }
-        input.reserveCapacity(input.count + bytes.count)
-        for index in bytes.indices { input.append(bytes[index]) }
+        input.append(span: bytes)
     }
 
     private func decodeKeptInput() {
@@ -120,7 +119,10 @@ extension HTTPConnection {
             }
         }
         if case .ended = phase { return bytes.count }
-        if !watchesClient || bytes.count - consumed > Self.unreadMax { connection.stopReading() }
+        // Stopping and starting cost a system call each, and most clients send nothing until they have their answer.
+        let unread = bytes.count - consumed
+        if unread == 0, connection.mayTakeMore { return consumed }
+        if !watchesClient || unread > Self.unreadMax { connection.stopReading() }
         return consumed
     }
 

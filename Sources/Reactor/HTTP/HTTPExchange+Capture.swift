@@ -1,96 +1,86 @@
-/// An answer apart from any connection: of a request that another node has sent, or one that may be answered only once
-/// what it has changed is safe.
+/// An answer apart from any connection: to a request from another node, or to a change that is not safe yet.
+///
+///     status 2 | length 4, fields | length 4, body
+///
+/// The fields are whole lines, without those that each delivery adds: date, request id, length and connection.
 package struct CapturedAnswer: Hashable, Sendable {
+    package let bytes: [UInt8]
     package let status: HTTPStatus
-    /// Whole lines, in their order, without those that every answer gets anew: the date, the request's id, the length,
-    /// what becomes of the connection.
-    package let fields: [UInt8]
-    package let body: [UInt8]
+    private let fields: Range<Int>
 
-    /// Names of the fields that belong to one delivery of the answer and not to the answer.
-    private static let ofDelivery = ["Date", "X-Request-Id", "Content-Length", "Connection", "Keep-Alive"]
-
-    /// `status`: one that this server answers with.
-    package init(status: HTTPStatus, fields: [UInt8], body: [UInt8]) {
-        self.status = status
-        self.fields = fields
-        self.body = body
-    }
-
-    /// Reads an answer that was just written. The server writes one field to a line.
-    init(status: HTTPStatus, written bytes: [UInt8]) {
-        let span = bytes.span
-        var (fields, place) = ([UInt8](), Self.endOfLine(span, from: 0))
-        while true {
-            let end = Self.endOfLine(span, from: place)
-            let line = span.extracting(place..<end)
-            place = end
-            if line.count <= 2 { break }
-            if !Self.isOfDelivery(line) { fields.append(span: line) }
+    /// Nil if the bytes are no answer that this server could give.
+    package init?(_ bytes: [UInt8]) {
+        func number(at start: Int, size: Int) -> Int {
+            (0..<size).reduce(0) { $0 | Int(bytes[start + $1]) &<< (8 &* $1) }
         }
-        self.init(status: status, fields: fields, body: [UInt8](span: span.extracting(place...)))
+        guard bytes.count >= 10, let status = HTTPStatus(known: UInt16(number(at: 0, size: 2))) else { return nil }
+        let end = 6 + number(at: 2, size: 4)
+        guard end + 4 <= bytes.count, number(at: end, size: 4) == bytes.count - end - 4,
+            end == 6 || end >= 8 && bytes[end - 2] == 0x0D && bytes[end - 1] == 0x0A
+        else { return nil }
+        (self.bytes, self.status, fields) = (bytes, status, 6..<end)
     }
 
-    /// The place behind the line break.
-    private static func endOfLine(_ bytes: Span<UInt8>, from start: Int) -> Int {
-        guard let end = bytes.firstIndex(of: 0x0A, from: start) else {
-            preconditionFailure("an answer without the end of its head")
-        }
-        return end + 1
-    }
-
-    private static func isOfDelivery(_ line: Span<UInt8>) -> Bool { ofDelivery.contains { isField($0, line) } }
-
-    private static func isField(_ name: String, _ line: Span<UInt8>) -> Bool {
-        guard let colon = line.firstIndex(of: UInt8(ascii: ":")), colon == name.utf8.count else { return false }
-        return zip(name.utf8, line.indices).allSatisfy { $0 == line[$1] }
-    }
-
-    /// The value of the field, as this server writes its name; nil: there is none.
+    /// The value of a field, spelled as this server writes it.
     package func value(of name: String) -> [UInt8]? {
-        let span = fields.span
-        var place = 0
-        while place < span.count {
-            let end = Self.endOfLine(span, from: place)
-            let line = span.extracting(place..<end)
-            if Self.isField(name, line) {
-                return [UInt8](span: line.extracting(min(name.utf8.count + 2, line.count)..<max(line.count - 2, 0)))
-            }
-            place = end
-        }
-        return nil
+        let start = Array("\(name): ".utf8)
+        let line = bytes[fields].split(separator: 0x0A).first { $0.starts(with: start) }
+        return line.map { Array($0.dropFirst(start.count).dropLast()) }
+    }
+
+    fileprivate func write(to response: consuming HTTPResponse, extra: (borrowing HTTPResponse) -> Void) {
+        response.output.append(bytes.span.extracting(fields))
+        extra(response)
+        guard !status.forbidsBody else { return response.finish() }
+        response.finish(body: bytes.span.extracting((fields.upperBound + 4)...))
     }
 }
 
+package protocol AnswerReceiver: AnyObject {
+    /// Takes the bytes of a `CapturedAnswer`. The exchange is open again.
+    func captured(_ answer: [UInt8])
+}
+
 extension HTTPExchange {
-    /// Takes the next answer for `completion` instead of for the client: it is written as ever, and the exchange is
-    /// open again when `completion` is called. On the holder.
-    package func capture(_ completion: @escaping (CapturedAnswer) -> Void) {
+    /// Sends the next answer to `receiver` instead of the client. On the holder.
+    package func capture(for receiver: any AnswerReceiver) {
         holder.assertInLoop()
-        precondition(state == .open && detached == nil && onCaptured == nil, "only an open exchange can be captured")
-        detached = holder.outputPool.take()
-        onCaptured = completion
+        precondition(state == .open && detached == nil && !isCaptured, "only an open exchange can be captured")
+        let buffer = holder.outputPool.take()
+        buffer.append("ss....")
+        detached = buffer
+        answerReceiver = receiver
     }
 
     /// The next answer is not for the client.
-    package var isCaptured: Bool { onCaptured != nil }
+    package var isCaptured: Bool { answerReceiver != nil }
 
-    func handOver(to completion: (CapturedAnswer) -> Void) {
+    /// Leaves room for the length of the body, like `capture` for the status and the length of the fields.
+    func endCapturedFields(in output: OutputBuffer) {
+        capturedFieldsEnd = output.remaining
+        output.append("....")
+    }
+
+    func handOver(to receiver: any AnswerReceiver) {
         guard let buffer = detached else { preconditionFailure("a captured answer without a buffer") }
-        onCaptured = nil
+        answerReceiver = nil
         detached = nil
         state = .open
-        let answer = CapturedAnswer(status: status, written: buffer.contents)
+        var bytes = buffer.contents
         holder.outputPool.giveBack(buffer)
-        completion(answer)
+        func put(_ number: Int, at start: Int, size: Int) {
+            var span = bytes.mutableSpan
+            for index in 0..<size { span[start + index] = UInt8(truncatingIfNeeded: number &>> (8 &* index)) }
+        }
+        put(Int(status.code), at: 0, size: 2)
+        put(capturedFieldsEnd - 6, at: 2, size: 4)
+        put(bytes.count - capturedFieldsEnd - 4, at: capturedFieldsEnd, size: 4)
+        receiver.captured(bytes)
     }
 
     /// Answers with what was captured. `extra` writes further header fields. On the holder.
     package func respond(_ answer: CapturedAnswer, extra: (borrowing HTTPResponse) -> Void = { _ in }) {
-        let response = respond(answer.status)
-        response.output.append(answer.fields)
-        extra(response)
-        if answer.status.forbidsBody { response.finish() } else { response.finish(body: answer.body.span) }
+        answer.write(to: respond(answer.status), extra: extra)
     }
 
     /// Nobody waits any more for the answer of a request that has no connection. On its loop.

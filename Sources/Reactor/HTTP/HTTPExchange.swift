@@ -44,7 +44,8 @@ package final class HTTPExchange: @unchecked Sendable {
     /// Until when a long poll goes on, monotonic milliseconds; 0: nobody has said so yet.
     package var waitsUntil: UInt64 = 0
     /// Who gets the next answer in place of the client (`capture`).
-    var onCaptured: ((CapturedAnswer) -> Void)?
+    var answerReceiver: (any AnswerReceiver)?
+    var capturedFieldsEnd = 0
 
     // MARK: Of the home loop
 
@@ -91,7 +92,7 @@ package final class HTTPExchange: @unchecked Sendable {
         onClientLeaving = nil
         foundMatch = nil
         knownCaller = nil
-        onCaptured = nil
+        answerReceiver = nil
         waitsUntil = 0
     }
 }
@@ -197,7 +198,7 @@ extension HTTPExchange {
 
     /// The answer is complete: it leaves when those before it have.
     func complete() {
-        if let onCaptured { return handOver(to: onCaptured) }
+        if let answerReceiver { return handOver(to: answerReceiver) }
         state = .answered
         if holder === loop {
             onClientLeaving = nil
@@ -282,14 +283,14 @@ package struct RequestID: Sendable {
         self.low = low
         guard let given, !given.isEmpty, given.count <= Self.givenMax else { return }
         for index in given.indices where given[index] < 0x21 || given[index] > 0x7E { return }
-        self.given = given.indices.map { given[$0] }
+        self.given = Array(span: given)
     }
 
     package var text: String {
         given.map { String(decoding: $0, as: UTF8.self) } ?? UUIDText.v4(high, low).text
     }
 
-    func append(to output: OutputBuffer) {
+    package func append(to output: OutputBuffer) {
         if let given { output.append(given) } else { output.append(uuidV4: high, low) }
     }
 }

@@ -6,6 +6,7 @@ package struct HTTPResponse: ~Copyable {
     package let exchange: HTTPExchange
     private let status: HTTPStatus
     package let output: OutputBuffer
+    private let isCaptured: Bool
 
     init(exchange: HTTPExchange, status: HTTPStatus) {
         self.exchange = exchange
@@ -13,6 +14,8 @@ package struct HTTPResponse: ~Copyable {
         output = exchange.output
         exchange.state = .answering
         exchange.status = status
+        isCaptured = exchange.isCaptured
+        guard !isCaptured else { return }
         output.append(status.line)
         exchange.holder.appendAnswerFields(to: output)
         exchange.id.append(to: output)
@@ -59,8 +62,12 @@ package struct HTTPResponse: ~Copyable {
 
     /// Ends an answer that has no body.
     package consuming func finish() {
-        keepHTTP10Alive()
-        output.append(status.forbidsBody ? "\r\n" : "Content-Length: 0\r\n\r\n")
+        if isCaptured {
+            exchange.endCapturedFields(in: output)
+        } else {
+            keepHTTP10Alive()
+            output.append(status.forbidsBody ? "\r\n" : "Content-Length: 0\r\n\r\n")
+        }
         complete()
     }
 
@@ -120,6 +127,7 @@ package struct HTTPResponse: ~Copyable {
 
     private func endHead(length: Int) {
         precondition(!status.forbidsBody, "a \(status.code) has no body")
+        guard !isCaptured else { return exchange.endCapturedFields(in: output) }
         keepHTTP10Alive()
         output.append("Content-Length: ")
         output.append(decimal: length)

@@ -47,6 +47,7 @@ package final class EventLoop: SerialExecutor, TaskExecutor, @unchecked Sendable
     private var counts = LoopStatistics()
     /// What `arrivalNanoseconds` says; 0: it was not asked in this turn.
     private var arrival: UInt64 = 0
+    private var inputs: UInt64 = 0
 
     /// Where sockets read into: one buffer for all connections, since each read is handled before the next.
     let readBuffer: UnsafeMutableBufferPointer<CChar>
@@ -155,6 +156,7 @@ extension EventLoop {
 extension EventLoop {
     /// Last before the kernel: writes out what timers answered, and sleeps only if nothing is left to run.
     private func fallAsleep() {
+        defer { countInput() }
         flushConnections()
         arrival = 0
         if inbox.fallAsleep() {
@@ -174,6 +176,7 @@ extension EventLoop {
     }
 
     private func run(_ item: LoopInbox.Item) {
+        countInput()
         switch item {
         case .call(let call): call()
         case .job(let job):
@@ -282,6 +285,12 @@ extension EventLoop {
     package var isInLoop: Bool { pthread_equal(pthread_self(), thread) != 0 }
 
     package var statistics: LoopStatistics { counts }
+
+    /// Rises with each read from a socket, each call from the inbox and each turn. While it stays the same, nothing new
+    /// has reached the loop.
+    package var inputCount: UInt64 { inputs }
+
+    func countInput() { inputs &+= 1 }
 
     /// The number of the present turn: another one each time after the sockets had theirs.
     var turn: UInt64 { counts.turns }

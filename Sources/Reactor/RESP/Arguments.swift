@@ -63,13 +63,11 @@ package struct ArgumentList: Sendable {
     package init(_ arguments: Arguments) {
         bytes.reserveCapacity(arguments.byteCount)
         slots.reserveCapacity(arguments.count)
-        for index in 0..<arguments.count {
-            if let blob = arguments.blob(index) {
-                append(blob)
-            } else {
-                append(arguments[index])
-            }
-        }
+        append(contentsOf: arguments)
+    }
+
+    package mutating func append(contentsOf arguments: Arguments) {
+        for index in 0..<arguments.count { append(word: index, of: arguments) }
     }
 
     package init(_ words: [[UInt8]]) {

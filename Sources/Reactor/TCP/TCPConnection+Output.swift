@@ -96,7 +96,10 @@ extension TCPConnection {
         guard writingCount == 0, canWrite else { return nil }
         guard sending == nil else { return sending }
         if let layer {
-            sending = layer.takeOutput(from: &gathering)
+            // Passing the property itself would put an exclusivity check on its every use.
+            var plain = gathering
+            sending = layer.takeOutput(from: &plain)
+            gathering = plain
         } else if let buffer = gathering, !buffer.isEmpty {
             sending = buffer
             gathering = nil

@@ -185,6 +185,7 @@ extension TCPConnection {
 
     private func didRead(_ count: Int) {
         if count > 0 {
+            loop.countInput()
             share.addRead(count)
             let start = unsafe UnsafeRawPointer(loop.readBuffer.baseAddress!).assumingMemoryBound(to: UInt8.self)
             let bytes = unsafe Span(_unsafeStart: start, count: count)

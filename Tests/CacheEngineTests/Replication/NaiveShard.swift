@@ -42,6 +42,8 @@ final class NaiveShard: ReplicaShard, @unchecked Sendable {
 
     var hasChanges: Bool { !changes.parts.isEmpty }
 
+    func discardChanges() { _ = takeChanges() }
+
     func takeChanges() -> ShardChanges {
         defer { changes = ShardChanges() }
         return changes

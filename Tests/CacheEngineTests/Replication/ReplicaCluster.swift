@@ -258,3 +258,31 @@ final class ReplicaCluster: @unchecked Sendable {
         ask(id, partition) { _, shard in shard.value(keyHash, partition) }
     }
 }
+
+/// Passes the news of a host on to closures. On the host's loop.
+final class HostWatcher: ReplicaObserver {
+    var completions: [WriteToken: (WriteEnd) -> Void] = [:]
+    var lastToken: UInt64 = 0
+    var onRouteChange: (PartitionID) -> Void = { _ in }
+
+    func ended(_ token: WriteToken, _ end: WriteEnd) { completions.removeValue(forKey: token)?(end) }
+
+    func routesChanged(_ partitions: [PartitionID]) { partitions.forEach(onRouteChange) }
+}
+
+extension ReplicaHost {
+    var watcher: HostWatcher {
+        if observer == nil { observer = HostWatcher() }
+        return observer as! HostWatcher
+    }
+
+    func commit(
+        _ partition: PartitionID, id: WriteID, outcome: [UInt8], demand: AckDemand,
+        completion: @escaping (WriteEnd) -> Void
+    ) {
+        watcher.lastToken += 1
+        let token = WriteToken(rawValue: watcher.lastToken)
+        watcher.completions[token] = completion
+        commit(partition, id: id, outcome: outcome, demand: demand, token: token)
+    }
+}

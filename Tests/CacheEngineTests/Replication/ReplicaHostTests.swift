@@ -291,7 +291,7 @@ struct ReplicaHostTests {
         let copy = cluster.owners(of: partition)[1]
         let routes = Monitor<[ReplicaRoute]>([])
         cluster.ask(copy, partition) { host, _ in
-            host.onRouteChange = { [unowned host] changed in
+            host.watcher.onRouteChange = { [unowned host] changed in
                 guard changed == partition else { return }
                 let route = host.route(partition, isRead: false)
                 routes.withLock { $0.append(route) }

@@ -25,16 +25,14 @@ final class CoordinatedNodes: Sendable {
     private func connect(_ index: Int, _ node: NodeRuntime) {
         let (group, board) = (node.context.group, board)
         // The nodes outlive their test and may still send, so they keep this object alive.
-        let port = ExchangePort(group: group) { [self] payload, peer, _ in
-            deliver(payload, from: index, to: peer)
+        let port = ExchangePort(group: group) { [self] frames in
+            for frame in frames { deliver(frame.payload, from: index, to: frame.to) }
         }
         board.state.withLock { $0.ports.append(port) }
         for loop in group.loops {
             loop.wait {
                 let replicas = BoardReplicas(board, own: index, loop: loop)
-                let coordinator = Coordinator(
-                    loop: loop, node: node.context, replicas: replicas,
-                    transport: LoopExchange(port, first: group.loops[0]))
+                let coordinator = Coordinator(loop: loop, node: node.context, replicas: replicas, port: port)
                 LoopCache.of(loop).coordinator = coordinator
                 LoopRedis.of(loop).coordinate(by: coordinator)
             }
@@ -71,7 +69,7 @@ final class CoordinatedNodes: Sendable {
         board.state.withLock { $0.primaries[Int(partition.rawValue)] = primary }
         for node in nodes {
             let loop = node.context.group.loops[node.context.cache.loopIndex(of: partition)]
-            loop.wait { LoopRedis.of(loop).executor.coordinator?.replicas.onRouteChange?(partition) }
+            loop.wait { LoopRedis.of(loop).executor.coordinator?.forwarder.routesChanged([partition]) }
         }
     }
 
@@ -151,7 +149,8 @@ final class BoardReplicas: ReplicaService {
     private let board: Board
     private let own: Int
     private let loop: EventLoop
-    var onRouteChange: ((PartitionID) -> Void)?
+    var observer: (any ReplicaObserver)?
+    let isSolo = false
 
     init(_ board: Board, own: Int, loop: EventLoop) {
         self.board = board
@@ -171,18 +170,15 @@ final class BoardReplicas: ReplicaService {
         board.state.withLock { $0.outcomes[id] }.map { .done(outcome: $0) } ?? .unknown
     }
 
-    func commit(
-        _ partition: PartitionID, id: WriteID, outcome: [UInt8], demand: AckDemand,
-        completion: @escaping (WriteEnd) -> Void
-    ) {
+    func commit(_ partition: PartitionID, id: WriteID, outcome: [UInt8], demand: AckDemand, token: WriteToken) {
         precondition(route(partition, isRead: false, hops: 0) == .execute, "a write where nobody serves")
         let end = board.state.withLock { state in
             state.outcomes[id] = state.outcomes[id] ?? outcome
             state.demands.append(demand)
             return state.ends.isEmpty ? WriteEnd.held(copies: copiesWanted) : state.ends.removeFirst()
         }
-        let box = CompletionBox(completion)
-        loop.execute { box.completion(end) }
+        let box = LoopBox(self)
+        loop.execute { box.value.observer?.ended(token, end) }
     }
 
     func commitDrops() {}
@@ -200,14 +196,4 @@ final class BoardReplicas: ReplicaService {
     func isPartial(_ partition: PartitionID) -> Bool { board.state.withLock { $0.isPartial } }
 
     var isAlone: Bool { board.count == 1 }
-}
-
-private final class CompletionBox: @unchecked Sendable {
-    // Made and used on one loop.
-
-    let completion: (WriteEnd) -> Void
-
-    init(_ completion: @escaping (WriteEnd) -> Void) {
-        self.completion = completion
-    }
 }

@@ -9,7 +9,7 @@ import Testing
 @testable import Node
 @testable import RedisAPI
 
-/// Reads that go to their primaries together.
+/// Reads that go to their primaries.
 @Suite(.serialized) struct CoordinatedReadTests {
     private static let cluster = CoordinatedNodes(count: 3, loops: 2)
     private var cluster: CoordinatedNodes { Self.cluster }
@@ -169,12 +169,11 @@ import Testing
         #expect(try count() == before + 3)
     }
 
-    /// More than one loop keeps in messages to others.
-    @Test func thereIsRoomForMoreReadsThanGoTogether() throws {
+    @Test func thousandsOfReadsMayWaitAtOnePrimary() throws {
         let key = cluster.key(of: 1, "many")
         let clients = try (0..<4).map { _ in try RESPLineClient(cluster.nodes[0]) }
         #expect(try clients[0].ask("SET", key, "v") == "+OK")
-        let count = ReadBundles.countMax / 2
+        let count = 2_048
         try cluster.holding(key, at: 1) {
             for client in clients { try client.socket.send(String(repeating: "GET \(key)\r\n", count: count)) }
             try letArrive()
@@ -196,7 +195,7 @@ import Testing
         let client = try RESPLineClient(cluster.nodes[0])
         #expect(try client.ask("GET", key) == "$-1")
         for loop in cluster.nodes[0].context.group.loops {
-            let isEmpty = loop.wait { LoopRedis.of(loop).executor.coordinator!.bundles.isEmpty }
+            let isEmpty = loop.wait { LoopRedis.of(loop).executor.coordinator!.forwarder.isEmpty }
             #expect(isEmpty)
         }
     }

@@ -10,25 +10,25 @@ import Testing
 @testable import Node
 
 struct ExchangeWorkTests {
-    private static let answers = [
-        CapturedAnswer(status: HTTPStatus(200), fields: Array("ETag: \"v1\"\r\nX: y\r\n".utf8), body: [0, 255]),
-        CapturedAnswer(status: HTTPStatus(204), fields: [], body: []),
-    ]
+    private static func answer(_ status: UInt16, fields: String, body: [UInt8] = []) -> [UInt8] {
+        var writer = WireWriter()
+        writer.append(status)
+        writer.append(text: fields)
+        writer.append(data: body)
+        return writer.bytes
+    }
 
-    @Test(arguments: answers) func answerIsReadAsItWasWritten(_ answer: CapturedAnswer) throws {
-        let bytes = CapturedAnswerCodec.encode(answer)
-        #expect(try CapturedAnswerCodec.decode(bytes) == answer)
-        for length in bytes.indices {
-            #expect(throws: WireFault.self) { try CapturedAnswerCodec.decode(Array(bytes.prefix(length))) }
-        }
+    @Test func answerIsReadAsItWasWritten() throws {
+        let bytes = Self.answer(200, fields: "ETag: \"v1\"\r\nX: y\r\n", body: [0, 255])
+        let answer = try #require(CapturedAnswer(bytes))
+        #expect(answer.status == .ok && answer.value(of: "X") == Array("y".utf8) && answer.value(of: "E") == nil)
+        for length in bytes.indices { #expect(CapturedAnswer(Array(bytes.prefix(length))) == nil) }
+        #expect(CapturedAnswer(Self.answer(204, fields: ""))?.status == .noContent)
     }
 
     @Test func answerThatNobodyCanGiveIsRefused() {
-        var bytes = CapturedAnswerCodec.encode(Self.answers[1])
-        bytes[0] = 205
-        #expect(throws: WireFault.invalid) { try CapturedAnswerCodec.decode(bytes) }
-        let half = CapturedAnswer(status: HTTPStatus(200), fields: Array("ETag".utf8), body: [])
-        #expect(throws: WireFault.invalid) { try CapturedAnswerCodec.decode(CapturedAnswerCodec.encode(half)) }
+        #expect(CapturedAnswer(Self.answer(205, fields: "")) == nil)
+        #expect(CapturedAnswer(Self.answer(200, fields: "ETag")) == nil)
     }
 
     private static let operations: [BatchOperation] = {

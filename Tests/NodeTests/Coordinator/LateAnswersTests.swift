@@ -7,15 +7,11 @@ import Testing
 struct LateAnswersTests {
     private let peer = NodeID("n2")!
 
-    private func answer(_ number: UInt64, bytes: Int = 1 << 20) -> ExchangeMessage {
-        let outcome = WorkOutcome(bytes: [UInt8](repeating: 7, count: bytes))
-        return .answer(ForwardedAnswer(number: ForwardNumber(loop: 0, count: number), result: .done(outcome)))
-    }
-
-    private func readAnswers(_ number: UInt64, to index: Int) -> ExchangeMessage {
-        var writer = ReadAnswersWriter(ForwardNumber(loop: 0, count: number))
-        writer.append(index) { $0.append(raw: [UInt8](repeating: 7, count: 900_000)) }
-        return .readAnswers(writer.answers)
+    private func answer(_ count: UInt64, bytes: Int = 1 << 20) -> (bytes: [UInt8], number: ForwardNumber) {
+        var writer = WireWriter()
+        let number = ForwardNumber(loop: 0, count: count)
+        ExchangeCodec.write(number, .done(WorkOutcome(bytes: [UInt8](repeating: 7, count: bytes))), to: &writer)
+        return (writer.bytes, number)
     }
 
     private func numbers(_ taken: [(peer: NodeID, messages: [[UInt8]])]) -> [UInt64] {
@@ -60,19 +56,6 @@ struct LateAnswersTests {
         #expect(time == 1_000 + LateAnswers.timeMax && late.bytes == 0)
     }
 
-    /// Reads that were asked in one message may be answered in several.
-    @Test func answersWithOneNumberAreGivenUpTogether() {
-        var late = LateAnswers()
-        for index in 0..<2 { late.append(readAnswers(1, to: index), to: peer, now: 1_000) }
-        for time in [2_000, 1_000 + LateAnswers.timeMax - 1] {
-            #expect(numbers(late.take()) == [1, 1])
-            for index in 0..<2 { late.append(readAnswers(1, to: index), to: peer, now: time) }
-        }
-        #expect(numbers(late.take()) == [1, 1])
-        for index in 0..<2 { late.append(readAnswers(1, to: index), to: peer, now: 1_000 + LateAnswers.timeMax) }
-        #expect(late.isEmpty)
-    }
-
     @Test func thereIsALimitToWhatIsKept() {
         var late = LateAnswers()
         for number in 0..<6 as Range<UInt64> { late.append(answer(number, bytes: 50 << 20), to: peer, now: 0) }
@@ -90,5 +73,11 @@ struct LateAnswersTests {
         late.heard(peer)
         late.append(answer(2), to: peer, now: 0)
         #expect(numbers(late.take()) == [2])
+    }
+}
+
+extension LateAnswers {
+    fileprivate mutating func append(_ answer: (bytes: [UInt8], number: ForwardNumber), to peer: NodeID, now: UInt64) {
+        append(answer.bytes, answer.number, to: peer, now: now)
     }
 }

@@ -54,13 +54,4 @@ struct ReplyCodecTests {
         let nested = [[UInt8]](repeating: [7, 1, 0, 0, 0], count: 60).joined()
         #expect(throws: WireFault.tooLong) { try ReplyCodec.decode(Array(nested)) }
     }
-
-    @Test func longOutcomesAreRememberedAsSuchOnly() {
-        let short = [UInt8](repeating: 1, count: WriteMark.outcomeBytesMax - 1)
-        #expect(RememberedOutcome.bytes(short).count == WriteMark.outcomeBytesMax)
-        #expect(RememberedOutcome.outcome(RememberedOutcome.bytes(short)) == short)
-        #expect(RememberedOutcome.outcome(RememberedOutcome.bytes([])) == [])
-        #expect(RememberedOutcome.outcome(RememberedOutcome.bytes(short + [1])) == nil)
-        #expect(RememberedOutcome.outcome([]) == nil)
-    }
 }

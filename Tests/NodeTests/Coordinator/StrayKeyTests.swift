@@ -1,3 +1,4 @@
+import CacheEngine
 import Cluster
 import Host
 import Reactor
@@ -55,28 +56,27 @@ import Testing
         #expect(ending { _ in Self.command(Self.words("SET", stray, "1")) } == refused)
         #expect(ending { _ in WatchWork([Array(stray.utf8)]) } == refused)
         #expect(ending { _ in BatchWork([.init(key: Array(stray.utf8), action: .delete)], requestID: "") } == refused)
-        let head = Array("DELETE /v1/cache/\(stray) HTTP/1.1\r\nHost: localhost\r\n\r\n".utf8)
-        #expect(ending { try! ForwardedExchange(head, on: $0) } == refused)
-    }
-
-    private final class Asker: CommandAsker {
-        let error = Monitor<CommandError??>(nil)
-
-        func answered(_ tag: Int, error: CommandError?, copied: Int, _ write: (OutputBuffer) -> Void) {
-            self.error.withLock { $0 = .some(error) }
+        #expect(ending { _ in Self.command(Self.words("GET", stray)) } == refused)
+        for (head, body) in [("DELETE /v1/cache/\(stray) HTTP/1.1\r\nHost: localhost\r\n\r\n", ""), ("", stray)] {
+            #expect(ending { _ in RawExchange(head: head, body: body) } == refused)
         }
     }
 
-    @Test func aReadOfItThatCameWithOthersIsRefusedToo() {
-        let loop = Self.cluster.nodes[1].context.group.loops[Int(partition.rawValue) % 2]
-        let asker = Asker()
-        loop.wait { [partition, stray] in
-            let list = Self.words("GET", stray)
-            let isTaken = LoopRedis.of(loop).executor.coordinator!.ask(
-                Board.id(0)!, partition, list.arguments, .two, for: asker, tag: 0)
-            #expect(isTaken)
+    private struct RawExchange: CoordinatedWork {
+        let head: String
+        let body: String
+        let isChange = false
+        let byteCount = 0
+
+        var forwarded: ForwardedWork {
+            var writer = WireWriter()
+            writer.append(LongPoll.unsaid)
+            writer.append(text: head)
+            writer.append(text: body)
+            return ForwardedWork(kind: .exchange, bytes: writer.bytes)
         }
-        #expect(asker.error.wait { $0 != nil })
-        #expect(asker.error.now != .some(nil))
+
+        func allKeys(satisfy isMet: (Span<UInt8>) -> Bool) -> Bool { true }
+        func run(on shard: isolated CacheShard, _ node: NodeContext) -> [UInt8] { [] }
     }
 }

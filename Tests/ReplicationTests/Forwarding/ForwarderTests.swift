@@ -3,80 +3,6 @@ import Replication
 import TestSupport
 import Testing
 
-/// A forwarder, its routes, and what it has asked for.
-struct ForwarderBench {
-    static let (a, b, c) = (NodeID("a")!, NodeID("b")!, NodeID("c")!)
-    static let partition = PartitionID(rawValue: 5)
-
-    var forwarder = Forwarder()
-    var routes: [PartitionID: (read: ReplicaRoute, write: ReplicaRoute)] = [:]
-    var now: UInt64 = 1_000
-    private var count: UInt64 = 0
-
-    mutating func setRoute(_ route: ReplicaRoute, of partition: PartitionID = partition) {
-        routes[partition] = (route, route)
-    }
-
-    var router: Forwarder.Router {
-        { [routes] partition, isRead, _ in
-            let found = routes[partition] ?? (.wait, .wait)
-            return isRead ? found.read : found.write
-        }
-    }
-
-    /// Directives of a new request, which has the next number.
-    mutating func begin(
-        _ partition: PartitionID = partition, isRead: Bool = false, isChange: Bool = false, key: UInt64? = nil,
-        hops: UInt8 = 0, bytes: Int = 10, time: UInt64 = 5_000
-    ) -> [Forwarder.Directive] {
-        count += 1
-        return begin(
-            as: count, partition, isRead: isRead, isChange: isChange, key: key, hops: hops, bytes: bytes,
-            time: time)
-    }
-
-    mutating func begin(
-        as count: UInt64, _ partition: PartitionID = partition, isRead: Bool = false, isChange: Bool = false,
-        key: UInt64? = nil, hops: UInt8 = 0, bytes: Int = 10, time: UInt64 = 5_000
-    ) -> [Forwarder.Directive] {
-        let head = RequestHead(
-            partition: partition, id: WriteID(high: 1, low: count), issuedAt: 1, deadline: 2, isRead: isRead, hops: hops
-        )
-        return forwarder.begin(
-            number(count), head, isChange: isChange, key: key, bytes: bytes, deadline: now + time, now: now,
-            route: router)
-    }
-
-    func number(_ count: UInt64) -> ForwardNumber { ForwardNumber(loop: 0, count: count) }
-
-    mutating func answer(_ count: UInt64, _ result: ForwardResult, by peer: NodeID) -> [Forwarder.Directive] {
-        forwarder.answered(
-            ForwardedAnswer(number: number(count), result: result), by: peer, now: now, route: router)
-    }
-
-    mutating func executed(_ count: UInt64, _ result: ForwardResult = Self.done) -> [Forwarder.Directive] {
-        forwarder.executed(number(count), result, now: now, route: router)
-    }
-
-    mutating func lose(_ peer: NodeID) -> [Forwarder.Directive] {
-        forwarder.lost(peer, now: now, route: router)
-    }
-
-    mutating func changeRoute(
-        to route: ReplicaRoute, of partition: PartitionID = partition
-    ) -> [Forwarder.Directive] {
-        setRoute(route, of: partition)
-        return forwarder.routeChanged(partition, now: now, route: router)
-    }
-
-    mutating func tick(after time: UInt64) -> [Forwarder.Directive] {
-        now += time
-        return forwarder.tick(now: now, route: router)
-    }
-
-    static let done = ForwardResult.done(WorkOutcome(bytes: [1]))
-}
-
 struct ForwarderTests {
     private typealias Bench = ForwarderBench
     private let a = ForwarderBench.a
@@ -84,323 +10,384 @@ struct ForwarderTests {
     private let c = ForwarderBench.c
 
     @Test func primaryDoesItItself() {
-        var bench = Bench()
+        let bench = Bench()
         bench.setRoute(.execute)
-        #expect(bench.begin() == [.execute(bench.number(1))])
-        #expect(bench.executed(1) == [.finish(bench.number(1), .answered(Bench.done))])
-        #expect(bench.forwarder.isEmpty && bench.forwarder.bytes == 0)
+        #expect(bench.begin() == [.execute(1)])
+        #expect(bench.ran(1) == [.finish(1, .answered(Bench.done))])
+        #expect(bench.forwarder.isEmpty)
     }
 
     /// "Nothing was done" would have a counter raised twice.
     @Test(arguments: [ReplicaRoute.full, .execute]) func whatSomebodyMayHaveDoneIsNotSaidToBeUndone(
         _ route: ReplicaRoute
     ) {
-        var bench = Bench()
+        let bench = Bench()
         bench.setRoute(.forward([a]))
-        #expect(bench.begin(isChange: true) == [.send(bench.number(1), to: a)])
+        #expect(bench.begin(isChange: true) == [.send(1, to: a)])
         #expect(bench.lose(a).isEmpty)
-        var directives = bench.changeRoute(to: route)
-        if route == .execute { directives = bench.executed(1, .refused(.late)) }
-        #expect(directives == [.finish(bench.number(1), .unanswered(mayStand: true))])
+        // The machine was suspended, which only the wall clock shows.
+        bench.wallOffset += 10_000
+        #expect(bench.changeRoute(to: route) == [.finish(1, .unanswered(mayStand: true))])
     }
 
     @Test func othersAskThePrimaryAndPassOnItsAnswer() {
-        var bench = Bench()
+        let bench = Bench()
         bench.setRoute(.forward([a, b]))
-        #expect(bench.begin() == [.send(bench.number(1), to: a)])
+        #expect(bench.begin() == [.send(1, to: a)])
         #expect(bench.answer(1, Bench.done, by: b).isEmpty, "an answer of somebody else")
-        #expect(bench.answer(1, Bench.done, by: a) == [.finish(bench.number(1), .answered(Bench.done))])
+        #expect(bench.answer(1, Bench.done, by: a) == [.finish(1, .answered(Bench.done))])
         #expect(bench.answer(1, Bench.done, by: a).isEmpty, "a second answer")
     }
 
     @Test func requestsForOnePartitionAreBegunInTheirOrder() {
-        var bench = Bench()
+        let bench = Bench()
         bench.setRoute(.wait)
         #expect(bench.begin().isEmpty)
         bench.setRoute(.execute)
         #expect(bench.begin(isRead: true).isEmpty, "one before it is parked")
-        #expect(!bench.forwarder.isIdle(Bench.partition))
+        #expect(!bench.forwarder.mayRead(Bench.partition))
         #expect(
-            bench.changeRoute(to: .execute) == [.execute(bench.number(1)), .execute(bench.number(2))])
-        #expect(bench.forwarder.isIdle(Bench.partition))
-    }
-
-    /// Or it would show a write that its client sent after it.
-    @Test func aReadThatWasAskedAnotherWayBeforeKeepsItsPlace() {
-        var bench = Bench()
-        bench.setRoute(.wait)
-        #expect(bench.begin(as: 2).isEmpty && bench.begin(as: 5).isEmpty)
-        #expect(bench.begin(as: 4, isRead: true).isEmpty && bench.begin(as: 1, isRead: true).isEmpty)
-        #expect(bench.changeRoute(to: .execute) == [1, 2, 4, 5].map { .execute(bench.number($0)) })
+            bench.changeRoute(to: .execute) == [.execute(1), .execute(2)])
+        #expect(bench.forwarder.mayRead(Bench.partition))
     }
 
     /// The old primary may have done the change when the read is asked again.
     @Test func changesWaitForReadsOfTheirKeyThatAreElsewhere() {
-        var bench = Bench()
+        let bench = Bench()
         bench.setRoute(.forward([a]))
-        #expect(bench.begin(isRead: true, key: 7) == [.send(bench.number(1), to: a)])
-        #expect(bench.begin(isRead: true, key: 7) == [.send(bench.number(2), to: a)])
+        #expect(bench.begin(isRead: true, key: 7) == [.send(1, to: a)])
+        #expect(bench.begin(isRead: true, key: 7) == [.send(2, to: a)])
         #expect(bench.begin(isChange: true, key: 7).isEmpty)
         #expect(bench.begin(isRead: true, key: 7).isEmpty, "it is to show the change")
-        #expect(bench.answer(1, Bench.done, by: a) == [.finish(bench.number(1), .answered(Bench.done))])
-        #expect(bench.changeRoute(to: .forward([b])) == [.send(bench.number(2), to: b)])
+        #expect(bench.answer(1, Bench.done, by: a) == [.finish(1, .answered(Bench.done))])
+        #expect(bench.changeRoute(to: .forward([b])) == [.send(2, to: b)])
         #expect(
             bench.answer(2, Bench.done, by: b) == [
-                .finish(bench.number(2), .answered(Bench.done)), .send(bench.number(3), to: b),
-                .send(bench.number(4), to: b),
+                .finish(2, .answered(Bench.done)), .send(3, to: b),
+                .send(4, to: b),
             ])
         #expect(bench.begin(isChange: true, key: 7).isEmpty)
         #expect(bench.lose(b) == [])
         #expect(
             bench.changeRoute(to: .execute) == [
-                .execute(bench.number(3)), .execute(bench.number(4)), .execute(bench.number(5)),
+                .execute(3), .execute(4), .execute(5),
             ])
     }
 
-    @Test func changesWaitForReadsThatWentAnotherWay() {
-        var bench = Bench()
-        bench.setRoute(.forward([a]))
-        for _ in 0..<2 { bench.forwarder.readHasLeft(7) }
-        #expect(bench.begin(isChange: true, key: 7).isEmpty)
-        #expect(bench.begin(isChange: true, key: 8).isEmpty, "it is behind one that waits")
-        #expect(!bench.forwarder.isDue)
-        bench.forwarder.readHasEnded(7, in: Bench.partition)
-        #expect(!bench.forwarder.isDue)
-        bench.forwarder.readHasEnded(7, in: Bench.partition)
-        #expect(bench.forwarder.isDue)
-        #expect(
-            bench.forwarder.resume(now: bench.now, route: bench.router) == [
-                .send(bench.number(1), to: a), .send(bench.number(2), to: a),
-            ])
-        // It was begun: reads that are away now were asked after it.
-        bench.forwarder.readHasLeft(7)
+    /// Reads that are away then were asked after it.
+    @Test func aChangeThatWasBegunWaitsForNoRead() {
+        let bench = Bench()
+        bench.routes[Bench.partition] = (.forward([c]), .forward([a]))
+        #expect(bench.begin(isChange: true, key: 7) == [.send(1, to: a)])
+        #expect(bench.begin(isRead: true, key: 7) == [.send(2, to: c)])
         _ = bench.lose(a)
-        #expect(bench.changeRoute(to: .forward([b])) == [.send(bench.number(1), to: b), .send(bench.number(2), to: b)])
+        bench.routes[Bench.partition] = (.forward([c]), .forward([b]))
+        #expect(bench.changeRoute(to: nil) == [.send(1, to: b)])
     }
 
     /// Not for other keys, nor for clients who wait for each answer, nor for long for a node that says nothing.
     @Test func changesWaitForNothingElse() {
-        var bench = Bench()
+        let bench = Bench()
         bench.setRoute(.forward([a]))
         _ = bench.begin(isRead: true)
         _ = bench.begin(isRead: true, key: 7, hops: 1)
         _ = bench.begin(isRead: true, key: 8)
-        #expect(bench.begin(isChange: true, key: 7) == [.send(bench.number(4), to: a)])
-        #expect(bench.begin(isChange: true) == [.send(bench.number(5), to: a)])
-        _ = bench.begin(isRead: true, key: 7, time: 100)
+        #expect(bench.begin(isChange: true, key: 7) == [.send(4, to: a)])
+        #expect(bench.begin(isChange: true) == [.send(5, to: a)])
+        _ = bench.begin(isRead: true, key: 7, time: 1_000)
         #expect(bench.begin(isChange: true, key: 7).isEmpty)
         #expect(
-            bench.tick(after: 100) == [
-                .finish(bench.number(6), .unanswered(mayStand: false)), .send(bench.number(7), to: a),
+            bench.tick(after: 1_000) == [
+                .finish(6, .unanswered(mayStand: false)), .send(7, to: a),
             ])
     }
 
     /// Reads behind a change that is given up are not forgotten with it.
     @Test func whatIsBehindAChangeGoesOnWithoutIt() {
-        var bench = Bench()
+        let bench = Bench()
         bench.setRoute(.forward([a]))
-        bench.forwarder.readHasLeft(7)
-        _ = bench.begin(isChange: true, key: 7, time: 30)
+        _ = bench.begin(isRead: true, key: 7)
+        _ = bench.begin(isChange: true, key: 7, time: 1_000)
         #expect(bench.begin(isRead: true, key: 7).isEmpty)
-        #expect(bench.tick(after: 20).isEmpty)
-        #expect(bench.tick(after: 10) == [.finish(bench.number(1), .unanswered(mayStand: false))])
-        #expect(bench.tick(after: 10) == [.send(bench.number(2), to: a)])
+        #expect(bench.tick(after: 990).isEmpty)
+        #expect(bench.tick(after: 10) == [.finish(2, .unanswered(mayStand: false))])
+        #expect(bench.tick(after: 10) == [.send(3, to: a)])
     }
 
     @Test func partitionsDoNotWaitForEachOther() {
-        var bench = Bench()
+        let bench = Bench()
         let other = PartitionID(rawValue: 6)
         bench.setRoute(.execute, of: other)
         #expect(bench.begin().isEmpty)
-        #expect(bench.begin(other) == [.execute(bench.number(2))])
+        #expect(bench.begin(other) == [.execute(2)])
     }
 
-    @Test func whatALostNodeHadIsSentToTheNextWithTheSameNumber() {
-        var bench = Bench()
+    @Test func whatALostNodeHadIsSentToTheNextWithTheSameID() {
+        let bench = Bench()
         bench.setRoute(.forward([a]))
         _ = bench.begin()
         _ = bench.begin()
+        let id = bench.heads[1]?.id
         bench.setRoute(.wait)
         #expect(bench.lose(a).isEmpty)
         #expect(
-            bench.changeRoute(to: .forward([b])) == [.send(bench.number(1), to: b), .send(bench.number(2), to: b)])
-        #expect(bench.forwarder.mayStand(bench.number(1)))
+            bench.changeRoute(to: .forward([b])) == [.send(1, to: b), .send(2, to: b)])
+        #expect(bench.heads[1]?.id == id && bench.heads[2]?.id != id)
         #expect(bench.answer(1, Bench.done, by: a).isEmpty, "what the lost node says comes too late")
-        #expect(bench.answer(1, Bench.done, by: b) == [.finish(bench.number(1), .answered(Bench.done))])
+        #expect(bench.answer(1, Bench.done, by: b) == [.finish(1, .answered(Bench.done))])
     }
 
     @Test func whatDidNotLeaveWasNotDone() {
-        var bench = Bench()
+        let bench = Bench()
         bench.setRoute(.forward([a]))
-        _ = bench.begin(time: 10)
+        _ = bench.begin(time: 1_000)
         _ = bench.begin()
         #expect(
-            bench.forwarder.unsent([bench.number(1)], to: a, now: bench.now, route: bench.router).isEmpty)
-        #expect(bench.forwarder.unsent([bench.number(2)], to: b, now: bench.now, route: bench.router).isEmpty)
-        #expect(
-            bench.tick(after: 10) == [.finish(bench.number(1), .unanswered(mayStand: false))])
-        #expect(bench.answer(2, Bench.done, by: a) == [.finish(bench.number(2), .answered(Bench.done))])
+            bench.unsent(1, to: a).isEmpty)
+        #expect(bench.unsent(2, to: b).isEmpty)
+        #expect(bench.tick(after: 1_000) == [.finish(1, .unanswered(mayStand: false))])
+        #expect(bench.answer(2, Bench.done, by: a) == [.finish(2, .answered(Bench.done))])
     }
 
     @Test func whoIsSentAwayTriesAgainAfterAWhile() {
-        var bench = Bench()
+        let bench = Bench()
         bench.setRoute(.forward([a]))
         _ = bench.begin()
         #expect(bench.answer(1, .reroute, by: a).isEmpty)
         #expect(bench.tick(after: Forwarder.Limits.retryTime - 1).isEmpty)
-        #expect(bench.tick(after: 1) == [.send(bench.number(1), to: a)])
+        #expect(bench.tick(after: 1) == [.send(1, to: a)])
     }
 
     @Test func writeOfALostReignIsTriedAgain() {
-        var bench = Bench()
+        let bench = Bench()
         bench.setRoute(.execute)
         _ = bench.begin()
-        #expect(!bench.forwarder.mayStand(bench.number(1)))
         bench.setRoute(.forward([b]))
-        #expect(bench.executed(1, .reroute).isEmpty)
-        #expect(bench.changeRoute(to: .forward([b])) == [.send(bench.number(1), to: b)])
-        #expect(bench.forwarder.mayStand(bench.number(1)))
+        #expect(bench.end(1, .refused(.reignLost)).isEmpty)
+        #expect(bench.changeRoute(to: .forward([b])) == [.send(1, to: b)])
+        #expect(bench.answer(1, .refused(.late), by: b) == [.finish(1, .unanswered(mayStand: true))])
     }
 
     @Test func newPrimaryDoesFirstWhatItHadSentToTheOldOne() {
-        var bench = Bench()
+        let bench = Bench()
         bench.setRoute(.forward([a]))
         _ = bench.begin()
-        #expect(bench.changeRoute(to: .execute) == [.execute(bench.number(1))])
+        #expect(bench.changeRoute(to: .execute) == [.execute(1)])
         #expect(bench.answer(1, Bench.done, by: a).isEmpty)
     }
 
     @Test func readsOfASuspectPrimaryGoToACopyAndWritesWait() {
-        var bench = Bench()
+        let bench = Bench()
         bench.setRoute(.forward([a]))
         _ = bench.begin(isRead: true)
         _ = bench.begin()
         bench.routes[Bench.partition] = (.forward([b]), .forward([a]))
         #expect(
-            bench.forwarder.routeChanged(Bench.partition, now: bench.now, route: bench.router)
-                == [.send(bench.number(1), to: b)])
+            bench.changeRoute(to: nil)
+                == [.send(1, to: b)])
         bench.routes[Bench.partition] = (.read, .wait)
         #expect(
-            bench.forwarder.routeChanged(Bench.partition, now: bench.now, route: bench.router)
-                == [.execute(bench.number(1))])
+            bench.changeRoute(to: nil)
+                == [.execute(1)])
     }
 
     @Test func nobodyIsWaitedForPastTheDeadline() {
-        var bench = Bench()
+        let bench = Bench()
         bench.setRoute(.wait)
-        _ = bench.begin(time: 100)
+        _ = bench.begin(time: 1_000)
         bench.setRoute(.forward([a]), of: PartitionID(rawValue: 6))
-        _ = bench.begin(PartitionID(rawValue: 6), time: 100)
-        _ = bench.begin(PartitionID(rawValue: 6), isRead: true, time: 100)
+        _ = bench.begin(PartitionID(rawValue: 6), time: 1_000)
+        _ = bench.begin(PartitionID(rawValue: 6), isRead: true, time: 1_000)
         bench.setRoute(.execute, of: PartitionID(rawValue: 7))
-        _ = bench.begin(PartitionID(rawValue: 7), time: 100)
-        #expect(bench.tick(after: 99).isEmpty)
+        _ = bench.begin(PartitionID(rawValue: 7), time: 1_000)
+        #expect(bench.tick(after: 999).isEmpty)
         #expect(
             bench.tick(after: 1) == [
-                .finish(bench.number(1), .unanswered(mayStand: false)),
-                .finish(bench.number(2), .unanswered(mayStand: true)),
-                .finish(bench.number(3), .unanswered(mayStand: false)),
-                .finish(bench.number(4), .unanswered(mayStand: true)),
+                .finish(1, .unanswered(mayStand: false)),
+                .finish(2, .unanswered(mayStand: true)),
+                .finish(3, .unanswered(mayStand: false)),
+                .finish(4, .unanswered(mayStand: true)),
             ])
-        #expect(bench.executed(4).isEmpty)
-        #expect(bench.forwarder.isEmpty && bench.forwarder.bytes == 0)
+        #expect(bench.ran(4).isEmpty)
+        #expect(bench.forwarder.isEmpty)
     }
 
     /// A loop that was late hears of a new route before it looks at the time.
     @Test func nothingIsBegunPastItsDeadline() {
-        var bench = Bench()
+        let bench = Bench()
         bench.setRoute(.wait)
-        _ = bench.begin(time: 100)
-        bench.now += 100
-        #expect(bench.changeRoute(to: .execute) == [.finish(bench.number(1), .unanswered(mayStand: false))])
+        _ = bench.begin(time: 1_000)
+        bench.now += 1_000
+        #expect(bench.changeRoute(to: .execute) == [.finish(1, .unanswered(mayStand: false))])
     }
 
     /// Cache rule 16: its outcome is known for a second longer, and a try after that could do it once more.
     @Test func changesAreNotTriedForLongerThanTheirOutcomeIsKnown() {
-        var bench = Bench()
+        let bench = Bench()
         #expect(bench.begin(isChange: true, time: 60_000) == [])
         #expect(bench.begin(isChange: false, time: 60_000) == [])
         // Waiting for a primary costs nothing of the time, since nobody can have done it.
         #expect(bench.tick(after: 20_000) == [])
         #expect(
-            bench.changeRoute(to: .forward([a])) == [.send(bench.number(1), to: a), .send(bench.number(2), to: a)])
-        let begun = bench.now
-        #expect(bench.forwarder.deadline(of: bench.number(1)) == begun + ForwardDeadline.changeTimeMax)
+            bench.changeRoute(to: .forward([a])) == [.send(1, to: a), .send(2, to: a)])
+        let begun = bench.moment.wall
+        #expect(bench.heads[1]?.deadline == begun + ForwardDeadline.changeTimeMax)
         #expect(bench.tick(after: ForwardDeadline.changeTimeMax - 1) == [])
-        #expect(bench.tick(after: 1) == [.finish(bench.number(1), .unanswered(mayStand: true))])
-        #expect(bench.forwarder.deadline(of: bench.number(2)) == begun + 40_000)
+        #expect(bench.tick(after: 1) == [.finish(1, .unanswered(mayStand: true))])
+        #expect(bench.heads[2]?.deadline == begun + 40_000)
         #expect(ReplicationSettings().memoryTime > ForwardDeadline.changeTimeMax + HybridClock.aheadMax)
     }
 
     @Test func peersGetBackWhatNobodyTakesSoon() {
-        var bench = Bench()
+        let bench = Bench()
         bench.setRoute(.wait)
         _ = bench.begin(hops: 1)
         #expect(bench.tick(after: Forwarder.Limits.parkTime - 1).isEmpty)
-        #expect(bench.tick(after: 1) == [.finish(bench.number(1), .answered(.reroute))])
+        #expect(bench.tick(after: 1) == [.finish(1, .answered(.reroute))])
     }
 
     @Test func peersGetBackWhatCannotBeRelayed() {
-        var bench = Bench()
+        let bench = Bench()
         bench.setRoute(.forward([c]))
-        #expect(bench.begin(hops: 1) == [.send(bench.number(1), to: c)])
-        #expect(bench.lose(c) == [.finish(bench.number(1), .answered(.reroute))])
+        #expect(bench.begin(hops: 1) == [.send(1, to: c)])
+        #expect(bench.lose(c) == [.finish(1, .answered(.reroute))])
         _ = bench.begin(hops: 1)
-        #expect(bench.answer(2, .reroute, by: c) == [.finish(bench.number(2), .answered(.reroute))])
+        #expect(bench.answer(2, .reroute, by: c) == [.finish(2, .answered(.reroute))])
         bench.setRoute(.execute)
         _ = bench.begin(hops: 1)
-        #expect(bench.executed(3, .reroute) == [.finish(bench.number(3), .answered(.reroute))])
+        #expect(bench.end(3, .refused(.reignLost)) == [.finish(3, .answered(.reroute))])
     }
 
     @Test func refusalAfterAnEarlierTryTellsNothingOfThatTry() {
         for refusal in [ForwardRefusal.late, .full] {
-            var bench = Bench()
+            let bench = Bench()
             bench.setRoute(.forward([a]))
             _ = bench.begin()
             _ = bench.lose(a)
-            #expect(bench.tick(after: Forwarder.Limits.retryTime) == [.send(bench.number(1), to: a)])
+            #expect(bench.tick(after: Forwarder.Limits.retryTime) == [.send(1, to: a)])
             #expect(
                 bench.answer(1, .refused(refusal), by: a)
-                    == [.finish(bench.number(1), .unanswered(mayStand: true))])
+                    == [.finish(1, .unanswered(mayStand: true))])
         }
-        var bench = Bench()
+        let bench = Bench()
         bench.setRoute(.forward([a]))
         _ = bench.begin()
         #expect(
-            bench.answer(1, .refused(.late), by: a) == [.finish(bench.number(1), .unanswered(mayStand: false))])
+            bench.answer(1, .refused(.late), by: a) == [.finish(1, .unanswered(mayStand: false))])
     }
 
     @Test func thereAreLimitsWithNames() {
-        var bench = Bench()
+        let bench = Bench()
         bench.setRoute(.wait)
         _ = bench.begin(bytes: Forwarder.Limits.bytesMax)
-        #expect(bench.begin(bytes: 1) == [.finish(bench.number(2), .full)])
-        #expect(bench.begin(hops: 1, bytes: 1) == [.finish(bench.number(3), .answered(.refused(.full)))])
+        #expect(bench.begin(bytes: 1) == [.finish(2, .full)])
+        #expect(bench.begin(hops: 1, bytes: 1) == [.finish(3, .answered(.refused(.full)))])
         bench.setRoute(.full, of: PartitionID(rawValue: 9))
-        #expect(bench.begin(PartitionID(rawValue: 9), bytes: 0) == [.finish(bench.number(4), .full)])
+        #expect(bench.begin(PartitionID(rawValue: 9), bytes: 0) == [.finish(4, .full)])
     }
 
     @Test func whatHadToBePostponedKeepsItsPlace() {
-        var bench = Bench()
+        let bench = Bench()
         bench.setRoute(.execute)
-        _ = bench.begin()
-        bench.forwarder.postponed(bench.number(1), now: bench.now)
+        bench.isReserved = true
+        #expect(bench.begin().isEmpty)
+        bench.isReserved = false
         #expect(bench.begin(isRead: true).isEmpty, "its client may have sent it after the first")
         #expect(bench.tick(after: 1_000).isEmpty)
-        #expect(bench.changeRoute(to: .execute) == [.execute(bench.number(1)), .execute(bench.number(2))])
+        #expect(bench.changeRoute(to: .execute) == [.execute(1), .execute(2)])
+    }
+
+    @Test func aChangeIsAnsweredOnceItsCopiesHoldIt() {
+        let bench = Bench()
+        bench.setRoute(.execute)
+        #expect(bench.begin(isChange: true, acks: 2) == [.execute(1)])
+        #expect(bench.ran(1, [7]).isEmpty)
+        #expect(bench.commits.map(\.outcome) == [[0, 7]])
+        #expect(bench.commits.map(\.demand) == [.copies(2, deadline: bench.now + 5_000 - 2 * Forwarder.tickInterval)])
+        #expect(bench.end(1, .held(copies: 3)) == [.finish(1, .answered(.done(WorkOutcome(bytes: [7], holding: 3))))])
+        #expect(bench.begin(isChange: true, acks: 3) == [.finish(2, .answered(.refused(.tooFewNodes)))])
+    }
+
+    @Test func aChangeThatRanBeforeIsAnsweredWithoutRunning() {
+        let bench = Bench()
+        bench.setRoute(.execute)
+        _ = bench.begin(isChange: true, hops: 1)
+        _ = bench.ran(1, Array(repeating: 7, count: WriteMark.outcomeBytesMax))
+        bench.remembered = .done(outcome: bench.commits[0].outcome)
+        #expect(bench.begin(isChange: true, hops: 1) == [.finish(2, .answered(.refused(.forgotten)))])
+        bench.remembered = .done(outcome: [0, 1])
+        #expect(bench.begin(isChange: true, hops: 1).isEmpty)
+        #expect(bench.end(3, .held(copies: 1)) == [.finish(3, .answered(Bench.done))])
+        #expect(bench.answers == [.refused(.forgotten), .done(holding: 1, wanted: 1, isPartial: false)])
+    }
+
+    @Test func requestsThatMustNotRunEndAtOnce() {
+        let bench = Bench()
+        bench.setRoute(.forward([a]))
+        bench.isStale = true
+        #expect(bench.begin(isChange: true) == [.finish(1, .stale)])
+        #expect(bench.begin(isRead: true) == [.send(2, to: a)])
+        bench.isTooLong = true
+        #expect(bench.begin() == [.finish(3, .answered(.refused(.tooLong)))])
+        bench.isOutside = true
+        #expect(bench.begin(isRead: true) == [.finish(4, .outside)])
+        #expect(bench.begin(hops: 1, time: ForwardDeadline.margin).isEmpty)
+        #expect(bench.begin(isChange: true, hops: 1, time: 60_000).isEmpty)
+        #expect(bench.answers == [.refused(.late), .refused(.late)])
+    }
+
+    @Test func readsOfACongestedPeerWaitAndHoldUpNothing() {
+        let bench = Bench()
+        bench.setRoute(.execute)
+        bench.isCongested = true
+        #expect(bench.begin(isRead: true, hops: 1).isEmpty)
+        #expect(bench.begin(isChange: true, hops: 1) == [.execute(2)])
+        #expect(bench.tick(after: 20).isEmpty)
+        bench.isCongested = false
+        #expect(bench.tick(after: 20) == [.execute(1)])
+    }
+
+    @Test func workThatSubmitsMoreWhenItEndsDoesNotDeepenTheStack() {
+        let bench = Bench()
+        bench.isOutside = true
+        var left = 200_000
+        bench.whenFinished = { [unowned bench] in
+            left -= 1
+            if left > 0 { _ = bench.begin() }
+        }
+        _ = bench.begin()
+        #expect(left == 0)
+    }
+
+    @Test func aSlowRequestKeepsItsSlotWhileManyPass() {
+        let bench = Bench()
+        bench.setRoute(.forward([a]))
+        for name in 1...1_000 {
+            #expect(bench.begin() == [.send(name, to: a)])
+            guard name % 10 != 1 else { continue }
+            #expect(bench.answer(name, Bench.done, by: a) == [.finish(name, .answered(Bench.done))])
+            #expect(bench.answer(name, Bench.done, by: a).isEmpty)
+        }
+        #expect(bench.changeRoute(to: .execute) == stride(from: 1, to: 1_000, by: 10).map { .execute($0) })
+    }
+
+    @Test func readsThatAnOlderNodeSendsTogetherAreDeclined() {
+        let bench = Bench()
+        _ = bench.receive(from: Bench.asker) { $0.append(raw: ExchangeCodecTests.olderReads) }
+        #expect(bench.answers == [.readsDeclined])
     }
 
     @Test(arguments: 0..<50) func everyRequestEndsOnceAndNothingIsLeft(seed: UInt64) {
         var random = SeededRandom(seed: seed)
-        var bench = Bench()
-        var (begun, ended): (UInt64, Set<ForwardNumber>) = (0, [])
-        var open: [(ForwardNumber, NodeID?)] = []
-        func note(_ directives: [Forwarder.Directive]) {
-            for directive in directives {
-                switch directive {
-                case .send(let number, let peer): open.append((number, peer))
-                case .execute(let number): open.append((number, nil))
-                case .finish(let number, _): #expect(ended.insert(number).inserted, "\(number) of seed \(seed)")
+        let bench = Bench()
+        var (begun, ended): (UInt64, Set<Int>) = (0, [])
+        var open: [(Int, NodeID?)] = []
+        func note(_ events: [Bench.Event]) {
+            for event in events {
+                switch event {
+                case .send(let name, let peer): open.append((name, peer))
+                case .execute(let name): open.append((name, nil))
+                case .finish(let name, _): #expect(ended.insert(name).inserted, "\(name) of seed \(seed)")
                 }
             }
         }
@@ -415,20 +402,25 @@ struct ForwarderTests {
                     bench.begin(
                         partition, isRead: isRead, isChange: !isRead, key: begun % 3,
                         hops: UInt8.random(in: 0...2, using: &random),
-                        time: UInt64.random(in: 1...500, using: &random)))
+                        time: UInt64.random(in: 1_000...1_500, using: &random)))
             case 3: note(bench.changeRoute(to: routes.randomElement(using: &random)!, of: partition))
             case 4: note(bench.lose([a, b].randomElement(using: &random)!))
-            case 5: note(bench.tick(after: UInt64.random(in: 0...40, using: &random)))
+            case 5: note(bench.tick(after: UInt64.random(in: 0...100, using: &random)))
             default:
-                guard let (number, peer) = open.randomElement(using: &random) else { continue }
-                let result = [Bench.done, .reroute, .refused(.full)].randomElement(using: &random)!
-                let count = number.rawValue
-                note(peer.map { bench.answer(count, result, by: $0) } ?? bench.executed(count, result))
+                guard let (name, peer) = open.randomElement(using: &random) else { continue }
+                let choice = Int.random(in: 0..<3, using: &random)
+                if let peer {
+                    note(bench.answer(name, [Bench.done, .reroute, .refused(.full)][choice], by: peer))
+                } else {
+                    note(
+                        choice == 0
+                            ? bench.ran(name) : bench.end(name, choice == 1 ? .held(copies: 1) : .refused(.reignLost)))
+                }
             }
         }
-        for _ in 0..<20 { note(bench.tick(after: 30)) }
+        for _ in 0..<20 { note(bench.tick(after: 100)) }
         #expect(ended.count == begun)
-        #expect(bench.forwarder.isEmpty && bench.forwarder.bytes == 0)
-        #expect((0..<3).allSatisfy { bench.forwarder.isIdle(PartitionID(rawValue: $0)) })
+        #expect(bench.forwarder.isEmpty)
+        #expect(!bench.forwarder.hasParked)
     }
 }

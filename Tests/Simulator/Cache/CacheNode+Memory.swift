@@ -24,8 +24,8 @@ extension CacheNode {
         notePressure()
         let pressure = pressure
         let pressed = replicas.indices.filter { place in
-            let (isServing, followerPressure) = ask(place) { ($0.isServing, $0.followerPressure) }
-            return (isServing || mutation.evictsCopies) && (pressure > 100 || followerPressure > 100)
+            let (isServing, isFollowerPressed) = ask(place) { ($0.isServing, $0.isFollowerPressed) }
+            return (isServing || mutation.evictsCopies) && (pressure > 100 || isFollowerPressed)
         }
         evict(of: pressed)
         guard pressure > Self.pressureMax else {

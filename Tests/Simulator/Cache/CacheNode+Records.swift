@@ -50,7 +50,7 @@ extension CacheNode {
                 isTrusted = false
                 for place in replicas.indices { step(place) { replica, _ in replica.stalled(at: moment) } }
             case .trust: trust()
-            case .send(let message): messages.append(message)
+            case .send(let message): outbox.append(message)
             case .readTags: break
             }
         }

@@ -1,285 +1,161 @@
 import Cluster
+import Reactor
 import Replication
 
-// MARK: - The way of a request
+/// An operation as the forwarder's work.
+private final class OperationWork: Work {
+    private let operation: CacheOperation
+    private unowned let node: CacheNode
+    private let isOwn: Bool
+    /// Milliseconds since 1970 by the clock of the node that has the client.
+    private let givenUpAt: UInt64
 
-extension CacheNode {
-    struct Job {
-        enum Origin {
-            case client
-            case peer(NodeID, ForwardNumber)
-            /// A read that came with others; see `ForwardedReads`.
-            case reader(NodeID, ForwardNumber, index: Int)
-        }
-
-        let head: RequestHead
-        let operation: CacheOperation
-        let origin: Origin
-        /// Monotonic milliseconds.
-        let deadline: UInt64
-        /// Milliseconds since 1970 by the clock of the node that has the client.
-        let givenUpAt: UInt64
+    init(_ operation: CacheOperation, on node: CacheNode, isOwn: Bool, givenUpAt: UInt64) {
+        self.operation = operation
+        self.node = node
+        self.isOwn = isOwn
+        self.givenUpAt = givenUpAt
     }
 
-    private static let forwardTimeMin: UInt64 = 1_000
-
-    var router: Forwarder.Router {
-        { [replicas, partitions] partition, isRead, hops in
-            guard let place = partitions.firstIndex(of: partition), !replicas.isEmpty else { return .wait }
-            return replicas[place].route(isRead: isRead, hops: hops)
-        }
-    }
-
-    // MARK: From clients
-
-    func submit(_ operation: CacheOperation) {
-        let isStale = staleUntil > 0 && (!isTrusted || now < staleUntil)
-        guard !operation.isChange || !isStale else { return news.append(.answered(operation.number, .refused)) }
-        if !operation.isChange, ask(operation) { return }
-        submit(operation, as: takeNumber())
-    }
-
-    /// `deadline`: of a read that was asked another way before.
-    func submit(_ operation: CacheOperation, as number: ForwardNumber, until deadline: UInt64? = nil) {
-        let deadline = deadline ?? now + max(operation.patience, Self.forwardTimeMin)
-        let head = RequestHead(
-            partition: operation.partition, id: WriteID(high: own.boot.rawValue, low: requestCount),
-            issuedAt: moment.wall, deadline: moment.wall + max(deadline, now) - now, isRead: !operation.isChange,
-            acks: operation.acks)
-        begin(
-            number, Job(head: head, operation: operation, origin: .client, deadline: deadline, givenUpAt: head.deadline)
+    var traits: WorkTraits {
+        WorkTraits(
+            isChange: operation.isChange, byteCount: 48, orderedKey: node.mutation.letsChangesPass ? nil : operation.key
         )
     }
 
-    func takeNumber() -> ForwardNumber {
-        requestCount += 1
-        return ForwardNumber(loop: 0, count: requestCount)
-    }
+    func prepareToSend() -> ForwardedWork.Kind? { .commands }
 
-    func begin(_ number: ForwardNumber, _ job: Job) {
-        jobs[number] = job
-        tickSoon()
-        perform(
-            forwarder.begin(
-                number, job.head, isChange: job.operation.isChange,
-                key: mutation.letsChangesPass ? nil : job.operation.key, bytes: 48, deadline: job.deadline, now: now,
-                route: router))
-    }
+    func write(to writer: inout WireWriter) { writer.append(raw: operation.bytes) }
 
-    // MARK: From peers
+    func run(as number: ForwardNumber) { node.forwarder.ran(number, node.run(operation, givenUpAt: givenUpAt).bytes) }
+
+    func finish(_ ending: Forwarder.Ending) {
+        if isOwn { node.news.append(.answered(operation.number, CacheAnswer(ending))) }
+    }
+}
+
+// MARK: - The forwarder's host
+
+extension CacheNode: ForwarderHost {
+    func submit(_ operation: CacheOperation) {
+        if !operation.isChange, forwarder.mayRead(operation.partition) {
+            let outcome = run(operation, givenUpAt: .max)
+            return news.append(
+                .answered(operation.number, .done(outcome, copies: 1, isPartial: isPartial(operation.partition))))
+        }
+        let givenUpAt = moment.wall + max(operation.patience, Forwarder.Limits.timeMin)
+        forwarder.submit(
+            operation.partition, isRead: !operation.isChange, acks: operation.acks, time: operation.patience,
+            OperationWork(operation, on: self, isOwn: true, givenUpAt: givenUpAt))
+    }
 
     func receivedExchange(_ payload: [UInt8], from peer: NodeID) {
-        guard let messages = try? ExchangeCodec.decode(payload.span) else { return }
-        for message in messages {
-            switch message {
-            case .request(let request): take(request, from: peer)
-            case .answer(let answer): perform(forwarder.answered(answer, by: peer, now: now, route: router))
-            case .reads(let reads): received(reads, from: peer)
-            case .readAnswers(let answers): received(answers, from: peer)
+        for var message in (try? ExchangeCodec.decode(payload.span)) ?? [] {
+            if case .request(var head, let kind) = message.body {
+                deadlineAsSent = head.deadline
+                head.deadline = mutation.deadline(head.deadline, now: moment.wall)
+                message.body = .request(head, kind)
             }
+            forwarder.received([message], in: payload.span, from: peer)
         }
     }
 
-    private func take(_ request: ForwardedRequest, from peer: NodeID) {
-        var head = request.head
-        let givenUpAt = head.deadline
-        head.deadline = mutation.deadline(head.deadline, now: moment.wall)
-        guard ForwardDeadline.allows(head.deadline, now: moment.wall, hops: head.hops) else {
-            return answer(.refused(.late), to: peer, request.number)
-        }
-        guard let operation = try? CacheOperation(request.work.bytes) else {
-            return answer(.refused(.unreadable), to: peer, request.number)
-        }
-        guard !operation.isChange || ForwardDeadline.allowsChange(head.deadline, now: moment.wall) else {
-            return answer(.refused(.late), to: peer, request.number)
-        }
-        let time = head.deadline - moment.wall
-        begin(
-            takeNumber(),
-            Job(
-                head: head, operation: operation, origin: .peer(peer, request.number), deadline: now + time,
-                givenUpAt: givenUpAt))
-    }
-
-    func lost(_ peer: NodeID) {
-        askAnotherWay(bundles.lost(peer))
-        perform(forwarder.lost(peer, now: now, route: router))
-    }
+    func lost(_ peer: NodeID) { forwarder.lost(peer) }
 
     func unsent(_ payload: [UInt8], to peer: NodeID) {
-        guard let messages = try? ExchangeCodec.decode(payload.span) else { return }
-        var numbers: [ForwardNumber] = []
-        for message in messages {
-            switch message {
-            case .request(let request): numbers.append(request.number)
-            case .reads(let reads): askAnotherWay(bundles.unsent(reads.number))
-            case .answer, .readAnswers: break
-            }
-        }
-        perform(forwarder.unsent(numbers, to: peer, now: now, route: router))
+        let messages = (try? ExchangeCodec.decode(payload.span)) ?? []
+        forwarder.unsent(messages.compactMap { if case .request = $0.body { $0.number } else { nil } }, to: peer)
     }
 
-    // MARK: Directives
-
-    /// The first call that adds to them performs all, in their order.
-    func perform(_ new: [Forwarder.Directive]) {
-        directives += new
-        guard !isPerforming else { return }
-        isPerforming = true
-        var next = 0
-        while next < directives.count {
-            switch directives[next] {
-            case .send(let number, let peer): send(number, to: peer)
-            case .execute(let number): execute(number)
-            case .finish(let number, let ending): finish(number, ending)
-            }
-            next += 1
-        }
-        directives.removeAll(keepingCapacity: true)
-        isPerforming = false
+    func work(_ kind: ForwardedWork.Kind, _ bytes: Span<UInt8>, _ head: RequestHead) throws(WireFault) -> any Work {
+        OperationWork(try CacheOperation(Array(span: bytes)), on: self, isOwn: false, givenUpAt: deadlineAsSent)
     }
 
-    private func send(_ number: ForwardNumber, to peer: NodeID) {
-        guard let job = jobs[number] else { return }
-        var head = job.head
-        head.hops += 1
-        if let deadline = forwarder.deadline(of: number), deadline < job.deadline {
-            head.deadline -= job.deadline - deadline
-        }
-        let work = ForwardedWork(kind: .commands, bytes: job.operation.bytes)
-        post(.request(ForwardedRequest(number: number, head: head, work: work)), to: peer)
-    }
+    func awaitsReservation(of partition: PartitionID) -> Bool { false }
 
-    private func answer(_ result: ForwardResult, to peer: NodeID, _ number: ForwardNumber) {
-        post(.answer(ForwardedAnswer(number: number, result: result)), to: peer)
-    }
+    func isCongested(_ peer: NodeID) -> Bool { false }
 
-    func post(_ message: ExchangeMessage, to peer: NodeID) {
-        exchanges.append((peer, ExchangeCodec.encode(message)))
-    }
+    func flushAtEndOfTurn() {}
 
-    func flushExchanges() {
-        sendReads()
-        guard !exchanges.isEmpty else { return }
-        for peer in Set(exchanges.map(\.peer)).sorted() {
-            for frame in ExchangeCodec.pack(exchanges.filter { $0.peer == peer }.map(\.message)) {
-                messages.append(PeerMessage(.exchange, frame.payload, to: peer, over: frame.kind))
-            }
-        }
-        exchanges.removeAll(keepingCapacity: true)
-    }
-
-    private func finish(_ number: ForwardNumber, _ ending: Forwarder.Ending) {
-        guard let job = jobs.removeValue(forKey: number) else { return }
-        switch job.origin {
-        case .client: news.append(.answered(job.operation.number, CacheAnswer(ending)))
-        case .peer(let peer, let number):
-            // Who gave up is told nothing.
-            if case .answered(let result) = ending { answer(result, to: peer, number) }
-        case .reader(let peer, let number, let index): answer(ending, to: peer, number, index: index)
-        }
-    }
-
-    func tickSoon() { nextTickAt = nextTickAt ?? now + Forwarder.tickInterval }
+    func startTicking() { nextTickAt = now + Forwarder.tickInterval }
 
     func tickRequests() {
         guard let due = nextTickAt, now >= due else { return }
-        askAnotherWay(bundles.tick(now: now))
-        perform(forwarder.tick(now: now, route: router))
-        nextTickAt = forwarder.isEmpty && bundles.isEmpty ? nil : now + Forwarder.tickInterval
+        nextTickAt = forwarder.tick() ? now + Forwarder.tickInterval : nil
     }
 
-    // MARK: Doing it here
-
-    private func execute(_ number: ForwardNumber) {
-        guard let job = jobs[number], let place = place(of: job.head.partition) else { return }
-        guard ForwardDeadline.allows(job.head.deadline, now: moment.wall, hops: job.head.hops) else {
-            return done(number, .refused(.late))
-        }
-        if let acks = job.head.acks, Int(acks) > replicas[place].copiesMax {
-            return done(number, .refused(.tooFewNodes))
-        }
-        if job.operation.isChange, forwarder.mayStand(number) {
-            switch replicas[place].recent.answer(to: job.head.id, issuedAt: job.head.issuedAt) {
-            case .unknown: break
-            case .forgotten: return done(number, .refused(.forgotten))
-            case .done(let remembered):
-                guard let outcome = try? CacheOutcome(remembered) else { return done(number, .refused(.forgotten)) }
-                return commit(number, job, outcome, nil, at: place)
-            }
-        }
+    fileprivate func run(_ operation: CacheOperation, givenUpAt: UInt64) -> CacheOutcome {
+        guard let place = place(of: operation.partition) else { preconditionFailure("a route to no replica") }
         let wall = moment.wall
         var clock = clock
-        let (outcome, entry) = job.operation.run(on: stores[place], now: wall) { clock.stamp(now: wall) }
+        var (outcome, entry) = operation.run(on: stores[place], now: wall) { clock.stamp(now: wall) }
         self.clock = clock
-        guard job.operation.isChange else { return done(number, .done(stamped(outcome, at: place, copies: 1))) }
-        if let entry {
-            let before = stores[place].held[entry.keyHash]?.version
-            _ = stores[place].apply(entry)
-            news.append(
-                .executed(job.operation.number, deadline: job.givenUpAt, entry.version, over: before))
-        }
-        commit(number, job, outcome, entry, at: place)
+        outcome.operation = operation.number
+        guard let entry else { return outcome }
+        let before = stores[place].held[entry.keyHash]?.version
+        _ = stores[place].apply(entry)
+        changes.append(entry)
+        news.append(.executed(operation.number, deadline: givenUpAt, entry.version, over: before))
+        return outcome
+    }
+}
+
+// MARK: - The replicas, as the forwarder sees them
+
+extension CacheNode: ReplicaService {
+    private func ask<Answer>(_ partition: PartitionID, _ body: (inout PartitionReplica) -> Answer) -> Answer? {
+        replicas.isEmpty ? nil : place(of: partition).map { ask($0, body) }
     }
 
-    private func commit(
-        _ number: ForwardNumber, _ job: Job, _ outcome: CacheOutcome, _ entry: ReplicaEntry?, at place: Int
-    ) {
-        guard replicas[place].isServing else { return done(number, .reroute) }
-        lastToken += 1
-        let token = WriteToken(rawValue: lastToken)
-        waiting[token] = (number, outcome)
-        let id = job.head.id
-        let entries = entry.map { [$0] } ?? []
-        let mark = WriteMark(
-            id: id, executedAt: moment.wall, outcome: outcome.bytes, touched: TouchedKey(entries))
+    func route(_ partition: PartitionID, isRead: Bool, hops: Int) -> ReplicaRoute {
+        ask(partition) { $0.route(isRead: isRead, hops: hops) } ?? .wait
+    }
+
+    func answer(to id: WriteID, issuedAt: UInt64, _ partition: PartitionID) -> RecentWrites.Answer {
+        ask(partition) { $0.recent.answer(to: id, issuedAt: issuedAt) } ?? .unknown
+    }
+
+    func commit(_ partition: PartitionID, id: WriteID, outcome: [UInt8], demand: AckDemand, token: WriteToken) {
+        guard let place = place(of: partition) else { preconditionFailure("a write to no replica") }
+        let entries = changes
+        changes = []
+        waiting[token] = try? CacheOutcome(Array(outcome.dropFirst()))
+        let mark = WriteMark(id: id, executedAt: moment.wall, outcome: outcome, touched: TouchedKey(entries))
         let record =
             entries.isEmpty && replicas[place].knows(id)
             ? replicas[place].repetition(of: id, stores[place]) : ReplicaRecord(entries: entries, mark: mark)
-        replicas[place].wrote(record, token: token, demand: demand(of: number, job), at: moment)
+        replicas[place].wrote(record, token: token, demand: demand, at: moment)
         note(dirty: place)
         if mutation.answersAtOnce { ended.append((token, .held(copies: 2))) }
     }
 
-    /// Explicit copies are waited for as long as whoever asked can still be told.
-    private func demand(of number: ForwardNumber, _ job: Job) -> AckDemand {
-        guard let acks = job.head.acks, acks > 0 else { return .usual }
-        let margin = job.head.hops > 0 ? ForwardDeadline.margin : 2 * Forwarder.tickInterval
-        let deadline = forwarder.deadline(of: number) ?? job.deadline
-        return .copies(Int(acks), deadline: max(now + 1, deadline - min(deadline, margin)))
-    }
+    func commitDrops() {}
 
-    func stamped(_ outcome: CacheOutcome, at place: Int, copies: Int) -> WorkOutcome {
-        WorkOutcome(
-            bytes: outcome.bytes, holding: UInt8(clamping: copies), wanted: UInt8(clamping: core.view?.copies ?? 1),
-            isPartial: replicas[place].record?.isPartial ?? false)
-    }
+    var isStale: Bool { staleUntil > 0 && (!isTrusted || now < staleUntil) }
+    var isOutside: Bool { false }
+    var isAlone: Bool { false }
+    var isSolo: Bool { false }
+    var copiesWanted: Int { core.view?.copies ?? 1 }
 
-    private func done(_ number: ForwardNumber, _ result: ForwardResult) {
-        perform(forwarder.executed(number, result, now: now, route: router))
-    }
+    func holds(_ partition: PartitionID) -> Bool { ask(partition) { $0.isWhole } ?? false }
 
-    /// Those whose changes may be answered, or must not be; and those that may now go another way.
+    func copiesMax(_ partition: PartitionID) -> Int { ask(partition) { $0.copiesMax } ?? 0 }
+
+    func isPartial(_ partition: PartitionID) -> Bool { ask(partition) { $0.record?.isPartial ?? false } ?? false }
+
+    /// Tells the forwarder of writes that have ended and routes that have changed.
     func tellRequests() {
         while !ended.isEmpty || !rerouted.isEmpty {
             let (ended, rerouted) = (ended, rerouted)
             (self.ended, self.rerouted) = ([], [])
-            for item in ended {
-                guard let (number, outcome) = waiting.removeValue(forKey: item.token), let job = jobs[number],
-                    let place = place(of: job.head.partition)
-                else { continue }
-                switch item.end {
-                case .held(let copies):
-                    if outcome.isWritten { news.append(.held(job.operation.number, outcome.version, copies: copies)) }
-                    done(number, .done(stamped(outcome, at: place, copies: copies)))
-                case .refused(.notEnoughCopies): done(number, .refused(.notEnoughCopies))
-                case .refused(.reignLost): done(number, .reroute)
+            for (token, end) in ended {
+                guard let outcome = waiting.removeValue(forKey: token) else { continue }
+                if case .held(let copies) = end, outcome.isWritten {
+                    news.append(.held(outcome.operation, outcome.version, copies: copies))
                 }
+                observer?.ended(token, end)
             }
-            for place in rerouted {
-                askAnotherWay(bundles.routeChanged(partitions[place]) { router(partitions[place], true, 0) })
-                perform(forwarder.routeChanged(partitions[place], now: now, route: router))
-            }
+            observer?.routesChanged(rerouted.map { partitions[$0] })
         }
     }
 }

@@ -1,15 +1,14 @@
 import Cluster
 import Replication
 
-/// The cache's part of a node: the shipping replicas of some partitions with what their shells do for them
-/// (`ReplicaHost`, `ReplicationHub`, `Coordinator`), on one loop and over naive stores.
+/// The cache's part of a node: the shipping `Forwarder` and replicas of some partitions, with what their shells do for
+/// them (`ReplicaHost`, `ReplicationHub`, `Coordinator`), on one loop and over naive stores.
 ///
 /// It decides as little as they do. Whatever comes is followed by `endTurn`, which sends what the turn has come to. A
 /// class, because nobody needs a second one and a process is passed around by value.
 ///
 /// - `+Records`: what concerns all partitions: views, records, stalls.
-/// - `+Requests`: the way of a request.
-/// - `+Reads`: that of reads which go to others together.
+/// - `+Requests`: the forwarder's host.
 final class CacheNode {
     let own: CopyID
     let partitions: [PartitionID]
@@ -36,11 +35,6 @@ final class CacheNode {
         case yes
     }
 
-    enum WriteEnd {
-        case held(copies: Int)
-        case refused(WriteRefusal)
-    }
-
     // See `+Records`.
     var core: ReplicationCore
     var isTrusted = false
@@ -48,20 +42,18 @@ final class CacheNode {
     var staleUntil: UInt64 = 0
 
     // See `+Requests`.
-    var forwarder = Forwarder()
-    var bundles = ReadBundles()
-    var jobs: [ForwardNumber: Job] = [:]
-    var requestCount: UInt64 = 0
-    /// Requests whose changes wait for copies.
-    var waiting: [WriteToken: (number: ForwardNumber, outcome: CacheOutcome)] = [:]
-    var lastToken: UInt64 = 0
-    var exchanges: [(peer: NodeID, message: [UInt8])] = []
+    let forwarder: Forwarder
+    var observer: (any ReplicaObserver)?
+    /// Made by the operation that is running.
+    var changes: [ReplicaEntry] = []
+    /// The outcomes of writes that wait for copies.
+    var waiting: [WriteToken: CacheOutcome] = [:]
+    /// The deadline of the request that is being received, before any mutant has changed it.
+    var deadlineAsSent: UInt64 = 0
     var nextTickAt: UInt64?
-    var directives: [Forwarder.Directive] = []
-    var isPerforming = false
 
     /// For other nodes, in their order.
-    var messages: [PeerMessage] = []
+    var outbox = PeerOutbox(.replication, linkForLong: .control)
     var news: [CacheNews] = []
     /// Entries that comparisons have sent from here.
     var entriesMoved: UInt64 = 0
@@ -85,6 +77,8 @@ final class CacheNode {
         deadlines = partitions.map { _ in .max }
         isDirty = partitions.map { _ in false }
         serving = partitions.map { _ in .no }
+        forwarder = Forwarder(loop: 0, firstID: WriteID(high: own.boot.rawValue, low: 0))
+        forwarder.connect(host: self, replicas: self)
     }
 
     /// Whether something here would be lost, or have fewer copies than it can have.
@@ -136,7 +130,7 @@ final class CacheNode {
             guard let message = mutation.outgoing(message) else { return }
             if case .exchange(let exchange) = message.body { entriesMoved += UInt64(exchange.entries.count) }
             if case .exchanged(_, let entries) = message.body { entriesMoved += UInt64(entries.count) }
-            messages.append(PeerMessage(.replication, ReplicationCodec.payload(message), to: peer, over: kind))
+            ReplicationCodec.append(message, to: peer, over: kind, in: &outbox)
         case .publish(let record):
             news.append(.published(partitions[place], record))
             core.publish(record, of: partitions[place])
@@ -199,11 +193,9 @@ final class CacheNode {
             }
             tellRequests()
         } while isDirty.contains(true)
-        messages += core.news()
-        flushExchanges()
+        let messages = outbox.take() + core.news() + forwarder.takeOutput()
         notePressure()
         if mutation.leavesNoMarks { for place in stores.indices { stores[place].forgetMarks(through: .max) } }
-        defer { messages.removeAll(keepingCapacity: true) }
-        return PeerMessage.joined(messages)
+        return messages
     }
 }

@@ -76,14 +76,17 @@ struct CacheOutcome: Hashable, Sendable {
     var version = Version.zero
     /// It has written something.
     var isWritten = false
+    /// The number of the operation.
+    var operation: UInt64 = 0
 
     var bytes: [UInt8] {
-        var writer = WireWriter(capacity: 24)
+        var writer = WireWriter(capacity: 32)
         writer.append(value != nil)
         writer.append(value ?? 0)
         writer.append(version.time)
         writer.append(version.node)
         writer.append(isWritten)
+        writer.append(operation)
         return writer.bytes
     }
 
@@ -101,6 +104,7 @@ struct CacheOutcome: Hashable, Sendable {
         let time = try reader.number(UInt64.self)
         version = Version(time: time, node: try reader.number())
         isWritten = try reader.flag()
+        operation = try reader.number()
         try reader.finish()
     }
 }

@@ -1,5 +1,20 @@
 /// Between the links and the others.
 extension ClusterCore {
+    /// Passes on the services' frames, which are nearly all inputs, without the rest of a step. Returns nil for any
+    /// other input.
+    mutating func pass(_ input: ClusterInput, at moment: Moment) -> [ClusterDirective]? {
+        if case .link(.received(let connection, let frame)) = input, frame.type.isForService,
+            let (peer, kind) = links.noteReceived(frame, on: connection)
+        {
+            membership.heard(peer, at: moment)
+            return [.message(from: peer, over: kind, frame.type, frame.payload)]
+        }
+        guard case .send(let messages) = input else { return nil }
+        send(messages, at: moment)
+        if links.nextDeadline < wakeAsked ?? .max { plan() }
+        return takeOutbox()
+    }
+
     mutating func linkInput(
         _ input: LinkInput, at moment: Moment, using random: inout some RandomNumberGenerator
     ) {
@@ -94,9 +109,10 @@ extension ClusterCore {
     // MARK: Messages of others
 
     mutating func send(_ messages: [PeerMessage], at moment: Moment) {
+        outbox.reserveCapacity(outbox.count + messages.count)
         for message in messages {
             let frame = Frame(type: message.type, payload: message.payload)
-            let kind = links.peer(message.to, message.kind) == nil ? .control : message.kind
+            let kind: LinkKind = message.kind == .bulk && links.peer(message.to, .bulk) != nil ? .bulk : .control
             let write = links.write(frame, to: message.to, kind, message.frameClass, at: moment)
             if let write {
                 outbox.append(.link(write))

@@ -90,7 +90,8 @@ package struct ClusterCore: Sendable {
         membership = Membership(
             own: own, roster: keeper.current, settings: settings, at: moment, using: &random)
         links = LinkTable(own: own, roster: keeper.current)
-        clock = HybridClock(node: UInt16(truncatingIfNeeded: XXH3.hash(own.id.text.utf8.span, seed: 0)))
+        let name = own.id.text
+        clock = HybridClock(node: UInt16(truncatingIfNeeded: XXH3.hash(name.utf8.span, seed: 0)))
         gate = JoinGate(startingAt: moment.monotonic, patience: settings.suspectAfter)
         order = Self.order(of: keeper.current)
         placement = Placement(order: order, skipping: Set(keeper.current.nodes.map(\.id)).subtracting([own.id]))
@@ -128,6 +129,7 @@ package struct ClusterCore: Sendable {
     package mutating func step(
         _ input: ClusterInput, at moment: Moment, using random: inout some RandomNumberGenerator
     ) -> [ClusterDirective] {
+        if phase == .running, let directives = pass(input, at: moment) { return directives }
         load(moment)
         handle(input, at: moment, using: &random)
         if phase == .running || phase == .leaving { runWhatIsDue(at: moment, using: &random) }
@@ -141,7 +143,11 @@ package struct ClusterCore: Sendable {
             outbox.append(.links)
         }
         plan()
-        defer { outbox.removeAll() }
+        return takeOutbox()
+    }
+
+    mutating func takeOutbox() -> [ClusterDirective] {
+        defer { outbox = [] }
         return outbox
     }
 
@@ -190,7 +196,7 @@ package struct ClusterCore: Sendable {
         if let due = placementDueAt, due <= moment.monotonic { makePlacement(at: moment.monotonic) }
     }
 
-    private mutating func plan() {
+    mutating func plan() {
         guard phase == .running || phase == .leaving else {
             if let startAgainAt { outbox.append(.wake(at: startAgainAt)) }
             return

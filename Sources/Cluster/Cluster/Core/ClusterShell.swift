@@ -1,3 +1,4 @@
+import DequeModule
 package import Reactor
 
 /// Performs what `ClusterCore` directs: reads the clocks, has links dialled and written to, wakes the core in time, and
@@ -14,7 +15,7 @@ package final class ClusterShell: PeerRequests, @unchecked Sendable {
     private weak var observer: (any ClusterObserver)?
     private var random = LoopRandom()
     private var wake: LoopTimer?
-    private var inputs: [ClusterInput] = []
+    private var inputs: Deque<ClusterInput> = []
     private var isStepping = false
     private var isClosed = false
 
@@ -123,16 +124,13 @@ package final class ClusterShell: PeerRequests, @unchecked Sendable {
     private func take(_ input: ClusterInput) {
         loop.assertInLoop()
         guard !isClosed else { return }
-        inputs.append(input)
-        guard !isStepping else { return }
+        guard !isStepping else { return inputs.append(input) }
         isStepping = true
-        var next = 0
-        while next < inputs.count {
-            let input = inputs[next]
-            next += 1
+        var next: ClusterInput? = input
+        while let input = next {
             for directive in core.step(input, at: Self.moment, using: &random) { perform(directive) }
+            next = inputs.popFirst()
         }
-        inputs.removeAll(keepingCapacity: true)
         isStepping = false
         tellObserver()
     }

@@ -2,7 +2,7 @@
 /// requests come to that are carried out elsewhere.
 package struct PeerMessage: Hashable, Sendable {
     package let type: FrameType
-    package private(set) var payload: [UInt8]
+    package let payload: [UInt8]
     package let to: NodeID
     /// What is for the bulk link goes over control while that is all there is.
     package let kind: LinkKind
@@ -38,34 +38,5 @@ package struct PeerMessage: Hashable, Sendable {
         case .hello, .goodbye, .ping, .pong, .membership, .request, .response, .cancel:
             preconditionFailure("\(type) is no message of this kind")
         }
-    }
-}
-
-extension PeerMessage {
-    /// Bytes that messages share a frame up to.
-    private static let sharedMax = 32 << 10
-
-    /// The same in fewer frames, for each costs both ends a step: messages of replication to one node share one, while
-    /// none of another type stands between them.
-    package static func joined(_ messages: [PeerMessage]) -> [PeerMessage] {
-        guard messages.count > 1 else { return messages }
-        var joined: [PeerMessage] = []
-        // The place of what was last said to each.
-        var last: [NodeID: Int] = [:]
-        for message in messages {
-            guard message.kind == .control else {
-                joined.append(message)
-                continue
-            }
-            if message.type == .replication, let place = last[message.to], joined[place].type == .replication,
-                joined[place].payload.count + message.payload.count <= sharedMax
-            {
-                joined[place].payload += message.payload
-            } else {
-                last[message.to] = joined.count
-                joined.append(message)
-            }
-        }
-        return joined
     }
 }

@@ -1,14 +1,19 @@
 /// The name of a node, from the roster: 1 to 32 of `a` to `z`, `0` to `9` and `-`.
-@usableFromInline  // Lets dictionaries in other targets hash and compare it without dynamic dispatch.
+///
+/// The letters are stored in four big-endian words, padded with zeros. So an id is copied without reference counting,
+/// and comparing the words orders ids as their texts.
+@usableFromInline  // Lets other targets hash and compare it without a call.
 package struct NodeID: Hashable, Comparable, Sendable, CustomStringConvertible {
-    package let text: String
+    @usableFromInline let words: (UInt64, UInt64, UInt64, UInt64)
 
     package static let lengthMax = 32
 
     /// Nil: `text` is no name of a node.
     package init?(_ text: String) {
         guard (1...Self.lengthMax).contains(text.utf8.count), text.utf8.allSatisfy(Self.isAllowed) else { return nil }
-        self.text = text
+        var words = InlineArray<4, UInt64>(repeating: 0)
+        for (index, byte) in text.utf8.enumerated() { words[index / 8] |= UInt64(byte) << (56 - index % 8 * 8) }
+        self.words = (words[0], words[1], words[2], words[3])
     }
 
     private static func isAllowed(_ byte: UInt8) -> Bool {
@@ -18,9 +23,27 @@ package struct NodeID: Hashable, Comparable, Sendable, CustomStringConvertible {
         }
     }
 
-    @usableFromInline
-    package static func < (left: NodeID, right: NodeID) -> Bool {
-        left.text.utf8.lexicographicallyPrecedes(right.text.utf8)
+    package var text: String {
+        var letters: [UInt8] = []
+        letters.reserveCapacity(Self.lengthMax)
+        for var word in [words.0, words.1, words.2, words.3] {
+            while word != 0 {
+                letters.append(UInt8(word >> 56))
+                word <<= 8
+            }
+        }
+        return String(decoding: letters, as: UTF8.self)
+    }
+
+    @inlinable
+    package static func == (left: NodeID, right: NodeID) -> Bool { left.words == right.words }
+
+    @inlinable
+    package static func < (left: NodeID, right: NodeID) -> Bool { left.words < right.words }
+
+    @inlinable
+    package func hash(into hasher: inout Hasher) {
+        hasher.combine(((words.3 &* 31 &+ words.2) &* 31 &+ words.1) &* 31 &+ words.0)
     }
 
     @usableFromInline

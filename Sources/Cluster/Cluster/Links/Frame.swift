@@ -71,6 +71,14 @@ package enum FrameType: UInt8, CaseIterable, Sendable {
     /// The first version of the protocol that has it. A peer that speaks an older one would close the link.
     package var versionMin: UInt16 { self == .jobs ? 3 : 1 }
 
+    /// Whether the cluster passes the frame on without reading it.
+    var isForService: Bool {
+        switch self {
+        case .replication, .records, .exchange, .state, .tags, .publish, .jobs: true
+        case .hello, .goodbye, .ping, .pong, .membership, .request, .response, .cancel: false
+        }
+    }
+
     /// Whether a message that does not leave is handed back to its sender.
     package var isHandedBack: Bool { self == .exchange || self == .jobs }
 

@@ -38,18 +38,20 @@ package enum FrameCodec {
     }
 
     package static func encode(_ frame: Frame) -> [UInt8] {
-        header(of: frame) + frame.payload
+        let header = header(of: frame)
+        return Array(span: header.span) + frame.payload
     }
 
-    private static func header(of frame: Frame) -> [UInt8] {
-        var writer = WireWriter(capacity: headerSize)
-        writer.append(UInt32(frame.payload.count))
-        writer.append(frame.type.rawValue)
-        writer.append(frame.flags)
-        writer.append(UInt16(0))
-        writer.append(frame.stream)
-        writer.append(checksum(header: writer.bytes.span, payload: frame.payload.span))
-        return writer.bytes
+    private static func header(of frame: Frame) -> InlineArray<16, UInt8> {
+        var numbers = WireNumbers()
+        numbers.append(UInt32(frame.payload.count))
+        numbers.append(frame.type.rawValue)
+        numbers.append(frame.flags)
+        numbers.append(UInt16(0))
+        numbers.append(frame.stream)
+        let checked = numbers.bytes
+        numbers.append(checksum(header: checked.span, payload: frame.payload.span))
+        return InlineArray { numbers.bytes[$0] }
     }
 
     fileprivate static func checksum(header: Span<UInt8>, payload: Span<UInt8>) -> UInt32 {

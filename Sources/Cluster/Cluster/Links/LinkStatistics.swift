@@ -18,3 +18,10 @@ package struct LinkStatistics: Hashable, Sendable {
 
     package init() {}
 }
+
+extension LinkStatistics {
+    mutating func countSent(_ frame: Frame) {
+        framesSent += 1
+        bytesSent += UInt64(frame.size)
+    }
+}

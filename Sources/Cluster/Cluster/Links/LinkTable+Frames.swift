@@ -27,11 +27,9 @@ extension LinkTable {
         using random: inout some RandomNumberGenerator
     ) {
         guard let kind = connection.kind, let place = place(of: session.peer.id) else { return }
-        guard !session.hasHeardGoodbye else {
+        guard noteReceived(frame, on: id) != nil else {
             return fail(id, .malformed, evidence: .fault, at: now, using: &random)
         }
-        peers[place][kind].statistics.framesReceived += 1
-        peers[place][kind].statistics.bytesReceived += UInt64(frame.size)
         switch frame.type {
         case .hello: fail(id, .malformed, evidence: .fault, at: now, using: &random)
         case .goodbye: heardGoodbye(id, GoodbyeReason(frame), session, place, kind, at: now, using: &random)
@@ -41,6 +39,23 @@ extension LinkTable {
             .jobs:
             outbox.append(.deliver(from: session.peer, kind: kind, frame))
         }
+    }
+
+    /// Counts a frame as a sign of life, and returns its sender. Nil unless the connection is between HELLO and
+    /// GOODBYE.
+    mutating func noteReceived(_ frame: Frame, on id: ConnectionID) -> (peer: PeerIdentity, kind: LinkKind)? {
+        guard let index = connections.index(forKey: id) else { return nil }
+        let connection = connections.values[index]
+        guard case .open(let session) = connection.phase, !session.hasHeardGoodbye, let kind = connection.kind,
+            let place = place(of: session.peer.id)
+        else { return nil }
+        if connection.unansweredSince != nil || connection.hasAsked {
+            connections.values[index].unansweredSince = nil
+            connections.values[index].hasAsked = false
+        }
+        peers[place][kind].statistics.framesReceived += 1
+        peers[place][kind].statistics.bytesReceived += UInt64(frame.size)
+        return (session.peer, kind)
     }
 
     /// The peer does not want the connection that was dialled.
@@ -69,22 +84,9 @@ extension LinkTable {
 
     /// Writes one of the links' own frames.
     mutating func writeOwn(_ frame: Frame, on id: ConnectionID) {
-        count(frame, on: id)
-        outbox.append(.write(id, frame, class: .link))
-    }
-
-    mutating func noteSent(_ frame: Frame, on id: ConnectionID, at now: UInt64) {
-        count(frame, on: id)
-        guard connections[id]?.unansweredSince == nil else { return }
-        connections[id]?.unansweredSince = now
-        remind(at: now + settings.silenceMax / 2)
-    }
-
-    private mutating func count(_ frame: Frame, on id: ConnectionID) {
-        guard let kind = connections[id]?.kind, let peer = connections[id]?.peer, let place = place(of: peer) else {
-            return
+        if let kind = connections[id]?.kind, let peer = connections[id]?.peer, let place = place(of: peer) {
+            peers[place][kind].statistics.countSent(frame)
         }
-        peers[place][kind].statistics.framesSent += 1
-        peers[place][kind].statistics.bytesSent += UInt64(frame.size)
+        outbox.append(.write(id, frame, class: .link))
     }
 }

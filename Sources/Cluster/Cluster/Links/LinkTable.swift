@@ -202,9 +202,15 @@ extension LinkTable {
         let payloadMax = frame.type.mayBeCut ? Frame.messageMax : kind.payloadMax
         precondition(frame.payload.count <= payloadMax, "\(frame.payload.count) bytes in a frame of \(kind)")
         guard let place = place(of: id), let connection = peers[place][kind].current,
-            let version = session(connection)?.version, version >= frame.type.versionMin
+            let index = connections.index(forKey: connection),
+            case .open(let session) = connections.values[index].phase,
+            session.version >= frame.type.versionMin
         else { return nil }
-        noteSent(frame, on: connection, at: moment.monotonic)
+        peers[place][kind].statistics.countSent(frame)
+        if connections.values[index].unansweredSince == nil {
+            connections.values[index].unansweredSince = moment.monotonic
+            remind(at: moment.monotonic + settings.silenceMax / 2)
+        }
         return .write(connection, frame, class: frameClass)
     }
 

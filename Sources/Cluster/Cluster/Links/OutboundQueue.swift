@@ -65,7 +65,9 @@ package struct OutboundQueue: Sendable {
 
     package var isEmpty: Bool { bytes == 0 }
 
-    package var bytes: Int { FrameClass.allCases.reduce(0) { $0 + self[$1].bytes } }
+    package var bytes: Int {
+        link.bytes + gossip.bytes + request.bytes + publish.bytes + replication.bytes + transfer.bytes
+    }
 
     private subscript(frameClass: FrameClass) -> Lane {
         get {

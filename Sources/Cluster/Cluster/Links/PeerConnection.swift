@@ -76,6 +76,11 @@ final class PeerConnection: ConnectionHandler {
     // MARK: Output
 
     func write(_ frame: Frame, _ frameClass: FrameClass) -> OutboundQueue.Outcome {
+        guard !queue.isEmpty || frame.isLong || connection.isCongested else {
+            FrameCodec.append(frame, to: connection.output)
+            connection.flushAtEndOfTurn()
+            return .taken
+        }
         let outcome = queue.append(frame, frameClass)
         pump()
         return outcome

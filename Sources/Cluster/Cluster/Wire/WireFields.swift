@@ -9,7 +9,7 @@ extension WireWriter {
 
     package mutating func append(text: String) {
         append(UInt32(text.utf8.count))
-        append(raw: Array(text.utf8))
+        append(span: text.utf8.span)
     }
 
     @inlinable
@@ -33,8 +33,9 @@ extension WireReader {
     }
 
     package mutating func text() throws(WireFault) -> String {
-        guard let text = String(validating: try data(), as: UTF8.self) else { throw .invalid }
-        return text
+        let bytes = try span(Int(try number(UInt32.self)))
+        guard let text = try? UTF8Span(validating: bytes) else { throw .invalid }
+        return String(copying: text)
     }
 
     @inlinable

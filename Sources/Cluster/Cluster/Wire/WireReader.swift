@@ -16,41 +16,33 @@ package enum WireFault: Error, Hashable, Sendable {
 /// Reads what `WireWriter` wrote, and checks all of it.
 @usableFromInline
 package struct WireReader: ~Escapable {
-    private let bytes: Span<UInt8>
-    private var place = 0
+    @usableFromInline let bytes: Span<UInt8>
+    @usableFromInline var place = 0
 
     @_lifetime(copy bytes)
     package init(_ bytes: Span<UInt8>) {
         self.bytes = bytes
     }
 
-    @usableFromInline
-    package var remaining: Int { bytes.count - place }
+    @inlinable
+    package var remaining: Int { bytes.count &- place }
 
     // Generic functions are inlinable, because other targets would otherwise run them unspecialised.
     @inlinable
     package mutating func number<Number: FixedWidthInteger & UnsignedInteger>(
         _ type: Number.Type = Number.self
     ) throws(WireFault) -> Number {
-        Number(truncatingIfNeeded: try littleEndian(size: Number.bitWidth / 8))
-    }
-
-    @usableFromInline
-    mutating func littleEndian(size: Int) throws(WireFault) -> UInt64 {
+        let size = Number.bitWidth / 8
         guard remaining >= size else { throw .truncated }
-        defer { place += size }
-        var number: UInt64 = 0
-        guard remaining >= 8 else {
-            for index in 0..<size { number |= UInt64(bytes[place + index]) &<< (8 &* index) }
-            return number
-        }
         // With a constant length this compiles to one load.
-        let word = bytes.extracting(place..<place + 8)
-        for index in 0..<8 { number |= UInt64(word[index]) &<< (8 &* index) }
-        return number & (UInt64.max &>> (64 - 8 * size))
+        let digits = bytes.extracting(place..<place &+ size)
+        var number: UInt64 = 0
+        for index in 0..<size { number |= UInt64(digits[index]) &<< (8 &* index) }
+        place &+= size
+        return Number(truncatingIfNeeded: number)
     }
 
-    @usableFromInline
+    @inlinable
     package mutating func flag() throws(WireFault) -> Bool {
         switch try number(UInt8.self) {
         case 0: false

@@ -27,8 +27,9 @@ package struct WireWriter: Sendable {
 
     /// Its length in one byte, then its letters.
     package mutating func append(_ id: NodeID) {
-        bytes.append(UInt8(id.text.utf8.count))
-        bytes.append(contentsOf: id.text.utf8)
+        let text = id.text
+        bytes.append(UInt8(text.utf8.count))
+        bytes.append(span: text.utf8.span)
     }
 
     package mutating func append(_ identity: PeerIdentity) {
@@ -40,16 +41,57 @@ package struct WireWriter: Sendable {
 
     package mutating func append(raw bytes: [UInt8]) { self.bytes.append(contentsOf: bytes) }
 
+    @usableFromInline
     package mutating func append(span: Span<UInt8>) { bytes.append(span: span) }
 
     package mutating func append(contentsOf output: OutputBuffer) { output.copy(to: &bytes) }
 
+    /// Appends several numbers at the price of one: each append to an array costs about 100 instructions.
+    @inlinable @inline(__always)
+    package mutating func appendNumbers(_ write: (inout WireNumbers) -> Void) {
+        var numbers = WireNumbers()
+        write(&numbers)
+        let bytes = numbers.bytes
+        append(span: bytes.span.extracting(first: numbers.count))
+    }
+
     /// The length of what `write` appends (UInt32), then that.
     package mutating func append(sized write: (inout WireWriter) -> Void) {
-        let start = bytes.count
         append(UInt32(0))
+        let start = bytes.count
         write(&self)
-        let length = UInt32(bytes.count - start - 4)
-        for place in 0..<4 { bytes[start + place] = UInt8(truncatingIfNeeded: length >> UInt32(8 * place)) }
+        setLength(before: start)
     }
+
+    /// Overwrites the four bytes before `start` with the number of bytes from `start` on.
+    package mutating func setLength(before start: Int) {
+        let length = UInt32(bytes.count - start)
+        var field = bytes.mutableSpan
+        for place in 0..<4 { field[start - 4 + place] = UInt8(truncatingIfNeeded: length &>> UInt32(8 &* place)) }
+    }
+
+    package mutating func removeFirst(_ count: Int) { bytes.removeFirst(count) }
+}
+
+/// Up to 64 bytes of numbers, collected on the stack.
+@usableFromInline
+package struct WireNumbers {
+    @usableFromInline var bytes: InlineArray<64, UInt8>
+    @usableFromInline var count: Int
+
+    @inlinable
+    init() {
+        bytes = InlineArray(repeating: 0)
+        count = 0
+    }
+
+    @inlinable @inline(__always)
+    package mutating func append<Number: FixedWidthInteger & UnsignedInteger>(_ number: Number) {
+        let size = Number.bitWidth / 8
+        for index in 0..<size { bytes[count &+ index] = UInt8(truncatingIfNeeded: number &>> (8 &* index)) }
+        count &+= size
+    }
+
+    @inlinable @inline(__always)
+    package mutating func append(_ flag: Bool) { append(UInt8(flag ? 1 : 0)) }
 }

@@ -1,34 +1,34 @@
 package import Cluster
 import Reactor
 
-/// One thing that a frame of type `exchange` carries.
-package enum ExchangeMessage: Hashable, Sendable {
-    case request(ForwardedRequest)
-    case answer(ForwardedAnswer)
-    case reads(ForwardedReads)
-    case readAnswers(ForwardedReadAnswers)
-
-    /// Of a request or of several reads, or of those that it answers.
-    package var number: ForwardNumber {
-        switch self {
-        case .request(let request): request.number
-        case .answer(let answer): answer.number
-        case .reads(let reads): reads.number
-        case .readAnswers(let answers): answers.number
-        }
+/// One message in a frame of type `exchange`. Its bytes stay in the frame's payload.
+package struct ExchangeMessage: Hashable, Sendable {
+    package enum Body: Hashable, Sendable {
+        /// `content` is the work.
+        case request(RequestHead, ForwardedWork.Kind)
+        /// `content` is the outcome.
+        case done(holding: UInt8, wanted: UInt8, isPartial: Bool)
+        case reroute
+        case refused(ForwardRefusal)
+        /// Reads that an e5bb77d node sent together. They are declined, and it then sends them as requests.
+        case reads(count: Int)
+        case readsDeclined
     }
+
+    package let number: ForwardNumber
+    package var body: Body
+    /// The position of the whole message in the payload.
+    package let range: Range<Int>
+    package let content: Range<Int>
 }
 
-/// How forwarded requests and their answers are written: as many as go to one peer in one turn in one frame, one behind
-/// the other. Numbers are little-endian, lists and bytes have their length before them.
+/// Encodes forwarded requests and their answers; docs/peer-protocol.md has the layout. A frame holds any number of
+/// them.
 ///
-/// Total: any bytes decode to messages or to a fault.
+/// Any bytes decode to messages or to a fault.
 package enum ExchangeCodec {
     /// Bytes of what a request or an answer carries: the largest value, and what may be around it.
     package static let bodyMax = 64 << 20 | 32 << 10
-    /// Of a frame that several messages share, and the longest message that shares one.
-    package static let frameBytes = 60 << 10
-    package static let shortMax = 32 << 10
 
     private enum Kind: UInt8 {
         case request = 1
@@ -41,90 +41,61 @@ package enum ExchangeCodec {
 
     // MARK: Writing
 
-    package static func encode(_ message: ExchangeMessage) -> [UInt8] {
-        var writer: WireWriter
-        switch message {
-        case .request(let request):
-            writer = WireWriter(capacity: 64 + request.work.bytes.count)
-            writer.append(Kind.request.rawValue)
-            writer.append(request.number.rawValue)
-            write(request.head, to: &writer)
-            writer.append(request.work.kind.rawValue)
-            write(request.work.bytes, to: &writer)
-        case .answer(let answer):
-            writer = write(answer)
-        case .reads(let reads):
-            writer = WireWriter(capacity: 24 + reads.items.count)
-            writer.append(Kind.reads.rawValue)
-            writer.append(reads.number.rawValue)
-            writer.append(reads.deadline)
-            write(reads.items, to: &writer)
-        case .readAnswers(let answers):
-            writer = WireWriter(capacity: 16 + answers.items.count)
-            writer.append(Kind.readAnswers.rawValue)
-            writer.append(answers.number.rawValue)
-            write(answers.items, to: &writer)
+    package static func write(
+        _ number: ForwardNumber, _ head: RequestHead, _ kind: ForwardedWork.Kind, to writer: inout WireWriter,
+        work: (inout WireWriter) -> Void
+    ) {
+        writer.appendNumbers {
+            $0.append(Kind.request.rawValue)
+            $0.append(number.rawValue)
+            $0.append(head.partition.rawValue)
+            $0.append(head.id.high)
+            $0.append(head.id.low)
+            $0.append(head.issuedAt)
+            $0.append(head.deadline)
+            $0.append(head.isRead)
+            $0.append(head.acks != nil)
+            if let acks = head.acks { $0.append(acks) }
+            $0.append(head.hops)
+            $0.append(kind.rawValue)
+            $0.append(UInt32(0))
         }
-        return writer.bytes
+        let start = writer.bytes.count
+        work(&writer)
+        writer.setLength(before: start)
     }
 
-    private static func write(_ answer: ForwardedAnswer) -> WireWriter {
-        var writer = WireWriter()
-        switch answer.result {
+    package static func write(_ number: ForwardNumber, _ result: ForwardResult, to writer: inout WireWriter) {
+        switch result {
         case .done(let outcome):
-            writer = WireWriter(capacity: 24 + outcome.bytes.count)
-            writer.append(Kind.done.rawValue)
-            writer.append(answer.number.rawValue)
-            writer.append(outcome.holding)
-            writer.append(outcome.wanted)
-            writer.append(outcome.isPartial)
-            write(outcome.bytes, to: &writer)
+            writer.appendNumbers {
+                $0.append(Kind.done.rawValue)
+                $0.append(number.rawValue)
+                $0.append(outcome.holding)
+                $0.append(outcome.wanted)
+                $0.append(outcome.isPartial)
+                $0.append(UInt32(outcome.bytes.count))
+            }
+            writer.append(raw: outcome.bytes)
         case .reroute:
             writer.append(Kind.reroute.rawValue)
-            writer.append(answer.number.rawValue)
+            writer.append(number.rawValue)
         case .refused(let refusal):
             writer.append(Kind.refused.rawValue)
-            writer.append(answer.number.rawValue)
+            writer.append(number.rawValue)
             writer.append(refusal.rawValue)
         }
-        return writer
     }
 
-    private static func write(_ head: RequestHead, to writer: inout WireWriter) {
-        writer.append(head.partition.rawValue)
-        writer.append(head.id.high)
-        writer.append(head.id.low)
-        writer.append(head.issuedAt)
-        writer.append(head.deadline)
-        writer.append(head.isRead)
-        writer.append(head.acks != nil)
-        if let acks = head.acks { writer.append(acks) }
-        writer.append(head.hops)
-    }
-
-    private static func write(_ bytes: [UInt8], to writer: inout WireWriter) {
-        writer.append(UInt32(bytes.count))
-        writer.append(raw: bytes)
-    }
-
-    /// Puts encoded messages into frames, in their order as far as they go over one link: short ones together over the
-    /// control link, each long one over the bulk link, where it holds up nobody.
-    package static func pack(_ messages: [[UInt8]]) -> [(kind: LinkKind, payload: [UInt8])] {
-        var frames: [(kind: LinkKind, payload: [UInt8])] = []
-        var shared: [UInt8] = []
-        for message in messages {
-            guard message.count <= shortMax else {
-                frames.append((.bulk, message))
-                continue
+    static func declineReads(_ number: ForwardNumber, count: Int, to writer: inout WireWriter) {
+        writer.append(Kind.readAnswers.rawValue)
+        writer.append(number.rawValue)
+        writer.append(sized: {
+            for index in 0..<count {
+                $0.append(UInt16(index))
+                $0.append(false)
             }
-            if shared.count + message.count > frameBytes {
-                frames.append((.control, shared))
-                shared = []
-            }
-            shared += message
-        }
-        if !shared.isEmpty { frames.append((.control, shared)) }
-        return frames
+        })
     }
 
     // MARK: Reading
@@ -132,39 +103,41 @@ package enum ExchangeCodec {
     package static func decode(_ payload: Span<UInt8>) throws(WireFault) -> [ExchangeMessage] {
         var reader = WireReader(payload)
         var messages: [ExchangeMessage] = []
-        while reader.remaining > 0 { messages.append(try message(&reader)) }
+        messages.reserveCapacity(8)
+        while reader.remaining > 0 {
+            let start = payload.count - reader.remaining
+            let kind = try reader.word(Kind.self)
+            let number = ForwardNumber(rawValue: try reader.number())
+            let (body, length) = try body(kind, &reader)
+            let end = payload.count - reader.remaining
+            messages.append(
+                ExchangeMessage(number: number, body: body, range: start..<end, content: end - length..<end))
+        }
         return messages
     }
 
-    private static func message(_ reader: inout WireReader) throws(WireFault) -> ExchangeMessage {
-        let kind = try reader.word(Kind.self)
-        let number = ForwardNumber(rawValue: try reader.number())
+    private static func body(
+        _ kind: Kind, _ reader: inout WireReader
+    ) throws(WireFault) -> (ExchangeMessage.Body, contentLength: Int) {
         switch kind {
-        case .request:
-            let head = try head(&reader)
-            let kind = try reader.word(ForwardedWork.Kind.self)
-            let work = ForwardedWork(kind: kind, bytes: try bytes(&reader))
-            return .request(ForwardedRequest(number: number, head: head, work: work))
+        case .request: return (.request(try head(&reader), try reader.word()), try content(&reader).count)
         case .done:
-            let holding = try reader.number(UInt8.self)
-            let wanted = try reader.number(UInt8.self)
-            let isPartial = try reader.flag()
-            let outcome = WorkOutcome(
-                bytes: try bytes(&reader), holding: holding, wanted: wanted, isPartial: isPartial)
-            return .answer(ForwardedAnswer(number: number, result: .done(outcome)))
-        case .reroute:
-            return .answer(ForwardedAnswer(number: number, result: .reroute))
-        case .refused:
-            return .answer(ForwardedAnswer(number: number, result: .refused(try reader.word())))
+            let (holding, wanted) = (try reader.number(UInt8.self), try reader.number(UInt8.self))
+            return (.done(holding: holding, wanted: wanted, isPartial: try reader.flag()), try content(&reader).count)
+        case .reroute: return (.reroute, 0)
+        case .refused: return (.refused(try reader.word()), 0)
         case .reads:
-            let deadline = try time(&reader)
-            let items = try bytes(&reader)
-            try ForwardedReads.walk(items.span) { _, _, _ in }
-            return .reads(ForwardedReads(number: number, deadline: deadline, items: items))
-        case .readAnswers:
-            let items = try bytes(&reader)
-            try ForwardedReadAnswers.walk(items.span) { _, _ in }
-            return .readAnswers(ForwardedReadAnswers(number: number, items: items))
+            _ = try time(&reader)
+            var reads = WireReader(try content(&reader))
+            var count = 0
+            while reads.remaining > 0 {
+                _ = try reads.number(UInt16.self)
+                _ = try content(&reads)
+                guard count <= UInt16.max else { throw .tooLong }
+                count += 1
+            }
+            return (.reads(count: count), 0)
+        case .readAnswers: return (.readsDeclined, try content(&reader).count)
         }
     }
 
@@ -191,9 +164,10 @@ package enum ExchangeCodec {
             isRead: isRead, acks: acks, hops: hops)
     }
 
-    private static func bytes(_ reader: inout WireReader) throws(WireFault) -> [UInt8] {
+    @_lifetime(copy reader)
+    private static func content(_ reader: inout WireReader) throws(WireFault) -> Span<UInt8> {
         let count = Int(try reader.number(UInt32.self))
         guard count <= bodyMax else { throw .tooLong }
-        return [UInt8](span: try reader.span(count))
+        return try reader.span(count)
     }
 }

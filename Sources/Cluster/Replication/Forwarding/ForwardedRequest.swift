@@ -51,27 +51,14 @@ package struct RequestHead: Hashable, Sendable {
     }
 }
 
-/// A request as it goes from node to node.
-package struct ForwardedRequest: Hashable, Sendable {
-    package let number: ForwardNumber
-    package let head: RequestHead
-    package let work: ForwardedWork
-
-    package init(number: ForwardNumber, head: RequestHead, work: ForwardedWork) {
-        self.number = number
-        self.head = head
-        self.work = work
-    }
-}
-
 /// What is to be done, as it is written: what its kind makes of it.
 package struct ForwardedWork: Hashable, Sendable {
     package enum Kind: UInt8, CaseIterable, Sendable {
-        /// `CommandWork`
+        /// `CommandWork`, `KeyCommand`
         case commands = 1
         /// `WatchWork`
         case versions = 2
-        /// `HTTPWork`
+        /// `ExchangeWork`
         case exchange = 3
         /// `BatchWork`
         case batch = 4
@@ -88,17 +75,6 @@ package struct ForwardedWork: Hashable, Sendable {
     }
 }
 
-/// What a node says that was asked to do something.
-package struct ForwardedAnswer: Hashable, Sendable {
-    package let number: ForwardNumber
-    package let result: ForwardResult
-
-    package init(number: ForwardNumber, result: ForwardResult) {
-        self.number = number
-        self.result = result
-    }
-}
-
 package enum ForwardResult: Hashable, Sendable {
     case done(WorkOutcome)
     /// Somebody else is asked to do it: nothing was done here, or the reign was lost in which it was.
@@ -109,7 +85,7 @@ package enum ForwardResult: Hashable, Sendable {
 /// What came of a request at its primary.
 package struct WorkOutcome: Hashable, Sendable {
     /// As the kind of the work writes it.
-    package let bytes: [UInt8]
+    package var bytes: [UInt8]
     /// Nodes that hold what was written, and how many ought to.
     package var holding: UInt8 = 1
     package var wanted: UInt8 = 1

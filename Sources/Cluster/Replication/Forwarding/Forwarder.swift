@@ -1,395 +1,466 @@
 package import Cluster
+import DequeModule
+import Reactor
 
-/// Where the requests of one loop stand that are not answered at once: here, parked until somebody takes them, or sent
-/// to another node (Cache rules 9 to 12).
+/// Takes each request of one loop to the primary of its partition, and its answer back (Cache rules 9 to 12, 16). This
+/// file has the whole way of a write: `submit`, `dispatch`, `send`; at the primary `take`, `execute`, `ran`, then the
+/// partition's `WriteStream`, `ended`, `finish`; and back here `answered`.
 ///
-/// Two kinds of requests. One that a client brought to this node is tried again, with the same id, whenever the node
-/// that it was sent to is lost or sends it on, until its deadline. One that a peer sent (`hops` above zero) is done
-/// here, relayed once, or given back soon: whoever has the client knows best where to try next.
+/// A client's request is retried under the same id, until its deadline, whenever its node is lost or turns it away. A
+/// peer's request is run here, relayed once, or soon given back: the node with the client knows best where to try next.
 ///
-/// Requests for one partition are begun in their order: while one is parked those behind it are parked too, whatever
-/// their route; and when the route changes, those that are under way elsewhere are looked at before any new one.
+/// Requests for one partition begin in their order. While one is parked, later ones are parked behind it. A read is
+/// sent again when its partition moves, and must not then show a later change by the same client: so a pipelined change
+/// waits while reads of its key are at other nodes.
 ///
-/// A read is asked again when its partition moves or the node that has it is lost, and would then show a change that
-/// its client asked for after it: so a change waits while reads of its key are at other nodes, if both are of clients
-/// that do not wait for each answer.
-///
-/// The core knows numbers and routes; what is to be done the shell keeps. It measures time by `tick` alone, so a
-/// deadline is met to `tickInterval`.
-package struct Forwarder {
-    package enum Directive: Equatable, Sendable {
-        case send(ForwardNumber, to: NodeID)
-        /// To be done here: by the primary, or a read by a complete copy.
-        case execute(ForwardNumber)
-        case finish(ForwardNumber, Ending)
-    }
-
-    /// How a request ends that was not done here.
-    package enum Ending: Equatable, Sendable {
-        case answered(ForwardResult)
-        /// Nobody has answered it in time. `mayStand`: somebody may have done it all the same.
-        case unanswered(mayStand: Bool)
-        /// As many requests are under way as may be, here or for this partition. It was not done.
-        case full
-        /// It may have waited in its socket while this node stood still. It was not done (Cache rule 11).
-        case stale
-        /// The other nodes do not count this one among them. It was not done.
-        case outside
-    }
-
-    package enum Limits {
-        /// Requests of one loop that are not answered.
-        package static let requestsMax = 1 << 16
-        /// Bytes of what they carry.
-        package static let bytesMax = 256 << 20
-        /// How long (ms) a request of a peer is parked before it is given back.
-        package static let parkTime: UInt64 = 200
-        /// Between two tries of what nobody took, unless the route changes before.
-        package static let retryTime: UInt64 = 20
-    }
-
-    /// Milliseconds between two calls of `tick` while there is something to wait for.
-    package static let tickInterval: UInt64 = 20
-
-    package typealias Router = (_ partition: PartitionID, _ isRead: Bool, _ hops: Int) -> ReplicaRoute
-
-    private enum State: Equatable {
-        case parked
-        case sent(to: NodeID)
-        case executing
-    }
-
-    private struct Entry {
-        let partition: PartitionID
-        let isRead: Bool
-        let isChange: Bool
-        /// Nil: its client waits for each answer, or is no client of this node.
-        let key: UInt64?
-        let hops: Int
-        let bytes: Int
-        /// Monotonic milliseconds. That of a change comes nearer with its first try.
-        var deadline: UInt64
-        var state = State.parked
-        /// Since when it is parked.
-        var since: UInt64
-        /// How often it was sent, or done in a reign that was lost.
-        var tries = 0
-        var hasBegun = false
-
-        var isOwn: Bool { hops == 0 }
-        /// Changes wait for it while it is at another node.
-        var heldFor: UInt64? { isChange ? nil : key }
-        /// Somebody may have done it.
-        var mayStand: Bool { tries > 0 && !isRead }
-        /// Before this time, in which it is at another node or being done here.
-        var wasTriedBefore: Bool { tries > (state == .executing ? 0 : 1) }
-    }
-
+/// All decisions are made here, and clocks, shard and links are behind `ForwarderHost`, so the simulator runs this
+/// class unchanged. It calls its host directly because lists of directives cost more than the decisions did.
+package final class Forwarder: ReplicaObserver {
     private struct Queue {
-        /// In their order.
-        var numbers: [ForwardNumber] = []
-        var parkedCount = 0
-        /// When those that are parked are tried again.
-        var retryAt: UInt64 = .max
+        /// In the order of their numbers.
+        var requests: Deque<Request> = []
+        var retryAt = UInt64.max
+    }
 
-        mutating func insert(_ number: ForwardNumber) {
-            let place = numbers.lastIndex { $0 < number }.map { $0 + 1 } ?? 0
-            numbers.insert(number, at: place)
-            parkedCount += 1
+    // Set by `connect`. Both own the forwarder.
+    private unowned var host: (any ForwarderHost)!
+    private unowned var replicas: (any ReplicaService)!
+    private let idHigh: UInt64
+    private var slots: RequestSlots<Request>
+    private var bytes = 0
+    private var parked: [PartitionID: Queue] = [:]
+    /// No queue is due before this time.
+    private var nextRetryAt = UInt64.max
+    /// By partition: the keys of pipelined reads that are at other nodes.
+    private var readsAway = [[UInt64]](repeating: [], count: PartitionID.count)
+    /// Reads for congested peers. They count as executing, so nothing is parked behind them.
+    private var heldReads: [Request] = []
+    private var bytesRead = 0
+    private var outbox = PeerOutbox(.exchange, linkForLong: .bulk)
+    /// Work is finished only when the outermost call ends, because it may submit more.
+    private var endings: Deque<(work: any Work, ending: Ending)> = []
+    private var isInCall = false
+    private var willFlush = false
+    private var isTicking = false
+    private var now: UInt64 = 0
+    private var wall: UInt64 = 0
+
+    /// - Parameter firstID: random, below 2^47 in its low half, so that no answer to an earlier process matches.
+    package init(loop: Int, firstID: WriteID) {
+        idHigh = firstID.high
+        slots = RequestSlots(loop: loop, after: firstID.low)
+    }
+
+    /// Once, before any input.
+    package func connect(host: any ForwarderHost, replicas: any ReplicaService) {
+        self.host = host
+        self.replicas = replicas
+        replicas.observer = self
+    }
+
+    package var isEmpty: Bool { slots.count == 0 && bytes == 0 }
+    package var hasParked: Bool { !parked.isEmpty }
+
+    /// Whether a read may skip the forwarder and run here at once.
+    package func mayRead(_ partition: PartitionID) -> Bool {
+        guard isIdle(partition), !replicas.isOutside else { return false }
+        switch replicas.route(partition, isRead: true, hops: 0) {
+        case .execute, .read: return true
+        case .forward, .wait, .full: return false
         }
     }
 
-    private var entries: [ForwardNumber: Entry] = [:]
-    private var queues: [PartitionID: Queue] = [:]
-    /// By key: reads at other nodes for which changes wait.
-    private var readsAway: [UInt64: Int] = [:]
-    package private(set) var bytes = 0
-    /// No queue is to be tried again before.
-    private var nextRetryAt: UInt64 = .max
-    private var now: UInt64 = 0
-    private var outbox: [Directive] = []
-
-    package init() {}
-
-    package var isEmpty: Bool { entries.isEmpty }
-    package var count: Int { entries.count }
-
-    /// Whether a request for `partition` may be done before those that were begun.
-    package func isIdle(_ partition: PartitionID) -> Bool {
-        entries.isEmpty || (queues[partition]?.parkedCount ?? 0) == 0
-    }
-
-    /// Whether a request was ended or never begun.
-    package func isOver(_ number: ForwardNumber) -> Bool { entries[number] == nil }
-
-    /// When a request is no longer waited for, monotonic milliseconds; nil: it is over.
-    package func deadline(of number: ForwardNumber) -> UInt64? { entries[number]?.deadline }
-
-    /// Whether somebody may have done it before: then what is known of its id has to be looked up.
-    package func mayStand(_ number: ForwardNumber) -> Bool {
-        entries[number].map { $0.mayStand || !$0.isOwn } ?? false
-    }
+    private func isIdle(_ partition: PartitionID) -> Bool { parked.isEmpty || parked[partition] == nil }
 }
 
 // MARK: - Inputs
 
 extension Forwarder {
-    /// Takes a request. Numbers rise, but for reads that have tried another way before (`ReadBundles`): those go before
-    /// what was begun after them.
+    /// Takes a client's request. `work.finish` is called once, now or later.
     ///
     /// - Parameters:
-    ///   - isChange: it may not be tried for longer than its outcome is known.
-    ///   - key: the hash of its only key, if its client does not wait for each answer.
-    ///   - bytes: of what it carries.
-    ///   - deadline: monotonic milliseconds.
-    package mutating func begin(
-        _ number: ForwardNumber, _ head: RequestHead, isChange: Bool = false, key: UInt64? = nil, bytes count: Int,
-        deadline: UInt64, now: UInt64, route: Router
-    ) -> [Directive] {
-        advance(to: now)
-        guard entries.count < Limits.requestsMax, bytes + count <= Limits.bytesMax else {
-            outbox.append(.finish(number, head.hops == 0 ? .full : .answered(.refused(.full))))
-            return take()
+    ///   - isRead: a complete copy may run it while the primary is suspect.
+    ///   - acks: the copies beyond the primary that the client demands.
+    ///   - time: milliseconds that the client waits.
+    package func submit(_ partition: PartitionID, isRead: Bool, acks: UInt8? = nil, time: UInt64, _ work: any Work) {
+        call {
+            let (traits, time) = (work.traits, max(time, Limits.timeMin))
+            guard !replicas.isOutside else { return endings.append((work, .outside)) }
+            guard !traits.isChange || !replicas.isStale else { return endings.append((work, .stale)) }
+            let number = slots.nextNumber()
+            let head = RequestHead(
+                partition: partition, id: WriteID(high: idHigh, low: number.rawValue), issuedAt: wall,
+                deadline: wall + time, isRead: isRead, acks: acks)
+            begin(Request(number, head, work, traits, origin: nil, deadline: now + time))
         }
-        bytes += count
-        let entry = Entry(
-            partition: head.partition, isRead: head.isRead, isChange: isChange, key: head.hops == 0 ? key : nil,
-            hops: Int(head.hops), bytes: count, deadline: deadline, since: now)
-        entries[number] = entry
-        let isFree = isIdle(head.partition)
-        queues[head.partition, default: Queue()].insert(number)
-        if isFree { _ = dispatch(number, route) }
-        return take()
     }
 
-    /// A read of `key` has left for another node another way (`ReadBundles`): changes begun after it wait.
-    package mutating func readHasLeft(_ key: UInt64) { readsAway[key, default: 0] += 1 }
-
-    /// It was answered, or comes back to go this way. What waited for it goes on with the next input, `resume` at the
-    /// latest.
-    package mutating func readHasEnded(_ key: UInt64, in partition: PartitionID) {
-        readIsBack(key)
-        if readsAway[key] == nil, !isIdle(partition) { retry(partition, at: now) }
-    }
-
-    /// Whether something that is parked may be tried again.
-    package var isDue: Bool { nextRetryAt <= now }
-
-    package mutating func resume(now: UInt64, route: Router) -> [Directive] {
-        advance(to: now)
-        pump(route)
-        return take()
-    }
-
-    /// What came of a request that was done here.
-    package mutating func executed(_ number: ForwardNumber, _ result: ForwardResult, now: UInt64, route: Router)
-        -> [Directive]
-    {
-        advance(to: now)
-        if entries[number]?.state == .executing { settle(number, result) }
-        pump(route)
-        return take()
-    }
-
-    /// It cannot be begun yet. It keeps its place, and those behind it wait with it, until `routeChanged`.
-    ///
-    /// - Parameter triesAgain: soon, whatever the route.
-    package mutating func postponed(_ number: ForwardNumber, triesAgain: Bool = false, now: UInt64) {
-        advance(to: now)
-        guard let entry = entries[number], entry.state == .executing else { return }
-        park(number)
-        if triesAgain { retry(entry.partition, at: now + Limits.retryTime) }
-    }
-
-    /// An answer from a peer. One that is not waited for any more, or not from there, is nothing.
-    package mutating func answered(_ answer: ForwardedAnswer, by peer: NodeID, now: UInt64, route: Router)
-        -> [Directive]
-    {
-        advance(to: now)
-        if entries[answer.number]?.state == .sent(to: peer) { settle(answer.number, answer.result) }
-        pump(route)
-        return take()
-    }
-
-    /// What was sent to `peer` may not have come there, nor its answer come here.
-    package mutating func lost(_ peer: NodeID, now: UInt64, route: Router) -> [Directive] {
-        advance(to: now)
-        let numbers = entries.filter { $0.value.state == .sent(to: peer) }.keys.sorted()
-        for number in numbers { settle(number, .reroute) }
-        pump(route)
-        return take()
-    }
-
-    /// These did not leave for `peer`.
-    package mutating func unsent(
-        _ numbers: [ForwardNumber], to peer: NodeID, now: UInt64, route: Router
-    ) -> [Directive] {
-        advance(to: now)
-        for number in numbers where entries[number]?.state == .sent(to: peer) {
-            entries[number]?.tries -= 1
-            settle(number, .reroute)
+    /// Takes messages that `ExchangeCodec.decode` found in `payload`.
+    package func received(_ messages: [ExchangeMessage], in payload: Span<UInt8>, from peer: NodeID) {
+        call {
+            for message in messages {
+                let (number, content) = (message.number, payload.extracting(message.content))
+                switch message.body {
+                case .request(let head, let kind): take(number, head, kind, content, from: peer)
+                case .done(let holding, let wanted, let isPartial):
+                    let outcome = WorkOutcome(
+                        bytes: Array(span: content), holding: holding, wanted: wanted, isPartial: isPartial)
+                    answered(number, .done(outcome), by: peer)
+                case .reroute: answered(number, .reroute, by: peer)
+                case .refused(let refusal): answered(number, .refused(refusal), by: peer)
+                case .reads(let count): post(to: peer) { ExchangeCodec.declineReads(number, count: count, to: &$0) }
+                case .readsDeclined: break
+                }
+            }
         }
-        pump(route)
-        return take()
     }
 
-    /// What `route` says of a partition has changed.
-    package mutating func routeChanged(_ partition: PartitionID, now: UInt64, route: Router) -> [Directive] {
-        advance(to: now)
-        guard let queue = queues[partition] else { return take() }
-        for number in queue.numbers { review(number, route) }
-        retry(partition, at: now)
-        pump(route)
-        return take()
-    }
-
-    package mutating func tick(now: UInt64, route: Router) -> [Directive] {
-        advance(to: now)
-        let late = entries.filter { isOver($0.value) }.keys.sorted()
-        for number in late {
-            guard let entry = entries[number] else { continue }
-            finish(
-                number,
-                entry.isOwn || now >= entry.deadline
-                    ? .unanswered(mayStand: entry.mayStand || entry.state == .executing && !entry.isRead)
-                    : .answered(.reroute))
+    /// Takes the outcome of `Work.run`.
+    package func ran(_ number: ForwardNumber, _ outcome: [UInt8]) {
+        call {
+            guard let request = slots[number], request.state == .executing else { return }
+            guard !request.traits.isChange else { return commit(request, outcome) }
+            if !request.isOwn { bytesRead += outcome.count }
+            settle(request, done(request, outcome, copies: 1))
         }
-        pump(route)
-        return take()
     }
 
-    private func isOver(_ entry: Entry) -> Bool {
-        // What is being done is answered when it is done: its outcome may be on other nodes already.
-        if entry.state == .executing { return now >= entry.deadline }
-        return now >= entry.deadline || !entry.isOwn && entry.state == .parked && now >= entry.since + Limits.parkTime
+    package func ended(_ token: WriteToken, _ end: WriteEnd) {
+        call {
+            guard let request = slots[ForwardNumber(rawValue: token.rawValue)], request.state == .executing else {
+                return
+            }
+            switch end {
+            case .held(let copies): settle(request, done(request, request.outcome, copies: copies))
+            case .refused(.notEnoughCopies): settle(request, .refused(.notEnoughCopies))
+            case .refused(.reignLost): settle(request, .reroute)
+            }
+        }
+    }
+
+    /// A link to `peer` has broken, so requests sent there, or their answers, may be lost.
+    package func lost(_ peer: NodeID) {
+        call {
+            for request in slots.all(where: { $0.origin?.peer == peer }) where request.state != .finished {
+                request.work.withdraw()
+            }
+            for request in slots.all(where: { $0.state == .sent(to: peer) }) { settle(request, .reroute) }
+        }
+    }
+
+    /// These requests never left for `peer`.
+    package func unsent(_ numbers: [ForwardNumber], to peer: NodeID) {
+        call {
+            for number in numbers {
+                guard let request = slots[number], request.state == .sent(to: peer) else { continue }
+                request.tries -= 1
+                settle(request, .reroute)
+            }
+        }
+    }
+
+    /// Takes back requests that went the old way, before any new one can overtake them.
+    package func routesChanged(_ partitions: [PartitionID]) {
+        guard slots.count > 0 else { return }
+        call {
+            let changed = Set(partitions)
+            for request in slots.all(where: { $0.isOwn && changed.contains($0.head.partition) }) {
+                guard case .sent(let peer) = request.state else { continue }
+                switch route(request) {
+                case .forward(let nodes) where nodes.contains(peer): break
+                case .wait, .full: break
+                case .execute, .read, .forward: park(request)
+                }
+            }
+            for partition in partitions { retry(partition, at: now) }
+        }
+    }
+
+    /// Returns false when no further tick is needed.
+    package func tick() -> Bool {
+        call {
+            for request in slots.all(where: isOverdue) {
+                let mayStand = request.mayStand || request.state == .executing && !request.head.isRead
+                finish(request, now >= request.deadline ? .unanswered(mayStand: mayStand) : .answered(.reroute))
+            }
+            resumeHeldReads()
+        }
+        slots.shrinkIfEmpty()
+        isTicking = slots.count > 0
+        return isTicking
+    }
+
+    /// The frames of this turn.
+    package func takeOutput() -> [PeerMessage] {
+        (willFlush, bytesRead) = (false, 0)
+        return outbox.take()
+    }
+
+    /// Wraps every input. The outermost one reads the clock, and ends with parked requests that are due and with the
+    /// work that has finished.
+    @inline(__always)
+    private func call(_ body: () -> Void) {
+        guard !isInCall else { return body() }
+        isInCall = true
+        let moment = host.moment
+        (now, wall) = (max(now, moment.monotonic), moment.wall)
+        body()
+        if nextRetryAt <= now || !endings.isEmpty { drain() }
+        isInCall = false
+    }
+
+    private func drain() {
+        repeat {
+            while nextRetryAt <= now { resumeParked() }
+            while let (work, ending) = endings.popFirst() { work.finish(ending) }
+        } while nextRetryAt <= now
     }
 }
 
-// MARK: - Steps
+// MARK: - The way of a request
 
 extension Forwarder {
-    private mutating func advance(to now: UInt64) { self.now = max(self.now, now) }
-
-    private mutating func take() -> [Directive] {
-        defer { outbox.removeAll() }
-        return outbox
+    private func take(
+        _ number: ForwardNumber, _ head: RequestHead, _ kind: ForwardedWork.Kind, _ bytes: Span<UInt8>,
+        from peer: NodeID
+    ) {
+        guard ForwardDeadline.allows(head.deadline, now: wall, hops: head.hops) else {
+            return answer(number, .refused(.late), to: peer)
+        }
+        guard let work = try? host.work(kind, bytes, head) else {
+            return answer(number, .refused(.unreadable), to: peer)
+        }
+        let traits = work.traits
+        guard !traits.isChange || ForwardDeadline.allowsChange(head.deadline, now: wall) else {
+            return answer(number, .refused(.late), to: peer)
+        }
+        let deadline = now + min(head.deadline - wall, Limits.timeMax)
+        begin(Request(slots.nextNumber(), head, work, traits, origin: (peer, number), deadline: deadline))
     }
 
-    /// A request that was sent, or done, has this result.
-    private mutating func settle(_ number: ForwardNumber, _ result: ForwardResult) {
-        guard let entry = entries[number] else { return }
-        switch result {
-        case .reroute where entry.isOwn:
-            if entry.state == .executing { entries[number]?.tries += 1 }
-            park(number)
-            retry(entry.partition, at: now + Limits.retryTime)
-        case .refused(.late) where entry.isOwn, .refused(.full) where entry.isOwn && entry.wasTriedBefore:
-            // This time nothing was done; of the times before nothing is known.
-            finish(number, .unanswered(mayStand: entry.wasTriedBefore && !entry.isRead))
-        case .done, .reroute, .refused:
-            finish(number, .answered(result))
+    private func begin(_ request: Request) {
+        slots.insert(request, as: request.number)
+        bytes += request.traits.byteCount
+        if slots.count > Limits.requestsMax || bytes > Limits.bytesMax {
+            finish(request, request.isOwn ? .full : .answered(.refused(.full)))
+        } else if isIdle(request.head.partition) {
+            dispatch(request)
+        } else {
+            park(request)
+        }
+        if !isTicking, request.state != .finished {
+            isTicking = true
+            host.startTicking()
         }
     }
 
-    private mutating func retry(_ partition: PartitionID, at time: UInt64) {
-        guard let queue = queues[partition] else { return }
-        queues[partition]?.retryAt = min(queue.retryAt, time)
+    /// Runs, sends, ends or parks a request that no earlier one holds up.
+    private func dispatch(_ request: Request) {
+        // A loop that was late may come here before `tick`.
+        guard now < request.deadline else { return finish(request, .unanswered(mayStand: request.mayStand)) }
+        // Once a change has begun, any read that is away was asked after it.
+        if request.traits.isChange, !request.hasBegun, let key = request.orderedKey,
+            readsAway[Int(request.head.partition.rawValue)].contains(key)
+        {
+            return parkAndRetry(request)
+        }
+        switch route(request) {
+        case .execute: execute(request)
+        case .read where request.head.isRead: execute(request)
+        case .forward(let nodes) where !nodes.isEmpty: send(request, to: nodes[0])
+        case .full where !request.isOwn: finish(request, .answered(.refused(.full)))
+        case .full: finish(request, request.mayStand ? .unanswered(mayStand: true) : .full)
+        case .wait, .read, .forward: parkAndRetry(request)
+        }
+    }
+
+    private func send(_ request: Request, to peer: NodeID) {
+        guard let kind = request.work.prepareToSend() else { return finish(request, .answered(.refused(.tooLong))) }
+        move(request, to: .sent(to: peer))
+        request.tries += 1
+        var head = request.head
+        head.hops += 1
+        head.deadline -= request.cut
+        post(to: peer) { writer in
+            ExchangeCodec.write(request.number, head, kind, to: &writer) { request.work.write(to: &$0) }
+        }
+    }
+
+    private func execute(_ request: Request) {
+        let head = request.head
+        guard !host.awaitsReservation(of: head.partition) else { return park(request) }
+        move(request, to: .executing)
+        guard ForwardDeadline.allows(head.deadline, now: wall, hops: head.hops) else {
+            return settle(request, .refused(.late))
+        }
+        if !request.traits.isChange, let peer = request.origin?.peer,
+            bytesRead > Limits.bytesReadMax || host.isCongested(peer)
+        {
+            return heldReads.append(request)
+        }
+        let mayHaveRun = request.mayStand || !request.isOwn
+        if let acks = head.acks, Int(acks) > replicas.copiesMax(head.partition) {
+            return settle(request, .refused(mayHaveRun ? .notEnoughCopies : .tooFewNodes))
+        }
+        guard request.traits.isChange else {
+            request.work.run(as: request.number)
+            return replicas.commitDrops()
+        }
+        guard mayHaveRun else { return request.work.run(as: request.number) }
+        switch replicas.answer(to: head.id, issuedAt: head.issuedAt, head.partition) {
+        case .unknown: request.work.run(as: request.number)
+        case .done(let remembered) where remembered.first == Self.wholeOutcome:
+            commit(request, Array(remembered.dropFirst()))
+        case .done, .forgotten: settle(request, .refused(.forgotten))
+        }
+    }
+
+    /// A remembered outcome begins with this byte. In place of a long outcome, only another byte is remembered.
+    private static var wholeOutcome: UInt8 { 0 }
+
+    private func commit(_ request: Request, _ outcome: [UInt8]) {
+        let isShort = outcome.count < WriteMark.outcomeBytesMax
+        var remembered = [UInt8](
+            repeating: Self.wholeOutcome + (isShort ? 0 : 1), count: isShort ? outcome.count + 1 : 1)
+        if isShort { remembered.replaceSubrange(1..., with: outcome) }
+        var demand = AckDemand.usual
+        if let acks = request.head.acks, acks > 0 {
+            // Demanded copies are awaited for as long as the client can still be told.
+            let margin = request.isOwn ? 2 * Self.tickInterval : ForwardDeadline.margin
+            demand = .copies(Int(acks), deadline: max(now + 1, request.deadline - min(request.deadline, margin)))
+        }
+        request.outcome = outcome
+        replicas.commit(
+            request.head.partition, id: request.head.id, outcome: remembered, demand: demand,
+            token: WriteToken(rawValue: request.number.rawValue))
+    }
+
+    private func done(_ request: Request, _ outcome: [UInt8], copies: Int) -> ForwardResult {
+        .done(
+            WorkOutcome(
+                bytes: outcome, holding: UInt8(clamping: copies), wanted: UInt8(clamping: replicas.copiesWanted),
+                isPartial: replicas.isPartial(request.head.partition)))
+    }
+
+    /// Ignores an answer that is no longer awaited, or not from this peer.
+    private func answered(_ number: ForwardNumber, _ result: ForwardResult, by peer: NodeID) {
+        guard let request = slots[number], request.state == .sent(to: peer) else { return }
+        settle(request, result)
+    }
+
+    /// Handles the result of one try, here or at a peer.
+    private func settle(_ request: Request, _ result: ForwardResult) {
+        switch result {
+        case .reroute where request.isOwn:
+            if request.state == .executing { request.tries += 1 }
+            parkAndRetry(request)
+        case .refused(.late) where request.isOwn, .refused(.full) where request.isOwn && request.wasTriedBefore:
+            // This try did nothing, but earlier ones may have.
+            finish(request, .unanswered(mayStand: request.wasTriedBefore && !request.head.isRead))
+        case .done, .reroute, .refused: finish(request, .answered(result))
+        }
+    }
+
+    private func finish(_ request: Request, _ ending: Ending) {
+        move(request, to: .finished)
+        slots.remove(request.number)
+        bytes -= request.traits.byteCount
+        // A peer that has given up is told nothing.
+        if let origin = request.origin, case .answered(let result) = ending {
+            answer(origin.number, result, to: origin.peer)
+        }
+        endings.append((request.work, ending))
+    }
+
+    private func answer(_ number: ForwardNumber, _ result: ForwardResult, to peer: NodeID) {
+        post(to: peer) { ExchangeCodec.write(number, result, to: &$0) }
+    }
+
+    private func post(to peer: NodeID, _ write: (inout WireWriter) -> Void) {
+        outbox.append(to: peer, write)
+        guard !willFlush else { return }
+        willFlush = true
+        host.flushAtEndOfTurn()
+    }
+
+    private func route(_ request: Request) -> ReplicaRoute {
+        replicas.route(request.head.partition, isRead: request.head.isRead, hops: Int(request.head.hops))
+    }
+}
+
+// MARK: - Waiting
+
+extension Forwarder {
+    /// Changes a request's state, and keeps `parked`, `readsAway` and its deadline in step with it.
+    private func move(_ request: Request, to state: State) {
+        let partition = request.head.partition
+        if case .parked = request.state {
+            if let index = parked[partition]?.requests.firstIndex(where: { $0 === request }) {
+                parked[partition]?.requests.remove(at: index)
+            }
+            if parked[partition]?.requests.isEmpty == true { parked[partition] = nil }
+        }
+        if !request.traits.isChange, let key = request.orderedKey {
+            let place = Int(partition.rawValue)
+            if case .sent = request.state, let index = readsAway[place].firstIndex(of: key) {
+                readsAway[place].swapAt(index, readsAway[place].count - 1)
+                readsAway[place].removeLast()
+                if state == .finished, !isIdle(partition) { retry(partition, at: now) }
+            }
+            if case .sent = state { readsAway[place].append(key) }
+        }
+        request.state = state
+        guard !request.hasBegun, state != .parked else { return }
+        request.hasBegun = true
+        // A change is retried only for as long as its outcome is remembered.
+        guard request.traits.isChange, request.deadline > now + ForwardDeadline.changeTimeMax else { return }
+        request.cut = request.deadline - now - ForwardDeadline.changeTimeMax
+        request.deadline -= request.cut
+    }
+
+    private func park(_ request: Request) {
+        guard request.state != .parked else { return }
+        move(request, to: .parked)
+        request.parkedAt = now
+        let before = parked[request.head.partition]?.requests.lastIndex { $0.number < request.number }
+        parked[request.head.partition, default: Queue()].requests.insert(request, at: before.map { $0 + 1 } ?? 0)
+    }
+
+    private func parkAndRetry(_ request: Request) {
+        park(request)
+        retry(request.head.partition, at: now + Limits.retryTime)
+    }
+
+    private func retry(_ partition: PartitionID, at time: UInt64) {
+        guard let retryAt = parked[partition]?.retryAt else { return }
+        parked[partition]?.retryAt = min(retryAt, time)
         nextRetryAt = min(nextRetryAt, time)
     }
 
-    private mutating func readIsBack(_ key: UInt64) {
-        guard let count = readsAway[key] else { return }
-        readsAway[key] = count > 1 ? count - 1 : nil
-    }
-
-    private mutating func park(_ number: ForwardNumber) {
-        guard var entry = entries[number], entry.state != .parked else { return }
-        // What is behind it waits for it all the same.
-        if let key = entry.heldFor, case .sent = entry.state { readIsBack(key) }
-        entry.state = .parked
-        entry.since = now
-        entries[number] = entry
-        queues[entry.partition]?.parkedCount += 1
-    }
-
-    /// Looks at a request that is under way elsewhere: may it be answered here now, or does nobody relay it any more?
-    private mutating func review(_ number: ForwardNumber, _ route: Router) {
-        guard let entry = entries[number], case .sent(let peer) = entry.state else { return }
-        switch route(entry.partition, entry.isRead, entry.hops) {
-        case .forward(let nodes) where nodes.contains(peer): break
-        case .wait, .full: break
-        case .execute, .read, .forward: if entry.isOwn { park(number) }
-        }
-    }
-
-    /// Tries again what is parked and due, each queue in its order.
-    private mutating func pump(_ route: Router) {
-        guard nextRetryAt <= now else { return }
-        nextRetryAt = .max
-        for partition in queues.filter({ $0.value.retryAt <= now }).keys.sorted() {
-            queues[partition]?.retryAt = .max
-            for number in queues[partition]?.numbers ?? [] where entries[number]?.state == .parked {
-                if !dispatch(number, route) { break }
+    private func resumeParked() {
+        for partition in parked.compactMap({ $0.value.retryAt <= now ? $0.key : nil }).sorted() {
+            parked[partition]?.retryAt = .max
+            while let request = parked[partition]?.requests.first {
+                dispatch(request)
+                if request.state == .parked { break }
             }
         }
-        nextRetryAt = queues.values.reduce(.max) { min($0, $1.retryAt) }
+        nextRetryAt = parked.values.reduce(.max) { min($0, $1.retryAt) }
     }
 
-    /// Finds who takes a parked request. False: nobody does now, and those behind it wait with it.
-    private mutating func dispatch(_ number: ForwardNumber, _ route: Router) -> Bool {
-        guard let entry = entries[number] else { return true }
-        // A loop that was late may come here before `tick`.
-        guard now < entry.deadline else {
-            finish(number, .unanswered(mayStand: entry.mayStand))
-            return true
+    private func resumeHeldReads() {
+        let reads = heldReads
+        heldReads = []
+        for request in reads where request.state == .executing {
+            switch route(request) {
+            case .execute, .read: execute(request)
+            case .forward, .wait, .full: parkAndRetry(request)
+            }
         }
-        // One that was begun before had no read before it then.
-        if entry.isChange, !entry.hasBegun, let key = entry.key, readsAway[key] != nil {
-            retry(entry.partition, at: now + Limits.retryTime)
-            return false
-        }
-        switch route(entry.partition, entry.isRead, entry.hops) {
-        case .execute:
-            start(number, .executing)
-            outbox.append(.execute(number))
-        case .read where entry.isRead:
-            start(number, .executing)
-            outbox.append(.execute(number))
-        case .forward(let nodes) where !nodes.isEmpty:
-            start(number, .sent(to: nodes[0]))
-            outbox.append(.send(number, to: nodes[0]))
-        case .full:
-            let ending = entry.mayStand ? Ending.unanswered(mayStand: true) : .full
-            finish(number, entry.isOwn ? ending : .answered(.refused(.full)))
-        case .wait, .read, .forward:
-            retry(entry.partition, at: now + Limits.retryTime)
-            return false
-        }
-        return true
     }
 
-    private mutating func start(_ number: ForwardNumber, _ state: State) {
-        guard var entry = entries[number] else { return }
-        entry.state = state
-        if entry.isChange, !entry.hasBegun { entry.deadline = min(entry.deadline, now + ForwardDeadline.changeTimeMax) }
-        entry.hasBegun = true
-        if state != .executing {
-            entry.tries += 1
-            if let key = entry.heldFor { readHasLeft(key) }
-        }
-        entries[number] = entry
-        queues[entry.partition]?.parkedCount -= 1
-    }
-
-    private mutating func finish(_ number: ForwardNumber, _ ending: Ending) {
-        guard let entry = entries.removeValue(forKey: number) else { return }
-        bytes -= entry.bytes
-        if let place = queues[entry.partition]?.numbers.firstIndex(of: number) {
-            queues[entry.partition]?.numbers.remove(at: place)
-            if entry.state == .parked { queues[entry.partition]?.parkedCount -= 1 }
-        }
-        if queues[entry.partition]?.numbers.isEmpty ?? false { queues[entry.partition] = nil }
-        if let key = entry.heldFor, case .sent = entry.state { readHasEnded(key, in: entry.partition) }
-        outbox.append(.finish(number, ending))
+    private func isOverdue(_ request: Request) -> Bool {
+        now >= request.deadline
+            || !request.isOwn && request.state == .parked && now >= request.parkedAt + Limits.parkTime
     }
 }

@@ -25,9 +25,7 @@ final class NodeReplication: ReplicatedPartitions, @unchecked Sendable {
         hub = ReplicationHub(loop: node.group.loops[0], own: own, tags: node.cache) { [unowned cluster] in
             cluster.send($0)
         }
-        port = ExchangePort(group: node.group) { [unowned cluster] payload, peer, kind in
-            cluster.send([PeerMessage(.exchange, payload, to: peer, over: kind)])
-        }
+        port = ExchangePort(group: node.group) { [unowned cluster] in cluster.send($0) }
     }
 
     /// The replicas of a loop, and the coordinator of requests for them. On each loop in turn, before any serves.
@@ -37,8 +35,7 @@ final class NodeReplication: ReplicatedPartitions, @unchecked Sendable {
             loop: loop, loopCount: node.group.loops.count, shard: shard, own: own, transport: hub,
             standings: standings)
         hosts.append(host)
-        let transport = LoopExchange(port, first: node.group.loops[0])
-        return (host, Coordinator(loop: loop, node: node, replicas: host, transport: transport))
+        return (host, Coordinator(loop: loop, node: node, replicas: host, port: port))
     }
 
     /// On the first loop, once every loop is connected.
@@ -74,5 +71,3 @@ final class NodeReplication: ReplicatedPartitions, @unchecked Sendable {
 
     func close() { hub.close() }
 }
-
-extension ReplicaHost: ReplicaService {}

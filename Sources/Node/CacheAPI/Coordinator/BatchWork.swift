@@ -21,9 +21,7 @@ struct BatchWork: CoordinatedWork {
 
     func allKeys(satisfy isMet: (Span<UInt8>) -> Bool) -> Bool { operations.allSatisfy { isMet($0.key.span) } }
 
-    func run(
-        on shard: isolated CacheShard, _ node: NodeContext, completion: @escaping @Sendable ([UInt8]) -> Void
-    ) {
+    func run(on shard: isolated CacheShard, _ node: NodeContext) -> [UInt8] {
         // Of this part alone, as long as it is made: what the whole batch may have is seen to where it was asked.
         let allowance = BatchAllowance(results: operations.count, account: node.cache.account)
         var writer = WireWriter()
@@ -34,7 +32,7 @@ struct BatchWork: CoordinatedWork {
             writer.append(UInt32(result.count))
             writer.append(raw: result)
         }
-        completion(writer.bytes)
+        return writer.bytes
     }
 
     /// The results of so many operations.

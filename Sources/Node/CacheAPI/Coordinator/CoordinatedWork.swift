@@ -1,8 +1,10 @@
 package import CacheEngine
+import Cluster
 package import Host
 package import Replication
 
-/// Something that can be done at the primary of a partition: on this node, or, written down, on another.
+/// A value that describes work for the primary of a partition. Requests about a single key, where speed counts most,
+/// implement `Work` themselves.
 package protocol CoordinatedWork: Sendable {
     /// It may change entries, so that its answer waits for copies and has to be remembered.
     var isChange: Bool { get }
@@ -18,19 +20,49 @@ package protocol CoordinatedWork: Sendable {
     /// Whether all its keys are so.
     func allKeys(satisfy isMet: (Span<UInt8>) -> Bool) -> Bool
 
-    /// Does it on the loop of its partition and calls `completion` there, once, with the outcome: at once if it changes
-    /// anything, so that the changes are its own.
-    func run(
-        on shard: isolated CacheShard, _ node: NodeContext, completion: @escaping @Sendable (_ outcome: [UInt8]) -> Void
-    )
-
-    /// Whoever has sent it here waits for it no longer. On its loop.
-    func withdraw()
+    /// Runs on the loop of its partition, and returns the outcome.
+    func run(on shard: isolated CacheShard, _ node: NodeContext) -> [UInt8]
 }
 
 extension CoordinatedWork {
     package var orderedKey: UInt64? { nil }
+}
 
-    /// What is done at once has nothing to end.
-    package func withdraw() {}
+/// Hands a `CoordinatedWork` to the forwarder.
+final class PlainWork: Work {
+    private let work: any CoordinatedWork
+    private let coordinator: Coordinator
+    private let completion: (Forwarder.Ending) -> Void
+    private var encoded: [UInt8] = []
+
+    init(
+        _ work: any CoordinatedWork, on coordinator: Coordinator,
+        completion: @escaping (Forwarder.Ending) -> Void = { _ in }
+    ) {
+        self.work = work
+        self.coordinator = coordinator
+        self.completion = completion
+    }
+
+    var traits: WorkTraits {
+        WorkTraits(isChange: work.isChange, byteCount: work.byteCount, orderedKey: work.orderedKey)
+    }
+
+    func prepareToSend() -> ForwardedWork.Kind? {
+        let forwarded = work.forwarded
+        encoded = forwarded.bytes
+        return encoded.count <= ExchangeCodec.bodyMax ? forwarded.kind : nil
+    }
+
+    func write(to writer: inout WireWriter) {
+        writer.append(raw: encoded)
+        encoded = []
+    }
+
+    func run(as number: ForwardNumber) {
+        let (work, node) = (work, coordinator.node)
+        coordinator.forwarder.ran(number, coordinator.shard.assumeIsolated { work.run(on: $0, node) })
+    }
+
+    func finish(_ ending: Forwarder.Ending) { completion(ending) }
 }

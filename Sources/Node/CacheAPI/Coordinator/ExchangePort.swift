@@ -3,25 +3,22 @@ import Reactor
 import Replication
 import Synchronization
 
-/// The requests that the coordinators of all loops send to other nodes, and get from them, on the first loop, which has
-/// the links: packs into frames what goes to one peer in one turn, and hands out what comes, each to its loop.
+/// Connects the forwarders of all loops with the links, which are on the first loop. It hands each incoming message to
+/// its loop, and sends answers again that found no room.
 final class ExchangePort: @unchecked Sendable {
-    // Used on the first loop only; other threads at most carry the reference back to it.
-
-    typealias Sender = (_ payload: [UInt8], _ peer: NodeID, _ kind: LinkKind) -> Void
+    // Used on the first loop only, but for `send` and `isCongested`.
 
     private let group: LoopGroup
-    private let send: Sender
-    private var outbox: [NodeID: [[UInt8]]] = [:]
+    private let write: ([PeerMessage]) -> Void
     private var late = LateAnswers()
     /// `late.crowded`, for all loops.
     private let crowded = Mutex<Set<NodeID>>([])
     private var timer: LoopTimer?
 
-    /// `send`: takes a frame's payload, and sees to it that `unsent` is called if that cannot be sent.
-    init(group: LoopGroup, send: @escaping Sender) {
+    /// `write` has to call `unsent` for each frame that cannot be sent.
+    init(group: LoopGroup, write: @escaping ([PeerMessage]) -> Void) {
         self.group = group
-        self.send = send
+        self.write = write
     }
 
     private var first: EventLoop { group.loops[0] }
@@ -34,43 +31,20 @@ final class ExchangePort: @unchecked Sendable {
         crowded.withLock { $0 = peers }
     }
 
-    /// Sends messages at the end of the turn, when other loops may have brought more.
-    func post(_ messages: [[UInt8]], to peer: NodeID) {
-        if outbox.isEmpty { first.atEndOfTurn { [self] in flush() } }
-        outbox[peer, default: []] += messages
-    }
-
-    private func flush() {
-        let messages = outbox
-        outbox.removeAll(keepingCapacity: true)
-        for (peer, messages) in messages.sorted(by: { $0.key < $1.key }) {
-            for frame in ExchangeCodec.pack(messages) { send(frame.payload, peer, frame.kind) }
-        }
-    }
+    func send(_ frames: [PeerMessage]) { first.executeHereOrThere { [self] in write(frames) } }
 
     /// A frame of type `exchange` has come. Throws what makes it none.
     func received(_ payload: [UInt8], from peer: NodeID) throws(WireFault) {
         late.heard(peer)
-        var byLoop = [[ExchangeMessage]](repeating: [], count: group.loops.count)
-        for message in try ExchangeCodec.decode(payload.span) {
-            switch message {
-            case .request(let request): byLoop[loop(of: request.head.partition)].append(message)
-            case .answer, .readAnswers:
-                guard message.number.loop < byLoop.count else { throw .invalid }
-                byLoop[message.number.loop].append(message)
-            case .reads(let reads):
-                // Each loop answers those that are its own.
-                var isAsked = [Bool](repeating: false, count: byLoop.count)
-                reads.show { _, partition, _ in isAsked[loop(of: partition)] = true }
-                for loop in byLoop.indices where isAsked[loop] { byLoop[loop].append(message) }
-            }
-        }
-        for (loop, messages) in zip(group.loops, byLoop) where !messages.isEmpty {
-            loop.executeHereOrThere { LoopCache.of(loop).coordinator?.received(messages, from: peer) }
+        let (messages, count) = (try ExchangeCodec.decode(payload.span), group.loops.count)
+        for loop in group.loops {
+            let own = count == 1 ? messages : messages.filter { $0.loop(of: count) == loop.index }
+            guard !own.isEmpty else { continue }
+            loop.executeHereOrThere { Self.forwarder(of: loop)?.received(own, in: payload.span, from: peer) }
         }
     }
 
-    private func loop(of partition: PartitionID) -> Int { Int(partition.rawValue) % group.loops.count }
+    private static func forwarder(of loop: EventLoop) -> Forwarder? { LoopCache.of(loop).coordinator?.forwarder }
 
     /// A frame was not sent, for want of a link or of room: its requests are routed again, its answers are sent again
     /// soon.
@@ -78,9 +52,10 @@ final class ExchangePort: @unchecked Sendable {
         guard let messages = try? ExchangeCodec.decode(payload.span) else { return }
         var byLoop = [[ForwardNumber]](repeating: [], count: group.loops.count)
         for message in messages {
-            switch message {
-            case .request, .reads: byLoop[message.number.loop].append(message.number)
-            case .answer, .readAnswers: late.append(message, to: peer, now: first.monotonicNow)
+            if case .request = message.body {
+                byLoop[message.number.loop].append(message.number)
+            } else {
+                late.append(Array(payload[message.range]), message.number, to: peer, now: first.monotonicNow)
             }
         }
         if !late.isEmpty {
@@ -88,7 +63,7 @@ final class ExchangePort: @unchecked Sendable {
             sendAgainSoon()
         }
         for (loop, numbers) in zip(group.loops, byLoop) where !numbers.isEmpty {
-            loop.executeHereOrThere { LoopCache.of(loop).coordinator?.unsent(numbers, to: peer) }
+            loop.executeHereOrThere { Self.forwarder(of: loop)?.unsent(numbers, to: peer) }
         }
     }
 
@@ -97,7 +72,11 @@ final class ExchangePort: @unchecked Sendable {
         let timer = LoopTimer(loop: first) { [self] in
             self.timer?.close()
             self.timer = nil
-            for (peer, messages) in late.take() { post(messages, to: peer) }
+            var outbox = PeerOutbox(.exchange, linkForLong: .bulk)
+            for (peer, messages) in late.take() {
+                for message in messages { outbox.append(to: peer) { $0.append(raw: message) } }
+            }
+            write(outbox.take())
             tellCrowded()
             if !late.isEmpty { sendAgainSoon() }
         }
@@ -110,25 +89,18 @@ final class ExchangePort: @unchecked Sendable {
         late.lost(peer)
         tellCrowded()
         for loop in group.loops {
-            loop.executeHereOrThere { LoopCache.of(loop).coordinator?.lost(peer) }
+            loop.executeHereOrThere { Self.forwarder(of: loop)?.lost(peer) }
         }
     }
 }
 
-/// The way from one loop's coordinator to the port. On that loop.
-final class LoopExchange: ExchangeTransport {
-    private let port: ExchangePort
-    private let first: EventLoop
-
-    init(_ port: ExchangePort, first: EventLoop) {
-        self.port = port
-        self.first = first
+extension ExchangeMessage {
+    /// A request goes to the loop of its partition, and an answer to the loop that asked.
+    fileprivate func loop(of count: Int) -> Int {
+        switch body {
+        case .request(let head, _): Int(head.partition.rawValue) % count
+        case .done, .reroute, .refused: number.loop
+        case .reads, .readsDeclined: 0
+        }
     }
-
-    func send(_ messages: [[UInt8]], to peer: NodeID) {
-        let port = port
-        first.executeHereOrThere { port.post(messages, to: peer) }
-    }
-
-    func isCongested(_ peer: NodeID) -> Bool { port.isCongested(peer) }
 }

@@ -5,111 +5,201 @@ import Reactor
 import Replication
 import Web
 
-/// A request by HTTP about one key, of a client of this node.
+/// An HTTP request about one key, from a client of this node. Used on the loop of its partition, which holds the
+/// exchange.
 ///
-/// What changes nothing is answered where it is done, into the client's connection; the outcome is then empty. The
-/// answer of a change is captured: its outcome, which becomes the client's answer when it is safe.
-struct ExchangeWork: CoordinatedWork {
-    let exchange: HTTPExchange
-    let action: KeyedAction
+/// A read that runs here writes straight to the client, and has an empty outcome. The answer to a change is captured,
+/// and reaches the client once the change is safe.
+final class ExchangeWork: Work, AnswerReceiver {
+    private let request: PrimaryRequest
+    private let exchange: HTTPExchange
+    private let coordinator: Coordinator
+    private var number = ForwardNumber(rawValue: 0)
 
-    var isChange: Bool { action.isChange }
-
-    var byteCount: Int { exchange.footprint + (exchange.body?.count ?? 0) }
-
-    func allKeys(satisfy isMet: (Span<UInt8>) -> Bool) -> Bool { exchange.hasKey(isMet) }
-
-    func run(
-        on shard: isolated CacheShard, _ node: NodeContext, completion: @escaping @Sendable ([UInt8]) -> Void
-    ) {
-        // Nobody has asked for the effect alone: who is gone may have asked another node by now.
-        guard exchange.isAnswerable else { return completion([]) }
-        if isChange { exchange.capture { completion(CapturedAnswerCodec.encode($0)) } }
-        let body = exchange.body
-        exchange.withKey { key in
-            if let body {
-                action.answer(exchange, key, body.span, on: shard, node)
-            } else {
-                action.answer(exchange, key, Span(), on: shard, node)
-            }
-        }
-        if !isChange { completion([]) }
+    init(_ request: PrimaryRequest, _ exchange: HTTPExchange, on coordinator: Coordinator) {
+        self.request = request
+        self.exchange = exchange
+        self.coordinator = coordinator
     }
 
-    var forwarded: ForwardedWork {
-        let head = ForwardedHead.bytes(of: exchange)
-        let body = exchange.body
-        var writer = WireWriter(capacity: head.count + (body?.count ?? 0) + 12)
+    var traits: WorkTraits {
+        WorkTraits(isChange: request.action.isChange, byteCount: exchange.footprint + (exchange.body?.count ?? 0))
+    }
+
+    func run(as number: ForwardNumber) {
+        // Nobody has asked for the effect alone: a client that is gone may have asked another node by now.
+        guard exchange.isAnswerable else { return coordinator.forwarder.ran(number, []) }
+        self.number = number
+        if request.action.isChange { exchange.capture(for: self) }
+        request.action.answer(exchange, on: coordinator.shard, coordinator.node)
+        if !request.action.isChange { coordinator.forwarder.ran(number, []) }
+    }
+
+    func captured(_ answer: [UInt8]) { coordinator.forwarder.ran(number, answer) }
+
+    func prepareToSend() -> ForwardedWork.Kind? {
+        guard let count = exchange.body?.count, count > ExchangeCodec.bodyMax / 2 else { return .exchange }
+        var head = WireWriter()
+        ForwardedHead.write(of: exchange, on: coordinator.loop, to: &head)
+        return 12 + head.bytes.count + count <= ExchangeCodec.bodyMax ? .exchange : nil
+    }
+
+    func write(to writer: inout WireWriter) {
+        guard !request.isPlainGet else {
+            exchange.withKey { ForwardedExchange.write(key: $0, to: &writer) }
+            return
+        }
         writer.append(LongPoll.left(of: exchange))
-        writer.append(UInt32(head.count))
-        writer.append(raw: head)
-        writer.append(UInt32(body?.count ?? 0))
-        if let body { writer.append(span: body.span) }
-        return ForwardedWork(kind: .exchange, bytes: writer.bytes)
+        writer.append(sized: { ForwardedHead.write(of: exchange, on: coordinator.loop, to: &$0) })
+        writer.append(UInt32(exchange.body?.count ?? 0))
+        if let body = exchange.body { writer.append(span: body.span) }
+    }
+
+    func finish(_ ending: Forwarder.Ending) {
+        guard case .answered(.done(let outcome)) = ending else {
+            guard exchange.isAnswerable else { return }
+            guard request.isPlainGet, ending == .answered(.refused(.unreadable)) else {
+                return exchange.respond(Problem(ending))
+            }
+            // An e5bb77d node needs the whole request.
+            var whole = request
+            whole.isPlainGet = false
+            return whole.ask(exchange, by: coordinator)
+        }
+        // The exchange is on its way home with its answer, and is no longer this loop's, or will be answered.
+        guard !outcome.bytes.isEmpty else { return }
+        guard !request.isPlainGet else { return respond(entry: outcome.bytes) }
+        let answer = CapturedAnswer(outcome.bytes)
+        if exchange.isClientLeaving, let token = answer?.value(of: "X-Tribe-Refresh") { giveBackLease(token) }
+        guard exchange.isAnswerable else { return }
+        guard let answer else { return exchange.respond(Problem(.answered(.refused(.unreadable)))) }
+        // The key went to another node while the request waited there.
+        guard answer.status != .misdirected else { return request.ask(exchange, by: coordinator) }
+        exchange.respond(answer) { response in
+            if request.action.isChange, !answer.status.isError { outcome.writeFields(to: response) }
+        }
+    }
+
+    private func respond(entry bytes: [UInt8]) {
+        guard exchange.isAnswerable else { return }
+        do throws(WireFault) {
+            var reader = WireReader(bytes.span)
+            guard try reader.flag() else { return CacheHandlers.answerMiss(exchange, token: nil) }
+            CacheHandlers.answer(exchange, try ServedEntry(&reader), isShared: true, token: nil)
+        } catch {
+            exchange.respond(Problem(.answered(.refused(.unreadable))))
+        }
+    }
+
+    /// The client left while it waited for this lease at another node, so the lease goes to the next one.
+    private func giveBackLease(_ token: [UInt8]) {
+        var head = Array("DELETE ".utf8)
+        let asked = exchange.head
+        head.append(span: asked.path)
+        head += "/refresh HTTP/1.1\r\nHost: localhost\r\nX-Tribe-Refresh: ".utf8 + token + "\r\n\r\n".utf8
+        guard let work = try? ForwardedExchange(head: head, of: request.partition, on: coordinator) else { return }
+        coordinator.forwarder.submit(request.partition, isRead: false, time: request.time, work)
     }
 }
 
-/// The same, of a client of another node.
-struct ForwardedExchange: CoordinatedWork {
-    private let exchange: HTTPExchange
-    private let action: KeyedAction
-    private let head: [UInt8]
-    private let body: [UInt8]
+/// An HTTP request about one key, from a client of another node.
+///
+///     milliseconds left to wait 4 | length 4, head | length 4, body
+///
+/// A GET without a query has an empty head, and its key as the body. Its outcome is a flag and a `ServedEntry`, which
+/// the client's node renders. The outcome of any other request is a `CapturedAnswer`.
+final class ForwardedExchange: Work, AnswerReceiver {
+    private let coordinator: Coordinator
+    private let bytes: [UInt8]
+    private let body: Range<Int>
+    /// Nil for a plain GET.
+    private let request: (exchange: HTTPExchange, action: KeyedAction)?
+    private var number = ForwardNumber(rawValue: 0)
 
-    init(_ reader: inout WireReader, on coordinator: Coordinator) throws(WireFault) {
+    init(_ bytes: Span<UInt8>, of partition: PartitionID, on coordinator: Coordinator) throws(WireFault) {
+        var reader = WireReader(bytes)
         let waitLeft = try reader.number(UInt32.self)
-        let head = try reader.raw(Int(try reader.number(UInt32.self)))
-        let body = [UInt8](span: try reader.span(Int(try reader.number(UInt32.self))))
-        guard let exchange = try? HTTPExchange.apart(on: coordinator.loop, head: head.span),
-            let action = coordinator.node.api.keyedAction(of: exchange)
-        else { throw .invalid }
-        LongPoll.setLeft(waitLeft, of: exchange)
-        self.exchange = exchange
-        self.action = action
-        self.head = head
-        self.body = body
+        let head = try reader.span(Int(try reader.number(UInt32.self)))
+        let body = try reader.span(Int(try reader.number(UInt32.self)))
+        try reader.finish()
+        if head.isEmpty {
+            guard !body.isEmpty, CacheKey.fits(body), coordinator.shard.partition(of: body) == partition else {
+                throw .invalid
+            }
+            request = nil
+        } else {
+            guard let exchange = try? HTTPExchange.apart(on: coordinator.loop, head: head),
+                let action = coordinator.node.api.keyedAction(of: exchange),
+                exchange.hasKey({ coordinator.shard.partition(of: $0) == partition })
+            else { throw .invalid }
+            LongPoll.setLeft(waitLeft, of: exchange)
+            request = (exchange, action)
+        }
+        self.coordinator = coordinator
+        self.bytes = Array(span: bytes)
+        self.body = bytes.count - body.count..<bytes.count
     }
 
     /// A request that this node makes by itself.
-    init(_ head: [UInt8], on coordinator: Coordinator) throws(WireFault) {
-        var writer = WireWriter(capacity: head.count + 12)
-        writer.append(UInt32.max)
-        writer.append(UInt32(head.count))
-        writer.append(raw: head)
-        writer.append(UInt32(0))
-        var reader = WireReader(writer.bytes.span)
-        try self.init(&reader, on: coordinator)
+    convenience init(head: [UInt8], of partition: PartitionID, on coordinator: Coordinator) throws(WireFault) {
+        var writer = WireWriter()
+        writer.append(LongPoll.unsaid)
+        writer.append(data: head)
+        writer.append(data: [])
+        let bytes = writer.bytes
+        try self.init(bytes.span, of: partition, on: coordinator)
     }
 
-    var isChange: Bool { action.isChange }
-
-    var byteCount: Int { exchange.footprint + body.count }
-
-    func allKeys(satisfy isMet: (Span<UInt8>) -> Bool) -> Bool { exchange.hasKey(isMet) }
-
-    func run(
-        on shard: isolated CacheShard, _ node: NodeContext, completion: @escaping @Sendable ([UInt8]) -> Void
-    ) {
-        exchange.capture { completion(CapturedAnswerCodec.encode($0)) }
-        exchange.withKey { key in action.answer(exchange, key, body.span, on: shard, node) }
+    static func write(key: Span<UInt8>, to writer: inout WireWriter) {
+        let count = UInt32(key.count)
+        writer.appendNumbers {
+            $0.append(LongPoll.unsaid)
+            $0.append(UInt32(0))
+            $0.append(count)
+        }
+        writer.append(span: key)
     }
 
-    func withdraw() { exchange.withdraw() }
-
-    var forwarded: ForwardedWork {
-        var writer = WireWriter(capacity: head.count + body.count + 12)
-        writer.append(LongPoll.left(of: exchange))
-        writer.append(UInt32(head.count))
-        writer.append(raw: head)
-        writer.append(UInt32(body.count))
-        writer.append(raw: body)
-        return ForwardedWork(kind: .exchange, bytes: writer.bytes)
+    var traits: WorkTraits {
+        WorkTraits(
+            isChange: request?.action.isChange ?? false, byteCount: bytes.count + (request?.exchange.footprint ?? 0))
     }
+
+    func run(as number: ForwardNumber) {
+        let (shard, node, bytes, body) = (coordinator.shard, coordinator.node, bytes, body)
+        guard let (exchange, action) = request else {
+            var outcome: [UInt8] = [0]
+            _ = shard.withFreshEntry(bytes.span.extracting(body)) {
+                outcome = ServedEntry($0, now: shard.loop.now).found
+            }
+            return coordinator.forwarder.ran(number, outcome)
+        }
+        self.number = number
+        exchange.capture(for: self)
+        shard.assumeIsolated { shard in
+            exchange.withKey { action.answer(exchange, $0, bytes.span.extracting(body), on: shard, node) }
+            return
+        }
+    }
+
+    func captured(_ answer: [UInt8]) { coordinator.forwarder.ran(number, answer) }
+
+    func withdraw() { request?.exchange.withdraw() }
+
+    func prepareToSend() -> ForwardedWork.Kind? { .exchange }
+
+    func write(to writer: inout WireWriter) {
+        writer.append(request.map { LongPoll.left(of: $0.exchange) } ?? LongPoll.unsaid)
+        let bytes = bytes
+        writer.append(span: bytes.span.extracting(4...))
+    }
+
+    func finish(_ ending: Forwarder.Ending) {}
 }
 
 /// How much longer a request waits that goes from node to node: its clocks differ, so the time travels that is left.
 enum LongPoll {
-    private static let unsaid = UInt32.max
+    static let unsaid = UInt32.max
 
     static func left(of exchange: HTTPExchange) -> UInt32 {
         let now = EventLoop.nanoseconds / 1_000_000
@@ -126,37 +216,36 @@ enum LongPoll {
 /// The head of a request as it goes to another node: of its fields those that the handlers of keys read. Who asks was
 /// looked at already, and no credentials leave the node.
 enum ForwardedHead {
-    private static let fields: [HTTPFieldName] = [
-        .contentType, .contentEncoding, .ifMatch, .ifNoneMatch, .xTribeRefresh,
-    ]
+    private static let fields: [(name: HTTPFieldName, start: String)] = [
+        HTTPFieldName.contentType, .contentEncoding, .ifMatch, .ifNoneMatch, .xTribeRefresh,
+    ].map { ($0, "\r\n\($0.spelling): ") }
 
     /// HEAD is asked as GET: whoever has the client leaves out the body.
-    static func bytes(of exchange: HTTPExchange) -> [UInt8] {
-        let head = exchange.head
-        var bytes: [UInt8] = []
-        bytes.reserveCapacity(256 + head.target.count)
-        bytes += method(head.method).utf8
+    static func write(of exchange: HTTPExchange, on loop: EventLoop, to writer: inout WireWriter) {
+        let (head, output) = (exchange.head, loop.takeOutput())
+        defer { loop.giveBack(output) }
+        output.append(method(head.method))
         // Never an absolute target: it names the host that the client has asked.
-        bytes.append(span: head.path)
+        output.append(head.path)
         if !head.query.isEmpty {
-            bytes.append(UInt8(ascii: "?"))
-            bytes.append(span: head.query)
+            output.append("?")
+            output.append(head.query)
         }
-        bytes += " HTTP/1.1\r\nHost: localhost\r\nX-Request-Id: \(exchange.requestID.text)\r\n".utf8
-        for name in fields {
+        output.append(" HTTP/1.1\r\nHost: localhost\r\nX-Request-Id: ")
+        exchange.requestID.append(to: output)
+        for (name, start) in fields {
             var position = head.position(of: name)
             while let found = position {
-                bytes += "\(name.spelling): ".utf8
-                bytes.append(span: head.value(at: found))
-                bytes += "\r\n".utf8
+                output.append(start)
+                output.append(head.value(at: found))
                 position = head.position(of: name, from: found + 1)
             }
         }
-        bytes += "\r\n".utf8
-        return bytes
+        output.append("\r\n\r\n")
+        writer.append(contentsOf: output)
     }
 
-    private static func method(_ method: HTTPMethod) -> String {
+    private static func method(_ method: HTTPMethod) -> StaticString {
         switch method {
         case .get, .head, .options: "GET "
         case .post: "POST "
@@ -164,27 +253,5 @@ enum ForwardedHead {
         case .delete: "DELETE "
         case .patch: "PATCH "
         }
-    }
-}
-
-enum CapturedAnswerCodec {
-    static func encode(_ answer: CapturedAnswer) -> [UInt8] {
-        var writer = WireWriter(capacity: answer.fields.count + answer.body.count + 10)
-        writer.append(answer.status.code)
-        writer.append(UInt32(answer.fields.count))
-        writer.append(raw: answer.fields)
-        writer.append(UInt32(answer.body.count))
-        writer.append(raw: answer.body)
-        return writer.bytes
-    }
-
-    static func decode(_ bytes: [UInt8]) throws(WireFault) -> CapturedAnswer {
-        var reader = WireReader(bytes.span)
-        guard let status = HTTPStatus(known: try reader.number()) else { throw .invalid }
-        let fields = try reader.raw(Int(try reader.number(UInt32.self)))
-        let body = [UInt8](span: try reader.span(Int(try reader.number(UInt32.self))))
-        try reader.finish()
-        guard fields.isEmpty || fields.suffix(2) == [0x0D, 0x0A] else { throw .invalid }
-        return CapturedAnswer(status: status, fields: fields, body: body)
     }
 }

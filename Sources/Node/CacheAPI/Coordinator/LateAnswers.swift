@@ -37,12 +37,11 @@ struct LateAnswers {
     var crowded: Set<NodeID> { Set(queues.lazy.filter { $0.value.bytes > Self.crowdedMin }.map(\.key)) }
 
     /// `now`: monotonic milliseconds.
-    mutating func append(_ answer: ExchangeMessage, to peer: NodeID, now: UInt64) {
+    mutating func append(_ message: [UInt8], _ number: ForwardNumber, to peer: NodeID, now: UInt64) {
         guard !gone.contains(peer) else { return }
-        let since = tried[peer]?[answer.number] ?? now
-        let message = ExchangeCodec.encode(answer)
+        let since = tried[peer]?[number] ?? now
         guard now < since + Self.timeMax, bytes + message.count <= Self.bytesMax else { return }
-        queues[peer, default: Queue()].items.append(Item(number: answer.number, message: message, since: since))
+        queues[peer, default: Queue()].items.append(Item(number: number, message: message, since: since))
         queues[peer]?.bytes += message.count
     }
 
@@ -72,5 +71,5 @@ struct LateAnswers {
         tried[peer] = nil
     }
 
-    mutating func heard(_ peer: NodeID) { gone.remove(peer) }
+    mutating func heard(_ peer: NodeID) { if !gone.isEmpty { gone.remove(peer) } }
 }

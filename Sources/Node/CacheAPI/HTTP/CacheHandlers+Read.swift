@@ -25,26 +25,23 @@ extension CacheHandlers {
     static func answerFresh(_ shard: CacheShard, _ exchange: HTTPExchange, _ key: Span<UInt8>) {
         let now = shard.loop.now
         let isHit = shard.withFreshEntry(key) { entry in
-            answer(exchange, entry, now: now, isShared: true, token: nil)
+            answer(exchange, ServedEntry(entry, now: now), isShared: true, token: nil)
         }
         if !isHit { answerMiss(exchange, token: nil) }
     }
 
     /// Writes an entry as the answer, or 304 if the client has it. `token`: the refresh lease that goes with it.
-    static func answer(
-        _ exchange: HTTPExchange, _ entry: borrowing CacheEntry, now: UInt64, isShared: Bool, token: LeaseToken?
-    ) {
-        let head = exchange.head
-        let version = entry.version
+    static func answer(_ exchange: HTTPExchange, _ entry: borrowing ServedEntry, isShared: Bool, token: LeaseToken?) {
+        let (head, version, now) = (exchange.head, entry.version, entry.now)
         // RFC 9110 §13.2.2: the one condition comes before the other.
         if token == nil, head[.ifMatch] != nil, !meetsIfMatch(exchange, version) { return }
         if token == nil, let list = head[.ifNoneMatch], matches(list, version) {
             let response = exchange.respond(.notModified)
-            writeValidators(response, version, entry.deadlines.expiresAt, now: now, isShared: isShared)
+            writeValidators(response, version, entry.expiresAt, now: now, isShared: isShared)
             return response.finish()
         }
         let response = exchange.respond(.ok)
-        writeValidators(response, version, entry.deadlines.expiresAt, now: now, isShared: isShared)
+        writeValidators(response, version, entry.expiresAt, now: now, isShared: isShared)
         writeToken(token, to: response)
         response.headers("X-Content-Type-Options: nosniff\r\nContent-Security-Policy: sandbox\r\n")
         let type = entry.contentType

@@ -16,7 +16,7 @@ extension CacheHandlers {
         // This lookup alone counts as the hit or miss. Waiting for another caller's load is neither.
         _ = shard.withEntry(key, allowStale: true, isCounted: wait == 0 || !shard.isAwaited(key)) { entry in
             isFresh = !entry.isStale
-            if isFresh { answer(exchange, entry, now: now, isShared: false, token: nil) }
+            if isFresh { answer(exchange, ServedEntry(entry, now: now), isShared: false, token: nil) }
         }
         guard !isFresh else { return }
         shard.requestLease(key, lease: lease, wait: wait, waiter: WaitingExchange(exchange: exchange))
@@ -39,7 +39,7 @@ extension CacheHandlers {
         let now = shard.now
         exchange.withKey { key in
             let isThere = shard.withEntry(key, allowStale: allowStale, isCounted: false) { entry in
-                answer(exchange, entry, now: now, isShared: false, token: token)
+                answer(exchange, ServedEntry(entry, now: now), isShared: false, token: token)
             }
             if !isThere { answerMiss(exchange, token: token) }
         }

@@ -1,6 +1,7 @@
 import CacheEngine
 import Host
 import Reactor
+import Web
 
 /// What is done with one key. Cases, not functions, because a case crosses to another loop for nothing.
 enum KeyedAction: Sendable {
@@ -34,6 +35,20 @@ enum KeyedAction: Sendable {
 }
 
 extension KeyedAction {
+    /// Answers with the body that the exchange has kept. On the shard's loop.
+    func answer(_ exchange: HTTPExchange, on shard: CacheShard, _ node: NodeContext) {
+        shard.assumeIsolated { shard in
+            let body = exchange.body
+            exchange.withKey { key in
+                if let body {
+                    answer(exchange, key, body.span, on: shard, node)
+                } else {
+                    answer(exchange, key, Span(), on: shard, node)
+                }
+            }
+        }
+    }
+
     var isChange: Bool {
         switch self {
         case .get, .giveUpRefresh: false

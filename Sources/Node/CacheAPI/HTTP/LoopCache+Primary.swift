@@ -13,7 +13,7 @@ extension LoopCache {
         case primary(PartitionID)
     }
 
-    /// Handles a request whose first path parameter is a key: here if that is a read and this loop may do it, else by
+    /// Handles a request whose first path parameter is a key: here if this loop may run it at once, else by
     /// way of the coordinator of the loop that the key belongs to.
     func respond(
         to exchange: HTTPExchange, body: Span<UInt8>, atPrimaryOfKey action: KeyedAction, _ coordinator: Coordinator
@@ -26,10 +26,14 @@ extension LoopCache {
         let place = exchange.withKey { key in
             if let token, !token.permits(key: key) { return Place.forbidden }
             let partition = shard.partition(of: key)
-            guard isRead, cache.loopIndex(of: partition) == loop.index, !shard.isReserved(partition),
-                coordinator.mayRead(partition, isLocal: query?.isLocal ?? false)
+            guard cache.loopIndex(of: partition) == loop.index,
+                coordinator.mayRun(partition, isRead: isRead, isLocal: query?.isLocal ?? false)
             else { return .primary(partition) }
-            shard.assumeIsolated { shard in action.answer(exchange, key, body, on: shard, node) }
+            if action == .get, head.query.isEmpty {
+                CacheHandlers.answerFresh(shard, exchange, key)
+            } else {
+                shard.assumeIsolated { shard in action.answer(exchange, key, body, on: shard, node) }
+            }
             return .here
         }
         switch place {
@@ -51,18 +55,17 @@ extension LoopCache {
         let owner = node.group.loops[cache.loopIndex(of: partition)]
         let request = PrimaryRequest(
             partition: partition, action: action, isRead: isRead, isLocal: query?.isLocal ?? false, acks: acks,
-            time: time)
+            isPlainGet: action == .get && head.query.isEmpty, time: time)
         if let wait = query?.wait, wait > 0 { exchange.waitsUntil = loop.monotonicNow + wait }
-        let begin: @Sendable (HTTPExchange) -> Void = { exchange in
+        if owner === loop, let coordinator {
+            if exchange.keepBody(body) { request.submit(exchange, to: coordinator) }
+            return
+        }
+        exchange.lend(to: owner, body: body) { exchange in
             guard let coordinator = LoopCache.of(owner).coordinator else {
                 preconditionFailure("loop \(owner.index) has no replicas")
             }
             request.ask(exchange, by: coordinator)
-        }
-        if owner === loop {
-            if exchange.keepBody(body) { begin(exchange) }
-        } else {
-            exchange.lend(to: owner, body: body, run: begin)
         }
     }
 
@@ -82,57 +85,22 @@ struct PrimaryRequest: Sendable {
     let isRead: Bool
     var isLocal = false
     var acks: UInt8?
+    /// Only the key goes to another node.
+    var isPlainGet = false
     /// Milliseconds.
     let time: UInt64
 
     /// On the loop of the partition, which holds the exchange.
     func ask(_ exchange: HTTPExchange, by coordinator: Coordinator) {
-        let work = ExchangeWork(exchange: exchange, action: action)
-        if isRead, coordinator.mayRead(partition, isLocal: isLocal), !coordinator.shard.isReserved(partition) {
-            return coordinator.shard.assumeIsolated { shard in
-                work.run(on: shard, coordinator.node) { _ in }
-            }
+        guard coordinator.mayRun(partition, isRead: isRead, isLocal: isLocal) else {
+            return submit(exchange, to: coordinator)
         }
-        coordinator.submit(partition, isRead: isRead, acks: acks, time: time, work) { ending in
-            // The exchange is on its way home with its answer, and is no longer this loop's, or will be answered.
-            if case .answered(.done(let outcome)) = ending, outcome.bytes.isEmpty { return }
-            if exchange.isClientLeaving { giveBackLease(in: ending, exchange, coordinator) }
-            exchange.respond(ending, isChange: action.isChange) { ask(exchange, by: coordinator) }
-        }
+        if exchange.isAnswerable { action.answer(exchange, on: coordinator.shard, coordinator.node) }
     }
-}
 
-extension PrimaryRequest {
-    /// The lease that a client waited for at another node has come, and the client has gone: it is for the next.
-    private func giveBackLease(in ending: Forwarder.Ending, _ exchange: HTTPExchange, _ coordinator: Coordinator) {
-        guard case .answered(.done(let outcome)) = ending,
-            let token = (try? CapturedAnswerCodec.decode(outcome.bytes))?.value(of: "X-Tribe-Refresh")
-        else { return }
-        let asked = exchange.head
-        var head = Array("DELETE ".utf8)
-        head.append(span: asked.path)
-        head += "/refresh HTTP/1.1\r\nHost: localhost\r\nX-Tribe-Refresh: ".utf8 + token + "\r\n\r\n".utf8
-        guard let work = try? ForwardedExchange(head, on: coordinator) else { return }
-        coordinator.submit(partition, isRead: false, time: time, work) { _ in }
-    }
-}
-
-extension HTTPExchange {
-    /// Answers with what came of a request about a key elsewhere, if anybody still waits for that.
-    ///
-    /// - Parameter askAgain: the key went to another node while the request waited there.
-    func respond(_ ending: Forwarder.Ending, isChange: Bool, askAgain: () -> Void) {
-        guard isAnswerable else { return }
-        guard case .answered(.done(let outcome)) = ending else { return respond(Problem(ending)) }
-        do throws(WireFault) {
-            let answer = try CapturedAnswerCodec.decode(outcome.bytes)
-            guard answer.status != .misdirected else { return askAgain() }
-            respond(answer) { response in
-                if isChange, !answer.status.isError { outcome.writeFields(to: response) }
-            }
-        } catch {
-            respond(Problem(.answered(.refused(.unreadable))))
-        }
+    func submit(_ exchange: HTTPExchange, to coordinator: Coordinator) {
+        let work = ExchangeWork(self, exchange, on: coordinator)
+        coordinator.forwarder.submit(partition, isRead: isRead, acks: acks, time: time, work)
     }
 }
 

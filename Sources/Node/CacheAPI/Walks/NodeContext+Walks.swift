@@ -2,6 +2,7 @@ import CacheEngine
 package import Cluster
 package import Host
 package import Reactor
+import Replication
 
 /// How a question about all keys is asked, by the coordinator of the loop that asks: `home`, on which all is called.
 extension NodeContext {

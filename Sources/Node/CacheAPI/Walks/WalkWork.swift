@@ -63,10 +63,8 @@ package struct WalkWork: CoordinatedWork {
     /// It names none.
     package func allKeys(satisfy isMet: (Span<UInt8>) -> Bool) -> Bool { true }
 
-    package func run(
-        on shard: isolated CacheShard, _ node: NodeContext, completion: @escaping @Sendable ([UInt8]) -> Void
-    ) {
-        completion(answer(of: shard).bytes)
+    package func run(on shard: isolated CacheShard, _ node: NodeContext) -> [UInt8] {
+        answer(of: shard).bytes
     }
 
     func answer(of shard: isolated CacheShard) -> WalkAnswer {

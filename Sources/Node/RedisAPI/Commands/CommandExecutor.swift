@@ -24,6 +24,7 @@ final class CommandExecutor: @unchecked Sendable {
     let isAlone: Bool
     /// Nil: this node has no replicas. Set before the first command.
     var coordinator: Coordinator?
+    var commandPool: CommandPool?
 
     init(node: NodeContext, loop: EventLoop) {
         self.node = node

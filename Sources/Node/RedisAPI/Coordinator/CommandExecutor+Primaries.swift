@@ -13,12 +13,12 @@ extension CommandExecutor {
     /// Whether a command may be under way with others of its client. Long ones are done by themselves: between nodes
     /// they take another way than short ones, which would overtake them.
     static func isShort(_ arguments: Arguments) -> Bool {
-        arguments.byteCount + 4 * arguments.count <= ExchangeCodec.shortMax / 2 - 16
+        arguments.byteCount + 4 * arguments.count <= PeerOutbox.sharedMax / 2 - 16
     }
 
     /// Whether a command over these keys, all of them on this loop, may be run here and now.
     func mayRunHere(_ command: Command, _ keys: StrideThrough<Int>, _ arguments: Arguments) -> Bool {
-        guard let coordinator else { return true }
+        guard let coordinator, !coordinator.isSolo else { return true }
         guard command.flags.contains(.readonly) else { return false }
         let partitions = keys.map { shard.partition(of: arguments[$0]) }
         let isWhole = CommandSplit.joining(of: command) != nil || partitions.allSatisfy { $0 == partitions.first }
@@ -31,7 +31,14 @@ extension CommandExecutor {
     ) {
         let partitions = command.partitions(of: list.arguments) { shard.partition(of: $0) }
         if partitions.count == 1, let partition = partitions.first {
-            submit(partition, isRead: isRead, CommandWork(command, list)) { completion(Reply($0)) }
+            let work = CommandWork(command, list)
+            submit(partition, isRead: isRead, work) { [self] ending in
+                let reply = Reply(ending)
+                guard case .error(.noScript) = reply, command.keys.isCounted else { return completion(reply) }
+                var withText = work
+                withText.sendsScriptText = true
+                submit(partition, isRead: isRead, withText) { completion(Reply($0)) }
+            }
         } else if partitions.isEmpty || coordinator?.replicas.isAlone ?? true {
             runOverLoops(command, list, completion: completion)
         } else {

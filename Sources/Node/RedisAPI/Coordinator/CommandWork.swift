@@ -13,29 +13,27 @@ struct CommandWork: CoordinatedWork {
     private let commands: [QueuedCommand]
     private let watched: [WatchedKey]
     private let isTransaction: Bool
-    private let local: LocalReply?
     let isChange: Bool
+    /// EVALSHA goes to a peer with the text of its script, which may be long. A transaction cannot try without it
+    /// first.
+    var sendsScriptText: Bool
 
     /// Words of all commands together, and commands.
     private static let countMax = 1 << 20
 
-    /// `local`: takes the reply if this is done on this node. Of a command that changes nothing.
-    init(_ command: Command, _ list: ArgumentList, answering local: LocalReply? = nil) {
-        self.init(
-            [QueuedCommand(command: command, list: list)], watched: [], isTransaction: false, answering: local)
+    init(_ command: Command, _ list: ArgumentList) {
+        self.init([QueuedCommand(command: command, list: list)], watched: [], isTransaction: false)
     }
 
     init(transaction commands: [QueuedCommand], watched: [WatchedKey]) {
         self.init(commands, watched: watched, isTransaction: true)
     }
 
-    private init(
-        _ commands: [QueuedCommand], watched: [WatchedKey], isTransaction: Bool, answering local: LocalReply? = nil
-    ) {
-        self.local = local
+    private init(_ commands: [QueuedCommand], watched: [WatchedKey], isTransaction: Bool) {
         self.commands = commands
         self.watched = watched
         self.isTransaction = isTransaction
+        sendsScriptText = isTransaction
         isChange = commands.contains { !$0.command.flags.contains(.readonly) }
     }
 
@@ -59,13 +57,8 @@ struct CommandWork: CoordinatedWork {
             }
     }
 
-    func run(
-        on shard: isolated CacheShard, _ node: NodeContext, completion: @escaping @Sendable ([UInt8]) -> Void
-    ) {
-        let reply = reply(of: shard.keyspace, node.cache.account)
-        guard let local else { return completion(Self.bounded(reply)) }
-        local.keep(reply)
-        completion([])
+    func run(on shard: isolated CacheShard, _ node: NodeContext) -> [UInt8] {
+        Self.bounded(reply(of: shard.keyspace, node.cache.account))
     }
 
     private func reply(of keys: ShardKeyspace, _ account: MemoryAccount) -> Reply {
@@ -96,7 +89,7 @@ struct CommandWork: CoordinatedWork {
         }
     }
 
-    private static func bounded(_ reply: Reply) -> [UInt8] {
+    static func bounded(_ reply: Reply) -> [UInt8] {
         let isTooLong = ReplyCodec.byteCount(of: reply) > ExchangeCodec.bodyMax
         return ReplyCodec.encode(isTooLong ? .error(.replyTooLarge) : reply)
     }
@@ -114,7 +107,9 @@ extension CommandWork {
         }
         writer.append(UInt32(commands.count))
         for queued in commands {
-            let list = queued.listForPeer
+            let list =
+                queued.command.keys.isCounted
+                ? ScriptRunner.current.wordsForPeer(queued.list, addsText: sendsScriptText) : queued.list
             let arguments = list.arguments
             writer.append(UInt32(arguments.count))
             for index in 0..<arguments.count {
@@ -157,22 +152,6 @@ extension CommandWork {
     }
 }
 
-/// What a read has come to on this node: not written down and read again, so that a long value is not copied.
-final class LocalReply: @unchecked Sendable {
-    // Used on the loop of the partition only.
-
-    private var kept: Reply?
-
-    func keep(_ reply: Reply) { kept = reply }
-
-    /// Nil: `ending` is none of a read that was done here.
-    func reply(_ ending: Forwarder.Ending) -> Reply? {
-        defer { kept = nil }
-        guard case .answered(.done(let outcome)) = ending, outcome.bytes.isEmpty else { return nil }
-        return kept
-    }
-}
-
 /// The `WatchedKey.stamp` of keys of one partition, as the primary has them.
 struct WatchWork: CoordinatedWork {
     private let keys: [[UInt8]]
@@ -187,13 +166,11 @@ struct WatchWork: CoordinatedWork {
 
     func allKeys(satisfy isMet: (Span<UInt8>) -> Bool) -> Bool { keys.allSatisfy { isMet($0.span) } }
 
-    func run(
-        on shard: isolated CacheShard, _ node: NodeContext, completion: @escaping @Sendable ([UInt8]) -> Void
-    ) {
+    func run(on shard: isolated CacheShard, _ node: NodeContext) -> [UInt8] {
         let keyspace = shard.keyspace
         var writer = WireWriter()
         for key in keys { writer.append(WatchedKey(key, in: keyspace).stamp) }
-        completion(writer.bytes)
+        return writer.bytes
     }
 
     /// The outcome of the work on so many keys.

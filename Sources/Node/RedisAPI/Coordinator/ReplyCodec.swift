@@ -24,9 +24,27 @@ enum ReplyCodec {
     private static let depthMax = 40
 
     static func encode(_ reply: Reply) -> [UInt8] {
-        var writer = WireWriter()
+        if case .ok = reply { return ok }
+        var writer = WireWriter(capacity: 16)
         write(reply, to: &writer)
         return writer.bytes
+    }
+
+    private static let ok = [Tag.ok.rawValue]
+
+    static func encode(bulk bytes: Span<UInt8>) -> [UInt8] {
+        var writer = WireWriter(capacity: 5 + bytes.count)
+        write(.bytes, bytes, to: &writer)
+        return writer.bytes
+    }
+
+    /// Nil unless the encoded reply is a bulk string, which then runs from this position to the end.
+    static func startOfBulk(in bytes: Span<UInt8>) -> Int? {
+        var reader = WireReader(bytes)
+        guard (try? reader.number()) == Tag.bytes.rawValue, let count = try? reader.number(UInt32.self) else {
+            return nil
+        }
+        return count == reader.remaining ? 5 : nil
     }
 
     static func decode(_ bytes: [UInt8]) throws(WireFault) -> Reply {
@@ -76,8 +94,11 @@ enum ReplyCodec {
     }
 
     private static func write(_ tag: Tag, _ bytes: Span<UInt8>, to writer: inout WireWriter) {
-        writer.append(tag.rawValue)
-        writer.append(UInt32(bytes.count))
+        let count = UInt32(bytes.count)
+        writer.appendNumbers {
+            $0.append(tag.rawValue)
+            $0.append(count)
+        }
         writer.append(span: bytes)
     }
 

@@ -68,7 +68,7 @@ extension RESPConnection {
         do throws(CommandError) {
             let keys = command.keys.places(in: arguments)
             let place = try executor.place(of: keys, in: arguments)
-            if coordinator == nil, command.isKeyed, place == .loop(executor.loop.index), !isReserved(keys, arguments),
+            if isSolo, command.isKeyed, place == .loop(executor.loop.index), !isReserved(keys, arguments),
                 !command.needsBinding(in: database, session.caller)
             {
                 let (handler, keyspace) = (command.keyedHandler, executor.keyspace)

@@ -9,21 +9,17 @@ import Web
 // loop that the key belongs to.
 
 extension RESPConnection {
-    /// Where a command may be done as on a node that is by itself, or be answered with others of this turn: it changes
-    /// nothing, and its key is one of this loop. Not while a write is under way: it may be one of the same key, which a
-    /// copy would show as it stood before.
+    /// Whether a command may run at once. A read may not while a write is under way: that may be for the same key,
+    /// which a copy would show as it stood before.
     @inline(never)
-    func wayOfRead(_ plan: CommandPlan, _ partition: PartitionID, _ coordinator: Coordinator) -> ReadWay {
-        guard plan.has(.readonly), !hasWritesUnderWay,
-            executor.cache.loopIndex(of: partition) == executor.loop.index
-        else { return .unknown }
-        return coordinator.wayOfRead(partition, isLocal: session.readsCopies)
+    func mayRunHere(_ plan: CommandPlan, _ partition: PartitionID, _ coordinator: Coordinator) -> Bool {
+        guard isAlone || executor.cache.loopIndex(of: partition) == executor.loop.index else { return false }
+        return isSolo
+            || plan.has(.readonly) && !hasWritesUnderWay && coordinator.mayRead(partition, isLocal: session.readsCopies)
     }
 
     @inline(never)
-    func runAtPrimary(
-        _ plan: CommandPlan, _ place: Int, _ partition: PartitionID, _ way: ReadWay, _ arguments: Arguments
-    ) -> Bool {
+    func runAtPrimary(_ plan: CommandPlan, _ place: Int, _ partition: PartitionID, _ arguments: Arguments) -> Bool {
         // Reads that take long are done one at a time: many at once would keep a loop from everybody else.
         guard CommandExecutor.isShort(arguments), !plan.isMeasured || !plan.has(.readonly) else {
             return runAlone(begin(executor.table.commands[place], place), arguments)
@@ -33,7 +29,7 @@ extension RESPConnection {
         let number = order.appendWaiting()
         hasOrder = true
         let owner = executor.cache.loopIndex(of: partition)
-        guard owner == executor.loop.index, let coordinator else {
+        guard owner == executor.loop.index, let commandPool else {
             let batch = primaryBatches[owner] ?? PrimaryBatch(self, for: executor.node.group.loops[owner])
             primaryBatches[owner] = batch
             hasBatches = true
@@ -41,11 +37,7 @@ extension RESPConnection {
             return true
         }
         let tag = number << Self.placeBits | place
-        if case .at(let peer) = way, coordinator.ask(peer, partition, arguments, version, for: self, tag: tag) {
-            return true
-        }
-        coordinator.submit(
-            partition, isRead: isRead, place, ArgumentList(arguments), version, for: self, tag: tag)
+        commandPool.submit(partition, isRead: isRead, place, arguments, version, for: self, tag: tag)
         return true
     }
 
@@ -54,12 +46,7 @@ extension RESPConnection {
             guard let batch = primaryBatches[owner] else { continue }
             primaryBatches[owner] = nil
             let loop = executor.node.group.loops[owner]
-            loop.executeHereOrThere {
-                guard let coordinator = LoopRedis.of(loop).executor.coordinator else {
-                    preconditionFailure("loop \(loop.index) has no replicas")
-                }
-                batch.run(by: coordinator)
-            }
+            loop.executeHereOrThere { batch.run(by: LoopRedis.of(loop).executor) }
         }
     }
 
@@ -108,14 +95,6 @@ extension RESPConnection: CommandAsker {
     }
 }
 
-extension CommandError {
-    /// Nil: `reply`, as a client gets it, is none.
-    init?(reply: Span<UInt8>) {
-        guard reply.count > 3, reply[0] == UInt8(ascii: "-") else { return nil }
-        self.init(String(copying: reply.extracting(1..<reply.count - 2)))
-    }
-}
-
 /// Commands of one connection for one loop, which arrived together, each for the primary of its key. Their replies go
 /// home as they come, those of one turn together.
 final class PrimaryBatch: CommandAsker, @unchecked Sendable {
@@ -159,33 +138,22 @@ final class PrimaryBatch: CommandAsker, @unchecked Sendable {
     }
 
     /// Sees to all commands, on the loop of their keys.
-    func run(by coordinator: Coordinator) {
+    func run(by executor: CommandExecutor) {
+        guard let coordinator = executor.coordinator, let commandPool = executor.commandPool else {
+            preconditionFailure("loop \(loop.index) has no replicas")
+        }
+        let arguments = arguments
         for (index, item) in items.enumerated() {
-            guard item.isRead else {
-                submit(index, to: coordinator)
+            guard coordinator.mayRun(item.partition, isRead: item.isRead, isLocal: readsCopies) else {
+                commandPool.submit(
+                    item.partition, isRead: item.isRead, item.place, arguments[index], version, for: self, tag: index)
                 continue
             }
-            switch coordinator.wayOfRead(item.partition, isLocal: readsCopies) {
-            case .here:
-                let (table, arguments, keys) = (CommandTable.shared, arguments, coordinator.shard.keyspace)
-                let reply = CommandExecutor.reply { () throws(CommandError) in
-                    try table.keyedHandlers[item.place](keys, arguments[index])
-                }
-                answer(index, reply)
-            case .at(let peer):
-                if !coordinator.ask(peer, item.partition, arguments[index], version, for: self, tag: index) {
-                    submit(index, to: coordinator)
-                }
-            case .unknown: submit(index, to: coordinator)
+            let reply = CommandExecutor.reply { () throws(CommandError) in
+                try executor.table.keyedHandlers[item.place](executor.keyspace, arguments[index])
             }
+            answer(index, reply)
         }
-    }
-
-    private func submit(_ index: Int, to coordinator: Coordinator) {
-        let item = items[index]
-        coordinator.submit(
-            item.partition, isRead: item.isRead, item.place, ArgumentList(arguments[index]), version, for: self,
-            tag: index)
     }
 
     private func answer(_ index: Int, _ reply: Reply) {

@@ -19,7 +19,7 @@ final class RESPConnection: ConnectionHandler, @unchecked Sendable {
     let executor: CommandExecutor
     private let table: CommandTable
     private let keyspace: ShardKeyspace
-    private let isAlone: Bool
+    let isAlone: Bool
     var decoder: RESPDecoder
     /// What arrived and is not done with, and what it is charged.
     private var input: [UInt8] = []
@@ -39,6 +39,9 @@ final class RESPConnection: ConnectionHandler, @unchecked Sendable {
     var hasBatches = false
     /// Nil: this node has no replicas, and all that it does it does by itself.
     let coordinator: Coordinator?
+    let commandPool: CommandPool?
+    /// Commands about this loop's keys run at once, writes included. Set for each run of input.
+    private(set) var isSolo = true
     /// By loop: what the coordinators there have to see to.
     var primaryBatches: [PrimaryBatch?]
     /// Among the replies that wait there may be one of a write.
@@ -84,7 +87,7 @@ final class RESPConnection: ConnectionHandler, @unchecked Sendable {
         decoder = RESPDecoder(limits: Self.limits(of: session, server))
         batches = Array(repeating: nil, count: isAlone ? 0 : server.executor.cache.shards.count)
         isBatchUnderWay = batches.map { _ in false }
-        coordinator = executor.coordinator
+        (coordinator, commandPool) = (executor.coordinator, executor.commandPool)
         primaryBatches = Array(repeating: nil, count: coordinator == nil ? 0 : server.executor.cache.shards.count)
         isLimitedAsStranger = isStranger
         updateGrant()
@@ -137,6 +140,7 @@ extension RESPConnection {
     /// Runs the commands in `bytes`; returns how many bytes are done with, and how many behind them are to be kept.
     private func decode(_ bytes: Span<UInt8>) -> (consumed: Int, kept: Int) {
         (isDecoding, decodingCount) = (true, bytes.count)
+        if let coordinator { isSolo = coordinator.isSolo }
         // A local one is not checked for exclusive use at each of several calls a command.
         var decoder = RESPDecoder(limits: self.decoder.limits)
         swap(&decoder, &self.decoder)
@@ -319,12 +323,12 @@ extension RESPConnection {
     /// The way of nearly every command: about one key, on a connection about which nothing is special.
     @inline(__always)
     private func runOnKey(_ plan: CommandPlan, _ place: Int, _ key: Span<UInt8>, _ arguments: Arguments) -> Bool {
-        if let coordinator {
+        if !isSolo || !isAlone, let coordinator {
             let partition = executor.shard.partition(of: key)
-            let way = wayOfRead(plan, partition, coordinator)
-            guard case .here = way else { return runAtPrimary(plan, place, partition, way, arguments) }
-        }
-        if !isAlone {
+            guard mayRunHere(plan, partition, coordinator) else {
+                return runAtPrimary(plan, place, partition, arguments)
+            }
+        } else if !isAlone {
             let owner = executor.cache.loopIndex(of: key)
             guard owner == executor.loop.index else {
                 // Many that take long would keep the other loop from everybody else.

@@ -196,23 +196,19 @@ extension ScriptRunner {
         "scoped-evalsha_ro": "scoped-eval_ro",
     ]
 
-    /// The words of EVAL or its kin for a node that may not know the script: with the text, if this one does.
-    func wordsForPeer(_ list: ArgumentList) -> ArgumentList {
+    /// The words of EVAL or its kin for a node that may not know the script: with the text, if this one does and
+    /// `addsText` is set.
+    func wordsForPeer(_ list: ArgumentList, addsText: Bool) -> ArgumentList {
         let arguments = list.arguments
         guard let command = Self.commandsWithText[arguments.text(0).lowercased()] else {
             _ = try? see(arguments[1])
             return list
         }
-        guard let script = try? known(arguments[1]) else { return list }
+        guard addsText, let script = try? known(arguments[1]) else { return list }
         var words = ArgumentList([Array(command.utf8), script.text])
         for index in 2..<arguments.count { words.append(word: index, of: arguments) }
         return words
     }
-}
-
-extension QueuedCommand {
-    /// Its words as another node gets them.
-    var listForPeer: ArgumentList { command.keys.isCounted ? ScriptRunner.current.wordsForPeer(list) : list }
 }
 
 extension Command {

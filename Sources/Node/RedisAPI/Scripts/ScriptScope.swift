@@ -23,7 +23,7 @@ struct ScriptScope {
 
     /// Whether the default scope would allow more than `caller` may do.
     static func restricts(_ caller: Caller) -> Bool {
-        caller.patterns != nil || !caller.roles.isSuperset(of: [.read, .write])
+        caller.patterns != nil || !caller.roles.satisfy(.read) || !caller.roles.satisfy(.write)
     }
 
     static func bind(_ queued: QueuedCommand, _ caller: Caller) -> QueuedCommand {

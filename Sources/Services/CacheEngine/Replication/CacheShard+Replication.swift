@@ -38,6 +38,11 @@ extension CacheShard: ReplicaShard {
         return box.contents.table.takeChanges()
     }
 
+    package nonisolated func discardChanges() {
+        loop.assertInLoop()
+        box.contents.table.changes.clear()
+    }
+
     /// Has `run` called on the loop whenever upkeep, or a removal of many entries, has left changes to be taken.
     package nonisolated func whenUpkeepChanges(_ run: @escaping () -> Void) {
         loop.assertInLoop()

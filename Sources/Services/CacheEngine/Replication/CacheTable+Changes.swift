@@ -5,16 +5,20 @@ import Replication
 extension CacheTable {
     /// What has changed since this was last asked.
     mutating func takeChanges() -> ShardChanges {
+        defer { changes.clear() }
+        if changes.count == 1, changes[0].kind == .put, let content = content(of: changes[0]) {
+            let entry = ReplicaEntry(keyHash: changes[0].keyHash, version: changes[0].version, content: content)
+            return ShardChanges(parts: [.init(partition: changes[0].partition, written: [entry])])
+        }
         var parts = ChangedParts()
         var seen: Set<UInt64> = []
         for change in changes.reversed() {
-            let isLast = changes.count == 1 || seen.insert(change.keyHash).inserted
+            let isLast = seen.insert(change.keyHash).inserted
             // The end of all may share its hash with a key.
             guard isLast || change.kind == .cleared, let content = content(of: change) else { continue }
             parts.add(
                 ReplicaEntry(keyHash: change.keyHash, version: change.version, content: content), change.partition)
         }
-        changes.clear()
         return parts.inOrder
     }
 

@@ -43,11 +43,13 @@ enum EntryCodec {
         if metadata.contentEncoding.count > 0 { presence.insert(.contentEncoding) }
         if metadata.tags.count > 0 { presence.insert(.tags) }
         var writer = WireWriter(capacity: key.count + value.count + (presence.isEmpty ? 4 : overheadMax))
-        writer.append(presence.rawValue)
-        writer.append(metadata.kind.rawValue)
-        writer.append(UInt16(key.count))
-        if presence.contains(.deadline) { writer.append(metadata.deadlines.expiresAt) }
-        if presence.contains(.staleDeadline) { writer.append(metadata.deadlines.staleUntil) }
+        writer.appendNumbers {
+            $0.append(presence.rawValue)
+            $0.append(metadata.kind.rawValue)
+            $0.append(UInt16(key.count))
+            if presence.contains(.deadline) { $0.append(metadata.deadlines.expiresAt) }
+            if presence.contains(.staleDeadline) { $0.append(metadata.deadlines.staleUntil) }
+        }
         if presence.contains(.contentType) {
             writer.append(UInt8(metadata.contentType.count))
             writer.append(span: metadata.contentType)

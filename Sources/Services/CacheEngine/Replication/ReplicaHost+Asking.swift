@@ -15,7 +15,7 @@ extension ReplicaHost {
 
     /// What may be done with a request, here and now. `hops`: nodes that have forwarded it.
     package func route(_ partition: PartitionID, isRead: Bool, hops: Int = 0) -> ReplicaRoute {
-        lookForStall()
+        lookForStallAfterInput()
         guard !replicas.isEmpty else { return .wait }
         return ask(place(of: partition)) { $0.route(isRead: isRead, hops: hops) }
     }
@@ -32,9 +32,6 @@ extension ReplicaHost {
     package func holds(_ partition: PartitionID) -> Bool {
         !replicas.isEmpty && ask(place(of: partition)) { $0.isWhole }
     }
-
-    /// Copies that there ought to be in all.
-    package var copiesWanted: Int { view.map { min($0.copies, $0.order.nodes.count) } ?? 1 }
 
     /// The most that a write can ask for beyond the primary: other nodes that live.
     package func copiesMax(_ partition: PartitionID) -> Int {

@@ -16,10 +16,7 @@ extension ReplicaHost {
             let place = place(of: partition)
             if !ask(place, { $0.isPrimary }) { step(place) { $0.surrender(&$1, at: $2) } }
         }
-        let pressed = replicas.indices.compactMap { place in
-            ask(place) { $0.isServing && $0.followerPressure > 100 ? $0.partition : nil }
-        }
-        if !pressed.isEmpty, shard.evict(upTo: Self.evictions, of: Set(pressed)) > 0 { commitDrops() }
+        if !pressed.isEmpty, shard.evict(upTo: Self.evictions, of: pressed) > 0 { commitDrops() }
         guard ranAt >= relievedAt + Self.reliefInterval else { return }
         relievedAt = ranAt
         if shard.hasTooManyMarks { voidAbsent() }

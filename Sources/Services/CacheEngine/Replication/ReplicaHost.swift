@@ -25,15 +25,20 @@ package final class ReplicaHost: @unchecked Sendable {
         didSet {
             isOutside = view?.isRefused ?? false
             isAlone = view?.isAlone ?? false
+            copiesWanted = view.map { min($0.copies, $0.order.nodes.count) } ?? 1
         }
     }
     /// Whether the other nodes do not count this one among them: their roster lacks it, or its clock is astray.
     package private(set) var isOutside = false
     /// The roster has no other node.
     package private(set) var isAlone = false
+    package private(set) var copiesWanted = 1
     /// By place: partition p is at p / L. Empty before the first view.
     var replicas: [PartitionReplica] = []
-    private var reigns: [Reign]
+    private var reviews: [Review]
+    private var soloCount = 0
+    /// Partitions that this node evicts from for a follower that is short of memory.
+    private(set) var pressed: Set<PartitionID> = []
     /// Of partitions that the shard held something of at the start, until there are replicas.
     var standings: [PartitionID: ReplicaStanding]
     private let loopCount: Int
@@ -50,32 +55,34 @@ package final class ReplicaHost: @unchecked Sendable {
     /// When something last came here, monotonic milliseconds.
     private(set) var ranAt: UInt64
     private var watch: StallWatch
+    /// The loop's `inputCount` at the last look for a stall.
+    private var inputSeen = UInt64.max
     private var stallCount: UInt64 = 0
     private var isTrusted = false
     /// Up to then requests of clients may have lain in their sockets while the loop stood still.
     private var staleUntil: UInt64 = 0
 
-    private var lastToken: UInt64 = 0
-    private var completions: [WriteToken: (WriteEnd) -> Void] = [:]
-    /// To be told when the step is over.
-    private var ended: [(completion: (WriteEnd) -> Void, end: WriteEnd)] = []
+    /// For the observer, when the step is over.
+    private var ended: [(token: WriteToken, end: WriteEnd)] = []
     private var rerouted: [PartitionID] = []
     private var isTelling = false
 
-    private var output = ReplicaOutput()
+    private var outbox = PeerOutbox(.replication, linkForLong: .control)
+    private var published: [RecordMessage.Told] = []
     /// Places that have written in this turn.
     private var dirty: [Int] = []
     private var isDirty: [Bool]
     private var isEnding = false
     private var isClosed = false
 
-    /// Called when what `route` says of a partition has changed.
-    package var onRouteChange: ((PartitionID) -> Void)?
+    package var observer: (any ReplicaObserver)?
 
-    /// What the shard was told last.
-    private struct Reign: Equatable {
-        var isPrimary: Bool
-        var leavesMarks: Bool
+    /// The state of a replica after its last review.
+    private struct Review {
+        var isServing = false
+        var leavesMarks = true
+        var isSolo = false
+        var compared = PartitionReplica.Compared()
     }
 
     static let pulseInterval: UInt64 = 100
@@ -100,13 +107,14 @@ package final class ReplicaHost: @unchecked Sendable {
         self.settings = settings
         self.standings = standings
         let count = (PartitionID.count - loop.index + loopCount - 1) / loopCount
-        reigns = Array(repeating: Reign(isPrimary: false, leavesMarks: true), count: count)
+        reviews = Array(repeating: Review(), count: count)
         isDirty = Array(repeating: false, count: count)
         deadlines = DeadlineQueue(count: count)
         ranAt = EventLoop.nanoseconds / 1_000_000
         watch = StallWatch(at: Moment(monotonic: ranAt, wall: loop.now))
         for place in 0..<count { shard.setReign(partition(at: place), isPrimary: false, leavesMarks: true) }
-        shard.whenUpkeepChanges { [weak self] in self?.commitDrops() }
+        // Not weak, which would slow down every retain of this object. `close` ends the cycle.
+        shard.whenUpkeepChanges { [self] in commitDrops() }
         timer = LoopTimer(loop: loop) { [unowned self] in tick() }
         setTimer(now: ranAt)
     }
@@ -117,8 +125,8 @@ package final class ReplicaHost: @unchecked Sendable {
         isClosed = true
         timer?.close()
         timer = nil
-        completions = [:]
-        onRouteChange = nil
+        observer = nil
+        shard.whenUpkeepChanges {}
     }
 
     func place(of partition: PartitionID) -> Int {
@@ -148,8 +156,8 @@ extension ReplicaHost {
         case .view(let view): adopt(view)
         case .learnt(let told):
             for item in told { learnt(item) }
-        case .message(let partition, let payload, let range, let sender):
-            received(payload.span.extracting(range), partition, from: sender)
+        case .messages(let payload, let ranges, let sender):
+            for range in ranges { received(payload.span.extracting(range), from: sender) }
         case .stalled: mistrust()
         case .trusted(let stall): if stall == stallCount { trust() }
         }
@@ -185,17 +193,21 @@ extension ReplicaHost {
     }
 
     /// What cannot be read is not answered: whoever has sent it asks again, or is found to be incomplete.
-    private func received(_ bytes: Span<UInt8>, _ partition: PartitionID, from sender: CopyID) {
-        guard !replicas.isEmpty, let message = try? ReplicationCodec.decode(bytes),
-            message.partition == partition
-        else { return }
-        step(place(of: partition)) { $0.received(message, from: sender, &$1, at: $2) }
+    private func received(_ bytes: Span<UInt8>, from sender: CopyID) {
+        guard !replicas.isEmpty, let message = try? ReplicationCodec.decode(bytes) else { return }
+        step(place(of: message.partition)) { $0.received(message, from: sender, &$1, at: $2) }
     }
 
     // MARK: Stalls
 
-    /// To be called before anything else, whatever has come.
-    func lookForStall() {
+    /// Requests that arrived together share one look: a stall in between them makes none of them older.
+    func lookForStallAfterInput() {
+        if inputSeen != loop.inputCount { lookForStall() }
+    }
+
+    /// To be called before anything else, whatever has come, and before any write is released.
+    private func lookForStall() {
+        inputSeen = loop.inputCount
         let now = EventLoop.nanoseconds / 1_000_000
         let idle = watch.idle(at: Moment(monotonic: now, wall: loop.now))
         ranAt = now
@@ -221,9 +233,11 @@ extension ReplicaHost {
     /// Whether a request that a client has sent may have been sent before the loop stood still, so that it must not be
     /// begun (Cache rule 11).
     package var isStale: Bool {
-        lookForStall()
+        lookForStallAfterInput()
         return staleUntil > 0 && (!isTrusted || ranAt < staleUntil)
     }
+
+    package var isSolo: Bool { isAlone && !isOutside && !isStale && soloCount == reviews.count }
 }
 
 // MARK: - Time
@@ -269,49 +283,47 @@ extension ReplicaHost {
         _ body: (inout PartitionReplica, inout any ReplicaStore, Moment) -> [ReplicaDirective]
     ) {
         // What was evicted to make room for something: copies are to hear of it before they are compared with.
-        if shard.hasChanges { commitDrops() }
+        commitDrops()
+        let partition = partition(at: place)
         let step = run(body, on: &replicas[place])
-        for directive in step.directives { perform(directive, of: step.partition) }
-        if reigns[place] != step.reign {
-            reigns[place] = step.reign
-            shard.setReign(step.partition, isPrimary: step.reign.isPrimary, leavesMarks: step.reign.leavesMarks)
-        }
+        for directive in step.directives { perform(directive, of: partition) }
         deadlines.set(place, at: step.deadline)
-        setTimer(now: ranAt)
-        comparisons.changed(
-            place, from: step.comparedBefore, to: step.compared, isShort: step.isShort, postponed: step.postponed,
-            now: ranAt)
-        goOnComparing()
+        if step.hasReviewed { noteReview(at: place) }
+        if step.hasReviewed || step.deadline < timerAt { setTimer(now: ranAt) }
     }
 
-    private struct Step {
-        let partition: PartitionID
-        let directives: [ReplicaDirective]
-        let reign: Reign
-        let deadline: UInt64
-        let comparedBefore: PartitionReplica.Compared
-        let compared: PartitionReplica.Compared
-        /// Said only if it has changed with whom it is compared.
-        let isShort: Bool
-        let postponed: Set<NodeID>
-    }
-
-    /// All that is read of a replica is read here: each look at one in the array would copy it.
+    /// Works on the replica in place: each look at one in the array would copy it.
     private func run(
         _ body: (inout PartitionReplica, inout any ReplicaStore, Moment) -> [ReplicaDirective],
         on replica: inout PartitionReplica
-    ) -> Step {
+    ) -> (directives: [ReplicaDirective], deadline: UInt64, hasReviewed: Bool) {
         var store: any ReplicaStore = shard.store(of: replica.partition)
-        let before = replica.compared
+        let revision = replica.revision
         replica.busy = comparisons.busy
         let directives = body(&replica, &store, moment)
-        let after = replica.compared
-        let isShort = after != before && replica.record.map { $0.complete.count < copiesWanted } ?? false
-        return Step(
-            partition: replica.partition, directives: directives,
-            reign: Reign(isPrimary: replica.isServing, leavesMarks: replica.dropsLeaveMarks),
-            deadline: replica.nextDeadline, comparedBefore: before, compared: after, isShort: isShort,
-            postponed: replica.postponed)
+        return (directives, replica.nextDeadline, replica.revision != revision)
+    }
+
+    /// Passes on what a review may have changed. Plain writes and acknowledgements cause none.
+    private func noteReview(at place: Int) {
+        let (partition, before, wanted) = (partition(at: place), reviews[place], copiesWanted)
+        let after = ask(place) {
+            Review(isServing: $0.isServing, leavesMarks: $0.dropsLeaveMarks, isSolo: $0.isSolo, compared: $0.compared)
+        }
+        reviews[place] = after
+        if (before.isServing, before.leavesMarks) != (after.isServing, after.leavesMarks) {
+            shard.setReign(partition, isPrimary: after.isServing, leavesMarks: after.leavesMarks)
+        }
+        soloCount += (after.isSolo ? 1 : 0) - (before.isSolo ? 1 : 0)
+        if after.isServing, ask(place, { $0.isFollowerPressed }) {
+            pressed.insert(partition)
+        } else {
+            pressed.remove(partition)
+        }
+        let (isShort, postponed) = ask(place) { ($0.record?.complete.count ?? wanted < wanted, $0.postponed) }
+        comparisons.changed(
+            place, from: before.compared, to: after.compared, isShort: isShort, postponed: postponed, now: ranAt)
+        goOnComparing()
     }
 
     /// Has those that wait for a comparison begin it, as far as there is room.
@@ -325,25 +337,17 @@ extension ReplicaHost {
     private func perform(_ directive: ReplicaDirective, of partition: PartitionID) {
         switch directive {
         case .send(let message, let peer, let kind):
-            output.messages.append(
-                PeerMessage(
-                    .replication, ReplicationCodec.payload(message), to: peer, over: kind,
-                    isAskedForAgain: message.isAskedForAgain))
+            ReplicationCodec.append(message, to: peer, over: kind, in: &outbox)
             endTurn()
         case .publish(let record):
-            output.records.append(.init(partition: partition, record: record))
+            published.append(.init(partition: partition, record: record))
             endTurn()
         case .routeChanged: rerouted.append(partition)
-        case .release(let token, let copies): finish(token, .held(copies: copies))
-        case .refuse(let token, let refusal): finish(token, .refused(refusal))
+        case .release(let token, let copies): ended.append((token, .held(copies: copies)))
+        case .refuse(let token, let refusal): ended.append((token, .refused(refusal)))
         case .merge(let time): shard.merge(time: time)
         case .dropped: break
         }
-    }
-
-    private func finish(_ token: WriteToken, _ end: WriteEnd) {
-        guard let completion = completions.removeValue(forKey: token) else { return }
-        ended.append((completion, end))
     }
 
     /// Tells who waits. They may come back here, and what that brings about is told before this returns.
@@ -353,8 +357,8 @@ extension ReplicaHost {
         while !ended.isEmpty || !rerouted.isEmpty {
             let (ended, rerouted) = (ended, rerouted)
             (self.ended, self.rerouted) = ([], [])
-            for item in ended { item.completion(item.end) }
-            for partition in rerouted { onRouteChange?(partition) }
+            for (token, end) in ended { observer?.ended(token, end) }
+            if !rerouted.isEmpty { observer?.routesChanged(rerouted) }
         }
         isTelling = false
     }
@@ -369,6 +373,7 @@ extension ReplicaHost {
 
     private func flush() {
         guard !isClosed else { return }
+        if !dirty.isEmpty { lookForStall() }
         while !dirty.isEmpty {
             let places = dirty
             dirty = []
@@ -378,9 +383,11 @@ extension ReplicaHost {
             }
         }
         isEnding = false
-        let output = output
-        self.output = ReplicaOutput()
-        if !output.isEmpty { transport.send(output) }
+        if !outbox.isEmpty || !published.isEmpty {
+            let records = published
+            published = []
+            transport.send(outbox.take(), publishing: records)
+        }
         tell()
     }
 
@@ -394,47 +401,30 @@ extension ReplicaHost {
 
 // MARK: - Writing
 
-/// What came of a write.
-package enum WriteEnd: Hashable, Sendable {
-    /// So many nodes hold it, this one included.
-    case held(copies: Int)
-    case refused(WriteRefusal)
-}
-
-extension ReplicaHost {
+extension ReplicaHost: ReplicaService {
     /// Replicates what a request has just changed in the shard, in the same turn in which `route` has said `execute`.
     /// With nothing changed it waits for the copies of what came before: so does a request that is asked again and was
     /// executed already.
-    ///
-    /// - Parameters:
-    ///   - outcome: its answer, should it be asked again; at most `WriteMark.outcomeBytesMax` bytes.
-    ///   - completion: called once, never within this call, on the loop: when the request may be answered, or must not.
-    package func commit(
-        _ partition: PartitionID, id: WriteID, outcome: [UInt8], demand: AckDemand,
-        completion: @escaping (WriteEnd) -> Void
-    ) {
+    package func commit(_ partition: PartitionID, id: WriteID, outcome: [UInt8], demand: AckDemand, token: WriteToken) {
         let place = place(of: partition)
-        let written = takeChanges(besides: partition)
+        let changes = takeChanges(besides: partition)
         endTurn()
-        guard !replicas.isEmpty else { return ended.append((completion, .refused(.reignLost))) }
-        let (record, before) = record(written.written, id: id, outcome: outcome, at: place)
-        guard ask(place, { $0.isServing }) else {
-            // The loop has stood still between the question and the deed. Asked again, it is not done again.
+        guard !replicas.isEmpty else { return ended.append((token, .refused(.reignLost))) }
+        let (record, before) = record(changes.written, id: id, outcome: outcome, at: place)
+        if reviews[place].isServing {
+            replicas[place].wrote(record, behind: before, token: token, demand: demand, at: moment)
+        } else {
+            // The loop stalled between `route` and this call. The mark keeps a retry from running it again.
             replicas[place].executed(record, behind: before)
-            replicas[place].dropped(written.dropped)
-            note(dirty: place)
-            return ended.append((completion, .refused(.reignLost)))
+            ended.append((token, .refused(.reignLost)))
         }
-        lastToken += 1
-        let token = WriteToken(rawValue: lastToken)
-        completions[token] = completion
-        replicas[place].wrote(record, behind: before, token: token, demand: demand, at: moment)
-        replicas[place].dropped(written.dropped)
+        if !changes.dropped.isEmpty { replicas[place].dropped(changes.dropped) }
         note(dirty: place)
     }
 
-    /// Replicates what nobody waits for: what went by itself, and changes that belong to no request.
     package func commitDrops() {
+        guard shard.hasChanges else { return }
+        guard soloCount < reviews.count else { return shard.discardChanges() }
         for part in shard.takeChanges().parts { log(part) }
     }
 
@@ -461,8 +451,9 @@ extension ReplicaHost {
         if entries.isEmpty, ask(place, { $0.knows(id) }) {
             return (ask(place) { repetition(of: id, $0, shard.store(of: $0.partition)) }, [])
         }
-        let last = ReplicaRecord.pieces(of: entries).last ?? []
         let mark = WriteMark(id: id, executedAt: loop.now, outcome: outcome, touched: TouchedKey(entries))
+        guard entries.count > 1 else { return (ReplicaRecord(entries: entries, mark: mark), []) }
+        let last = ReplicaRecord.pieces(of: entries).last ?? []
         return (ReplicaRecord(entries: last, mark: mark), entries.dropLast(last.count))
     }
 }

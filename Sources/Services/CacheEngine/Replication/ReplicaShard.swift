@@ -11,6 +11,9 @@ package protocol ReplicaShard: AnyObject, Sendable {
     /// What has changed since the last call, but for what replication itself has applied.
     func takeChanges() -> ShardChanges
 
+    /// Forgets the changes without encoding them.
+    func discardChanges()
+
     /// Whether `takeChanges` has something to give; cheap.
     var hasChanges: Bool { get }
 

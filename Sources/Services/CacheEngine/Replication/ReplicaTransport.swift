@@ -5,8 +5,8 @@ import Synchronization
 /// The way from the replicas of a loop to other nodes: the node's first loop, where the links are. Called on the loop
 /// of the replicas.
 package protocol ReplicaTransport: AnyObject, Sendable {
-    /// What a turn has come to, in its order.
-    func send(_ output: ReplicaOutput)
+    /// Takes the frames of a turn, and the records that all members are to know.
+    func send(_ messages: [PeerMessage], publishing records: [RecordMessage.Told])
 
     /// The loop stood still, for the so many-th time: its replicas mistrust what they know until they are told
     /// otherwise, with the same number.
@@ -16,24 +16,13 @@ package protocol ReplicaTransport: AnyObject, Sendable {
     var pulse: LoopPulse { get }
 }
 
-/// What the replicas of a loop want done elsewhere.
-package struct ReplicaOutput: Sendable {
-    package var messages: [PeerMessage] = []
-    /// What all members are to know.
-    package var records: [RecordMessage.Told] = []
-
-    package init() {}
-
-    package var isEmpty: Bool { messages.isEmpty && records.isEmpty }
-}
-
 /// What the first loop hands to the replicas of a loop, in its order.
 package enum ReplicaInput: Sendable {
     case view(ReplicationView)
     /// Records that have won over what was known on this node.
     case learnt([RecordMessage.Told])
-    /// A message about this partition, where it lies in what came.
-    case message(PartitionID, [UInt8], Range<Int>, from: CopyID)
+    /// A frame's payload, and the positions of the messages about this loop's partitions.
+    case messages([UInt8], [Range<Int>], from: CopyID)
     /// The first loop stood still: what is known of others may be old.
     case stalled
     /// All peers have told what they know since the stall of this number.

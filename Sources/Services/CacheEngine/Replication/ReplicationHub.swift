@@ -76,12 +76,14 @@ package final class ReplicationHub: ReplicaTransport, @unchecked Sendable {
 // MARK: - From the replicas
 
 extension ReplicationHub {
-    package func send(_ output: ReplicaOutput) {
+    package func send(_ messages: [PeerMessage], publishing records: [RecordMessage.Told]) {
         loop.executeHereOrThere { [self] in
-            for item in output.records { core.publish(item.record, of: item.partition) }
-            if !output.records.isEmpty { revision += 1 }
-            messages += output.messages
-            endTurn()
+            guard !isClosed else { return }
+            guard !records.isEmpty || !self.messages.isEmpty else { return write(messages) }
+            for item in records { core.publish(item.record, of: item.partition) }
+            if !records.isEmpty { revision += 1 }
+            self.messages += messages
+            writeMessages()
         }
     }
 
@@ -114,9 +116,15 @@ extension ReplicationHub {
         let sender = CopyID(node: peer.id, boot: peer.boot)
         switch type {
         case .replication:
-            for range in ReplicationCodec.messages(in: payload.span) {
+            let ranges = ReplicationCodec.messages(in: payload.span)
+            guard hosts.count > 1 else { return give(.messages(payload, ranges, from: sender), to: 0) }
+            var byLoop = [[Range<Int>]](repeating: [], count: hosts.count)
+            for range in ranges {
                 guard let partition = ReplicationCodec.partition(of: payload.span.extracting(range)) else { continue }
-                give(.message(partition, payload, range, from: sender), to: Int(partition.rawValue) % hosts.count)
+                byLoop[Int(partition.rawValue) % hosts.count].append(range)
+            }
+            for (place, ranges) in byLoop.enumerated() where !ranges.isEmpty {
+                give(.messages(payload, ranges, from: sender), to: place)
             }
         case .records:
             guard let message = try? RecordMessage(decoding: payload.span) else { return }
@@ -194,12 +202,16 @@ extension ReplicationHub {
         loop.atEndOfTurn { [self] in handOver() }
     }
 
+    private func writeMessages() {
+        let messages = messages + core.news()
+        self.messages = []
+        if !messages.isEmpty { write(messages) }
+    }
+
     private func handOver() {
         isEnding = false
         guard !isClosed else { return }
-        let messages = messages + core.news()
-        self.messages = []
-        if !messages.isEmpty { write(PeerMessage.joined(messages)) }
+        writeMessages()
         for place in hosts.indices where !inputs[place].isEmpty {
             let (host, batch) = (hosts[place], inputs[place])
             inputs[place] = []

@@ -1,0 +1,73 @@
+import Cluster
+
+extension Forwarder {
+    package enum Ending: Equatable, Sendable {
+        case answered(ForwardResult)
+        /// No node answered in time. `mayStand`: one may have run it all the same.
+        case unanswered(mayStand: Bool)
+        /// Too many requests are under way, on this loop or for the partition. It did not run.
+        case full
+        /// It may have waited in its socket during a stall. It did not run (Cache rule 11).
+        case stale
+        /// The other nodes have excluded this one. It did not run.
+        case outside
+    }
+
+    package enum Limits {
+        /// Unanswered requests of one loop, and their bytes.
+        package static let requestsMax = 1 << 16
+        package static let bytesMax = 256 << 20
+        /// A peer's request is given back after being parked for this long (ms).
+        package static let parkTime: UInt64 = 200
+        /// Between two tries of a parked request (ms), unless the route changes first.
+        package static let retryTime: UInt64 = 20
+        /// A request gets at least this long (ms), because peers drop it `ForwardDeadline.margin` before its deadline.
+        package static let timeMin: UInt64 = 1_000
+        /// A peer's request is kept no longer (ms), whatever it says: the longest wait of a client, and a margin.
+        static let timeMax: UInt64 = 120_000
+        /// Once peers have read this many bytes in a turn, their other reads wait. A short request can ask for a lot.
+        static let bytesReadMax = 16 << 20
+    }
+
+    /// Milliseconds. Deadlines are met to this precision.
+    package static let tickInterval: UInt64 = 20
+
+    enum State: Equatable {
+        case new, parked, executing, finished
+        case sent(to: NodeID)
+    }
+
+    final class Request {
+        let number: ForwardNumber
+        let head: RequestHead
+        let work: any Work
+        let traits: WorkTraits
+        /// The peer that sent it, and its number there. Nil for a client of this node.
+        let origin: (peer: NodeID, number: ForwardNumber)?
+        /// Monotonic milliseconds, as are `parkedAt` and `cut`.
+        var deadline: UInt64
+        /// Taken off the deadline of a change at its first try.
+        var cut: UInt64 = 0
+        var parkedAt: UInt64 = 0
+        var state = State.new
+        var hasBegun = false
+        /// How often it was sent, or ran in a reign that was lost.
+        var tries = 0
+        /// Kept while the change waits for copies.
+        var outcome: [UInt8] = []
+
+        init(
+            _ number: ForwardNumber, _ head: RequestHead, _ work: any Work, _ traits: WorkTraits,
+            origin: (NodeID, ForwardNumber)?, deadline: UInt64
+        ) {
+            (self.number, self.head, self.work, self.traits) = (number, head, work, traits)
+            (self.origin, self.deadline) = (origin, deadline)
+        }
+
+        var isOwn: Bool { head.hops == 0 }
+        var orderedKey: UInt64? { isOwn ? traits.orderedKey : nil }
+        var mayStand: Bool { tries > 0 && !head.isRead }
+        /// Not counting the try that is under way.
+        var wasTriedBefore: Bool { tries > (state == .executing ? 0 : 1) }
+    }
+}

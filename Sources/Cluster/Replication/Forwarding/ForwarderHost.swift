@@ -1,0 +1,114 @@
+package import Cluster
+
+/// The loop around a `Forwarder`: a `Coordinator`, or a simulated node.
+package protocol ForwarderHost: AnyObject {
+    var moment: Moment { get }
+
+    /// Decodes a peer's request. Throws if any of its keys lies outside `head.partition`.
+    func work(_ kind: ForwardedWork.Kind, _ bytes: Span<UInt8>, _ head: RequestHead) throws(WireFault) -> any Work
+
+    /// Whether a command over several loops has reserved the partition. If so, the host calls `routesChanged` once the
+    /// partition is free.
+    func awaitsReservation(of partition: PartitionID) -> Bool
+
+    /// Whether the peer reads its answers more slowly than it asks.
+    func isCongested(_ peer: NodeID) -> Bool
+
+    /// Asks for one call of `Forwarder.takeOutput` at the end of the turn.
+    func flushAtEndOfTurn()
+
+    /// Asks for a call of `Forwarder.tick` every `tickInterval`, until that returns false.
+    func startTicking()
+}
+
+/// The part of a request that the forwarder does not look into. It runs on this node, or is encoded for another.
+package protocol Work: AnyObject {
+    var traits: WorkTraits { get }
+
+    /// Called before each `write`. Nil if the encoding would exceed `ExchangeCodec.bodyMax`.
+    func prepareToSend() -> ForwardedWork.Kind?
+
+    func write(to writer: inout WireWriter)
+
+    /// Runs on the local shard and reports to `Forwarder.ran`. A change has to report within this call, so that the
+    /// shard's changes are its own.
+    func run(as number: ForwardNumber)
+
+    /// The last call. The forwarder itself answers a peer's request.
+    func finish(_ ending: Forwarder.Ending)
+
+    /// The peer that sent this work no longer waits for it.
+    func withdraw()
+}
+
+extension Work {
+    package func withdraw() {}
+}
+
+package struct WorkTraits {
+    /// It may change entries, so its answer waits for copies and is remembered for retries.
+    let isChange: Bool
+    /// About the memory that it holds.
+    let byteCount: Int
+    /// The hash of its only key, if its client pipelines requests.
+    let orderedKey: UInt64?
+
+    package init(isChange: Bool, byteCount: Int, orderedKey: UInt64? = nil) {
+        self.isChange = isChange
+        self.byteCount = byteCount
+        self.orderedKey = orderedKey
+    }
+}
+
+/// The replicas of one loop's partitions, as requests see them: a `ReplicaHost`, or a stand-in in tests.
+package protocol ReplicaService: AnyObject {
+    /// - Parameter hops: nodes that have forwarded the request.
+    func route(_ partition: PartitionID, isRead: Bool, hops: Int) -> ReplicaRoute
+
+    /// Looks up a request that may have run before.
+    func answer(to id: WriteID, issuedAt: UInt64, _ partition: PartitionID) -> RecentWrites.Answer
+
+    /// Replicates the changes that a request has just made to the shard, and later reports `token` to the observer.
+    /// Only while `route` says `execute`. `outcome` is remembered for retries.
+    func commit(_ partition: PartitionID, id: WriteID, outcome: [UInt8], demand: AckDemand, token: WriteToken)
+
+    /// Replicates changes that no request waits for, such as entries that reads found expired.
+    func commitDrops()
+
+    /// Whether clients' requests may have waited in their sockets during a stall (Cache rule 11).
+    var isStale: Bool { get }
+
+    /// Whether the other nodes have excluded this one.
+    var isOutside: Bool { get }
+
+    /// Whether the roster has no other node.
+    var isAlone: Bool { get }
+
+    /// Whether this loop serves all its partitions with no other node to tell.
+    var isSolo: Bool { get }
+
+    /// Whether this node has all of the partition: `consistency=local`.
+    func holds(_ partition: PartitionID) -> Bool
+
+    /// Copies that there ought to be, the primary included.
+    var copiesWanted: Int { get }
+
+    /// The most copies that a write can ask for beyond the primary: other nodes that are alive.
+    func copiesMax(_ partition: PartitionID) -> Int
+
+    func isPartial(_ partition: PartitionID) -> Bool
+
+    var observer: (any ReplicaObserver)? { get set }
+}
+
+/// Receives the replicas' news, never from within a call to them.
+package protocol ReplicaObserver: AnyObject {
+    func ended(_ token: WriteToken, _ end: WriteEnd)
+    func routesChanged(_ partitions: [PartitionID])
+}
+
+package enum WriteEnd: Hashable, Sendable {
+    /// So many nodes hold the write, this one included.
+    case held(copies: Int)
+    case refused(WriteRefusal)
+}

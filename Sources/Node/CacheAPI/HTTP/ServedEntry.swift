@@ -1,0 +1,60 @@
+import CacheEngine
+import Cluster
+import Reactor
+
+/// The parts of an entry that the answer to a GET shows, read from this node's table or from a primary's reply.
+struct ServedEntry: ~Escapable {
+    let version: Version
+    let expiresAt: UInt64
+    /// By the primary's clock, like `expiresAt`.
+    let now: UInt64
+    let contentType: Span<UInt8>
+    let contentEncoding: Span<UInt8>
+    let value: Span<UInt8>
+    /// Holds a long value, which is then sent without a copy.
+    let blob: Blob?
+
+    @_lifetime(borrow entry)
+    @inline(__always)
+    init(_ entry: borrowing CacheEntry, now: UInt64) {
+        version = entry.version
+        expiresAt = entry.deadlines.expiresAt
+        self.now = now
+        contentType = entry.contentType
+        contentEncoding = entry.contentEncoding
+        value = entry.value
+        blob = entry.blob
+    }
+
+    /// Reads `found`, after its flag.
+    @_lifetime(copy reader)
+    init(_ reader: inout WireReader) throws(WireFault) {
+        version = Version(time: try reader.number(), node: try reader.number())
+        expiresAt = try reader.number()
+        now = try reader.number()
+        guard expiresAt <= Deadlines.latest, now <= Deadlines.latest else { throw .invalid }
+        let lengths = (Int(try reader.number(UInt8.self)), Int(try reader.number(UInt8.self)))
+        contentType = try reader.span(lengths.0)
+        contentEncoding = try reader.span(lengths.1)
+        value = try reader.span(reader.remaining)
+        blob = nil
+    }
+
+    /// The outcome of a forwarded GET that found this entry.
+    var found: [UInt8] {
+        var writer = WireWriter(capacity: 32 + contentType.count + contentEncoding.count + value.count)
+        writer.appendNumbers {
+            $0.append(true)
+            $0.append(version.time)
+            $0.append(version.node)
+            $0.append(expiresAt)
+            $0.append(now)
+            $0.append(UInt8(contentType.count))
+            $0.append(UInt8(contentEncoding.count))
+        }
+        if !contentType.isEmpty { writer.append(span: contentType) }
+        if !contentEncoding.isEmpty { writer.append(span: contentEncoding) }
+        writer.append(span: value)
+        return writer.bytes
+    }
+}

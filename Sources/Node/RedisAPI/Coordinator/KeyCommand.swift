@@ -1,0 +1,167 @@
+import CacheAPI
+import CacheEngine
+import Cluster
+import Host
+import Reactor
+import Replication
+
+/// The client of a `KeyCommand`. Called on the loop of the key's partition.
+protocol CommandAsker: AnyObject, Sendable {
+    /// Called once for each command.
+    ///
+    /// - Parameters:
+    ///   - tag: as it was submitted.
+    ///   - copied: bytes that `write` copies.
+    ///   - write: writes the reply as the client gets it.
+    func answered(_ tag: Int, error: CommandError?, copied: Int, _ write: (OutputBuffer) -> Void)
+}
+
+/// One short command about one key, which most are. It is encoded like a `CommandWork` of one command, but is reused,
+/// along with the memory for its words.
+final class KeyCommand: Work {
+    private unowned let pool: CommandPool
+    fileprivate var words = ArgumentList()
+    /// Its row in the command table.
+    fileprivate var place = 0
+    /// Nil for a peer's command.
+    fileprivate var client: (asker: any CommandAsker, tag: Int, version: RESPVersion)?
+    /// The reply to a client's read that ran here. It is not encoded, so that a long value is not copied.
+    private var localReply: Reply?
+
+    fileprivate init(_ pool: CommandPool) { self.pool = pool }
+
+    private var isChange: Bool { !pool.table.plans[place].has(.readonly) }
+
+    var traits: WorkTraits {
+        let list = words
+        let arguments = list.arguments
+        return WorkTraits(
+            isChange: isChange, byteCount: arguments.byteCount,
+            orderedKey: client == nil ? nil : CommandWork.orderedKey(arguments))
+    }
+
+    func prepareToSend() -> ForwardedWork.Kind? { .commands }
+
+    func write(to writer: inout WireWriter) {
+        let list = words
+        let arguments = list.arguments
+        let count = UInt32(arguments.count)
+        writer.appendNumbers {
+            // No transaction, no watched keys, one command.
+            $0.append(false)
+            $0.append(UInt32(0))
+            $0.append(UInt32(1))
+            $0.append(count)
+        }
+        for index in 0..<arguments.count {
+            writer.append(UInt32(arguments[index].count))
+            writer.append(span: arguments[index])
+        }
+    }
+
+    func run(as number: ForwardNumber) {
+        let (pool, list) = (pool, words)
+        let arguments = list.arguments
+        var outcome: [UInt8] = []
+        if client == nil, pool.table.plans[place].kind == .get {
+            let isHit = pool.keyspace.show(arguments[1]) { outcome = ReplyCodec.encode(bulk: $0.value) }
+            if !isHit { outcome = ReplyCodec.encode(.null) }
+        } else {
+            let handler = pool.table.keyedHandlers[place]
+            let reply = CommandExecutor.reply { () throws(CommandError) in try handler(pool.keyspace, arguments) }
+            if client == nil || isChange { outcome = CommandWork.bounded(reply) } else { localReply = reply }
+        }
+        pool.forwarder.ran(number, outcome)
+    }
+
+    func finish(_ ending: Forwarder.Ending) {
+        defer { pool.giveBack(self) }
+        guard let (asker, tag, version) = client else { return }
+        if case .answered(.done(let outcome)) = ending {
+            let bytes = outcome.bytes
+            if let start = ReplyCodec.startOfBulk(in: bytes.span) {
+                return asker.answered(tag, error: nil, copied: bytes.count - start) {
+                    RESPWriter($0, version).bulk(bytes.span.extracting(start...))
+                }
+            }
+        }
+        let reply = localReply ?? Reply(ending)
+        localReply = nil
+        let error: CommandError? = if case .error(let error) = reply { error } else { nil }
+        asker.answered(tag, error: error, copied: reply.copiedBytes) { RESPWriter($0, version).write(reply) }
+    }
+}
+
+/// Submits and decodes the commands of one loop's forwarder, and keeps finished `KeyCommand`s for reuse.
+final class CommandPool: CommandDecoder {
+    fileprivate let table = CommandTable.shared
+    fileprivate let forwarder: Forwarder
+    fileprivate let keyspace: ShardKeyspace
+    private let shard: CacheShard
+    private let node: NodeContext
+    private var spare: [KeyCommand] = []
+
+    /// At most 2 MiB are kept.
+    private static let spareMax = 1 << 10
+    private static let spareFootprintMax = 2 << 10
+
+    init(_ coordinator: Coordinator) {
+        (forwarder, shard, node) = (coordinator.forwarder, coordinator.shard, coordinator.node)
+        keyspace = shard.keyspace
+    }
+
+    /// Has the primary of `partition` run the command in row `place` of the table, and tells `asker` of the reply.
+    func submit(
+        _ partition: PartitionID, isRead: Bool, _ place: Int, _ arguments: Arguments, _ version: RESPVersion,
+        for asker: any CommandAsker, tag: Int
+    ) {
+        let command = spare.popLast() ?? KeyCommand(self)
+        command.words.append(contentsOf: arguments)
+        command.place = place
+        command.client = (asker, tag, version)
+        forwarder.submit(partition, isRead: isRead, time: node.live.requestTime, command)
+    }
+
+    func keyCommand(_ bytes: Span<UInt8>, of partition: PartitionID) -> (any Work)? {
+        guard bytes.count <= PeerOutbox.sharedMax else { return nil }
+        let command = spare.popLast() ?? KeyCommand(self)
+        guard (try? Self.read(bytes, into: &command.words)) == true, let place = place(of: command.words, in: partition)
+        else {
+            giveBack(command)
+            return nil
+        }
+        command.place = place
+        return command
+    }
+
+    private static func read(_ bytes: Span<UInt8>, into words: inout ArgumentList) throws(WireFault) -> Bool {
+        var reader = WireReader(bytes)
+        guard try !reader.flag(), try reader.number(UInt32.self) == 0, try reader.number(UInt32.self) == 1 else {
+            return false
+        }
+        for _ in 0..<(try reader.number(UInt32.self)) {
+            words.append(try reader.span(Int(try reader.number(UInt32.self))))
+        }
+        return reader.remaining == 0
+    }
+
+    private func place(of words: ArgumentList, in partition: PartitionID) -> Int? {
+        let arguments = words.arguments
+        guard arguments.count > 1, let place = table.place(of: arguments[0]), table.plans[place].hasOneKey,
+            table.plans[place].takes(arguments.count), CacheKey.fits(arguments[1]),
+            shard.partition(of: arguments[1]) == partition
+        else { return nil }
+        return place
+    }
+
+    func work(_ kind: ForwardedWork.Kind, _ reader: inout WireReader) throws(WireFault) -> any CoordinatedWork {
+        if kind == .versions { try WatchWork(&reader) } else { try CommandWork(&reader) }
+    }
+
+    fileprivate func giveBack(_ command: KeyCommand) {
+        guard spare.count < Self.spareMax, command.words.footprint <= Self.spareFootprintMax else { return }
+        command.words.removeAll()
+        command.client = nil
+        spare.append(command)
+    }
+}
