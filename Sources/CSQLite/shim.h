@@ -17,6 +17,9 @@ static inline int tribe_bind_blob_in_place(sqlite3_stmt *statement, int index, c
     return sqlite3_bind_blob(statement, index, bytes, count, SQLITE_STATIC);
 }
 
+// Counting memory takes a lock for each allocation. This has no effect once SQLite is in use.
+static inline int tribe_count_no_memory(void) { return sqlite3_config(SQLITE_CONFIG_MEMSTATUS, 0); }
+
 // Closing the last connection leaves the write-ahead log as it is.
 static inline int tribe_keep_log_on_close(sqlite3 *database) {
     return sqlite3_db_config(database, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, (int *)0);

@@ -124,16 +124,12 @@ enum JobRanges {
 
 extension JSONShape where Output == String {
     /// A type, key, tag or worker.
-    static var jobName: JSONShape {
-        .text("text of 1 to \(JobLimits.nameBytesMax) bytes without control characters") { text in
-            JobName.isValid(text) ? text : nil
-        }
+    static let jobName = text("text of 1 to \(JobLimits.nameBytesMax) bytes without control characters") { text in
+        JobName.isValid(text) ? text : nil
     }
 
     /// A queue: what may stand in a path too.
-    static var queueName: JSONShape {
-        .text("a queue's name: \(JobName.phrase)") { text in JobName.isQueue(text) ? text : nil }
-    }
+    static let queueName = text("a queue's name: \(JobName.phrase)") { text in JobName.isQueue(text) ? text : nil }
 }
 
 enum JobName {
@@ -141,7 +137,7 @@ enum JobName {
 
     static func isValid(_ text: String) -> Bool {
         (1...JobLimits.nameBytesMax).contains(text.utf8.count)
-            && !text.unicodeScalars.contains { $0.properties.generalCategory == .control }
+            && !text.unicodeScalars.contains { $0.value < 0x20 || (0x7F...0x9F).contains($0.value) }
     }
 
     static func isQueue(_ text: String) -> Bool { isValid(text) && text != "." && text != ".." }

@@ -89,14 +89,7 @@ extension JSONShape where Output == String {
 extension JSONShape where Output == [UInt8] {
     /// Any value, as the bytes that it is in the source.
     package static var source: JSONShape {
-        JSONShape { value, _ in
-            let span = value.span
-            return [UInt8](capacity: span.count) { output in
-                for index in span.indices {
-                    output.append(span[index])
-                }
-            }
-        }
+        JSONShape { value, _ in Array(span: value.span) }
     }
 }
 

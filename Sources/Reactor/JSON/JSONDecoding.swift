@@ -91,15 +91,15 @@ package struct JSONFields: ~Escapable {
     @_lifetime(copy self)
     package mutating func value(_ name: String) -> JSONValue? {
         precondition(known.count < Self.knownMax, "an object of more than \(Self.knownMax) known members")
-        if known.isEmpty { known.reserveCapacity(8) }
+        if known.isEmpty { known.reserveCapacity(16) }
         known.append(name)
         return object.member(name)
     }
 
-    /// A member that may be absent, or null to the same effect.
-    package mutating func optional<Output>(_ name: String, _ shape: JSONShape<Output>) -> Output? {
+    /// A member that may be absent, or null to the same effect. The shape is built only if it is there.
+    package mutating func optional<Output>(_ name: String, _ shape: @autoclosure () -> JSONShape<Output>) -> Output? {
         guard let value = value(name), !value.isNull else { return nil }
-        return shape.read(value, faults)
+        return shape().read(value, faults)
     }
 
     /// A member whose absence is a fault.

@@ -22,10 +22,13 @@ package final class Database: @unchecked Sendable {
         package init() {}
     }
 
+    private static let configured = tribe_count_no_memory()
+
     private static let shrinkable = "PRAGMA auto_vacuum = INCREMENTAL;"
 
     /// Opens the file, or makes it. Nil: a database in memory.
     package init(_ path: String?, _ settings: Settings = Settings()) throws(DatabaseFault) {
+        _ = Self.configured
         unsafe logPages = .allocate(capacity: 1)
         unsafe logPages.initialize(to: 0)
         pageBytes = 4_096

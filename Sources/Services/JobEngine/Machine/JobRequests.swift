@@ -16,6 +16,7 @@ final class JobRequests {
     private enum Kind: UInt8 { case answered, leased, job }
 
     private let select: Statement
+    private let selectHighest: Statement
     private let insert: Statement
     private let selectSender: Statement
     private let selectOldest: Statement
@@ -23,6 +24,9 @@ final class JobRequests {
     /// Whose outcomes were looked at last by `forget`.
     private var sender: UInt64?
     private var noted = 0
+    /// By sender: no row has a higher id, as SQLite orders them. Nearly every request is above it, and needs no lookup.
+    private var highest: [UInt64: Int] = [:]
+    private static let sendersMax = 1 << 10
     /// Milliseconds by which outcomes have not aged. A new leader's clock may be hours ahead, and that is just when
     /// requests are sent again.
     var skipped: UInt64 = 0
@@ -32,6 +36,7 @@ final class JobRequests {
 
     init(_ database: Database) throws(DatabaseFault) {
         select = try database.prepare("SELECT time, answer FROM requests WHERE high = ? AND low = ?")
+        selectHighest = try database.prepare("SELECT low FROM requests WHERE high = ? ORDER BY low DESC LIMIT 1")
         insert = try database.prepare("INSERT OR REPLACE INTO requests (high, low, time, answer) VALUES (?, ?, ?, ?)")
         selectSender = try database.prepare("SELECT high FROM requests WHERE high > ? ORDER BY high LIMIT 1")
         selectOldest = try database.prepare("SELECT time, low FROM requests WHERE high = ? ORDER BY low LIMIT ?")
@@ -39,6 +44,7 @@ final class JobRequests {
     }
 
     func outcome(of id: WriteID, at time: UInt64) throws(DatabaseFault) -> Outcome? {
+        guard Int(truncatingIfNeeded: id.low) <= (try highest(of: id.high)) else { return nil }
         let found = try select.bind(id.high).bind(id.low).first { ($0.uint(0), $0.blob(1)) }
         guard let (noted, bytes) = found, noted + JobLimits.requestMemory > ownTime(time) else { return nil }
         guard let outcome = try? Self.read(bytes.span) else {
@@ -49,6 +55,7 @@ final class JobRequests {
 
     func note(_ id: WriteID, _ outcome: Outcome, at time: UInt64) throws(DatabaseFault) {
         noted += 1
+        highest[id.high] = max(try highest(of: id.high), Int(truncatingIfNeeded: id.low))
         try insert.bind(id.high).bind(id.low).bind(ownTime(time)).run(blob: Self.bytes(of: outcome))
     }
 
@@ -63,6 +70,14 @@ final class JobRequests {
             row.uint(0) + JobLimits.requestMemory <= ownTime(time) ? row.uint(1) : nil
         }
         if let last = old.last { try delete.bind(next).bind(last).run() }
+    }
+
+    private func highest(of sender: UInt64) throws(DatabaseFault) -> Int {
+        if let known = highest[sender] { return known }
+        if highest.count == Self.sendersMax { highest = [:] }
+        let found = try selectHighest.bind(sender).first { $0.int(0) } ?? .min
+        highest[sender] = found
+        return found
     }
 
     private func ownTime(_ time: UInt64) -> UInt64 { time - min(time, skipped) }

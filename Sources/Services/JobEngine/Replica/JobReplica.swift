@@ -37,12 +37,16 @@ package struct JobReplica: Sendable {
     private var held: Deque<(proposal: Proposal, answer: JobAnswer, until: UInt64)> = []
     /// The copy was told to apply entries up to here.
     private var applying: LogIndex
+    /// When a follower applies the committed entries that it is holding back, and their size.
+    private var batch = (dueAt: UInt64.max, bytes: 0)
     private var tidyAt: UInt64 = 0
     private var work = Work()
 
     /// Milliseconds.
     private static let learnerWaitMax: UInt64 = 250
     private static let tidyInterval: UInt64 = 1_000
+    /// A follower applies entries at the first of these limits (Job rule 32).
+    private static let batchMax = (entries: 256 as UInt64, bytes: 1 << 20, time: 100 as UInt64)
 
     private struct Proposal: Sendable {
         let ticket: UInt64
@@ -253,19 +257,21 @@ extension JobReplica {
 
 extension JobReplica {
     /// When to call `takeWork` at the latest, in monotonic milliseconds. `raft.deadline` comes on top.
-    package var deadline: UInt64 { min(tidyAt, held.first?.until ?? .max, timekeeper?.deadline ?? .max) }
+    package var deadline: UInt64 { min(tidyAt, batch.dueAt, held.first?.until ?? .max, timekeeper?.deadline ?? .max) }
 
     package mutating func takeWork(at moment: Moment) -> Work {
         noteRole(at: moment)
         proposeTick(at: moment)
         releaseAnswers(at: moment)
         let next = raft.takeWork()
-        if let write = next.write {
+        let mayApply = isBatchDue(adding: next.write, at: moment.monotonic)
+        if var write = next.write {
+            if !mayApply { write.committed = min(write.committed, applying) }
             work.tasks += [.release(raft.releasable), .write(write)]
             applying = max(applying, write.committed)
             disk.sent(write)
         }
-        if raft.committed > applying {
+        if mayApply, raft.committed > applying {
             applying = raft.committed
             work.tasks.append(.apply(applying))
         }
@@ -280,6 +286,19 @@ extension JobReplica {
         for case .contradiction in next.faults { work.isDiverged = true }
         defer { work = Work() }
         return work
+    }
+
+    /// Nobody waits for a follower to apply entries, and a transaction that applies any rewrites the ends of all
+    /// indexes.
+    private mutating func isBatchDue(adding write: RaftWrite?, at now: UInt64) -> Bool {
+        for entry in write?.entries ?? [] { batch.bytes += entry.size }
+        if raft.committed > applying { batch.dueAt = min(batch.dueAt, now + Self.batchMax.time) }
+        guard
+            raft.role != .follower || !proposals.isEmpty || now >= batch.dueAt || batch.bytes >= Self.batchMax.bytes
+                || raft.committed.rawValue >= applying.rawValue + Self.batchMax.entries
+        else { return false }
+        batch = (.max, 0)
+        return true
     }
 
     private mutating func tidy(at moment: Moment) {

@@ -39,11 +39,13 @@ package struct JobEntry: Hashable, Sendable {
     }
 
     package func write(to writer: inout WireWriter) {
-        writer.append(Self.format)
-        writer.append(command.kind.rawValue)
-        writer.append(time)
-        writer.append((id ?? Self.noID).high)
-        writer.append((id ?? Self.noID).low)
+        writer.appendNumbers {
+            $0.append(Self.format)
+            $0.append(command.kind.rawValue)
+            $0.append(time)
+            $0.append((id ?? Self.noID).high)
+            $0.append((id ?? Self.noID).low)
+        }
         writer.append(sized: command.write)
     }
 

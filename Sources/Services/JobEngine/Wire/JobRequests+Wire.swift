@@ -77,10 +77,12 @@ extension NewJob.Start {
 
 extension Backoff {
     func write(to writer: inout WireWriter) {
-        writer.append(kind.rawValue)
-        writer.append(base)
-        writer.append(max)
-        writer.append(jitter)
+        writer.appendNumbers {
+            $0.append(kind.rawValue)
+            $0.append(base)
+            $0.append(max)
+            $0.append(jitter)
+        }
     }
 
     init(reading reader: inout WireReader) throws(WireFault) {
