@@ -63,14 +63,15 @@ def core(number: int) -> str:
 class TribeCluster:
     name = "tribe"
 
-    def __init__(self):
-        self.cluster = Cluster(NODES, {"cache": {"memory": "256MiB"}, "replicas": 2})
+    def __init__(self, loops: int = 1):
+        self.cluster = Cluster(NODES, {"cache": {"memory": "256MiB"}, "replicas": 2, "loops": loops})
         for number, node in enumerate(self.cluster.nodes):
             node.cores = core(number)
 
     def __enter__(self):
         try:
             self.cluster.start()
+            self.cluster.wait_until_copied()
         except BaseException:
             self.cluster.end()
             raise

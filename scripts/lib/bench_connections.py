@@ -10,10 +10,11 @@ import time
 from dataclasses import dataclass
 
 import report
+from deployed import Deployed
 from http_client import Connection
 from report import Target
 from resp_client import RESPConnection
-from servers import Memcached, Nginx, Redis, Server, Tribe
+from servers import Memcached, Nginx, Redis, Server
 
 BYTES_MAX = 4096
 CORE = "0"
@@ -47,8 +48,8 @@ def measure(arguments: argparse.Namespace) -> tuple[str, list[Target]]:
     limit = {"TRIBE_LIMITS_CONNECTIONS": str(arguments.count)}
     get = b"GET /%b HTTP/1.1\r\nHost: localhost\r\n\r\n"
     contestants = [
-        Contestant("tribe, HTTP", Tribe(CORE, settings=limit), get % b"livez", b"HTTP/1.1 200 ", b""),
-        Contestant("tribe, RESP", Tribe(CORE, settings=limit), b"PING\r\n", b"+PONG\r\n", b"+PONG\r\n", True),
+        Contestant("tribe, HTTP", Deployed(CORE, settings=limit), get % b"livez", b"HTTP/1.1 200 ", b""),
+        Contestant("tribe, RESP", Deployed(CORE, settings=limit), b"PING\r\n", b"+PONG\r\n", b"+PONG\r\n", True),
         Contestant("nginx", Nginx(CORE), get % b"", b"HTTP/1.1 200 ", b"x" * 100),
         Contestant("memcached", Memcached(CORE), b"get absent\r\n", b"END\r\n", b"END\r\n"),
         Contestant("redis", Redis(CORE), b"PING\r\n", b"+PONG\r\n", b"+PONG\r\n"),
@@ -57,7 +58,7 @@ def measure(arguments: argparse.Namespace) -> tuple[str, list[Target]]:
     costs = {}
     for contestant in contestants:
         with contestant.server as server:
-            costs[contestant.name] = hold(contestant, arguments.count, arguments.seconds, isinstance(server, Tribe))
+            costs[contestant.name] = hold(contestant, arguments.count, arguments.seconds, isinstance(server, Deployed))
             rows.append([contestant.name, f"{costs[contestant.name] / 1024:.2f}"])
     result = f"{arguments.count:,} connections, each served once, idle for {arguments.seconds:g} s, each served again:"
     targets = [Target(f"{name}, RSS per connection", costs[name] / 1024, BYTES_MAX / 1024, True, " KiB")

@@ -11,9 +11,10 @@ from dataclasses import dataclass
 
 import report
 import wrk
+from deployed import FETCH_HEADERS, Deployed
 from http_client import Connection
 from report import Target, median
-from servers import Nginx, Server, Tribe, Webdis
+from servers import Nginx, Server, Webdis
 
 SERVER_CORE, CLIENT_CORE = "0", "1"
 VALUE = "x" * 100
@@ -43,7 +44,8 @@ def measure(arguments: argparse.Namespace) -> tuple[str, list[Target]]:
 
 
 def measure_one_core(arguments: argparse.Namespace) -> tuple[str, list[Target]]:
-    with Tribe(SERVER_CORE) as tribe, Nginx(SERVER_CORE, VALUE) as nginx, Webdis(SERVER_CORE) as webdis:
+    with (Deployed(SERVER_CORE, has_tokens=True) as tribe, Nginx(SERVER_CORE, VALUE) as nginx,
+          Webdis(SERVER_CORE) as webdis):
         check_keeps_bodies_apart(tribe, TRIBE_PATH, TRIBE_PATH)
         check_keeps_bodies_apart(nginx, "/value", "/value")
         check_keeps_bodies_apart(webdis, f"/SET/{KEY}", f"/GET/{KEY}.txt")
@@ -72,7 +74,7 @@ def measure_two_cores(arguments: argparse.Namespace) -> tuple[str, list[Target]]
     client_cores = "2-3" if has_more else "0-1"
     get = wrk.many_keys_script("/v1/cache/bench:", KEYS_COUNT)
     put = wrk.many_keys_script("/v1/cache/bench:", KEYS_COUNT, "PUT", VALUE)
-    with Tribe(SERVER_CORE, loops=1) as one, Tribe("0-1", loops=2) as two:
+    with Deployed(SERVER_CORE, has_tokens=True) as one, Deployed("0-1", loops=2, has_tokens=True) as two:
         for server in (one, two):
             store_keys(server)
         contestants = [
@@ -91,8 +93,8 @@ def measure_two_cores(arguments: argparse.Namespace) -> tuple[str, list[Target]]
 def check_keeps_bodies_apart(server: Server, put_path: str, get_path: str):
     """One connection, a PUT and then a GET: the value comes back, and the body was read, not taken for a request."""
     with Connection(server.port) as connection:
-        put = connection.request("PUT", put_path, {"Content-Type": "text/plain"}, VALUE.encode())
-        get = connection.request("GET", get_path)
+        put = connection.request("PUT", put_path, FETCH_HEADERS | {"Content-Type": "text/plain"}, VALUE.encode())
+        get = connection.request("GET", get_path, FETCH_HEADERS)
     if put.status not in (200, 201, 204) or get.status != 200 or get.body != VALUE.encode():
         raise wrk.LoadError(f"{server.name} answers PUT with {put.status} and GET with {get.status} {get.body!r}")
 
@@ -100,7 +102,7 @@ def check_keeps_bodies_apart(server: Server, put_path: str, get_path: str):
 def store_keys(server: Server):
     with Connection(server.port) as connection:
         for index in range(1, KEYS_COUNT + 1):
-            answer = connection.request("PUT", f"/v1/cache/bench:{index}", {}, VALUE.encode())
+            answer = connection.request("PUT", f"/v1/cache/bench:{index}", FETCH_HEADERS, VALUE.encode())
             if answer.status != 201:
                 raise wrk.LoadError(f"PUT of key {index}: {answer.status} {answer.body!r}")
 

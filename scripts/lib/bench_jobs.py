@@ -57,6 +57,7 @@ def measure_one_node(arguments: argparse.Namespace) -> tuple[str, list[Target]]:
     targets = [
         Target("tribe, enqueues/s", rates["tribe, enqueue"], ENQUEUES_MIN),
         Target("enqueues, tribe / beanstalkd", rates["tribe, enqueue"] / rates["beanstalkd, enqueue"], RATIO_MIN),
+        Target("enqueues, tribe / RQ", rates["tribe, enqueue"] / rates["rq, enqueue"], 1),
         Target("CPU per job, long queue / short", many / few, COST_MAX, True),
     ]
     text = (f"{CLIENTS} clients with one request under way each, payloads of 1 KiB, all synced. A life is three "

@@ -31,10 +31,12 @@ def measure(arguments: argparse.Namespace) -> tuple[str, list[Target]]:
         for start in contenders:
             with start([core(number) for number in range(NODES)]) as queue:
                 loads.setdefault(queue.label, []).append(enqueue(queue, arguments.seconds))
-    tribe, rabbitmq, *_ = loads.values()
+    tribe, rabbitmq, nats, *_ = loads.values()
     targets = [
         Target("three nodes, enqueues, tribe / RabbitMQ",
-               median([load.rate for load in tribe]) / median([load.rate for load in rabbitmq]), 1),
+               median([load.rate for load in tribe]) / median([load.rate for load in rabbitmq]), 2),
+        Target("three nodes, enqueues, tribe / NATS without syncs",
+               median([load.rate for load in tribe]) / median([load.rate for load in nats]), 0.9),
         Target("three nodes, median latency, tribe / RabbitMQ",
                median([load.median_ms for load in tribe]) / median([load.median_ms for load in rabbitmq]), 1, True),
     ]

@@ -3,13 +3,14 @@ import argparse
 import random
 import sys
 import time
+from deployed import Deployed
 from typing import Callable
 
 import loader
 import report
 from http_client import Connection
 from report import Target
-from servers import Memcached, Redis, Server, Tribe
+from servers import Memcached, Redis, Server
 from waiting import wait_until
 
 GROWTH_MAX = 150_000_000
@@ -23,14 +24,14 @@ def add_arguments(parser: argparse.ArgumentParser):
 
 def measure(arguments: argparse.Namespace) -> tuple[str, list[Target]]:
     contestants: list[tuple[Server, Callable[[int], bytes]]] = [
-        (Tribe("0", memory="1GiB"), loader.http_put), (Memcached("0"), loader.memcached_set),
+        (Deployed("0", memory="1GiB"), loader.http_put), (Memcached("0"), loader.memcached_set),
         (Redis("0"), loader.redis_set)]
     rows = []
     growths = {}
     for server, write in contestants:
         with server:
             growth, seconds = fill(server, arguments.entries, write)
-            if isinstance(server, Tribe):
+            if isinstance(server, Deployed):
                 check_sample(server, arguments.entries)
         growths[server.name] = growth
         payload = loader.KEY_LENGTH + loader.VALUE_LENGTH

@@ -15,9 +15,10 @@ import sys
 from dataclasses import dataclass
 
 import report
+from deployed import TOKEN, Deployed
 from report import Target, median
 from resp_client import RESPConnection
-from servers import Redis, Server, Tribe
+from servers import Redis, Server
 
 SERVER_CORE, CLIENT_CORE = "0", "1"
 CONNECTIONS = 50
@@ -52,7 +53,8 @@ def add_arguments(parser: argparse.ArgumentParser):
 
 def measure(arguments: argparse.Namespace) -> tuple[str, list[Target]]:
     loads: dict[tuple[str, str, int], list[Load]] = {}
-    with Tribe(SERVER_CORE, memory="1GiB") as tribe, Redis(SERVER_CORE) as redis:
+    with (Deployed(SERVER_CORE, memory="1GiB", has_tokens=True) as tribe,
+          Redis(SERVER_CORE, {"requirepass": TOKEN}) as redis):
         servers = [tribe, redis]
         for server in servers:
             fill(server)
@@ -75,28 +77,19 @@ def measure(arguments: argparse.Namespace) -> tuple[str, list[Target]]:
 
 
 def targets(loads: dict[tuple[str, str, int], list[Load]]) -> list[Target]:
-    def ratio(command: str, depth: int) -> float:
-        ours, theirs = (median([load.rate for load in loads[name, command, depth]]) for name in ("tribe", "redis"))
-        return ours / theirs
-
-    def script_cost(depth: int) -> Target:
-        ours, theirs = (median([load.cpu_microseconds for load in loads[name, "EVALSHA", depth]])
+    def ratio(command: str, depth: int, limit: float) -> Target:
+        ours, theirs = (median([load.cpu_microseconds for load in loads[name, command, depth]])
                         for name in ("tribe", "redis"))
-        return Target(f"EVALSHA, depth {depth}, CPU of tribe / redis", ours / theirs, 1.3, is_max=True)
+        return Target(f"{command}, depth {depth}, per second of CPU, tribe / redis", theirs / ours, limit)
 
-    return [
-        Target("GET, depth 1, tribe / redis", ratio("GET", 1), 0.97),
-        Target("SET, depth 1, tribe / redis", ratio("SET", 1), 0.97),
-        Target(f"GET, depth {DEPTH}, tribe / redis", ratio("GET", DEPTH), 1.15),
-        Target(f"SET, depth {DEPTH}, tribe / redis", ratio("SET", DEPTH), 1.3),
-        script_cost(1),
-        script_cost(DEPTH),
-    ]
+    return [ratio("GET", 1, 1), ratio("SET", 1, 1), ratio("EVALSHA", 1, 0.77),
+            ratio("GET", DEPTH, 1.3), ratio("SET", DEPTH, 1.3), ratio("EVALSHA", DEPTH, 0.9)]
 
 
 def fill(server: Server):
     """The keys that redis-benchmark asks for: 12 digits in place of __rand_int__."""
     with RESPConnection(server.resp_port) as connection:
+        connection.call("AUTH", TOKEN)
         connection.call("SCRIPT", "LOAD", SCRIPT)
         for start in range(0, KEYS_COUNT, 1_000):
             connection.pipeline(["SET", f"key:{index:012}", "x" * VALUE_BYTES]
@@ -106,6 +99,7 @@ def fill(server: Server):
 def check(server: Server):
     """The keys are those that were meant, and have the values that the client wrote."""
     with RESPConnection(server.resp_port) as connection:
+        connection.call("AUTH", TOKEN)
         size = connection.call("DBSIZE")
         values = connection.pipeline(["GET", f"key:{index:012}"] for index in range(0, KEYS_COUNT, 997))
     if size != KEYS_COUNT or any(value is None or len(value) != VALUE_BYTES for value in values):
@@ -125,12 +119,12 @@ def workload(command: str) -> list[str]:
     return [command, hashlib.sha1(SCRIPT.encode()).hexdigest(), "1", "key:__rand_int__", "x" * VALUE_BYTES]
 
 
-def run(server: Server, command: str, depth: int, requests: int) -> Load:
+def run(server: Server, command: str, depth: int, requests: int, options: tuple[str, ...] = ("-a", TOKEN)) -> Load:
     busy_before = server.cpu_seconds()
     result = subprocess.run(
         ["taskset", "--cpu-list", CLIENT_CORE, "redis-benchmark", "-h", "127.0.0.1", "-p", str(server.resp_port),
          "-c", str(CONNECTIONS), "-n", str(requests), "-P", str(depth), "-d", str(VALUE_BYTES),
-         "-r", str(KEYS_COUNT), "-e", "--csv", *workload(command)],
+         "-r", str(KEYS_COUNT), "-e", "--csv", *options, *workload(command)],
         capture_output=True, text=True, timeout=600)
     busy = server.cpu_seconds() - busy_before
     if result.returncode != 0 or "ERR" in result.stdout + result.stderr:
@@ -152,15 +146,9 @@ def result_table(loads: dict[tuple[str, str, int], list[Load]]) -> str:
 
 
 def told_limit(loads: dict[tuple[str, str, int], list[Load]]) -> str:
-    """What the processor times say, and where the rates say less."""
-    ratios = []
-    for command, depth in [(command, depth) for name, command, depth in loads if name == "tribe"]:
-        ours, theirs = (median([load.cpu_microseconds for load in loads[name, command, depth]])
-                        for name in ("tribe", "redis"))
-        ratios.append(f"{command} at depth {depth} {theirs / ours:.2f}")
-    told = f"Commands per second of processor time, tribe / redis: {', '.join(ratios)}."
+    """Where the rates say less than the processor times."""
     idle = [f"{name} {command} at depth {depth}" for (name, command, depth), runs in loads.items()
             if median([load.busy for load in runs]) < BUSY_MIN]
     if not idle:
-        return f"{told} The servers were the limit in every row."
-    return f"{told} The client or the machine was the limit, not the server: {', '.join(idle)}."
+        return "The servers were the limit in every row."
+    return f"The client or the machine was the limit, not the server: {', '.join(idle)}."

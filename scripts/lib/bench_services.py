@@ -11,10 +11,10 @@ import bench_http
 from bench_http import CLIENT_CORE, SERVER_CORE, TRIBE_PATH, Contestant
 from browser import Browser
 from cluster import Cluster, ClusterMember
+from deployed import Deployed
 from http_client import Connection
 from job_groups import wait_until_at_rest
 from report import Target, median
-from servers import Tribe
 from waiting import wait_until
 
 
@@ -81,7 +81,7 @@ def miss_on_page(cluster: Cluster) -> float:
 
 
 def acquire_cost(arguments: argparse.Namespace) -> float:
-    with Tribe(SERVER_CORE) as tribe:
+    with Deployed(SERVER_CORE) as tribe:
         bench_http.check_keeps_bodies_apart(tribe, TRIBE_PATH, TRIBE_PATH)
         contestants = [Contestant("acquire", tribe, "/v1/breakers/bench/acquire", 'wrk.method = "POST"'),
                        Contestant("hit", tribe, TRIBE_PATH)]

@@ -9,6 +9,7 @@ import ssl
 import sys
 import tempfile
 import time
+from deployed import Deployed
 from pathlib import Path
 
 import bench_connections
@@ -18,7 +19,7 @@ from bench_http import CLIENT_CORE, SERVER_CORE, TRIBE_PATH, VALUE, Contestant, 
 from certificates import Certificate
 from http_client import Connection
 from report import Target, median
-from servers import Nginx, Server, Tribe
+from servers import Nginx, Server
 
 KIB_MAX = 40
 WARM_UP_SECONDS = 1
@@ -40,14 +41,14 @@ def measure(arguments: argparse.Namespace) -> tuple[str, list[Target]]:
 
 
 def measure_load(arguments: argparse.Namespace, certificate: Certificate) -> tuple[str, list[Target]]:
-    with Tribe(SERVER_CORE, tls=certificate) as tribe, Nginx(SERVER_CORE, VALUE, tls=certificate) as nginx:
+    with Deployed(SERVER_CORE, tls=certificate) as tribe, Nginx(SERVER_CORE, VALUE, tls=certificate) as nginx:
         with Connection(tribe.port, tls=certificate.client()) as connection:
             connection.request("PUT", TRIBE_PATH, {}, VALUE.encode())
         agreed = {server.name: check(server, path, certificate) for server, path in
                   [(tribe, TRIBE_PATH), (nginx, "/value")]}
         if agreed["tribe"] != agreed["nginx"]:
             raise wrk.LoadError(f"not the same TLS: {agreed}")
-        closing = 'wrk.headers["Connection"] = "close"\n'
+        closing = 'wrk.headers["connection"] = "close"\n'
         contestants = [
             Contestant("tribe GET", tribe, TRIBE_PATH), Contestant("nginx GET", nginx, "/value"),
             Contestant("tribe handshake and GET", tribe, TRIBE_PATH, closing),
@@ -91,8 +92,8 @@ def run_rounds(contestants: list[Contestant], arguments: argparse.Namespace) -> 
 def measure_idle(arguments: argparse.Namespace, certificate: Certificate) -> tuple[str, list[Target]]:
     limit = {"TRIBE_LIMITS_CONNECTIONS": str(arguments.count)}
     contestants = [
-        ("tribe, HTTP", Tribe(SERVER_CORE, settings=limit, tls=certificate), False),
-        ("tribe, RESP", Tribe(SERVER_CORE, settings=limit, tls=certificate), True),
+        ("tribe, HTTP", Deployed(SERVER_CORE, settings=limit, tls=certificate), False),
+        ("tribe, RESP", Deployed(SERVER_CORE, settings=limit, tls=certificate), True),
         ("nginx", Nginx(SERVER_CORE, tls=certificate), False),
     ]
     costs = {}

@@ -10,9 +10,9 @@ import json
 import bench_http
 import wrk
 from bench_http import CLIENT_CORE, KEY, SERVER_CORE, TRIBE_PATH, VALUE, Contestant
+from deployed import Deployed
 from http_client import Connection
 from report import Target, median
-from servers import Tribe
 
 PIPELINE_LENGTH = 50
 RATIO_MIN = 0.6
@@ -24,7 +24,7 @@ def add_arguments(parser: argparse.ArgumentParser):
 
 def measure(arguments: argparse.Namespace) -> tuple[str, list[Target]]:
     get = ["GET", KEY]
-    with Tribe(SERVER_CORE) as tribe:
+    with Deployed(SERVER_CORE) as tribe:
         check(tribe, get)
         contestants = [
             Contestant("HTTP GET", tribe, TRIBE_PATH),
@@ -41,7 +41,7 @@ def measure(arguments: argparse.Namespace) -> tuple[str, list[Target]]:
     return f"{heading}\n\n{bench_http.result_table(loads)}", targets
 
 
-def check(tribe: Tribe, get: list[str]):
+def check(tribe: Deployed, get: list[str]):
     """The value that HTTP stores is what the front reads."""
     with Connection(tribe.port) as connection:
         connection.request("PUT", TRIBE_PATH, {"Content-Type": "text/plain"}, VALUE.encode())
@@ -53,7 +53,7 @@ def check(tribe: Tribe, get: list[str]):
 def post_script(body: list, is_base64: bool = True) -> str:
     """The same POST again and again, with the fields that a client of Upstash sends: wrk renders it once."""
     lines = ['wrk.method = "POST"', f"wrk.body = [==[{json.dumps(body)}]==]",
-             'wrk.headers["Content-Type"] = "application/json"', 'wrk.headers["Authorization"] = "Bearer token"']
+             'wrk.headers["Content-Type"] = "application/json"']
     if is_base64:
         lines.append('wrk.headers["Upstash-Encoding"] = "base64"')
     return "\n".join(lines) + "\n"

@@ -23,6 +23,7 @@ class ClusterMember(Tribe):
         self.id = node_id
         # What goes before the command: to run it in a network namespace.
         self.prefix = prefix
+        self.program = TRIBE
         self.entry = {"id": node_id, "host": HOST, "peer": free_port(), "http": free_port(), "resp": free_port()}
         self.entry |= hosts or {}
         self.settings_file = self.folder / "cluster.json"
@@ -33,7 +34,7 @@ class ClusterMember(Tribe):
         os.replace(draft, self.settings_file)
 
     def command(self) -> list[str]:
-        return [*self.prefix, str(TRIBE), "start", "--config", str(self.settings_file), "--node", self.id]
+        return [*self.prefix, str(self.program), "start", "--config", str(self.settings_file), "--node", self.id]
 
     @property
     def url(self) -> str:

@@ -3,6 +3,7 @@ import re
 import subprocess
 from dataclasses import dataclass
 
+from deployed import FETCH_HEADERS
 from servers import Server, pinned
 
 CONNECTIONS = 64
@@ -38,6 +39,7 @@ def run(server: Server, path: str, seconds: int, cores: str, script: str | None 
         connections: int = CONNECTIONS, is_secure: bool = False) -> Load:
     """Loads `server` for `seconds`. `script`: Lua, for other requests than a GET of `path`."""
     command = ["wrk", "--latency", "-t", str(threads), "-c", str(connections), "-d", f"{seconds}s"]
+    command += [word for name, value in FETCH_HEADERS.items() for word in ("-H", f"{name}: {value}")]
     if script is not None:
         file = server.folder / "wrk.lua"
         file.write_text(script)

@@ -75,7 +75,12 @@ static int connect_to(int port) {
 // ---- Requests ----
 
 static void post(Client *c, const char *path, const char *body, int length) {
-    int head = sprintf(c->request, "POST %s HTTP/1.1\r\nHost: localhost\r\nContent-Length: %d\r\n\r\n", path, length);
+    // The fields that Node.js' `fetch` sends.
+    int head = sprintf(c->request,
+                       "POST %s HTTP/1.1\r\nhost: localhost\r\nconnection: keep-alive\r\n"
+                       "content-type: application/json\r\naccept: */*\r\naccept-language: *\r\nsec-fetch-mode: cors\r\n"
+                       "user-agent: node\r\naccept-encoding: gzip, deflate\r\ncontent-length: %d\r\n\r\n",
+                       path, length);
     memcpy(c->request + head, body, (size_t)length);
     c->request_length = head + length;
 }

@@ -1,0 +1,91 @@
+"""Instructions, allocations and system calls per request, counted by callgrind, which a busy machine hardly disturbs.
+
+Instructions in the kernel are not counted, and the nodes' clocks all but stop, so timers cost nothing. With --keep the
+profiles stay, for callgrind_annotate or KCachegrind; `swift demangle` makes their names readable.
+"""
+import argparse
+import os
+import re
+import shutil
+import subprocess
+import tempfile
+from pathlib import Path
+
+import report
+from counted_cluster import WORKLOADS, CountedCluster
+from report import Target
+from servers import TRIBE
+
+CLIENTS = 150
+# Thousands of instructions on three nodes with one loop each.
+GOALS = {"GET": 11, "SET": 25, "HTTP GET": 21, "HTTP PUT": 45, "enqueue": 230}
+PATIENCE_SECONDS = 400
+
+
+def add_arguments(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument("--only", choices=WORKLOADS, action="append", help="a kind of request (all)")
+    parser.add_argument("--nodes", type=int, default=3, help="their figures are added up (3)")
+    parser.add_argument("--loops", type=int, default=1, help="of each node (1)")
+    parser.add_argument("--rounds", type=int, default=40, help=f"of {CLIENTS} requests (40)")
+    parser.add_argument("--keep", type=Path, help="a folder for the profiles")
+
+
+def measure(arguments: argparse.Namespace) -> tuple[str, list[Target]]:
+    rows: list[list[str]] = []
+    targets: list[Target] = []
+    with tempfile.TemporaryDirectory(prefix="tribe-count-") as folder:
+        # Debian 12's valgrind cannot read Swift's debug information.
+        program = Path(folder) / "tribe"
+        subprocess.run(["objcopy", "--strip-debug", TRIBE, program], check=True)
+        callgrind = ("taskset", "--cpu-list", str(min(os.sched_getaffinity(0))), "valgrind", "--tool=callgrind",
+                     "--instr-atstart=no", "--collect-systime=yes", "--log-file={folder}/valgrind",
+                     "--callgrind-out-file={folder}/profile")
+        nodes = CountedCluster(arguments.nodes, arguments.loops, callgrind, PATIENCE_SECONDS)
+        for node in nodes.cluster.nodes:
+            node.program = program
+        with nodes:
+            tell(nodes, "--instr=on")
+            for name in arguments.only or WORKLOADS:
+                instructions, allocations, system_calls = count(nodes, name, arguments)
+                rows.append([name, f"{instructions:,.0f}", f"{allocations:.1f}", f"{system_calls:.1f}"])
+                if (arguments.nodes, arguments.loops) == (3, 1):
+                    targets.append(Target(f"{name}, thousands of instructions", instructions / 1e3, GOALS[name], True))
+    heading = f"{arguments.nodes} nodes on one core, {CLIENTS} clients spread over them; per request, for all nodes:"
+    return f"{heading}\n\n{report.table(['', 'instructions', 'allocations', 'system calls'], rows)}", targets
+
+
+def tell(nodes: CountedCluster, option: str) -> None:
+    """All nodes at once: one that is switched later would hold up the others."""
+    pids = [str(pid) for node in nodes.cluster.nodes for pid in node.pids]
+    for told in [subprocess.Popen(["callgrind_control", option, pid], stdout=subprocess.DEVNULL,
+                                  stderr=subprocess.DEVNULL) for pid in pids]:
+        told.wait(PATIENCE_SECONDS)
+
+
+def count(nodes: CountedCluster, name: str, arguments: argparse.Namespace) -> tuple[float, float, float]:
+    with nodes.load(name, CLIENTS) as run:
+        run(arguments.rounds // 2)
+        tell(nodes, "--zero")
+        before = nodes.allocations
+        requests = run(arguments.rounds)
+        allocations = nodes.allocations - before
+        tell(nodes, "--dump")
+    instructions = system_calls = 0
+    for node in nodes.cluster.nodes:
+        profile = max(node.folder.glob("profile.*"), key=lambda file: int(file.suffix[1:]))
+        text = profile.read_text(errors="replace")
+        totals = re.findall(r"^totals: (\d+) (\d+)", text, re.MULTILINE)[0]
+        instructions += int(totals[0])
+        system_calls += int(totals[1]) - clock_readings(text)
+        if arguments.keep:
+            arguments.keep.mkdir(parents=True, exist_ok=True)
+            shutil.copy(profile, arguments.keep / f"{name.replace(' ', '-')}.{node.id}")
+    return instructions / requests, allocations / requests, system_calls / requests
+
+
+def clock_readings(profile: str) -> int:
+    """They are system calls only under valgrind. Each goes through the probe's `clock_gettime` to libc's."""
+    libc = re.search(r"^c?fn=(\(\d+\)) clock_gettime@", profile, re.MULTILINE)
+    if libc is None:
+        return 0
+    return sum(map(int, re.findall(rf"^cfn={re.escape(libc[1])}.*\ncalls=(\d+)", profile, re.MULTILINE)))

@@ -1,0 +1,137 @@
+"""Nodes whose allocations are counted while their clocks all but stand still, and the requests to count them for."""
+import contextlib
+import itertools
+import mmap
+import struct
+import subprocess
+import time
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Self
+
+from cluster import Cluster
+from deployed import FETCH_HEADERS
+from http_client import Connection, render_request
+from resp_client import OK, RESPConnection, encode
+from waiting import wait_until
+
+PROBE = Path(__file__).parent / "counting/probe.c"
+# `Shared` in probe.c.
+SHARED = struct.Struct("qq")
+KEYS_COUNT = 2_000
+VALUE = b"x" * 100
+JOB = b'{"type":"work","payload":"%b"}' % (b"x" * 1_022)
+
+
+class CountError(Exception):
+    """A request was not answered as it should be, so its figures mean nothing."""
+
+
+@dataclass(frozen=True)
+class Workload:
+    render: Callable[[str], bytes]
+    # An HTTP status, or a reply of the Redis protocol.
+    expected: object
+
+    @property
+    def is_http(self) -> bool:
+        return isinstance(self.expected, int)
+
+
+def http(method: str, path: str, body: bytes | None = None) -> bytes:
+    content = {"content-type": "application/json"} if body else {}
+    return render_request(method, path, "localhost", FETCH_HEADERS | content, body)
+
+
+WORKLOADS = {
+    "GET": Workload(lambda key: encode("GET", key), VALUE),
+    "SET": Workload(lambda key: encode("SET", key, VALUE), OK),
+    "HTTP GET": Workload(lambda key: http("GET", f"/v1/cache/{key}"), 200),
+    "HTTP PUT": Workload(lambda key: http("PUT", f"/v1/cache/{key}", VALUE), 204),
+    "enqueue": Workload(lambda _: http("POST", "/v1/jobs", JOB), 202),
+}
+
+
+class CountedCluster:
+    """Use with `with`. `prefix` goes before each node's command, and `{folder}` in it stands for the node's folder."""
+
+    def __init__(self, count: int, loops: int = 1, prefix: tuple[str, ...] = (), patience: float = 120) -> None:
+        self.cluster = Cluster(count, {"loops": loops, "cache": {"memory": "64MiB"}})
+        self.prefix = prefix
+        self.patience = patience
+        self.keys = itertools.cycle(f"key:{number:012}" for number in range(KEYS_COUNT))
+        self.stack = contextlib.ExitStack()
+
+    def __enter__(self) -> Self:
+        with contextlib.ExitStack() as stack:
+            stack.callback(self.cluster.end)
+            folder = self.cluster.nodes[0].folder
+            subprocess.run(["clang", "-O2", "-Wall", "-Werror", "-shared", "-fPIC", "-o", folder / "probe.so", PROBE],
+                           check=True)
+            (folder / "probe").write_bytes(bytes(SHARED.size))
+            self.shared = mmap.mmap(stack.enter_context((folder / "probe").open("r+b")).fileno(), SHARED.size)
+            for node in self.cluster.nodes:
+                node.prefix = tuple(word.format(folder=node.folder) for word in self.prefix)
+                node.settings = {"LD_PRELOAD": str(folder / "probe.so"), "PROBE_FILE": str(folder / "probe")}
+                node.start_seconds = int(self.patience)
+                node.start()
+            wait_until(self._is_settled, "all partitions have their copies", self.patience, interval=0.5)
+            self._fill()
+            # The first job creates its partition's file, which takes an election.
+            self.run("enqueue", clients=1, rounds=1)
+            wait_until(self._is_settled, "the job has its copies", self.patience, interval=0.5)
+            struct.pack_into("q", self.shared, 0, time.monotonic_ns())
+            self.stack = stack.pop_all()
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.stack.close()
+
+    def _is_settled(self) -> bool:
+        copies = min(2, len(self.cluster.nodes))
+        return all(
+            all(len(each["complete"]) == copies and not each["moving"] for each in seen["partitions"])
+            and seen["jobs"] and all(each["state"] == "ok" and not each["moving"] for each in seen["jobs"])
+            for seen in (node.get("/v1/cluster/partitions") for node in self.cluster.nodes))
+
+    def _fill(self) -> None:
+        with RESPConnection(self.cluster.nodes[0].resp_port) as connection:
+            for _ in range(KEYS_COUNT // 100):
+                connection.pipeline(["SET", key, VALUE] for key in itertools.islice(self.keys, 100))
+
+    @property
+    def allocations(self) -> int:
+        """Of all nodes since their start."""
+        return int(SHARED.unpack_from(self.shared)[1])
+
+    @contextlib.contextmanager
+    def load(self, name: str, clients: int, depth: int = 1) -> Iterator[Callable[[int], int]]:
+        """Connects clients to all nodes in turn. Yields a function that runs so many rounds, and counts the requests.
+
+        In a round each client sends `depth` requests, and then all read their answers.
+        """
+        workload = WORKLOADS[name]
+        with contextlib.ExitStack() as stack:
+            connections: list[Connection | RESPConnection] = [
+                stack.enter_context(
+                    Connection(node.port, timeout=self.patience) if workload.is_http
+                    else RESPConnection(node.resp_port, timeout=self.patience))
+                for node in itertools.islice(itertools.cycle(self.cluster.nodes), clients)]
+
+            def run(rounds: int) -> int:
+                for _ in range(rounds):
+                    for connection in connections:
+                        connection.send(b"".join(map(workload.render, itertools.islice(self.keys, depth))))
+                    for connection, _ in itertools.product(connections, range(depth)):
+                        found = (connection.read_response().status if isinstance(connection, Connection)
+                                 else connection.read())
+                        if found != workload.expected:
+                            raise CountError(f"{name} is answered with {found!r}")
+                return rounds * clients * depth
+
+            yield run
+
+    def run(self, name: str, clients: int, rounds: int) -> None:
+        with self.load(name, clients) as run:
+            run(rounds)
