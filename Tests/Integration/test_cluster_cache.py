@@ -135,7 +135,7 @@ def test_nodes_count_together(cluster):
 
 
 def test_one_counter_is_raised_through_all_nodes_as_fast_as_it_goes(cluster):
-    """Some 15,000 writes a second to one partition: more than once was known of half a second."""
+    """Pipelines to one partition, whose memory of outcomes must reach back further than clocks may differ."""
     replies = []
 
     def count(node):

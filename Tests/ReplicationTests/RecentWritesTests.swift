@@ -78,6 +78,17 @@ struct RecentWritesTests {
         }
     }
 
+    @Test func firstTriesForAHotKeyAreNotTakenForForgottenRetries() {
+        var recent = RecentWrites(countUsual: 10)
+        for time in 10_000..<15_000 as Range<UInt64> {
+            #expect(recent.answer(to: id(time), issuedAt: time - 900) == .unknown)
+            recent.insert(WriteMark(id: id(time), executedAt: time, outcome: []), now: time)
+        }
+        #expect(recent.count == 1_500)
+        recent.insert(mark(1), now: 20_000)
+        #expect(recent.count == 10)
+    }
+
     @Test func aFullTableRefusesWhatItMayHaveForgotten() {
         var recent = RecentWrites(countMax: 2)
         for number in 1...3 as ClosedRange<UInt64> { recent.insert(mark(number, at: 10_000 + number), now: number) }

@@ -25,6 +25,7 @@ package struct RecentWrites: Sendable {
         let touched: TouchedKey
     }
 
+    private let countUsual: Int
     private let countMax: Int
     /// In the order of arrival, for forgetting.
     private var heads: Deque<Head> = []
@@ -39,9 +40,9 @@ package struct RecentWrites: Sendable {
     /// Marks of writes executed up to then may have gone before their time.
     private var forgottenThrough: UInt64 = 0
 
-    package init(countMax: Int = ReplicationLimits.marksMax) {
+    package init(countUsual: Int = ReplicationLimits.marksUsual, countMax: Int = ReplicationLimits.marksMax) {
         precondition((1...1 << 20).contains(countMax))
-        self.countMax = countMax
+        (self.countUsual, self.countMax) = (countUsual, countMax)
     }
 
     package var count: Int { heads.count }
@@ -65,7 +66,9 @@ package struct RecentWrites: Sendable {
     /// `now`: monotonic. The first outcome of an id stands.
     package mutating func insert(_ mark: WriteMark, now: UInt64) {
         if let slot = slot(of: mark.id), slots[slot] != 0 { return }
-        if heads.count == countMax {
+        while heads.count == countMax
+            || heads.count >= countUsual && heads[0].arrivedAt + ReplicationLimits.markTimeMin <= now
+        {
             forgottenThrough = max(forgottenThrough, heads[0].executedAt)
             removeFirst()
         }

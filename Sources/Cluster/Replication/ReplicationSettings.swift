@@ -34,10 +34,12 @@ package enum ReplicationLimits {
     package static let pendingMax = 1 << 12
     /// Nodes that are compared with at a takeover: the first that live.
     package static let fetchPeersMax = 16
-    /// Outcomes that are known. Past it the oldest go, and a retry from before is refused. As clocks may differ by half
-    /// a second, so is a first try from another node once they do not reach back that far: this is for 130,000 writes
-    /// a second to one partition.
-    package static let marksMax = 1 << 16
+    /// Outcomes that a partition remembers. Past `marksUsual` the oldest go, and a retry from before them is refused.
+    package static let marksUsual = 1 << 16
+    /// Milliseconds for which an outcome stays all the same, up to `marksMax`. A peer's first try looks like a retry
+    /// and clocks may differ by half a second, so a shorter memory would refuse the first tries of a hot key.
+    package static let markTimeMin: UInt64 = 1_500
+    package static let marksMax = 1 << 20
     package static let marksPerMessage = 1 << 10
     /// Of what goes over the control link in one message, unless a single record is longer: one frame.
     package static let controlBytes = 60 << 10
