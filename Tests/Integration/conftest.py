@@ -28,7 +28,7 @@ def pytest_addoption(parser):
 
 
 def pytest_configure(config):
-    config.addinivalue_line("markers", "full: needs a browser or builds packages, so --quick leaves it out")
+    config.addinivalue_line("markers", "full: needs a browser, packages or the optimised build; not with --quick")
     config.addinivalue_line("markers", "clustered: these tests run against three nodes too (of a file: pytestmark)")
     config.addinivalue_line("markers", "alone: but not this one, for the reason it gives")
     config.addinivalue_line("markers", "memory: weighs the node, which means nothing of an instrumented one")
