@@ -106,7 +106,7 @@ def make_redis() -> Redis:
 def recorded_enqueue(port: int) -> bytes:
     """What RQ's client sends for one job."""
     import redis
-    import rq  # type: ignore[import-not-found, unused-ignore]
+    import rq  # type: ignore[import-not-found, import-untyped, unused-ignore]
 
     sent: list[bytes] = []
 
