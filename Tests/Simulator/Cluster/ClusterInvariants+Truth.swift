@@ -115,6 +115,7 @@ extension ClusterInvariants {
                 checkDetection(of: member, by: observer, process, in: world)
                 checkRecovery(of: member, by: observer, in: world)
                 checkResumption(of: member, by: observer, in: world)
+                checkCatchUp(on: member, by: observer.index, in: world)
             }
         }
     }
@@ -190,6 +191,24 @@ extension ClusterInvariants {
             """
             \(name(observer.index)) holds \(member.id) \(member.state), though both and their link are healthy
             """)
+    }
+
+    /// A node has heard of a member once it has been linked to a peer that knew the member before the node started.
+    private func checkCatchUp(on member: Member, by observer: Int, in world: ClusterWorld) {
+        guard member.identity == nil else {
+            if watches[observer].knownSince[member.id] == nil { watches[observer].knownSince[member.id] = world.now }
+            return
+        }
+        watches[observer].knownSince[member.id] = nil
+        let (watch, wait) = (watches[observer], ClusterBounds.recoveryMax)
+        guard watch.rosterSince <= watch.startedAt, isWell(observer, for: wait, world) else { return }
+        for (peer, other) in watches.enumerated() where other.roster == watch.roster {
+            guard let since = other.knownSince[member.id], max(since, other.rosterSince) < watch.startedAt,
+                isWell(peer, for: wait, world), areLinked(observer, peer, for: wait, world),
+                know(observer, peer, for: wait, world)
+            else { continue }
+            fail(.catchUp, world, "\(name(observer)) has not heard of \(member.id), whom \(name(peer)) knows")
+        }
     }
 
     /// A member that went on after a pause, all else being well for long, is alive again for those who were well.

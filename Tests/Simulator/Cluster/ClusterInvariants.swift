@@ -14,6 +14,9 @@ final class ClusterInvariants {
     /// What one machine's process has shown so far.
     struct Watch {
         var boot = 0
+        var startedAt = SimulatedTime.zero
+        /// Since when this process has known a process of each member.
+        var knownSince: [NodeID: SimulatedTime] = [:]
         var incarnations: [NodeID: Incarnation] = [:]
         var clock: UInt64 = 0
         var wallMax: UInt64 = 0
@@ -97,6 +100,8 @@ final class ClusterInvariants {
         watches[index].identity = process.own
         watches[index].hasIdentity = false
         watches[index].boot = machine.boot
+        watches[index].startedAt = world.now
+        watches[index].knownSince = [:]
         watches[index].incarnations = [:]
         watches[index].clock = 0
         watches[index].wallMax = 0

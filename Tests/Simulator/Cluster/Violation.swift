@@ -21,6 +21,8 @@ package enum Invariant: String, CaseIterable, Sendable {
     case detection = "the dead are noticed"
     case evidence = "the killed are noticed at once"
     case recovery = "the living are noticed"
+    /// Even of a member that is down, about which there are no rumours any more.
+    case catchUp = "a node that starts learns what its peers know"
     case resumption = "who goes on after a pause is alive at once"
     /// And nobody but the member raises its own.
     case incarnations = "incarnations never go back"
