@@ -57,6 +57,9 @@ static const uint8_t views_job_js[] = {
 static const uint8_t views_jobs_js[] = {
 #embed "../Node/Web/Page/views/jobs.js"
 };
+static const uint8_t views_schedules_js[] = {
+#embed "../Node/Web/Page/views/schedules.js"
+};
 static const uint8_t views_overview_js[] = {
 #embed "../Node/Web/Page/views/overview.js"
 };
@@ -87,6 +90,7 @@ static const tribe_asset assets[] = {
     ASSET("views/cluster.js", views_cluster_js),
     ASSET("views/job.js", views_job_js),
     ASSET("views/jobs.js", views_jobs_js),
+    ASSET("views/schedules.js", views_schedules_js),
     ASSET("views/overview.js", views_overview_js),
     ASSET("tribe.ts", tribe_ts),
     ASSET("tribe-client.tgz", tribe_client_tgz),

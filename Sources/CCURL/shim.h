@@ -30,6 +30,22 @@ static inline CURLcode tribe_curl_set_sink(
     return code != CURLE_OK ? code : curl_easy_setopt(handle, data, context);
 }
 
+typedef curl_socket_t (*tribe_curl_opener)(void *context, curlsocktype purpose, struct curl_sockaddr *address);
+
+static inline void tribe_curl_set_opener(CURL *handle, tribe_curl_opener opener, void *context) {
+    curl_easy_setopt(handle, CURLOPT_OPENSOCKETFUNCTION, opener);
+    curl_easy_setopt(handle, CURLOPT_OPENSOCKETDATA, context);
+}
+
+// The address runs on behind the end of its struct.
+static inline const void *tribe_curl_address(const struct curl_sockaddr *address) {
+    return &address->addr;
+}
+
+static inline void tribe_curl_keep_connections(CURLM *multi, long count) {
+    curl_multi_setopt(multi, CURLMOPT_MAXCONNECTS, count);
+}
+
 typedef int (*tribe_curl_socket)(CURL *handle, curl_socket_t socket, int interest, void *context, void *state);
 typedef int (*tribe_curl_timer)(CURLM *multi, long delay, void *context);
 

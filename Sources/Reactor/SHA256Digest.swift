@@ -16,6 +16,16 @@ package struct SHA256Digest: Sendable {
         bytes = digest
     }
 
+    /// HMAC (RFC 2104).
+    package init(of message: Span<UInt8>, keyedWith key: [UInt8]) {
+        var digest = [UInt8](repeating: 0, count: Self.count)
+        let isDone = unsafe message.withUnsafeBufferPointer { message in
+            unsafe HMAC(EVP_sha256(), key, Int32(key.count), message.baseAddress, message.count, &digest, nil) != nil
+        }
+        precondition(isDone, "OpenSSL has no HMAC")
+        bytes = digest
+    }
+
     /// The digest that 64 lower-case hexadecimal digits spell; nil if the text is anything else.
     package init?(hex text: Span<UInt8>) {
         guard text.count == 2 * Self.count, let bytes = Hex.decode(text) else { return nil }

@@ -119,3 +119,41 @@ def test_salvage_keeps_the_jobs_around_damaged_pages(node):
     with Connection(node.http_port) as connection:
         assert {connection.request("GET", f"/v1/jobs/{job}").json()["state"] for job in {*ids} - {*leased}} == {"dead"}
     assert Path(f"{file}.damaged").read_bytes() == content
+
+
+def test_salvage_keeps_rules_schedules_and_the_limits_of_keys(node):
+    with Connection(node.http_port) as connection:
+        assert connection.request("PUT", "/v1/queues/mail", JSON, b'{"concurrency":7}').status == 200
+        schedule = json.dumps({"cron": "0 3 1 1 *", "job": {"type": "report"}}).encode()
+        assert connection.request("PUT", "/v1/queues/mail/schedules/yearly", JSON, schedule).status in (200, 201)
+        for number in range(300):
+            limit = {"key": f"shop-{number % 2}", "concurrency": 2}
+            assert post(connection, "/v1/jobs", queue="mail", type="send", payload="x" * 500, limit=limit).status == 202
+    node.stop()
+    [file] = node.data.glob("jobs-*.sqlite")
+    content = bytearray(file.read_bytes())
+    start = [start for start in range(0, len(content), PAGE) if b"x" * 500 in content[start:start + PAGE]][20]
+    gone = content[start:start + PAGE].count(b"x" * 500)
+    content[start:start + PAGE] = b"\xee" * PAGE
+    file.write_bytes(content)
+    node.start()
+
+    def work() -> list[int]:
+        """Completes jobs until none is left, or the damage is met. Returns the size of each lease."""
+        sizes = []
+        with Connection(node.http_port) as connection:
+            while leased := post(connection, "/v1/queues/mail/lease", max=500).json().get("jobs"):
+                sizes.append(len(leased))
+                for job in leased:
+                    assert post(connection, f"/v1/jobs/{job['id']}/complete", token=job["token"]).status == 200
+        return sizes
+
+    before = work()
+    assert jobs(node, "salvage").stdout.endswith(f"{gone} lost\n")
+    # A lease is empty if all jobs whose turn it is have lost their payloads.
+    after = []
+    wait_until(lambda: after.extend(work()) or sum(before + after) == 300 - gone, "all sound jobs")
+    assert max(after) == 4
+    with Connection(node.http_port) as connection:
+        assert connection.request("GET", "/v1/queues/mail").json()["concurrency"] == 7
+        assert connection.request("GET", "/v1/queues/mail/schedules/yearly").json()["cron"] == "0 3 1 1 *"

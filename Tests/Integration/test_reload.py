@@ -124,19 +124,6 @@ def test_a_reload_applies_what_is_live_and_names_what_needs_a_restart(start):
         assert post_json(client, "/v1/cache/batch", batch).json()["results"][0]["status"] == 413
 
 
-def test_settings_that_do_nothing_yet_are_warned_of(start):
-    node = start({"jobReplicas": 3})
-    def warnings() -> list[str]:
-        return [line["key"] for line in logged(node, "setting is not in force yet") if line["level"] == "warning"]
-    assert warnings() == []
-    node.change(jobs={"push": {"allow": ["10.0.0.0/8"]}})
-    assert reload(node).returncode == 0
-    assert warnings() == ["jobs.push.allow"]
-    assert node.stop() == 0
-    node.start()
-    wait_until(lambda: warnings() == ["jobs.push.allow"], "a start warns too")
-
-
 def test_a_reload_of_what_is_in_force_is_no_fault(start):
     node = start()
     result = reload(node)

@@ -1,5 +1,6 @@
 import Cluster
-import JobEngine
+
+@testable import JobEngine
 
 /// One of each kind of entry, answer and query, with all of its fields.
 enum JobSamples {
@@ -49,7 +50,59 @@ enum JobSamples {
         Settlement(id: other, token: JobToken(rawValue: 10), outcome: .release(after: nil)),
     ]
 
-    static let entries: [(String, JobEntry)] = [
+    private static let limit = JobLimit(concurrency: 3, rate: JobRate(count: 2, per: 1_000))
+    private static let target = PushTarget(
+        url: "https://a.example/b", origin: "https://a.example", headers: [.init("A", "b")])
+    private static let name = ScheduleName(queue: "mail", id: "nightly")
+
+    private static var planned: NewJob {
+        var (planned, plan, message) = (job, JobPlan(), PushMessage(.base64, method: "PUT", target))
+        (message.retryDelay, message.isRedacted) = ("1000", true)
+        (plan.limit, plan.message, plan.followUps) = (KeyLimit(key: "k", limit), message, [FollowUp(on: .dead, job)])
+        planned.plan = plan
+        return planned
+    }
+
+    private static var rules: QueueRules {
+        var rules = QueueRules()
+        (rules.limit, rules.isOrdered, rules.target, rules.takesMessages, rules.breaker) = (
+            limit, true, target, true, "b"
+        )
+        return rules
+    }
+
+    private static var schedule: Schedule { Schedule(cron: "0 3 * * *", zone: "Europe/Brussels", job: planned) }
+
+    private static var raisedCommands: [(String, JobCommand)] {
+        var request = EnqueueRequest(queue: "mail", jobs: [job, planned])
+        request.rules = rules
+        return [
+            ("entry-enqueue-plans", .enqueue(request)),
+            ("entry-rules", .setRules(queue: "mail", RulesChange(rules, RulesChange.Member.allCases))),
+            ("entry-schedule", .schedule(ScheduleRequest(name, .put(schedule, isPaused: true, rules: rules)))),
+            ("entry-fire", .fire([Firing(number: 1, revision: 2, last: 3, through: 4, tick: 5)])),
+            ("entry-remove-dead", .removeDead([id, other])), ("entry-resume", .resume),
+        ]
+    }
+
+    private static var raisedAnswers: [(String, JobAnswer)] {
+        var (details, queue) = (JobDetails(summary: summary, payload: []), figures)
+        (details.plan, queue.setup) = (planned.plan, QueueSetup(rules: rules, createdAt: time, updatedAt: time + 1))
+        let timing = ScheduleTiming(
+            number: 1, revision: 2, last: 3, cron: "@daily", zone: "UTC", skipsMissed: true, isPaused: false, size: 4)
+        let scheduled = ScheduleDetails(name: name, schedule: schedule, isPaused: true, createdAt: time, lastTick: time)
+        return [
+            ("answer-job-plan", .job(details)), ("answer-queues-rules", .queues([figures, queue])),
+            ("answer-schedules", .schedules([scheduled])), ("answer-timings", .timings([timing])),
+            ("answer-key", .key(KeyFigures(limit: limit, running: 1, waiting: 2, recent: 3))),
+        ]
+    }
+
+    static let entries: [(String, JobEntry)] = (commands + raisedCommands).map {
+        ($0, JobEntry($1, id: WriteID(high: 1 << 63, low: 42), time: time))
+    }
+
+    private static let commands: [(String, JobCommand)] = [
         (
             "entry-enqueue",
             .enqueue(
@@ -63,7 +116,7 @@ enum JobSamples {
         ("entry-configure", .configure(queue: "mail", change)),
         ("entry-purge", .purge(queue: "mail", states: [.ready, .scheduled])),
         ("entry-redrive", .redrive(queue: "mail", type: "send_email", max: 500)),
-    ].map { ($0, JobEntry($1, id: WriteID(high: 1 << 63, low: 42), time: time)) }
+    ]
 
     private static let summary = JobSummary(
         id: id, queue: "mail", type: "send_email", state: .retrying, priority: 5, attempt: 2, attemptsMax: 20,
@@ -76,40 +129,43 @@ enum JobSamples {
         return figures
     }
 
-    static let answers: [(String, JobAnswer)] = [
-        ("answer-enqueued", .enqueued([Enqueued(id: id), Enqueued(id: other, isDuplicate: true)])),
-        (
-            "answer-leased",
-            .leased([
-                LeasedJob(
-                    id: id, queue: "mail", type: "send_email", payload: Array("[1]".utf8), attempt: 1, attemptsMax: 20,
-                    token: JobToken(rawValue: 77), expiresAt: time + 60_000, enqueuedAt: time, priority: 5,
-                    tags: ["eu"])
-            ])
-        ),
-        (
-            "answer-settled",
-            .settled([
-                .done(.completed, expiresAt: nil), .done(.leased, expiresAt: time), .leaseLost, .cancelled, .notFound,
-            ])
-        ),
-        (
-            "answer-job",
-            .job(
-                JobDetails(
-                    summary: summary, payload: Array("{}".utf8), progress: Array("1".utf8), result: Array("2".utf8),
-                    attempts: [
-                        JobAttempt(
-                            number: 1, worker: "web-1", startedAt: time, endedAt: time + 5, ending: .failed,
-                            error: error),
-                        JobAttempt(number: 2, worker: "web-2", startedAt: time + 9),
-                    ]))
-        ),
-        ("answer-jobs", .jobs([summary], next: JobPosition(rank: 5 << 48, id: id))),
-        ("answer-queues", .queues([figures])),
-        ("answer-changed", .changed(count: 1_000, hasMore: true)),
-        ("answer-refused", .refused(.storageFull)),
-    ]
+    static let answers: [(String, JobAnswer)] =
+        [
+            ("answer-enqueued", .enqueued([Enqueued(id: id), Enqueued(id: other, isDuplicate: true)])),
+            (
+                "answer-leased",
+                .leased([
+                    LeasedJob(
+                        id: id, queue: "mail", type: "send_email", payload: Array("[1]".utf8), attempt: 1,
+                        attemptsMax: 20,
+                        token: JobToken(rawValue: 77), expiresAt: time + 60_000, enqueuedAt: time, priority: 5,
+                        tags: ["eu"])
+                ])
+            ),
+            (
+                "answer-settled",
+                .settled([
+                    .done(.completed, expiresAt: nil), .done(.leased, expiresAt: time), .leaseLost, .cancelled,
+                    .notFound,
+                ])
+            ),
+            (
+                "answer-job",
+                .job(
+                    JobDetails(
+                        summary: summary, payload: Array("{}".utf8), progress: Array("1".utf8), result: Array("2".utf8),
+                        attempts: [
+                            JobAttempt(
+                                number: 1, worker: "web-1", startedAt: time, endedAt: time + 5, ending: .failed,
+                                error: error),
+                            JobAttempt(number: 2, worker: "web-2", startedAt: time + 9),
+                        ]))
+            ),
+            ("answer-jobs", .jobs([summary], next: JobPosition(rank: 5 << 48, id: id))),
+            ("answer-queues", .queues([figures])),
+            ("answer-changed", .changed(count: 1_000, hasMore: true)),
+            ("answer-refused", .refused(.storageFull)),
+        ] + raisedAnswers
 
     private static var filter: JobFilter {
         var filter = JobFilter()
@@ -123,6 +179,9 @@ enum JobSamples {
         ("query-list", .list(filter, after: JobPosition(rank: 1, id: id), limit: 100)),
         ("query-queues", .queues),
         ("query-queue", .queue("mail")),
+        ("query-schedules", .schedules(ScheduleFilter(queue: "mail", id: "nightly"))),
+        ("query-timings", .timings(after: 7)),
+        ("query-key", .key("k", queue: "mail")),
     ]
 
     /// By the names of their files.

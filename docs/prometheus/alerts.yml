@@ -47,6 +47,11 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations: {summary: "{{ $value }} job partitions have too few sound copies"}
+      - alert: TribeJobsStalled
+        expr: "max(tribe_jobs_automation_stalled) > 0"
+        for: 1m
+        labels: {severity: critical}
+        annotations: {summary: "Pushes or schedules stand still: tribe status says why"}
       - alert: TribeJobsLate
         expr: "max by (queue) (tribe_jobs_oldest_ready_seconds) > 900 unless max by (queue) (tribe_jobs_paused) > 0"
         for: 0s

@@ -173,3 +173,13 @@ package final class BreakerService: NodeService, @unchecked Sendable {
         begin.logger.log(level: status.state.isOpen ? .warning : .info, "breaker has changed", metadata: metadata)
     }
 }
+
+extension BreakerService: BreakerStates {
+    package func position(ofBreaker name: String) -> BreakerPosition {
+        switch loops[0][name]?.status.state {
+        case .open, .forcedOpen: .open
+        case .halfOpen: .halfOpen
+        case .closed, .disabled, .observe, nil: .closed
+        }
+    }
+}

@@ -68,11 +68,11 @@ extension NodeClient {
     /// Calls `body` with up to `max` items of a list, page by page. Not nil: a part of it could not be asked for, in
     /// words for people.
     func list(
-        _ path: String, _ parameters: [String], max: Int = .max, _ body: (JSONValue) -> Void
+        _ path: String, _ parameters: [String], max: Int = .max, pageMax: Int = 1_000, _ body: (JSONValue) -> Void
     ) throws -> String? {
         var (left, cursor, missing): (Int, String?, String?) = (max, nil, nil)
         repeat {
-            let query = parameters + ["limit=\(min(left, 1_000))"] + (cursor.map { ["cursor=\($0)"] } ?? [])
+            let query = parameters + ["limit=\(min(left, pageMax))"] + (cursor.map { ["cursor=\($0)"] } ?? [])
             let answer = try request("GET", path + "?" + query.joined(separator: "&"))
             let page = try JSONDocument(answer.body, limits: .payloads)
             if var items = page.root.member("items")?.elements {

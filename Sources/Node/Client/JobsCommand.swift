@@ -15,6 +15,7 @@ package struct JobsCommand: ParsableCommand {
             """,
         subcommands: [
             Enqueue.self, List.self, Show.self, Cancel.self, Retry.self, Begin.self, Recover.self, Salvage.self,
+            Resume.self,
         ])
 
     package init() {}

@@ -60,7 +60,8 @@ package struct NodeClient {
                 let place = name == Self.tokenField ? "TRIBE_TOKEN" : name
                 throw CommandFailure(kind: .usage, message: "\(place) has a line break or another control character")
             case .noAnswer(let reason): throw CommandFailure(kind: .unreachable, message: "no answer from \(reason)")
-            case .bodyTooLarge, .tooManyRequests, .cancelled: throw CommandFailure(kind: .negative, message: "\(error)")
+            case .forbidden, .bodyTooLarge, .tooManyRequests, .cancelled:
+                throw CommandFailure(kind: .negative, message: "\(error)")
             }
         }
     }

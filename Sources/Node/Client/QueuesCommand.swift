@@ -5,14 +5,15 @@ import Reactor
 package struct QueuesCommand: ParsableCommand {
     package static let configuration = CommandConfiguration(
         commandName: "queues",
-        abstract: "List, pause and purge queues, and retry their dead jobs.",
+        abstract: "List, pause, limit, push and purge queues, and retry their dead jobs.",
         discussion: """
             EXAMPLES
               tribe queues
               tribe queues pause mail
               tribe queues redrive mail --type send_email --dry-run
             """,
-        subcommands: [List.self, Pause.self, Resume.self, Purge.self, Redrive.self], defaultSubcommand: List.self)
+        subcommands: [List.self, Pause.self, Resume.self, Purge.self, Redrive.self, Push.self, Limit.self],
+        defaultSubcommand: List.self)
 
     package init() {}
 }
@@ -57,8 +58,14 @@ extension QueuesCommand {
                 Terminal.cut(queue.member("name")?.string ?? "", to: 24), count("ready"), count("leased"),
                 count("scheduled", "retrying", "held"), count("completed"), count("dead"),
                 age.map { CountText.age($0.milliseconds) } ?? "-",
-                queue.member("paused")?.boolean == true ? "paused" : "",
+                queue.member("paused")?.boolean == true ? "paused" : note(on: queue),
             ]
+        }
+
+        private static func note(on queue: JSONValue) -> String {
+            guard queue.member("push") != nil else { return "" }
+            return "pushed"
+                + (queue.member("push")?.member("origin")?.string.map { " to " + Terminal.cut($0, to: 40) } ?? "")
         }
     }
 

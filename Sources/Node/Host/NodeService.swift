@@ -104,6 +104,14 @@ extension NodeService {
     package static func of(_ node: NodeContext) -> Self { node.services[Self.self] }
 }
 
+/// The service that knows circuit breakers, for those that wait on one.
+package protocol BreakerStates: NodeService {
+    /// On the first loop. An unknown breaker is closed.
+    func position(ofBreaker name: String) -> BreakerPosition
+}
+
+package enum BreakerPosition: Sendable { case closed, halfOpen, open }
+
 /// What a service is made from.
 package struct ServiceStart: Sendable {
     package let settings: NodeSettings

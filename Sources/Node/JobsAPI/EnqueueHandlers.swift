@@ -8,12 +8,12 @@ enum EnqueueHandlers {
     /// Payloads of a batch together, unless a single one may be longer.
     static let batchMax = 4 << 20
     /// What a body may have beside its payload.
-    private static let envelopeMax = 64 << 10
+    private static let envelopeMax = (64 << 10) + JobLimits.planBytesMax
 
     static func bodyMax(_ node: NodeContext) -> Int { node.live.jobPayloadMax + envelopeMax }
 
     static func batchBodyMax(_ node: NodeContext) -> Int {
-        max(batchMax, node.live.jobPayloadMax) + 16 * envelopeMax
+        max(batchMax, node.live.jobPayloadMax) + 8 * envelopeMax
     }
 
     static let one: APIRoute.Handler = { service, exchange, body in
@@ -110,7 +110,7 @@ enum EnqueueHandlers {
 
 extension Enqueued {
     /// 202, or 200 for a job that was there already.
-    fileprivate var status: HTTPStatus { HTTPStatus(isDuplicate ? 200 : 202) }
+    var status: HTTPStatus { HTTPStatus(isDuplicate ? 200 : 202) }
 }
 
 extension Problem {

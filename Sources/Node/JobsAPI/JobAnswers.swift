@@ -16,7 +16,8 @@ extension Enqueued {
 }
 
 extension LeasedJob {
-    func write(to json: inout JSONWriter) {
+    /// A push shows the job without its lease.
+    func write(to json: inout JSONWriter, withLease: Bool = true) {
         json.object { json in
             json.member("id", id.description)
             json.member("queue", queue)
@@ -24,8 +25,10 @@ extension LeasedJob {
             json.member("payload", json: payload)
             json.member("attempt", Int(attempt))
             json.member("maxAttempts", Int(attemptsMax))
-            json.member("token", token.text)
-            json.member("expiresAt", time: expiresAt)
+            if withLease {
+                json.member("token", token.text)
+                json.member("expiresAt", time: expiresAt)
+            }
             json.member("enqueuedAt", time: enqueuedAt)
             json.member("priority", Int(priority))
             json.member("tags", texts: tags)
@@ -61,7 +64,8 @@ extension JobSummary {
 extension JobDetails {
     func write(to json: inout JSONWriter) {
         summary.write(to: &json)
-        json.member("payload", json: payload)
+        json.member("payload", json: plan.shown(payload))
+        plan?.write(to: &json)
         if let progress { json.member("progress", json: progress) }
         if let result { json.member("result", json: result) }
         json.array("attempts") { json in for attempt in attempts { attempt.write(to: &json) } }
@@ -91,6 +95,7 @@ extension QueueFigures {
     func write(to json: inout JSONWriter, now: UInt64) {
         json.member("name", name)
         json.member("paused", isPaused)
+        setup?.rules.write(to: &json)
         json.object("counts") { json in
             for state in JobState.allCases { json.member(state.word, count(of: state)) }
         }

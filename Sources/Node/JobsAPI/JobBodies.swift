@@ -2,8 +2,7 @@ import JobEngine
 import Reactor
 import Web
 
-// The bodies of the job routes. Members that belong to later versions (`url`, `concurrencyKey`, `breaker`) are unknown
-// ones, and so refused.
+// The bodies of the job routes.
 
 /// One job of an enqueue, with the queue that it is for.
 struct JobBody: Sendable {
@@ -16,10 +15,17 @@ struct JobBody: Sendable {
 
     static let jobs = JSONShape<[JobBody]>.array(of: shape, countMax: JobLimits.jobsPerEntryMax)
 
+    /// Where a job stands in a request.
+    enum Place { case enqueued, followUp, scheduled }
+
     static func read(_ fields: inout JSONFields) -> JobBody? {
+        let queue = fields.optional("queue", .queueName)
+        return readJob(&fields, as: .enqueued).map { JobBody(queue: queue ?? queueDefault, job: $0) }
+    }
+
+    static func readJob(_ fields: inout JSONFields, as place: Place) -> NewJob? {
         let type = fields.required("type", .jobName)
         let payload = fields.optional("payload", .source)
-        let queue = fields.optional("queue", .queueName)
         var job = NewJob(type: type ?? "", payload: payload ?? Array("null".utf8))
         job.start = readStart(&fields)
         job.priority = fields.optional("priority", .integer(in: 0...JobLimits.priorityMax)) ?? job.priority
@@ -27,8 +33,15 @@ struct JobBody: Sendable {
         job.backoff = fields.optional("backoff", backoff) ?? job.backoff
         job.timeout = fields.optional("timeout", .duration(in: JobRanges.lease)) ?? job.timeout
         job.unique = fields.optional("unique", unique)
-        job.tags = fields.optional("tags", .array(of: .jobName, countMax: JobLimits.tagsMax)) ?? []
-        return type.map { _ in JobBody(queue: queue ?? queueDefault, job: job) }
+        // Tribe adds `parent:ID`, or `schedule:ID` and `tick:TIME`.
+        let tagsMax = JobLimits.tagsMax - (place == .enqueued ? 0 : place == .followUp ? 1 : 2)
+        job.tags = fields.optional("tags", .array(of: .jobName, countMax: tagsMax)) ?? []
+        job.plan = JobPlan.read(&fields, mayFollow: place != .followUp)
+        if place != .enqueued, fields.optional("queue", .source) != nil {
+            fields.fault("queue", "this job joins the queue of its parent or its schedule: leave it out")
+        }
+        if place == .scheduled, case .at = job.start { fields.fault("runAt", "cron says when it runs: leave it out") }
+        return type == nil ? nil : job
     }
 
     private static func readStart(_ fields: inout JSONFields) -> NewJob.Start {
@@ -118,6 +131,7 @@ enum JobRanges {
     static let lease: ClosedRange<UInt64> = 100...86_400_000
     static let window: ClosedRange<UInt64> = 1...365 * 86_400_000
     static let keyKept: ClosedRange<UInt64> = 1_000...7 * 86_400_000
+    static let ratePeriod: ClosedRange<UInt64> = 1...30 * 86_400_000
     static let wait: ClosedRange<UInt64> = 0...60_000
     static let retentionAge = 0...JobLimits.waitMax
 }

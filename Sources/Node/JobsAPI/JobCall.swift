@@ -79,9 +79,7 @@ struct JobCall: Sendable {
     }
 
     /// An answer to another question than the one that was asked: a peer of another version.
-    func unexpected(_ answer: JobAnswer) {
-        exchange.respond(.internalError, "The node that keeps these jobs gave an answer of another kind.")
-    }
+    func unexpected(_ answer: JobAnswer) { exchange.respond(.unexpectedAnswer) }
 
     // MARK: Answers
 

@@ -109,12 +109,9 @@ struct MissingPartitions {
     mutating func add(_ partition: JobPartitionID, _ reply: JobReply) { replies.append((partition, reply)) }
 
     /// None has answered: the client gets the first reason.
-    func refuse(_ call: JobCall) {
-        guard let problem = replies.first.flatMap({ Problem($0.reply) }) else {
-            return call.exchange.respond(.internalError, "The nodes that keep jobs gave answers of another kind.")
-        }
-        call.exchange.respond(problem)
-    }
+    func refuse(_ call: JobCall) { call.exchange.respond(problem) }
+
+    var problem: Problem { replies.first.flatMap { Problem($0.reply) } ?? .unexpectedAnswer }
 
     /// Nothing when all have answered.
     func write(to json: inout JSONWriter) {

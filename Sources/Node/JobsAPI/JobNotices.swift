@@ -27,5 +27,13 @@ enum JobNotices {
     static let disputed =
         "copies of a job partition differ, and too few are running to tell which is right: start the missing nodes"
 
+    static let suspended = "pushes and schedules are paused since a restore: tribe jobs resume starts them"
+
+    static let noKeys = "it leads pushed queues and cannot sign their calls: set jobs.push.keysFile on this node"
+
+    static func missingZones(_ names: [String]) -> String {
+        "schedules cannot fire, because this node lacks the time zone \(names[0]): install tzdata, then tribe reload"
+    }
+
     static let restoring = "a backup is being restored, and no jobs are taken until that ends"
 }

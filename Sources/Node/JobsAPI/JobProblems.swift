@@ -49,6 +49,9 @@ extension Problem {
         case .storageFailed:
             self.init(.storageFailed, "These jobs cannot be read or written; the log of their node says why.")
         case .tooManyQueues: self.init(.conflict, "There are as many queues as there may be.")
+        case .tooManySchedules: self.init(.conflict, "There are as many schedules as there may be: delete some.")
+        case .upgradePending:
+            self.init(.upgradePending, "Limits, follow-ups, push and schedules begin once all nodes run this release.")
         case .busy: self.init(.overloaded, "Too many requests wait for the disk.")
         case .restoring: self.init(.overloaded, "A backup is being restored: jobs are taken again when that ends.")
         }

@@ -4,12 +4,27 @@ import Web
 
 // The rows of the route table about jobs.
 extension JobService {
-    package static let routes: [APIRoute] = enqueueRoutes + workerRoutes + jobRoutes + queueRoutes + recoveryRoutes
+    package static let routes: [APIRoute] =
+        enqueueRoutes + workerRoutes + jobRoutes + queueRoutes + scheduleRoutes + recoveryRoutes
 
     private static let recoveryRoutes: [APIRoute] = [
         APIRoute(Route(.post, "/v1/cluster/jobs/begin", .beginJobs, .anywhere(RecoveryHandlers.begin))),
         APIRoute(Route(.post, "/v1/cluster/jobs/recover", .recoverJobs, .anywhere(RecoveryHandlers.recover))),
         APIRoute(Route(.post, "/v1/cluster/jobs/salvage", .salvageJobs, .anywhere(RecoveryHandlers.salvage))),
+        APIRoute(Route(.post, "/v1/cluster/jobs/resume", .resumeJobs, .anywhere(RecoveryHandlers.resume))),
+    ]
+
+    private static let schedule = "/v1/queues/{queue}/schedules/{id}"
+
+    private static let scheduleRoutes: [APIRoute] = [
+        APIRoute(Route(.get, "/v1/schedules", .listSchedules, .anywhere(ScheduleHandlers.list))),
+        APIRoute(Route(.get, "/v1/schedules/next", .nextTicks, .anywhere(ScheduleHandlers.next))),
+        APIRoute(Route(.get, schedule, .getSchedule, .anywhere(ScheduleHandlers.get))),
+        APIRoute(Route(.put, schedule, .putSchedule, .anywhere(ScheduleHandlers.put))) { _ in 256 << 10 },
+        APIRoute(Route(.delete, schedule, .deleteSchedule, .anywhere(ScheduleHandlers.delete))),
+        APIRoute(Route(.post, schedule + "/run", .runSchedule, .anywhere(ScheduleHandlers.run))),
+        APIRoute(Route(.post, schedule + "/pause", .pauseSchedule, .anywhere(ScheduleHandlers.pause))),
+        APIRoute(Route(.post, schedule + "/resume", .resumeSchedule, .anywhere(ScheduleHandlers.resume))),
     ]
 
     private static let enqueueRoutes: [APIRoute] = [

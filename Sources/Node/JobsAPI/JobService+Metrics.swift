@@ -18,7 +18,7 @@ extension JobService {
     package func gather(on home: EventLoop, completion: @escaping @Sendable ([MetricFamily]) -> Void) {
         loop.execute { [self] in
             // At the same moment as the queues, so that readers can tell whether all partitions are among them.
-            let storage = storage
+            let storage = storage + automation
             collectFigures { [self] queues in
                 let families = self.families(of: queues) + storage
                 home.executeHereOrThere { completion(families) }
@@ -114,6 +114,24 @@ extension JobService {
             MetricFamily(
                 "tribe_jobs_file_bytes", .gauge, "Size of the job files of this node.",
                 statistics.reduce(0) { $0 + $1.fileBytes }),
+        ]
+    }
+
+    private var automation: [MetricFamily] {
+        guard let parts else { return [] }
+        var calls = MetricFamily("tribe_push_calls_total", .counter, "Pushes that this node has made, by outcome.")
+        for (outcome, count) in parts.pusher.ended.sorted(by: <) { calls.add(count, ("outcome", outcome)) }
+        var stalled = MetricFamily(
+            "tribe_jobs_automation_stalled", .gauge,
+            "1 while pushes or schedules stand still: after a restore, or without a key or a time zone.",
+            merging: .highest)
+        stalled.add(parts.notices.isEmpty ? 0 : 1)
+        return [
+            calls, stalled,
+            MetricFamily("tribe_push_calls", .gauge, "Pushes that wait for their answers.", parts.pusher.count),
+            MetricFamily(
+                "tribe_schedule_ticks_total", .counter, "Ticks of schedules that this node has fired.",
+                parts.schedules.ticks),
         ]
     }
 

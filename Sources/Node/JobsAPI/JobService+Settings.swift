@@ -25,5 +25,11 @@ extension JobService {
         Setting(
             "jobs.diskReserve", \.jobs.diskReserve, .size(0...1 << 50), .live,
             "Disk space that jobs leave free. Below it, new jobs get 503; workers can still finish theirs."),
+        Setting(
+            "jobs.push.keysFile", \.jobs.pushKeysFile, .optionalPath, .live, is: .privateFile,
+            "File with the key that signs pushes (`whsec_…`), and during a rotation the next one. Push needs it."),
+        Setting(
+            "jobs.push.allow", \.jobs.pushAllow, .networks, .live,
+            "Private networks that pushes may reach. Each one gives publishers access to your own machines."),
     ]
 }

@@ -12,7 +12,8 @@ import Synchronization
 ///
 /// All of them pass the first loop. `JobCalls` sends them and waits for answers, `HeldPartitions` has this node's
 /// copies and knows who leads what, `JobPeers` carries messages to other nodes, `WaitingLeases` has the workers that
-/// wait here, and `JobPlaneKeeper` the record of where each partition began.
+/// wait here, and `JobPlaneKeeper` the record of where each partition began. `Pusher` and `ScheduleRunner` act
+/// for the partitions that this node leads.
 package final class JobService: NodeService, @unchecked Sendable {
     // What changes is used on the first loop only.
 
@@ -26,6 +27,10 @@ package final class JobService: NodeService, @unchecked Sendable {
     /// Leases under way, by their tickets.
     private var searches: [UInt64: LeaseSearch] = [:]
     let latestTicket = Atomic<UInt64>(0)
+    /// `tribe dev` signs pushes with a key of its own, unless it is given a file.
+    package let developmentKeys: PushKeys?
+    /// The roster whose ports the guard knows.
+    var guardedRoster: RosterMark?
 
     struct Parts {
         let held: HeldPartitions
@@ -33,10 +38,13 @@ package final class JobService: NodeService, @unchecked Sendable {
         let calls: JobCalls
         let keeper: JobPlaneKeeper
         let cluster: NodeCluster
+        let pusher: Pusher
+        let schedules: ScheduleRunner
     }
 
     package init(_ start: ServiceStart) throws {
         begin = start
+        developmentKeys = start.settings.isDevelopment ? .random() : nil
         folder = try JobFolder(
             start.dataDirectory?.path, own: RaftMember(start.identity.peer), loop: start.group.loops[0])
     }
@@ -48,10 +56,11 @@ package final class JobService: NodeService, @unchecked Sendable {
     package func start(_ node: NodeContext, _ cluster: NodeCluster) {
         let peers = JobPeers(node.clusterAtStart) { [unowned cluster] in cluster.send($0) }
         let held = HeldPartitions(begin, folder, peers)
-        let leases = WaitingLeases(held)
+        let leases = WaitingLeases(held, breakers: node.services.all.lazy.compactMap { $0 as? any BreakerStates }.first)
         let calls = JobCalls(held, leases, send: peers.send)
         held.onReady = { [unowned leases] in leases.wake($0) }
         held.onReview = { [unowned self] in parts?.reviewed() }
+        held.moreNotices = { [unowned self] in parts?.notices ?? [] }
         peers.onDetour = { [unowned self] in parts?.lost($0, isReset: false) }
         let core = JobGenesis(
             own: node.identity.peer, partitions: begin.settings.jobPartitions, seed: begin.settings.placementSeed,
@@ -61,14 +70,20 @@ package final class JobService: NodeService, @unchecked Sendable {
         } onChange: {
             held.reviewSoon()
         }
-        parts = Parts(held: held, leases: leases, calls: calls, keeper: keeper, cluster: cluster)
+        parts = Parts(
+            held: held, leases: leases, calls: calls, keeper: keeper, cluster: cluster,
+            pusher: Pusher(held, leases, calls, descriptors: node.descriptors.limit), schedules: ScheduleRunner(held))
         if begin.dataDirectory == nil {
             begin.logger.info("jobs are kept in memory: they are gone when this node stops")
         }
         clusterChanged(node.clusterAtStart)
     }
 
-    package func adopt(_ settings: NodeSettings) { parts?.held.settings = settings }
+    package func adopt(_ settings: NodeSettings) {
+        guard let parts else { return }
+        parts.held.settings = settings
+        updateGuard(parts.held.peers.view.snapshot.roster)
+    }
 
     /// A node that is told to stop does not wait for what cannot happen. One that an operator drains has to.
     package var needing: Int {
@@ -105,6 +120,7 @@ package final class JobService: NodeService, @unchecked Sendable {
         parts.held.clusterChanged(view)
         parts.keeper.clusterChanged(snapshot.roster, linked: parts.held.peers.linked)
         parts.calls.missing = parts.keeper.missing
+        updateGuard(snapshot.roster)
     }
 
     package func answer(
@@ -136,6 +152,18 @@ extension JobService.Parts {
         (held.outrankedBy, calls.outrankedBy) = (keeper.outrankedBy, keeper.outrankedBy)
         leases.dismissMisplaced()
         calls.changed(held.currentRoutes())
+        pusher.review()
+        schedules.review()
+    }
+
+    /// Why pushes or schedules of this node's partitions stand still.
+    var notices: [String] {
+        let isSuspended = held.all.contains { $0.isLeader && $0.store?.replica.status.automation.isSuspended == true }
+        let zones = schedules.missingZones
+        return [
+            isSuspended ? JobNotices.suspended : nil, pusher.stalledCount > 0 ? JobNotices.noKeys : nil,
+            zones.isEmpty ? nil : JobNotices.missingZones(zones),
+        ].compactMap(\.self)
     }
 }
 

@@ -14,20 +14,22 @@ extension OpenAPIComponent {
     static let jobSummary = OpenAPIComponent("JobSummary") { jobSummarySchema }
     static let job = OpenAPIComponent("Job") { jobSchema }
 
-    static let newJobSchema = Schema.object([
-        .required("type", .string, "The kind of work; workers can filter by it."),
-        .optional("payload", .any, "Input for the worker: any JSON, null by default."),
-        .optional("queue", .string, "Defaults to `default`. A queue is created on first use."),
-        .optional("delay", .component(.duration), "How long it waits before it may run."),
-        .optional("runAt", .formatted("date-time"), "When it may run, in place of a delay."),
-        .optional("priority", .integerWithin(0...9), "9 is first; 5 by default."),
-        .optional("maxAttempts", .integerWithin(1...1_000), "Includes the first attempt; 20 by default."),
-        .optional("backoff", .object(backoff), "How long it waits after a failed attempt."),
-        .optional(
-            "timeout", .component(.duration), "How long an attempt may take before another worker gets the job; 60s."),
-        .optional("unique", .object(unique), "While a job holds the key, no other with it is enqueued."),
-        .optional("tags", .array(.string), "Up to 10 tags to search by."),
-    ])
+    static let newJobSchema = Schema.object(
+        [
+            .required("type", .string, "The kind of work; workers can filter by it."),
+            .optional("payload", .any, "Input for the worker: any JSON, null by default."),
+            .optional("queue", .string, "Defaults to `default`. A queue is created on first use."),
+            .optional("delay", .component(.duration), "How long it waits before it may run."),
+            .optional("runAt", .formatted("date-time"), "When it may run, in place of a delay."),
+            .optional("priority", .integerWithin(0...9), "9 is first; 5 by default."),
+            .optional("maxAttempts", .integerWithin(1...1_000), "Includes the first attempt; 20 by default."),
+            .optional("backoff", .object(backoff), "How long it waits after a failed attempt."),
+            .optional(
+                "timeout", .component(.duration),
+                "How long an attempt may take before another worker gets the job; 60s."),
+            .optional("unique", .object(unique), "While a job holds the key, no other with it is enqueued."),
+            .optional("tags", .array(.string), "Up to 10 tags to search by."),
+        ] + planMembers)
 
     private static let backoff: [Schema.Member] = [
         .optional(

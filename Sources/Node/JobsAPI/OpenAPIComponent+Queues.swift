@@ -9,7 +9,7 @@ extension OpenAPIComponent {
     static let queueSweep = OpenAPIComponent("QueueSweep") { queueSweepSchema }
     static let workerPage = OpenAPIComponent("WorkerPage") { workerPageSchema }
 
-    private static func page(of item: OpenAPIComponent) -> Schema {
+    static func page(of item: OpenAPIComponent) -> Schema {
         .object([
             .required("items", .array(.component(item)), "This page."),
             .required("next", .nullable(.string), "The cursor of the next page; null: this is the last."),
@@ -26,17 +26,23 @@ extension OpenAPIComponent {
     static let jobPageSchema = page(of: .jobSummary)
     static let queuePageSchema = page(of: .queue)
 
-    static let queueSchema = Schema.object([
-        .required("name", .string, "Its name."),
-        .optional("new", .boolean, "true: the queue was unknown before this change."),
-        .required("paused", .boolean, "Whether the queue is paused."),
-        .required("counts", .dictionary(of: .integer), "Jobs by state."),
-        .required(
-            "oldestAge", .nullable(.component(.duration)),
-            "How long the oldest ready job has waited; null if there is none."),
-        .required("totals", .object(totals), "Totals since the queue was created."),
-        .required("retention", .object(retentionMembers), "How long finished jobs are kept."),
-    ])
+    static let queueSchema = Schema.object(
+        [
+            .required("name", .string, "Its name."),
+            .optional("new", .boolean, "true: the queue was unknown before this change."),
+            .required("paused", .boolean, "Whether the queue is paused."),
+            .required("counts", .dictionary(of: .integer), "Jobs by state."),
+            .required(
+                "oldestAge", .nullable(.component(.duration)),
+                "How long the oldest ready job has waited; null if there is none."),
+            .required("totals", .object(totals), "Totals since the queue was created."),
+            .required("retention", .object(retentionMembers), "How long finished jobs are kept."),
+        ] + ruleMembers(push: shownTarget))
+
+    private static let shownTarget: [Schema.Member] = [
+        .required("origin", .nullable(.string), "The URL without its secrets; null if each job has its own."),
+        .required("headers", .array(.string), "The names of the headers. Their values are never shown."),
+    ]
 
     private static let totals: [Schema.Member] = [
         .required("enqueued", .integer, "Jobs that were enqueued."),

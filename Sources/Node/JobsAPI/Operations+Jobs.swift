@@ -106,7 +106,7 @@ extension Operation {
 
     // MARK: Shared
 
-    static let jobProblems: [ProblemCode] = [.noQuorum, .storageFailed]
+    static let jobProblems: [ProblemCode] = [.noQuorum, .storageFailed, .upgradePending]
 
     static let queue = Parameter.path("queue", .string, "The name of the queue, percent-encoded.")
     private static let job = Parameter.path("id", .string, "The id of the job.")

@@ -38,12 +38,14 @@ extension Operation {
 
     static let putQueue = Operation(
         "putQueue", "Change the settings of a queue",
-        detail: "Members you leave out keep their values.",
+        detail: "Members you leave out keep their values, and null removes a setting.",
         tag: .jobs, role: .admin, parameters: [queue],
         body: .json(
-            .object([
-                .optional("retention", .object(OpenAPIComponent.retentionMembers), "How long finished jobs are kept.")
-            ]), "The settings."),
+            .object(
+                [
+                    .optional(
+                        "retention", .object(OpenAPIComponent.retentionMembers), "How long finished jobs are kept.")
+                ] + OpenAPIComponent.ruleMembers(push: target)), "The settings."),
         answers: [Answer(200, "The queue as it is now.", [.json(.component(.queue))])],
         problems: [.invalidKey, .conflict] + jobProblems)
 
@@ -91,6 +93,11 @@ extension Operation {
         detail: "Workers that asked any node for jobs within the last minute.",
         tag: .jobs, role: [.read, .jobs],
         answers: [Answer(200, "Workers by node, most recently seen first.", [.json(.component(.workerPage))])])
+
+    private static let target: [Schema.Member] = [
+        .required("url", .string, "Gets a signed POST for each job."),
+        .optional("headers", .dictionary(of: .string), "Sent with each call."),
+    ]
 
     private static let page: [Parameter] = [
         .query("limit", .integerWithin(1...1_000), "Maximum number of items per page."),

@@ -19,31 +19,44 @@ enum QueueHandlers {
 
     private static func setPaused(_ call: JobCall, _ isPaused: Bool) {
         guard let queue = call.queueInPath() else { return }
-        configure(queue, call) { change, _ in change.isPaused = isPaused }
+        configure(queue, RulesChange(), call) { change, _ in change.isPaused = isPaused }
     }
 
     /// What the body leaves out stays as it is, or as `jobs.retention` says for a queue that is new.
     static let put: APIRoute.Handler = { service, exchange, body in
         let call = JobCall(service, exchange)
-        guard let queue = call.queueInPath() else { return }
-        guard let asked = exchange.readJSON(body, { $0.optional("retention", RetentionBody.shape) ?? RetentionBody() })
+        guard let queue = call.queueInPath(),
+            let (asked, rules) = exchange.readJSON(
+                body, { ($0.optional("retention", RetentionBody.shape), RulesChange.read(&$0)) })
         else { return }
         let standard = JobRetention(call.node.settings.jobs)
-        configure(queue, call) { change, present in change.retention = asked.retention(over: present ?? standard) }
+        configure(queue, rules, call) { change, present in
+            guard asked != nil || rules.members.isEmpty else { return }
+            change.retention = (asked ?? RetentionBody()).retention(over: present ?? standard)
+        }
     }
 
     /// Creates the queue if it is unknown, and says so: the name may be misspelled. `edit` gets its retention so far.
     private static func configure(
-        _ queue: String, _ call: JobCall, _ edit: @escaping @Sendable (inout QueueChange, JobRetention?) -> Void
+        _ queue: String, _ rules: RulesChange, _ call: JobCall,
+        _ edit: @escaping @Sendable (inout QueueChange, JobRetention?) -> Void
     ) {
         let partition = call.jobs.partition(of: queue)
-        call.jobs.ask(.queue(queue), in: partition, on: call.exchange.loop, time: call.time) { reply in
-            guard call.exchange.isAnswerable else { return }
-            guard case .answer(let present) = reply else { return call.take(reply) { _ in } }
+        call.perform {
+            if let url = rules.values.target?.url, let reason = await call.jobs.objection(to: [url]) {
+                throw Problem(member: "/push/url", reason)
+            }
+            let reply = await call.askEach(.queue(queue), of: [partition])[0]
+            guard case .answer(let present) = reply else { throw Problem(reply) ?? .unexpectedAnswer }
             let former: QueueFigures? = if case .queues(let queues) = present { queues.first } else { nil }
             var change = QueueChange()
             edit(&change, former?.retention)
-            call.run(.configure(queue: queue, change), in: partition) { answer(call, $0, isNew: former == nil) }
+            // The rules go first, because they are refused during an upgrade.
+            var commands: [JobCommand] = rules.members.isEmpty ? [] : [.setRules(queue: queue, rules)]
+            if change != QueueChange() { commands.append(.configure(queue: queue, change)) }
+            var last = present
+            for command in commands { last = try await call.run(command, in: partition) }
+            if call.exchange.isAnswerable { answer(call, last, isNew: former == nil) }
         }
     }
 

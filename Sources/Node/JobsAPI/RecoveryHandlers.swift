@@ -30,6 +30,17 @@ enum RecoveryHandlers {
         act(call, within: salvageTime) { $0.salvage(time: call.time, completion: $1) }
     }
 
+    static let resume: APIRoute.Handler = { service, exchange, _ in
+        let call = JobCall(service, exchange)
+        call.perform {
+            var resumed = 0
+            for partition in call.jobs.partitions {
+                if case .changed(let count, _) = try await call.run(.resume, in: partition) { resumed += count }
+            }
+            call.answer { $0.member("partitions", resumed) }
+        }
+    }
+
     private static func readNodes(_ name: String, _ fields: inout JSONFields) -> [NodeID]? {
         let nodes = fields.required(name, .array(of: .text("the id of a node") { NodeID($0) }, countMax: nodesMax))
         if nodes?.isEmpty ?? false { fields.fault(name, "expected at least one node") }

@@ -1,11 +1,12 @@
 import Host
+import JobsAPI
 import Logging
 import MetricsAPI
 import Reactor
 import Settings
 import Web
 
-/// What settings name but do not hold: clients' tokens, the certificate, the secret of the peers.
+/// What settings name but do not hold: clients' tokens, the certificate, the secret of the peers, push keys.
 ///
 /// The one place where they are read at the start, before anything listens, and with each reload, also of settings that
 /// are as they were: such a file may have changed by itself. A fault refuses the start or the reload.
@@ -16,6 +17,7 @@ struct NamedFiles: Sendable {
     let tls: TLSContext?
     /// Nil: peers know each other by nothing.
     let secrets: PeerSecrets?
+    private(set) var pushKeys: PushKeys?
 
     init(tokens: [TokenEntry]? = nil, tls: TLSContext? = nil, secrets: PeerSecrets? = nil) {
         self.tokens = tokens
@@ -54,6 +56,11 @@ struct NamedFiles: Sendable {
             }
         }
         self.secrets = secrets
+        do throws(HostFile.Fault) {
+            pushKeys = try reading.settings.jobs.pushKeysFile.map(PushKeys.read)
+        } catch {
+            note("jobs.push.keysFile", "\(error)", hint: "Make one: \(PushKeys.recipe)")
+        }
         // It is read anew before each use; what is wrong with it is said now.
         if let path = reading.settings.alerts.slackWebhookFile, AlertTarget.slackURL(inFile: path) == nil {
             note("alerts.slackWebhookFile", "the file has no URL", hint: "Its first line is the URL of the webhook")
@@ -65,6 +72,7 @@ struct NamedFiles: Sendable {
     func adopt(_ node: NodeContext, _ certificates: NodeTLS, _ logger: Logger) {
         certificates.adopt(tls)
         LoopParts.of(node.group.loops[0]).nodeCluster.adopt(secrets)
+        JobService.of(node).adopt(pushKeys)
         let count = tokens?.count
         node.publish(tokens) { gone in
             guard let count else { return }

@@ -2,6 +2,7 @@ import CacheAPI
 import CacheEngine
 import Cluster
 import Host
+import JobsAPI
 import Logging
 import Reactor
 import Settings
@@ -63,6 +64,7 @@ final class NodeRuntime: Sendable {
         }
         group.loops[0].wait {
             for service in services.all { service.start(context, nodeCluster) }
+            JobService.of(context).adopt(files?.pushKeys)
             nodeCluster.registry.start(nodeCluster)
         }
         for loop in group.loops {
@@ -126,7 +128,6 @@ final class NodeRuntime: Sendable {
 
     /// From now on the settings can be read anew: by the route, by SIGHUP, and when a file of theirs changes.
     func keepSettings(_ reading: SettingsReading, _ reader: SettingsReader) {
-        logger.warnOfIdle(reader.table.all.filter { reading.origins[$0.key] != nil })
         let loop = context.group.loops[0]
         loop.wait { [self] in
             let keeper = SettingsKeeper(

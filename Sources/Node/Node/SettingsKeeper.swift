@@ -115,7 +115,6 @@ extension SettingsKeeper {
         let former = settings
         (settings, contents) = (change.settings, change.contents)
         putInForce(change.applied, former: former)
-        logger.warnOfIdle(change.applied)
         fresh.files?.adopt(node, tls, logger)
         if !change.applied.isEmpty { watch() }
         let report = ReloadReport(change, generation: settings.generation)
@@ -194,13 +193,4 @@ struct ReloadReport: Sendable {
     }
 
     var isUnchanged: Bool { applied.isEmpty && needsRestart.isEmpty && faults.isEmpty }
-}
-
-extension Logger {
-    /// Names those that nothing looks at yet.
-    func warnOfIdle(_ settings: [Setting]) {
-        for setting in settings where setting.isIdle {
-            warning("setting is not in force yet", metadata: ["key": "\(setting.key)"])
-        }
-    }
 }

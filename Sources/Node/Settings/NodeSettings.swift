@@ -131,8 +131,9 @@ package struct JobSettings: Equatable, Sendable {
     package var memory = 64 << 20
     /// Of the disk, that jobs leave free.
     package var diskReserve = 256 << 20
-    /// Networks that webhooks may reach beside public addresses.
-    var pushAllow: [String] = []
+    /// Networks that pushes may reach beside public addresses.
+    package var pushAllow: [String] = []
+    package var pushKeysFile: String?
 }
 
 /// `alerts`. The URLs are secrets: whoever has one may write to what is behind it.

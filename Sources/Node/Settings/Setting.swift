@@ -22,8 +22,6 @@ package struct Setting: Sendable {
     let isPrivateFile: Bool
     /// A file that must be there.
     package let isFile: Bool
-    /// Read and checked, but of a part that does not exist yet.
-    package let isIdle: Bool
     /// From the text of a variable or flag: what is wrong with it, or nil after having stored it.
     let parse: @Sendable (String, SettingContext, inout NodeSettings) -> SettingProblem?
     /// From the file; what is wrong is noted. False: it is.
@@ -61,7 +59,6 @@ package struct Setting: Sendable {
         package static let secret = Traits(rawValue: 2)
         package static let privateFile = Traits(rawValue: 4)
         static let file = Traits(rawValue: 8)
-        static let idle = Traits(rawValue: 16)
     }
 
     package init<Value: Sendable>(
@@ -80,7 +77,6 @@ package struct Setting: Sendable {
         self.isSecret = isSecret
         isRequired = traits.contains(.required)
         isPrivateFile = traits.contains(.privateFile)
-        isIdle = traits.contains(.idle)
         isFile = !traits.isDisjoint(with: [.file, .privateFile])
         parse = { text, context, settings in
             switch form.parse(text, context) {

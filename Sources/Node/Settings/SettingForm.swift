@@ -262,8 +262,8 @@ extension SettingForm where Value == UInt64? {
 
 extension SettingForm where Value == [String] {
     /// Networks: addresses with or without the length of a prefix.
-    static var networks: SettingForm {
-        list(of: "networks", #"networks such as "10.0.0.0/8" or "fd00::/8""#, SocketAddress.isNetwork)
+    package static var networks: SettingForm {
+        list(of: "networks", #"networks such as "10.0.0.0/8" or "fd00::/8""#) { IPNetwork($0) != nil }
     }
 
     static var hostNames: SettingForm {

@@ -26,8 +26,7 @@ struct SettingsManual {
         [readable by the node's user alone](operations.md#as-a-service).
 
         **Change** says when a new value takes effect: *live* settings when the file is reread, *restart* settings when
-        the node restarts. *Fixed* settings keep the value of the node's first start. Settings marked *not in force yet*
-        are checked but have no effect.
+        the node restarts. *Fixed* settings keep the value of the node's first start.
         """
 
     private func row(of setting: Setting) -> String {
@@ -41,7 +40,7 @@ struct SettingsManual {
         }
         let values = setting.bounds.isEmpty ? setting.shortPhrase : "\(setting.shortPhrase), \(setting.bounds)"
         let cells = [
-            name, fallback, values, setting.reload.word, setting.help + (setting.isIdle ? " *Not in force yet.*" : ""),
+            name, fallback, values, setting.reload.word, setting.help,
         ]
         return "| " + cells.map { $0.replacing("|", with: "\\|") }.joined(separator: " | ") + " |"
     }

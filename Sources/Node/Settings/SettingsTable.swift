@@ -8,7 +8,7 @@ package struct SettingsTable: Sendable {
 
     /// `services` are the rows that the node's services add.
     package init(services: [Setting]) {
-        all = Self.cluster + Self.node + Self.security + services + Self.limits + Self.jobs + Self.membership
+        all = Self.cluster + Self.node + Self.security + services + Self.limits + Self.membership
         byKey = Dictionary(uniqueKeysWithValues: all.map { ($0.key, $0) })
     }
 
@@ -93,11 +93,5 @@ package struct SettingsTable: Sendable {
             Further names with dots that clients may use in `Host`. Names of the roster and the certificate are \
             always allowed; others are refused, to protect browsers on your network.
             """),
-    ]
-
-    private static let jobs: [Setting] = [
-        Setting(
-            "jobs.push.allow", \.jobs.pushAllow, .networks, .live, is: .idle,
-            "Private networks that webhooks may reach. Each one gives them access to your own machines.")
     ]
 }

@@ -15,13 +15,14 @@ final class CurlTransfer {
         guard let handle = unsafe curl_easy_init() else { throw .noAnswer("libcurl has no memory") }
         unsafe self.handle = handle
         self.request = request
-        receiver = TransferReceiver(bodyMax: request.bodyMax, sink: sink)
+        receiver = TransferReceiver(request, sink: sink)
         // Without it libcurl waits for the interim answer before it sends a body of more than 1 MiB.
         for (name, value) in request.headers + [("Expect", "")] {
             unsafe fields = curl_slist_append(fields, value.isEmpty ? "\(name):" : "\(name): \(value)")
         }
         setOptions()
         receive()
+        if request.objection != nil { guardSockets() }
     }
 
     deinit {
@@ -31,8 +32,9 @@ final class CurlTransfer {
 
     /// The answer, when libcurl has done with the request and says `code`.
     func response(_ code: CURLcode) throws(HTTPTransfer.Fault) -> HTTPTransfer.Response {
-        if receiver.isOverflown { throw .bodyTooLarge(max: request.bodyMax) }
-        guard code == CURLE_OK else {
+        if receiver.response.isCut, !request.cutsLongBody { throw .bodyTooLarge(max: request.bodyMax) }
+        guard code == CURLE_OK || receiver.response.isCut else {
+            if let reason = receiver.refusal, !receiver.hasDialled { throw .forbidden("\(request.name): \(reason)") }
             let words = unsafe String(cString: curl_easy_strerror(code))
             switch code {
             case CURLE_URL_MALFORMAT, CURLE_UNSUPPORTED_PROTOCOL: throw .malformedURL("\(request.name): \(words)")
@@ -63,6 +65,8 @@ final class CurlTransfer {
         unsafe tribe_curl_set_list(handle, CURLOPT_HTTPHEADER, fields)
         if let file = request.certificatesFile ?? SystemCertificates.file {
             unsafe tribe_curl_set_text(handle, CURLOPT_CAINFO, file)
+            // Only without a folder does libcurl keep the parsed certificates: 4 ms a connection instead of 32.
+            unsafe tribe_curl_set_text(handle, CURLOPT_CAPATH, nil)
         }
         if let folder = SystemCertificates.folder { unsafe tribe_curl_set_text(handle, CURLOPT_CAPATH, folder) }
         if !request.checksCertificate {
@@ -76,6 +80,24 @@ final class CurlTransfer {
         }
         if request.method == "HEAD" { unsafe tribe_curl_set_long(handle, CURLOPT_NOBODY, 1) }
         unsafe tribe_curl_set_text(handle, CURLOPT_CUSTOMREQUEST, request.method)
+    }
+
+    /// Has libcurl ask before each connection, with the very address that it is about to dial.
+    private func guardSockets() {
+        // One connection for each call, so that a call that hangs holds up no other.
+        unsafe tribe_curl_set_long(handle, CURLOPT_HTTP_VERSION, CURL_HTTP_VERSION_1_1)
+        // A connection that is kept is not checked again.
+        unsafe tribe_curl_set_long(handle, CURLOPT_MAXLIFETIME_CONN, 300)
+        unsafe tribe_curl_set_opener(
+            handle,
+            { context, _, target in
+                guard let context = unsafe context, let target = unsafe target,
+                    let address = unsafe SocketAddress(
+                        raw: tribe_curl_address(target), count: Int(target.pointee.addrlen)),
+                    unsafe Unmanaged<TransferReceiver>.fromOpaque(context).takeUnretainedValue().mayDial(address)
+                else { return CURL_SOCKET_BAD }
+                return address.openSocket()
+            }, unsafe Unmanaged.passUnretained(receiver).toOpaque())
     }
 
     /// Has libcurl hand what comes to `receiver`, which lives as long as the handle.
@@ -103,8 +125,11 @@ final class CurlTransfer {
 /// What libcurl's callbacks fill.
 private final class TransferReceiver {
     var response = HTTPTransfer.Response()
-    private(set) var isOverflown = false
+    /// Why an address of the host was not dialled.
+    private(set) var refusal: String?
+    private(set) var hasDialled = false
     private let bodyMax: Int
+    private let objection: ((SocketAddress) -> String?)?
     let sink: HTTPTransfer.Sink?
     private var isOK = false
     private var headerBytes = 0
@@ -112,7 +137,15 @@ private final class TransferReceiver {
     /// Bytes of all header lines, interim answers included.
     private static let headerBytesMax = 256 << 10
 
-    init(bodyMax: Int, sink: HTTPTransfer.Sink?) { (self.bodyMax, self.sink) = (bodyMax, sink) }
+    init(_ request: HTTPTransfer.Request, sink: HTTPTransfer.Sink?) {
+        (bodyMax, objection, self.sink) = (request.bodyMax, request.objection, sink)
+    }
+
+    func mayDial(_ address: SocketAddress) -> Bool {
+        let reason = objection?(address)
+        (refusal, hasDialled) = (refusal ?? reason, hasDialled || reason == nil)
+        return reason == nil
+    }
 
     /// False: it is more than is taken.
     func receive(body bytes: UnsafeRawBufferPointer) -> Bool {
@@ -120,12 +153,10 @@ private final class TransferReceiver {
             let piece = unsafe [UInt8](bytes)
             return sink(piece.span)
         }
-        guard response.body.count + bytes.count <= bodyMax else {
-            isOverflown = true
-            return false
-        }
-        unsafe response.body.append(contentsOf: bytes)
-        return true
+        let room = bodyMax - response.body.count
+        unsafe response.body.append(contentsOf: bytes.prefix(room))
+        response.isCut = bytes.count > room
+        return !response.isCut
     }
 
     /// A status line begins anew: what came before it was interim. False: it is more than is taken.

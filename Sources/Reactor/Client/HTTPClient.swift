@@ -9,6 +9,11 @@ import CCURL
 package final class HTTPClient {
     package typealias Outcome = Result<HTTPTransfer.Response, HTTPTransfer.Fault>
 
+    /// Names a request until its completion is called.
+    package struct Ticket: Sendable {
+        fileprivate let key: UInt
+    }
+
     private struct Item {
         let transfer: CurlTransfer
         let completion: (Outcome) -> Void
@@ -29,6 +34,7 @@ package final class HTTPClient {
         self.requestsMax = requestsMax
         guard let multi = unsafe curl_multi_init() else { preconditionFailure("libcurl has no memory") }
         unsafe self.multi = multi
+        unsafe tribe_curl_keep_connections(multi, requestsMax)
         timer = LoopTimer(loop: loop) { [unowned self] in act(on: CURL_SOCKET_BAD, events: 0) }
         unsafe tribe_curl_multi_watch(
             multi,
@@ -50,7 +56,8 @@ package final class HTTPClient {
     package var count: Int { items.count }
 
     /// Calls `completion` later in this turn, or in another one.
-    package func send(_ request: HTTPTransfer.Request, completion: @escaping (Outcome) -> Void) {
+    @discardableResult
+    package func send(_ request: HTTPTransfer.Request, completion: @escaping (Outcome) -> Void) -> Ticket? {
         loop.assertInLoop()
         guard timer != nil else { return fail(.cancelled, completion) }
         guard items.count < requestsMax else { return fail(.tooManyRequests(max: requestsMax), completion) }
@@ -59,13 +66,21 @@ package final class HTTPClient {
             let key = unsafe Self.key(transfer.handle)
             items[key] = Item(transfer: transfer, completion: completion)
             unsafe curl_multi_add_handle(multi, transfer.handle)
+            return Ticket(key: key)
         } catch {
-            fail(error, completion)
+            return fail(error, completion)
         }
     }
 
-    private func fail(_ fault: HTTPTransfer.Fault, _ completion: @escaping (Outcome) -> Void) {
+    /// Ends a request without calling its completion.
+    package func abort(_ ticket: Ticket) {
+        guard let item = items.removeValue(forKey: ticket.key) else { return }
+        unsafe curl_multi_remove_handle(multi, item.transfer.handle)
+    }
+
+    private func fail(_ fault: HTTPTransfer.Fault, _ completion: @escaping (Outcome) -> Void) -> Ticket? {
         loop.atEndOfTurn { completion(.failure(fault)) }
+        return nil
     }
 
     /// Ends what is under way: each request comes to `.cancelled`.

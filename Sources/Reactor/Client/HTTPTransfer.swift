@@ -21,6 +21,10 @@ package struct HTTPTransfer {
         package var checksCertificate = true
         /// Bytes of the largest body that is taken.
         package var bodyMax = 1 << 30
+        /// A longer body is cut at `bodyMax`, instead of being a fault.
+        package var cutsLongBody = false
+        /// Says why an address may not be dialled. Nil: any may.
+        package var objection: (@Sendable (SocketAddress) -> String?)?
         /// What faults call the target; nil: its URL. For URLs that are secrets.
         package var alias: String?
 
@@ -37,6 +41,7 @@ package struct HTTPTransfer {
         /// In the order in which they came.
         package internal(set) var headers: [(name: String, value: String)] = []
         package internal(set) var body: [UInt8] = []
+        package internal(set) var isCut = false
 
         /// The first field of this name, in any case.
         package func header(_ name: String) -> String? {
@@ -51,6 +56,8 @@ package struct HTTPTransfer {
         case malformedField(String)
         /// Nobody answered: no connection, no answer in time, no trust. In the words of libcurl.
         case noAnswer(String)
+        /// `Request.objection` has refused all addresses of the host.
+        case forbidden(String)
         case bodyTooLarge(max: Int)
         /// Of an `HTTPClient`: it has this many requests under way and takes no more.
         case tooManyRequests(max: Int)
@@ -59,7 +66,7 @@ package struct HTTPTransfer {
 
         package var description: String {
             switch self {
-            case .malformedURL(let reason), .noAnswer(let reason): reason
+            case .malformedURL(let reason), .noAnswer(let reason), .forbidden(let reason): reason
             case .malformedField(let name): "\(name) has control characters"
             case .bodyTooLarge(let max): "the answer is larger than \(max) bytes"
             case .tooManyRequests(let max): "\(max) requests are under way already"
@@ -72,6 +79,11 @@ package struct HTTPTransfer {
     package static var libraryVersion: String {
         guard let version = unsafe curl_version() else { return "unknown" }
         return unsafe String(cString: version).split(separator: " ").first.map(String.init) ?? "unknown"
+    }
+
+    /// Milliseconds since 1970, from a date as HTTP fields have it.
+    package static func time(ofDate text: String) -> UInt64? {
+        UInt64(exactly: unsafe curl_getdate(text, nil)).map { $0 * 1_000 }
     }
 
     /// Takes the body of a 200 answer as it arrives. False ends the transfer.

@@ -20,15 +20,6 @@ extension SocketAddress {
         return SocketAddress(storage: address.storage)?.host ?? host
     }
 
-    /// `10.0.0.0/8`, `fd00::/8`, or one address.
-    package static func isNetwork(_ text: String) -> Bool {
-        let parts = text.split(separator: "/", maxSplits: 1, omittingEmptySubsequences: false).map(String.init)
-        guard let host = parts.first, isNumeric(host: host) else { return false }
-        guard parts.count == 2 else { return true }
-        guard let length = Int(parts[1]), "\(length)" == parts[1] else { return false }
-        return (0...(host.contains(":") ? 128 : 32)).contains(length)
-    }
-
     /// As `init(parsing:)`, but the host may also be a name, which the system's resolver is asked for: that may take
     /// seconds, so not on a loop.
     package init(resolving text: String) throws {
@@ -50,15 +41,9 @@ extension SocketAddress {
             throw .unknownName(name)
         }
         defer { unsafe freeaddrinfo(found) }
-        var storage = sockaddr_storage()
-        let length = unsafe Int(found.pointee.ai_addrlen)
-        guard let source = unsafe found.pointee.ai_addr, length <= MemoryLayout<sockaddr_storage>.size else {
-            throw .badHost(name)
-        }
-        unsafe withUnsafeMutableBytes(of: &storage) { target in
-            unsafe target.copyMemory(from: UnsafeRawBufferPointer(start: source, count: length))
-        }
-        guard let address = SocketAddress(storage: storage) else { throw .badHost(name) }
+        guard let source = unsafe found.pointee.ai_addr,
+            let address = unsafe SocketAddress(raw: source, count: Int(found.pointee.ai_addrlen))
+        else { throw .badHost(name) }
         try self.init(host: address.host, port: port)
     }
 }

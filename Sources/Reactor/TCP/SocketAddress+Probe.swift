@@ -2,11 +2,26 @@ import CLibuv
 import Glibc
 
 extension SocketAddress {
+    /// From a `sockaddr` of `count` bytes.
+    init?(raw: UnsafeRawPointer, count: Int) {
+        var storage = sockaddr_storage()
+        guard count <= MemoryLayout<sockaddr_storage>.size else { return nil }
+        unsafe withUnsafeMutableBytes(of: &storage) { target in
+            unsafe target.copyMemory(from: UnsafeRawBufferPointer(start: raw, count: count))
+        }
+        self.init(storage: storage)
+    }
+
+    /// A TCP socket of its family; -1 if there is none to be had.
+    func openSocket() -> Int32 {
+        socket(Int32(storage.ss_family), Int32(SOCK_STREAM.rawValue | SOCK_CLOEXEC.rawValue), 0)
+    }
+
     /// Listens for a moment, to find out whether it can be done. Says why not.
     package func tryListening() throws(UVError) {
         var storage = storage
         let family = Int32(storage.ss_family)
-        let descriptor = socket(family, Int32(SOCK_STREAM.rawValue) | Int32(SOCK_CLOEXEC.rawValue), 0)
+        let descriptor = openSocket()
         guard descriptor >= 0 else { throw UVError(operation: "socket", code: -errno) }
         defer { close(descriptor) }
         // Connections of a node that has just ended may still be there.

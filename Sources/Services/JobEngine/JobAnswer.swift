@@ -12,6 +12,9 @@ package enum JobAnswer: Hashable, Sendable {
     case changed(count: Int, hasMore: Bool)
     case refused(JobRefusal)
     case filePart(JobFilePart)
+    case schedules([ScheduleDetails])
+    case timings([ScheduleTiming])
+    case key(KeyFigures)
 
     /// On how many disks its new jobs are.
     package var copies: Int {
@@ -42,6 +45,10 @@ package enum JobRefusal: UInt8, CaseIterable, Sendable {
     case busy = 7
     /// A backup is being restored, which needs a cluster without jobs.
     case restoring = 8
+    /// Some node of the cluster may be of a release that does not know the request.
+    case upgradePending = 9
+    /// The partition has as many schedules as it can (`JobLimits.schedulesMax`).
+    case tooManySchedules = 10
 }
 
 /// A piece of a partition's file as it was at one moment, and the figures of that moment.
@@ -82,6 +89,8 @@ package struct LeasedJob: Hashable, Sendable {
     package var enqueuedAt: UInt64
     package var priority: UInt8
     package var tags: [String]
+    /// Set if its queue is pushed. It has secrets, so it is not among the bytes of an answer.
+    package var push: PushOrder?
 
     package init(
         id: JobID, queue: String, type: String, payload: [UInt8], attempt: UInt32, attemptsMax: UInt32,
@@ -134,6 +143,7 @@ package struct JobDetails: Hashable, Sendable {
     package var result: [UInt8]?
     /// The last ten.
     package var attempts: [JobAttempt]
+    package var plan: JobPlan?
 
     package init(
         summary: JobSummary, payload: [UInt8], progress: [UInt8]? = nil, result: [UInt8]? = nil,
@@ -186,6 +196,8 @@ package struct QueueFigures: Hashable, Sendable {
     package var enqueued: UInt64 = 0
     package var completed: UInt64 = 0
     package var failed: UInt64 = 0
+    /// Without the secrets of its target.
+    package var setup: QueueSetup?
 
     package init(name: String, retention: JobRetention, counts: [Int]) {
         (self.name, self.retention, self.counts) = (name, retention, counts)

@@ -3,9 +3,11 @@ extension JobCommand {
     package var byteCount: Int {
         let own = 200
         return switch self {
-        case .enqueue(let request): request.jobs.reduce(own) { $0 + own + $1.payload.count }
+        case .enqueue(let request):
+            request.jobs.reduce(own) { $0 + own + $1.payload.count + ($1.plan?.bytes.count ?? 0) }
         case .settle(let settlements): settlements.reduce(own) { $0 + $1.byteCount }
-        case .lease, .cancel, .retry, .configure, .purge, .redrive: own
+        case .lease, .cancel, .retry, .configure, .purge, .redrive, .resume: own
+        case .setRules, .schedule, .fire, .removeDead: 8 << 10
         }
     }
 }

@@ -17,6 +17,31 @@ package enum JobCommand: Hashable, Sendable {
     case purge(queue: String, states: [JobState])
     /// Makes up to `max` dead jobs ready again.
     case redrive(queue: String, type: String?, max: Int)
+    case setRules(queue: String, RulesChange)
+    case schedule(ScheduleRequest)
+    case fire([Firing])
+    /// Deletes those of up to 1,000 jobs that are dead.
+    case removeDead([JobID])
+    /// Lets pushes and schedules go on after a restore.
+    case resume
+
+    /// Whether it needs the tables of version 3, and with them nodes that know those (Job rule 46).
+    package var needsRaise: Bool {
+        switch self {
+        case .enqueue(let request): request.rules != nil || request.jobs.contains { $0.plan != nil }
+        case .lease, .settle, .cancel, .retry, .configure, .purge, .redrive: false
+        case .setRules, .schedule, .fire, .removeDead, .resume: true
+        }
+    }
+
+    /// Whether it is refused while the disk is below its reserve.
+    package var addsJobs: Bool {
+        switch self {
+        case .enqueue, .fire: true
+        case .schedule(let request): if case .put = request.change { true } else { request.change == .run }
+        case .lease, .settle, .cancel, .retry, .configure, .purge, .redrive, .setRules, .removeDead, .resume: false
+        }
+    }
 }
 
 package struct EnqueueRequest: Hashable, Sendable {
@@ -24,6 +49,8 @@ package struct EnqueueRequest: Hashable, Sendable {
     package var jobs: [NewJob]
     /// Nil: a request that comes twice enqueues twice.
     package var idempotency: IdempotencyKey?
+    /// For a queue that takes no messages yet.
+    package var rules: QueueRules?
 
     package init(queue: String, jobs: [NewJob], idempotency: IdempotencyKey? = nil) {
         (self.queue, self.jobs, self.idempotency) = (queue, jobs, idempotency)
@@ -56,6 +83,7 @@ package struct NewJob: Hashable, Sendable {
     package var timeout: UInt64 = 60_000
     package var unique: UniqueKey?
     package var tags: [String] = []
+    package var plan: JobPlan?
 
     package enum Start: Hashable, Sendable {
         case now
@@ -173,6 +201,18 @@ package enum JobQuery: Hashable, Sendable {
     /// A piece of the partition's file, for a backup. The file stands still from offset 0 to the last piece. The answer
     /// is `busy` while it stands still for something older, and `notFound` if the transfer has to begin again.
     case filePart(transfer: UInt64, offset: UInt64)
+    case schedules(ScheduleFilter)
+    /// Up to 1,000 schedules that were changed after this revision, in that order.
+    case timings(after: UInt64)
+    case key(String, queue: String)
+
+    /// Whether only nodes of version 4 of the peer protocol know it.
+    package var needsRaise: Bool {
+        switch self {
+        case .job, .list, .queues, .queue, .filePart: false
+        case .schedules, .timings, .key: true
+        }
+    }
 }
 
 package struct JobFilter: Hashable, Sendable {

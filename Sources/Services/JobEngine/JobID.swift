@@ -65,7 +65,7 @@ package enum JobState: UInt8, CaseIterable, Sendable {
     case scheduled = 0
     /// Waits for a worker.
     case ready = 1
-    /// Waits for an operator or another job.
+    /// Waits for room in the limit of its key.
     case held = 2
     /// A worker has it.
     case leased = 3

@@ -9,6 +9,18 @@ package enum JobLimits {
     package static let tagsMax = 10
     /// Of a partition.
     package static let queuesMax = 10_000
+    package static let schedulesMax = 20_000
+    package static let schedulesPerPageMax = 100
+    /// A schedule adds two tags to each of its jobs.
+    package static let scheduleTagsMax = tagsMax - 2
+    /// Of a job's plan, and of a schedule's payload.
+    package static let planBytesMax = 64 << 10
+    package static let followUpsMax = 2
+    /// Of a target.
+    package static let headersMax = 100
+    /// Of a queue or a key: leases at once, and leases in the time of a rate.
+    package static let concurrencyMax = 10_000
+    package static let rateMax = 1_000_000_000
     package static let priorityMax: UInt8 = 9
     package static let typesPerLeaseMax = 100
     package static let queuesPerLeaseMax = 100

@@ -118,6 +118,15 @@ extension LeaseDesk {
         return woken
     }
 
+    /// A queue may have jobs of any type. Returns for whom the caller is to look.
+    package mutating func wakeAll(of queue: String) -> [UInt64] {
+        (lines[queue] ?? []).map(\.id).filter { id in
+            let wasBusy = seats[id]?.isBusy == true
+            if wasBusy { seats[id]?.isCalled = true } else { seats[id]?.isBusy = true }
+            return !wasBusy
+        }
+    }
+
     /// The next worker that waits for such jobs. If there are only busy ones, they are called.
     private mutating func next(for jobs: ReadyJobs) -> UInt64? {
         guard let line = lines[jobs.queue], let first = seats[line[0].id]?.waiter else { return nil }

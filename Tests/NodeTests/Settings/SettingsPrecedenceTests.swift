@@ -62,6 +62,7 @@ import Testing
     /// What `samples` has no simple form for: it names files that must be there, is a list, or is a secret.
     static let special = [
         "nodes", "secretFile", "tokensFile", "tls.cert", "tls.key", "jobs.push.allow", "alerts.slackWebhookFile",
+        "jobs.push.keysFile",
         "alerts.slackWebhookURL", "alerts.webhooks", "alerts.heartbeatURL", "hostNames",
     ]
 
@@ -101,18 +102,19 @@ import Testing
 
     @Test func pathsBeginWhereTheyAreWritten() throws {
         let fixture = try SettingsFixture()
-        for name in ["secret", "tokens", "cert", "key", "slack"] { try fixture.write("x", to: name) }
+        for name in ["secret", "tokens", "cert", "key", "slack", "push"] { try fixture.write("x", to: name) }
         let reading = try fixture.read(
             SettingsFixture.text(
                 #"""
                 "secretFile": "secret", "tls": {"cert": "cert", "key": "key"}, "dataDir": "state/{id}",
-                "alerts": {"slackWebhookFile": "slack"}
+                "alerts": {"slackWebhookFile": "slack"}, "jobs": {"push": {"keysFile": "push"}}
                 """#),
             node: "n1", variables: [(name: "TRIBE_TOKENSFILE", value: fixture.path("tokens"))])
         #expect(reading.faults == [])
         #expect(reading.settings.secretFile == fixture.path("secret"))
         #expect(reading.settings.tokensFile == fixture.path("tokens"))
         #expect(reading.settings.dataDir == fixture.path("state/n1"))
+        #expect(reading.settings.jobs.pushKeysFile == fixture.path("push"))
         #expect(reading.settings.tls.certificate == fixture.path("cert"))
     }
 

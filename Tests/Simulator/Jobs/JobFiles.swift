@@ -51,6 +51,12 @@ final class JobFiles: @unchecked Sendable {
     func snapshot(of copy: JobCopy, without omitted: String?) throws -> UInt64 {
         try copy.commit()
         let snapshot = try JobCopy(try Database(nil), Self.partition)
+        let listing = "SELECT sql FROM sqlite_schema WHERE sql NOT NULL"
+        let present = try snapshot.database.prepare(listing).all { $0.text(0) }
+        for definition in try copy.database.prepare(listing).all({ $0.text(0) }) where !present.contains(definition) {
+            try snapshot.database.execute(definition)
+        }
+        try snapshot.database.execute("PRAGMA user_version = \(try copy.database.number(of: "user_version"))")
         let tables = try copy.database.prepare("SELECT name FROM sqlite_schema WHERE type = 'table'").all { $0.text(0) }
         for table in tables where table != omitted {
             let select = try copy.database.prepare("SELECT * FROM \(table)")
@@ -67,8 +73,9 @@ extension JobCopy {
     /// Of all that must be equal on copies that have applied the same entries. Between transactions.
     func digest() throws -> UInt64 {
         var digest: UInt64 = 0
-        for source in ["entry, last_job FROM meta", "* FROM queues", "* FROM jobs", "* FROM bodies", "* FROM attempts"]
-        {
+        let tables = ["queues", "jobs", "bodies", "attempts"]
+        let added = try status().automation.isRaised ? ["plans", "limits", "keyed"] : []
+        for source in ["entry, last_job FROM meta"] + (tables + added).map({ "* FROM \($0)" }) {
             let select = try database.prepare("SELECT \(source)")
             _ = try select.all { row in
                 for column in 0..<Int32(select.columnCount) {

@@ -106,6 +106,11 @@ final class JobWatch {
         } else if hasRightMajority, case .after(let delay) = job.start {
             dueAt[job.payload] = world.now.after(milliseconds: delay)
         }
+        if serial % 4 == 0 {
+            job.plan = JobPlan()
+            job.plan?.limit = KeyLimit(
+                key: "\(serial % 3)", JobLimit(concurrency: 3, rate: JobRate(count: 5, per: 1_000)))
+        }
         // Clocks jump by hours in some runs, and a key must outlast that.
         let key = random.happens(permille: 200) ? IdempotencyKey(key: "\(serial)", body: 1, keptFor: .max) : nil
         let queue = random.happens(permille: 200) ? Self.awaitedQueue : "q"

@@ -30,6 +30,7 @@ SCENARIOS = {
     "skew": "skew.run",
     "jobs": "jobs.run",
     "job-failover": "job_failover.run",
+    "push": "push.run",
 }
 
 

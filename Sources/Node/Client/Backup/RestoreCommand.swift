@@ -58,6 +58,7 @@ package struct RestoreCommand: ParsableCommand {
             text += "cluster of another name\n"
         }
         if paused { text += "all queues are paused: `tribe queues resume NAME` starts one\n" }
+        text += "pushes and schedules, if there are any, stay paused until `tribe jobs resume`\n"
         return text + "`tribe status --wait all` returns once the jobs have all their copies\n"
     }
 }

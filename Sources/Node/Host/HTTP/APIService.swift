@@ -8,6 +8,8 @@ package final class APIService: HTTPService {
     package let access: LoopAccess
     /// Set before the first request.
     package var fallback: (any HTTPFallback)?
+    /// Further interfaces, each for the paths that it claims.
+    package var prefixedFronts: [any HTTPFallback] = []
     private let router: Router<Int>
     /// Names besides addresses and single labels that `Host` may carry.
     private var hosts: [String] = []
@@ -46,7 +48,7 @@ package final class APIService: HTTPService {
     package func admit(_ exchange: HTTPExchange) -> HTTPBodyPlan {
         switch findWay(of: exchange) {
         case .route(let index): .collect(max: node.api.routes[index].bodyMax(node))
-        case .fallback: .collect(max: fallback?.bodyMax ?? 0)
+        case .fallback: .collect(max: fallback(of: exchange)?.bodyMax ?? 0)
         case nil: .refused
         }
     }
@@ -112,7 +114,7 @@ package final class APIService: HTTPService {
             }
             return .route(match.route)
         case .options, .methodNotAllowed, .notFound:
-            if let fallback, fallback.claims(path: head.path) {
+            if let fallback = front(claiming: head.path) {
                 return fallback.admits(exchange, hosts: hosts) ? .fallback : nil
             }
             guard BrowserRules.allow(exchange, hosts: hosts) else { return nil }
@@ -160,16 +162,20 @@ package final class APIService: HTTPService {
 
     /// Returns the fallback if the request is one of its own, because it has its own error format.
     private func fallback(of exchange: HTTPExchange) -> (any HTTPFallback)? {
-        guard let fallback else { return nil }
         if let match = exchange.match {
             return if case .fallback = way(of: match) { fallback } else { nil }
         }
         let head = exchange.head
-        return fallback.claims(path: head.path) ? fallback : nil
+        return front(claiming: head.path)
+    }
+
+    private func front(claiming path: Span<UInt8>) -> (any HTTPFallback)? {
+        for front in prefixedFronts where front.claims(path: path) { return front }
+        return fallback?.claims(path: path) == true ? fallback : nil
     }
 
     private func respondByFallback(to exchange: HTTPExchange, body: Span<UInt8>) {
-        guard let fallback else { preconditionFailure("a request was admitted by a fallback that is gone") }
+        guard let fallback = fallback(of: exchange) else { preconditionFailure("a request was admitted by no front") }
         let head = exchange.head
         if head[.xRequestTimeout] != nil {
             guard let time = requestTime(of: head) else { return fallback.refuseTimeout(of: exchange) }

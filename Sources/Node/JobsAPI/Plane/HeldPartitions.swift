@@ -21,6 +21,8 @@ final class HeldPartitions {
     var onReady: ([ReadyJobs]) -> Void = { _ in }
     /// `groups` were worked out anew.
     var onReview: () -> Void = {}
+    /// Trouble of pushes and schedules, for this node's report.
+    var moreNotices: () -> [String] = { [] }
     let peers: JobPeers
     /// What each node has reported, this one too, as of the last review.
     private(set) var reports: [NodeID: JobReport] = [:]
@@ -72,6 +74,9 @@ final class HeldPartitions {
 
     /// Files follow only a record that is on the disk. Else a crash could leave a file whose log nobody knows.
     var plane: JobPlane? { folder.keptPlane }
+
+    /// Milliseconds since 1970, as most nodes have it.
+    var clusterTime: UInt64 { clock.wall(at: Moment(monotonic: loop.monotonicNow, wall: loop.now)) }
 
     var isAlone: Bool { view.snapshot.roster.nodes.allSatisfy { $0.id == own.id } }
 
@@ -207,7 +212,7 @@ extension HeldPartitions {
             rewind.map { JobNotices.rewound(by: $0.lead) },
             replicas.contains(where: \.isDisputed) ? JobNotices.disputed : nil,
             isRestoring ? JobNotices.restoring : nil,
-        ].compactMap(\.self)
+        ].compactMap(\.self) + moreNotices()
     }
 
     private func logNews(in notices: [String]) {

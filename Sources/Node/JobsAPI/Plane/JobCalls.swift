@@ -10,6 +10,14 @@ final class JobCalls {
         case command(JobCommand, id: WriteID?)
         case query(JobQuery)
         case lease(LeaseCall)
+
+        var needsRaise: Bool {
+            switch self {
+            case .command(let command, _): command.needsRaise
+            case .query(let query): query.needsRaise
+            case .lease: false
+            }
+        }
     }
 
     private struct Call {
@@ -152,6 +160,9 @@ extension JobCalls {
     private func dispatch(_ number: UInt64, to node: NodeID) {
         guard let call = calls[number] else { return }
         if node == own { return runHere(number, call) }
+        guard !call.work.needsRaise || held.peers.isCurrent(node) else {
+            return answered(number, .refused(.upgradePending), by: node)
+        }
         let bytes: [UInt8]
         switch call.work {
         case .command(let command, let id):
@@ -201,8 +212,7 @@ extension JobCalls {
     /// Nobody waits for these jobs any more: others are to have them at once (Job rule 31).
     func giveBack(_ answer: JobAnswer) {
         guard case .leased(let jobs) = answer, let first = jobs.first else { return }
-        let partition = JobPartitionID(rawValue: UInt16(first.id.partition))
-        begin(.command(.settle(jobs.map(\.givenBack)), id: nil), in: partition, time: 10_000) { _ in }
+        begin(.command(.settle(jobs.map(\.givenBack)), id: nil), in: first.id.home, time: 10_000) { _ in }
     }
 
     /// A request did not leave.

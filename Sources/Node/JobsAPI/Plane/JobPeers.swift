@@ -34,6 +34,12 @@ final class JobPeers {
     /// Whether the node is known to have checksums, rewinds and backups.
     func isCurrent(_ node: NodeID) -> Bool { node == own.id || current.contains(node) }
 
+    /// Whether all nodes of the roster are. Until this one has joined, its roster may be an old one.
+    var isRosterCurrent: Bool {
+        let nodes = view.snapshot.roster.nodes
+        return (view.snapshot.isJoined || nodes.count <= 1) && nodes.allSatisfy { isCurrent($0.id) }
+    }
+
     func reaches(_ member: RaftMember) -> Bool {
         switch paths.paths[member.id] {
         case .direct: linked[member.id] == member.uid

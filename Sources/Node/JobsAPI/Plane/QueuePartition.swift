@@ -65,7 +65,9 @@ final class QueuePartition {
 
     func adoptClock() {
         guard let store else { return }
-        store.adopt(host.clock, areMembersCurrent: store.raft.members.all.allSatisfy { host.peers.isCurrent($0.id) })
+        store.adopt(
+            host.clock, areMembersCurrent: store.raft.members.all.allSatisfy { host.peers.isCurrent($0.id) },
+            isRosterCurrent: host.peers.isRosterCurrent)
     }
 
     var store: JobStore? {
@@ -101,7 +103,7 @@ final class QueuePartition {
     // MARK: Requests
 
     func run(_ command: JobCommand, id: WriteID?, completion: @escaping JobStore.Completion) {
-        if host.isFenced, case .enqueue = command { return completion(.refused(.restoring)) }
+        if host.isFenced, command.addsJobs { return completion(.refused(.restoring)) }
         if let store { return store.submit(command, id: id, completion: completion) }
         guard case .unused = state else { return completion(nil) }
         let answer = command.answerWithoutJobs
@@ -275,7 +277,10 @@ extension JobCommand {
     /// What a partition answers that never had a job; nil: it needs its file.
     fileprivate var answerWithoutJobs: JobAnswer? {
         switch self {
-        case .enqueue, .configure: nil
+        case .enqueue, .configure, .setRules: nil
+        case .schedule(let request): if case .put = request.change { nil } else { .refused(.notFound) }
+        case .fire: .timings([])
+        case .removeDead, .resume: .changed(count: 0, hasMore: false)
         case .lease: .leased([])
         case .settle(let settlements): .settled(settlements.map { _ in .notFound })
         case .cancel, .retry, .purge, .redrive: .refused(.notFound)
@@ -286,7 +291,9 @@ extension JobCommand {
 extension JobQuery {
     fileprivate var answerWithoutJobs: JobAnswer {
         switch self {
-        case .job, .queue: .refused(.notFound)
+        case .job, .queue, .key: .refused(.notFound)
+        case .schedules: .schedules([])
+        case .timings: .timings([])
         case .list: .jobs([], next: nil)
         case .queues: .queues([])
         case .filePart: .filePart(JobFilePart())

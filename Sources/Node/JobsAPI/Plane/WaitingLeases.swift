@@ -1,4 +1,5 @@
 import Cluster
+import Host
 import JobEngine
 import Reactor
 
@@ -29,7 +30,18 @@ final class WaitingLeases {
     private var abandoned: Set<UInt64> = []
     private let loop: EventLoop
 
-    init(_ partitions: HeldPartitions) { (self.partitions, loop) = (partitions, partitions.loop) }
+    private let breakers: (any BreakerStates)?
+    private var gate = BreakerGate()
+    private var gateTimer: LoopTimer?
+    private var isWatchingGate = false
+
+    /// Milliseconds between two looks at the breakers that keep workers waiting.
+    private static let gateTime: UInt64 = 100
+
+    init(_ partitions: HeldPartitions, breakers: (any BreakerStates)?) {
+        (self.partitions, loop, self.breakers) = (partitions, partitions.loop, breakers)
+        gateTimer = LoopTimer(loop: loop) { [unowned self] in lookAtGate() }
+    }
 
     func wake(_ ready: [ReadyJobs]) {
         for id in desk.wake(ready) { look(id, in: 0) }
@@ -102,7 +114,15 @@ extension WaitingLeases {
         let part = call.parts[place]
         waits[id]?.isLooking = true
         guard let partition = partitions[part.partition] else { return looked(id, place, nil) }
-        partition.run(.lease(part.request), id: call.id) { [self] in looked(id, place, $0) }
+        guard let rules = partition.store?.replica.status.automation.rules, !rules.isEmpty else {
+            return partition.run(.lease(part.request), id: call.id) { [self] in looked(id, place, $0) }
+        }
+        let (request, turns) = gate.admit(part.request, at: loop.monotonicNow) { passage(rules[$0]) }
+        watchGate()
+        partition.run(.lease(request), id: call.id) { [self] answer in
+            if case .leased(let jobs) = answer { gate.settle(turns, taken: jobs) }
+            looked(id, place, answer)
+        }
     }
 
     private func looked(_ id: UInt64, _ place: Int, _ answer: JobAnswer?) {
@@ -125,8 +145,38 @@ extension WaitingLeases {
     /// Its worker has gone: others get the jobs at once, and it was no attempt (Job rule 31).
     private func giveBack(_ jobs: [LeasedJob]) {
         guard let first = jobs.first else { return }
-        let partition = JobPartitionID(rawValue: UInt16(first.id.partition))
-        partitions[partition]?.run(.settle(jobs.map(\.givenBack)), id: nil) { _ in }
+        partitions[first.id.home]?.run(.settle(jobs.map(\.givenBack)), id: nil) { _ in }
+    }
+}
+
+// MARK: - Breakers
+
+extension WaitingLeases {
+    func passage(of queue: String) -> BreakerGate.Passage {
+        let partition = partitions[JobPartitionID(of: queue, count: partitions.all.count)]
+        return passage(partition?.store?.replica.status.automation.rules[queue])
+    }
+
+    private func passage(_ rules: QueueRules?) -> BreakerGate.Passage {
+        switch rules?.breaker.flatMap({ breakers?.position(ofBreaker: $0) }) {
+        case .closed, nil: .all
+        case .halfOpen: .trickle
+        case .open: .none
+        }
+    }
+
+    private func watchGate() {
+        guard gate.isBusy, !isWatchingGate else { return }
+        isWatchingGate = true
+        gateTimer?.start(after: Self.gateTime)
+    }
+
+    private func lookAtGate() {
+        isWatchingGate = false
+        for queue in gate.reopened(at: loop.monotonicNow, passage(of:)) {
+            for id in desk.wakeAll(of: queue) { look(id, in: 0) }
+        }
+        watchGate()
     }
 }
 

@@ -100,6 +100,9 @@ extension AlertRule {
             "jobs-quorum-at-risk", "Jobs have too few copies: another failure may stop their queues",
             series: "tribe_jobs_partitions_at_risk", threshold: 0, for: 60_000),
         AlertRule(
+            "jobs-stalled", "Pushes or schedules stand still: tribe status says why", severity: .critical,
+            series: "tribe_jobs_automation_stalled", threshold: 0, for: 60_000),
+        AlertRule(
             "jobs-without-workers", "Jobs are waiting and no worker takes them", severity: .critical,
             series: AlertFigures.jobsWithoutWorkers, threshold: 0, for: cronPatience),
         AlertRule(

@@ -1,5 +1,6 @@
 import ArgumentParser
 import Host
+import JobsAPI
 import Reactor
 import Settings
 
@@ -70,6 +71,8 @@ struct DevCommand: ParsableCommand, NodeCommand {
         let isSecure = runtime.context.settings.tls.files != nil
         let url = "\(isSecure ? "https" : "http")://\(runtime.httpAddress)"
         let (curl, redis) = isSecure ? ("curl --cacert FILE", "redis-cli --tls --cacert FILE") : ("curl", "redis-cli")
+        let keys = JobService.of(runtime.context).developmentKeys
+        let signing = keys.map { "Pushes are signed with TRIBE_SIGNING_KEY=\($0.texts[0])\n" } ?? ""
         return """
             Tribe listens on \(url). Try:
 
@@ -78,7 +81,7 @@ struct DevCommand: ParsableCommand, NodeCommand {
               \(redis) -p \(runtime.respAddress.port) GET greeting
 
             or open \(url)/ in a browser. Ctrl-C stops it.
-
+            \(runtime.context.settings.jobs.pushKeysFile == nil ? signing : "")
             """
     }
 }

@@ -1,5 +1,6 @@
 import Client
 import Cluster
+import JobsAPI
 import Reactor
 import Settings
 
@@ -25,6 +26,9 @@ struct HostFacts {
     var ownName: (host: String, address: String)?
     /// Other nodes of the roster, with why their peer port cannot be reached from here; nil: it can.
     var peers: [(id: NodeID, fault: String?)] = []
+    /// Why `jobs.push.keysFile` cannot be used.
+    var pushKeysFault: String?
+    var hasTimeZones = true
 }
 
 extension NodeSettings {
@@ -71,6 +75,7 @@ struct Doctor: Equatable {
         findings += Self.ports(settings, host)
         if let ownName = host.ownName { findings.append(Self.finding(of: ownName)) }
         if !settings.roster.isEmpty { findings.append(Self.secret(settings, host)) }
+        findings += Self.jobs(settings, host)
         findings += host.peers.map(Self.peer)
         findings += host.libraries.map(Self.library)
     }
@@ -156,6 +161,19 @@ struct Doctor: Equatable {
         return Finding(
             severity: .warning, subject: "peer", detail: "\(peer.id): \(fault)",
             fix: "a node that cannot reach the others serves alone, and they do not see what it stores")
+    }
+
+    private static func jobs(_ settings: NodeSettings, _ host: HostFacts) -> [Finding] {
+        let keys = settings.jobs.pushKeysFile.map { path in
+            Finding(
+                severity: host.pushKeysFault == nil ? .ok : .fault, subject: "push keys",
+                detail: host.pushKeysFault ?? "only its owner can read \(path)",
+                fix: host.pushKeysFault == nil ? "" : PushKeys.recipe)
+        }
+        let zones = Finding(
+            severity: .warning, subject: "time zones", detail: "there are none, so schedules can only use UTC",
+            fix: "install the package tzdata")
+        return [keys, host.hasTimeZones ? nil : zones].compactMap(\.self)
     }
 
     private static func secret(_ settings: NodeSettings, _ host: HostFacts) -> Finding {

@@ -2,6 +2,8 @@ import ArgumentParser
 import Client
 import Cluster
 import Host
+import JobEngine
+import JobsAPI
 import Reactor
 import Settings
 
@@ -55,6 +57,12 @@ extension HostFacts {
         wallMilliseconds = HostProcess.wallMilliseconds
         isClockSynchronised = HostProcess.isClockSynchronised
         libraries = LibraryVersions.all
+        hasTimeZones = !ZoneRules.read(["Europe/Brussels"]).isEmpty
+        do {
+            _ = try settings.jobs.pushKeysFile.map(PushKeys.read)
+        } catch {
+            pushKeysFault = "\(error)"
+        }
         secretFault = settings.secretFile.flatMap { path in
             do {
                 _ = try PeerSecrets.read(path)

@@ -30,7 +30,7 @@ struct TribeCommand: ParsableCommand {
         subcommands: [
             DevCommand.self, DemoCommand.self, StartCommand.self, StatusCommand.self, TopCommand.self,
             MetricsCommand.self, PartitionsCommand.self, CacheCommand.self, BreakersCommand.self, AlertsCommand.self,
-            JobsCommand.self, QueuesCommand.self, WorkerCommand.self,
+            JobsCommand.self, QueuesCommand.self, SchedulesCommand.self, WorkerCommand.self,
             RedisCommand.self,
             ConfigCommand.self, ReloadCommand.self, DrainCommand.self, UndrainCommand.self, BackupCommand.self,
             RestoreCommand.self, TokenCommand.self,

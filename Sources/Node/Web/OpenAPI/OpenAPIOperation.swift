@@ -124,7 +124,8 @@ extension OpenAPIOperation {
             .notAnInteger, .integerOverflow, .answerTooLarge, .leaseLost, .jobCancelled, .idempotencyKeyInFlight,
             .preconditionFailed,
             .idempotencyKeyReused,
-            .noSettingsFile, .settingsRejected, .outOfMemory, .notEnoughCopies, .noQuorum, .storageFull,
+            .noSettingsFile, .settingsRejected, .outOfMemory, .notEnoughCopies, .noQuorum, .upgradePending,
+            .storageFull,
             .storageFailed:
             false
         }

@@ -42,24 +42,28 @@ extension HTTPExchange {
         respond(Problem(.methodNotAllowed, "This path supports \(allowed.description).", allow: allowed))
     }
 
-    package func respond(_ refusal: HTTPRefusal) {
+    package func respond(_ refusal: HTTPRefusal) { respond(Problem(refusal)) }
+}
+
+extension Problem {
+    package init(_ refusal: HTTPRefusal) {
         switch refusal {
         case .fault(let fault):
-            respond(Problem(status: UInt16(fault.status), code: fault.code, detail: fault.detail))
+            self.init(status: UInt16(fault.status), code: fault.code, detail: fault.detail)
         case .bodyTooLarge(let max):
-            respond(.payloadTooLarge, "The body may have at most \(ByteSize.render(max)).")
+            self.init(.payloadTooLarge, "The body may have at most \(ByteSize.render(max)).")
         case .beyondMemory:
-            respond(.outOfMemory, "The body is larger than the whole cache.")
+            self.init(.outOfMemory, "The body is larger than the whole cache.")
         case .overloaded:
-            respond(.overloaded, "There is no memory for the body at the moment.")
+            self.init(.overloaded, "There is no memory for the body at the moment.")
         case .tooManyConnections(let max):
-            respond(.tooManyConnections, "This node accepts \(max) connections at a time (limits.connections).")
+            self.init(.tooManyConnections, "This node accepts \(max) connections at a time (limits.connections).")
         case .plainText:
-            respond(.tlsRequired, "This port accepts TLS only: use https:// instead of http://.")
+            self.init(.tlsRequired, "This port accepts TLS only: use https:// instead of http://.")
         case .headerTooSlow:
-            respond(.requestTimeout, "The head of the request did not arrive in time (limits.headerTimeout).")
+            self.init(.requestTimeout, "The head of the request did not arrive in time (limits.headerTimeout).")
         case .bodyTooSlow:
-            respond(.requestTimeout, "The body arrived too slowly (limits.bodyRateMin).")
+            self.init(.requestTimeout, "The body arrived too slowly (limits.bodyRateMin).")
         }
     }
 }

@@ -8,7 +8,7 @@ package struct Problem: Error, Hashable, Sendable {
     package let entry: ProblemEntry
     package let detail: String
     /// Everything that is wrong with the body, not only what was found first.
-    let faults: [Fault]
+    package let faults: [Fault]
     /// For 405: what `Allow` lists.
     let allow: HTTPMethodSet
     /// Seconds; there are some for every 429 and 503, and for nothing else.
@@ -24,7 +24,7 @@ package struct Problem: Error, Hashable, Sendable {
         }
 
         let place: Place
-        let detail: String
+        package let detail: String
 
         package init(pointer: String, detail: String) {
             place = .pointer(pointer)

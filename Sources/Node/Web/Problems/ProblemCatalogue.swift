@@ -44,6 +44,7 @@ package enum ProblemCode: String, CaseIterable, Sendable {
     case deadline
     case notEnoughCopies = "not_enough_copies"
     case noQuorum = "no_quorum"
+    case upgradePending = "upgrade_pending"
     case storageFull = "storage_full"
     case storageFailed = "storage_failed"
     case httpVersionNotSupported = "http_version_not_supported"
@@ -354,6 +355,10 @@ extension ProblemEntry {
                 Retry once that node is back. If it is lost for good, tribe jobs recover restarts its queues without \
                 their jobs.
                 """, retryAfter: 2),
+        ProblemEntry(
+            .upgradePending, 503, "Upgrade pending",
+            meaning: "This feature begins once all nodes of the cluster run a release that has it.",
+            remedy: "Upgrade or start the remaining nodes. tribe status names them.", retryAfter: 5),
         ProblemEntry(
             .storageFull, 503, "Storage full",
             meaning: """

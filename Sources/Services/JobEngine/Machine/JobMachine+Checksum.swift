@@ -17,6 +17,12 @@ extension JobMachine {
             for count in row.counts + [row.settledBytes, row.enqueued, row.completed, row.failed] {
                 writer.append(UInt64(truncatingIfNeeded: count))
             }
+            automation?.rules[row.id]?.write(to: &writer)
+        }
+        if automation != nil {
+            let sums = try database.prepare(
+                "SELECT count(*), sum(revision % 1000003), sum(last % 1000003) FROM schedules")
+            _ = try sums.first { row in for column: Int32 in 0...2 { writer.append(row.uint(column)) } }
         }
         let select = try database.prepare(
             """

@@ -18,13 +18,15 @@ extension JobMachine {
                 if state == .leased {
                     try lose(&job)
                 } else {
-                    makeReady(&job, at: job.rank)
+                    try makeReady(&job, at: job.rank)
                 }
                 try tables.update(job)
             }
             left -= ids.count
         }
-        return left == 0
+        let hasMoreKeys = try reopenRates()
+        try admitHeld()
+        return left == 0 || hasMoreKeys
     }
 
     /// A lease that ends unanswered is no attempt, or a node that dies after the grant would bury jobs that no worker
@@ -34,9 +36,9 @@ extension JobMachine {
         job.attempt -= 1
         job.lostCount += 1
         if job.lostCount >= JobLimits.lostLeasesMax {
-            try bury(&job)
+            try bury(&job, JobError(kind: "lost", message: "Its lease expired \(job.lostCount) times in a row."))
         } else {
-            makeReady(&job, at: time)
+            try makeReady(&job, at: time)
         }
     }
 }

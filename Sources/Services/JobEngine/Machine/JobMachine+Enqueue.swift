@@ -12,6 +12,7 @@ extension JobMachine {
             return answer
         }
         beginChange()
+        try adopt(request.rules, for: place)
         var enqueued: [Enqueued] = []
         enqueued.reserveCapacity(request.jobs.count)
         for job in request.jobs { enqueued.append(try enqueue(job, place, queue)) }
@@ -20,7 +21,7 @@ extension JobMachine {
         return answer
     }
 
-    private func enqueue(_ new: NewJob, _ place: Int, _ queue: QueueID) throws(DatabaseFault) -> Enqueued {
+    func enqueue(_ new: NewJob, _ place: Int, _ queue: QueueID) throws(DatabaseFault) -> Enqueued {
         if let unique = new.unique, let holder = try keys.holder(of: unique.key, in: queue, at: time) {
             return Enqueued(id: holder, isDuplicate: true)
         }
@@ -38,12 +39,23 @@ extension JobMachine {
             try keys.hold(unique, for: job.id, in: queue, at: time)
             job.extras.insert(.key)
         }
+        if let plan = new.plan { try attach(plan, to: &job) }
         try tables.insert(job, payload: new.payload)
         try notes.add(new.tags, of: job.id)
         queues[place].add(job)
         queues[place].enqueued += 1
-        if isReady { noteReady(job, place) }
+        if job.state == .ready { noteReady(job, place) }
         return Enqueued(id: job.id)
+    }
+
+    private func attach(_ plan: JobPlan, to job: inout JobRow) throws(DatabaseFault) {
+        guard let automation else { preconditionFailure("a plan in a file that is not raised") }
+        try automation.insert(plan, of: job.id)
+        job.extras.insert(.plan)
+        guard let limit = plan.limit else { return }
+        job.extras.insert(.limit)
+        if job.state == .ready { (job.state, job.rank) = (.held, time) }
+        try automation.keys.add(job, limit)
     }
 
     /// The place of a queue, which is made by its first use. Nil: there are too many.

@@ -7,12 +7,14 @@ extension JobMachine {
         var grant = Grant(request)
         for name in request.queues {
             guard let place = queues.place(of: name), !queues.rows[place].isPaused else { continue }
+            let (queue, room, before) = (queues.rows[place].id, room(in: place), grant.jobs.count)
             // Damaged jobs make no answer short: the next ones are looked at.
-            while grant.hasRoom, queues.rows[place][.ready] > 0 {
-                let found = try candidates(queues.rows[place].id, request, grant.countLeft)
+            while grant.hasRoom, grant.jobs.count - before < room, queues.rows[place][.ready] > 0 {
+                let found = try candidates(queue, request, min(grant.countLeft, room - (grant.jobs.count - before)))
                 guard !found.isEmpty else { break }
                 for candidate in found where grant.hasRoom { try lease(candidate.id, &grant) }
             }
+            try automation?.rules.noteLeases(grant.jobs.count - before, in: queue, at: time)
         }
         return .leased(grant.jobs)
     }
@@ -20,8 +22,9 @@ extension JobMachine {
     /// False: `lease` would hand out nothing, and this request has had no jobs before.
     func mayGrant(_ request: LeaseRequest, id: WriteID?) throws(DatabaseFault) -> Bool {
         if let id, try requests.outcome(of: id, at: time) != nil { return true }
-        for row in request.queues.compactMap(queues.place).map({ queues.rows[$0] }) where !row.isPaused {
-            if row[.ready] > 0, try !candidates(row.id, request, 1).isEmpty { return true }
+        for place in request.queues.compactMap(queues.place) where room(in: place) > 0 {
+            let row = queues.rows[place]
+            if !row.isPaused, row[.ready] > 0, try !candidates(row.id, request, 1).isEmpty { return true }
         }
         return false
     }
@@ -67,6 +70,10 @@ extension JobMachine {
         let token = grant.token ?? JobToken(rawValue: beginChange())
         grant.token = token
         guard let payload = try tables.payload(of: id) else { return try buryDamaged(&job) }
+        guard try takeSlot(for: job) else {
+            try move(&job, to: .held, rank: job.stateAt)
+            return try tables.update(job)
+        }
         job.token = token
         job.ending = .running
         job.attempt += 1
@@ -74,16 +81,22 @@ extension JobMachine {
         job.startedAt = time
         job.worker = grant.request.worker
         if job.head.unique?.until == .started { try releaseKey(of: &job) }
-        move(&job, to: .leased, rank: time + job.leaseTime)
+        try move(&job, to: .leased, rank: time + job.leaseTime)
         try tables.update(job)
-        grant.append(leased(job, payload))
+        grant.append(try leased(job, payload))
     }
 
-    func leased(_ job: JobRow, _ payload: [UInt8]) -> LeasedJob {
-        LeasedJob(
+    func leased(_ job: JobRow, _ payload: [UInt8]) throws(DatabaseFault) -> LeasedJob {
+        var leased = LeasedJob(
             id: job.id, queue: queues.name(of: job.queue), type: job.type, payload: payload, attempt: job.attempt,
             attemptsMax: job.head.attemptsMax, token: job.token, expiresAt: job.rank, enqueuedAt: job.enqueuedAt,
             priority: job.head.priority, tags: job.head.tags)
+        guard let rules = automation?.rules[job.queue], rules.isPushed else { return leased }
+        let message = try automation?.plan(of: job)?.message
+        let destination: PushOrder.Destination =
+            message.map { .message($0) } ?? rules.target.map { .queue($0) } ?? .none
+        leased.push = PushOrder(destination: destination, timeout: job.head.timeout)
+        return leased
     }
 
     /// A job whose payload has changed on the disk is never handed out (Job rule 14).
@@ -94,13 +107,14 @@ extension JobMachine {
         try notes.add(attempt, JobToken(rawValue: last.number), of: job.id)
         job.extras.insert(.attempts)
         try tables.markPayloadLost(of: job.id)
-        try bury(&job)
+        try bury(&job, error)
         try tables.update(job)
     }
 
     /// The job is dead: it has used up its attempts, or was given up. The row is written by the caller.
-    func bury(_ job: inout JobRow) throws(DatabaseFault) {
+    func bury(_ job: inout JobRow, _ error: JobError) throws(DatabaseFault) {
         try releaseKey(of: &job)
-        move(&job, to: .dead, rank: time)
+        try move(&job, to: .dead, rank: time)
+        try followUp(job, error: error)
     }
 }

@@ -13,7 +13,7 @@ extension JobMachine {
         }
         beginChange()
         try releaseKey(of: &job)
-        move(&job, to: .cancelled, rank: time)
+        try move(&job, to: .cancelled, rank: time)
         try tables.update(job)
         let answer = try details(of: id)
         try makeRoom(queues.place(of: job.queue))
@@ -27,12 +27,13 @@ extension JobMachine {
         case .ready: return try details(of: id)
         case .scheduled, .retrying, .held:
             beginChange()
-            makeReady(&job, at: time)
+            try makeReady(&job, at: time)
             try tables.update(job)
         case .completed, .dead, .cancelled:
             beginChange()
             try restart(&job)
         }
+        try admitHeld()
         return try details(of: id)
     }
 
@@ -48,7 +49,7 @@ extension JobMachine {
             try keys.hold(key, for: job.id, in: job.queue, at: time)
             job.extras.insert(.key)
         }
-        makeReady(&job, at: time)
+        try makeReady(&job, at: time)
         if job.extras.contains(.notes) {
             job.size -= try notes.notes(of: job.id).result?.count ?? 0
             try notes.deleteNotes(of: job.id)
@@ -68,12 +69,13 @@ extension JobMachine {
         return .queues([try figures(place)])
     }
 
-    /// For the workers that wait for a queue which was paused: up to 1,000 jobs of each type.
-    private func noteReadyJobs(of place: Int) throws(DatabaseFault) {
-        let row = queues.rows[place]
+    /// For the workers that wait for a queue which was paused or full: of each type, as many jobs as it has room for.
+    func noteReadyJobs(of place: Int) throws(DatabaseFault) {
+        let (row, room) = (queues.rows[place], min(room(in: place), JobLimits.jobsPerEntryMax))
+        guard room > 0 else { return }
         var type = ""
         for _ in 0..<JobLimits.jobsPerEntryMax {
-            let count = try tables.first(JobLimits.jobsPerEntryMax, .ready, in: row.id, type: type).count
+            let count = try tables.first(room, .ready, in: row.id, type: type).count
             if count > 0 { noteReady(count, queue: row.name, type: type) }
             guard let next = try tables.nextType(after: type, in: row.id) else { return }
             type = next
@@ -105,6 +107,22 @@ extension JobMachine {
             try restart(&job)
         }
         return .changed(count: dead.count, hasMore: try !firstDead(1, type, in: queue).isEmpty)
+    }
+
+    func removeDead(_ ids: [JobID]) throws(DatabaseFault) -> JobAnswer {
+        var count = 0
+        for id in ids where try findJob(id)?.state == .dead {
+            try drop(id)
+            count += 1
+        }
+        return .changed(count: count, hasMore: false)
+    }
+
+    func resume(_ tables: AutomationTables) throws(DatabaseFault) -> JobAnswer {
+        guard tables.isSuspended else { return .changed(count: 0, hasMore: false) }
+        beginChange()
+        try tables.resume()
+        return .changed(count: 1, hasMore: false)
     }
 
     private func firstDead(_ max: Int, _ type: String?, in queue: QueueID) throws(DatabaseFault) -> [JobPosition] {

@@ -16,6 +16,9 @@ extension JobMachine {
             return .queues([try figures(place)])
         // `JobStore` reads the file, once this answer shows that the copy has all that was acknowledged.
         case .filePart: return .filePart(JobFilePart())
+        case .schedules(let filter): return .schedules(try automation?.schedules.page(filter) ?? [])
+        case .timings(let revision): return .timings(try automation?.schedules.timings(after: revision) ?? [])
+        case .key(let key, let queue): return try figures(of: key, in: queue)
         }
     }
 
@@ -30,6 +33,8 @@ extension JobMachine {
         }
         (figures.enqueued, figures.completed) = (UInt64(row.enqueued), UInt64(row.completed))
         figures.failed = UInt64(row.failed)
+        figures.setup = automation?.rules.rows[row.id]?.setup
+        figures.setup?.rules.target = automation?.rules[row.id]?.target?.withoutSecrets
         return figures
     }
 
@@ -38,11 +43,12 @@ extension JobMachine {
         let (progress, result) = job.extras.contains(.notes) ? try notes.notes(of: id) : (nil, nil)
         var attempts = job.extras.contains(.attempts) ? try notes.attempts(of: id) : []
         if let latest = latestAttempt(of: job) { attempts.append(latest) }
-        return .job(
-            JobDetails(
-                summary: job.summary(queue: queues.name(of: job.queue)),
-                payload: try tables.payload(of: id) ?? Array("null".utf8),
-                progress: progress, result: result, attempts: attempts.suffix(JobLimits.attemptsKeptMax)))
+        var details = JobDetails(
+            summary: job.summary(queue: queues.name(of: job.queue)),
+            payload: try tables.payload(of: id) ?? Array("null".utf8),
+            progress: progress, result: result, attempts: attempts.suffix(JobLimits.attemptsKeptMax))
+        details.plan = try automation?.plan(of: job)
+        return .job(details)
     }
 
     /// The attempt that only the job's own row tells of: one that runs, or ended without a fault.

@@ -71,10 +71,11 @@ extension JobMachine {
         }
         try releaseKey(of: &job)
         job.ending = .completed
-        move(&job, to: .completed, rank: time)
+        try move(&job, to: .completed, rank: time)
         try tables.update(job)
         let place = queues.place(of: job.queue)
         queues[place].completed += 1
+        try followUp(job, result: result)
         try makeRoom(place)
         return .done(.completed, expiresAt: nil)
     }
@@ -86,10 +87,11 @@ extension JobMachine {
         job.lostCount = 0
         queues[queues.place(of: job.queue)].failed += 1
         if isFinal || job.attempt >= job.head.attemptsMax {
-            try bury(&job)
+            try bury(&job, error)
         } else {
             let wait = min(retryIn ?? job.head.wait(after: job.attempt, of: job.id), JobLimits.waitMax)
-            move(&job, to: .retrying, rank: time + wait)
+            try move(&job, to: .retrying, rank: time + wait)
+            try followUp(job, error: error)
         }
         try tables.update(job)
         return .done(job.state, expiresAt: nil)
@@ -100,7 +102,7 @@ extension JobMachine {
             try notes.set(progress: progress, of: job.id)
             job.extras.insert(.notes)
         }
-        move(&job, to: .leased, rank: time + min(lease ?? job.leaseTime, JobLimits.waitMax))
+        try move(&job, to: .leased, rank: time + min(lease ?? job.leaseTime, JobLimits.waitMax))
         try tables.update(job)
         return .done(.leased, expiresAt: job.rank)
     }
@@ -110,9 +112,11 @@ extension JobMachine {
         job.attempt -= 1
         job.lostCount = 0
         if let delay, delay > 0 {
-            move(&job, to: .scheduled, rank: time + min(delay, JobLimits.waitMax))
+            // A retrying job keeps its slot in an ordered queue.
+            try move(
+                &job, to: isOrdered(job.queue) ? .retrying : .scheduled, rank: time + min(delay, JobLimits.waitMax))
         } else {
-            makeReady(&job, at: time)
+            try makeReady(&job, at: time)
         }
         try tables.update(job)
         return .done(job.state, expiresAt: nil)

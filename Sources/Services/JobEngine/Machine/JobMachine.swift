@@ -14,6 +14,8 @@ final class JobMachine {
     let notes: JobNotes
     let lists: JobLists
     var queues: QueueTable
+    /// Nil until the file is raised.
+    private(set) var automation: AutomationTables?
 
     private(set) var last: LastEntry
     private let saveLast: Statement
@@ -43,6 +45,7 @@ final class JobMachine {
             notes = try JobNotes(database)
             lists = try JobLists(database)
             queues = try QueueTable(database)
+            automation = try AutomationTables(database)
             last = try Self.readLast(database)
             beginning = try database.prepare("BEGIN IMMEDIATE")
             committing = try database.prepare("COMMIT")
@@ -88,7 +91,8 @@ extension JobMachine {
     /// Has `commit` save the time of the last entry although no job has changed.
     func noteChange() { isChanged = true }
 
-    func takeReady() -> [ReadyJobs] {
+    func takeReady() throws(DatabaseFault) -> [ReadyJobs] {
+        try noteFreedQueues()
         defer { ready = ReadyList() }
         return ready.all
     }
@@ -98,7 +102,15 @@ extension JobMachine {
         // SQLite has undone it by itself after some faults.
         if database.isInTransaction { try database.execute("ROLLBACK") }
         queues = try QueueTable(database)
+        automation = try AutomationTables(database)
         last = try Self.readLast(database)
+    }
+
+    /// Takes no entry number: a partition that is only raised still counts as unused.
+    func raise() throws(DatabaseFault) {
+        guard automation == nil else { return }
+        try JobSchema.raise(database)
+        (automation, isChanged) = (try AutomationTables(database), true)
     }
 
     /// Applies one command at `time`, which must not be before that of the last one.
@@ -109,6 +121,7 @@ extension JobMachine {
         if let id, let outcome = try requests.outcome(of: id, at: time) { return try answerAgain(outcome) }
         let number = last.number
         let answer = try perform(command)
+        try admitHeld()
         guard let id, last.number > number else { return answer }
         try requests.note(id, outcome(answer), at: time)
         return answer
@@ -131,20 +144,28 @@ extension JobMachine {
             """)
         let first = JobID(firstAfter: rewind.relativeSince)
         try update.bind(last.time - rewind.time).bind(rewind.time).bind(first.rawValue).run()
+        try resetRates()
         beginChange()
         last.time = rewind.time
     }
 
     private func perform(_ command: JobCommand) throws(DatabaseFault) -> JobAnswer {
-        switch command {
-        case .enqueue(let request): try enqueue(request)
-        case .lease(let request): try lease(request)
-        case .settle(let settlements): try settle(settlements)
-        case .cancel(let id): try cancel(id)
-        case .retry(let id): try retry(id)
-        case .configure(let queue, let change): try configure(queue, change)
-        case .purge(let queue, let states): try purge(queue, states)
-        case .redrive(let queue, let type, let max): try redrive(queue, type, max)
+        switch (command, automation) {
+        case (.enqueue, nil) where command.needsRaise: .refused(.upgradePending)
+        case (.enqueue(let request), _): try enqueue(request)
+        case (.lease(let request), _): try lease(request)
+        case (.settle(let settlements), _): try settle(settlements)
+        case (.cancel(let id), _): try cancel(id)
+        case (.retry(let id), _): try retry(id)
+        case (.configure(let queue, let change), _): try configure(queue, change)
+        case (.purge(let queue, let states), _): try purge(queue, states)
+        case (.redrive(let queue, let type, let max), _): try redrive(queue, type, max)
+        case (_, nil): .refused(.upgradePending)
+        case (.setRules(let queue, let change), let tables?): try setRules(queue, change, tables)
+        case (.schedule(let request), let tables?): try change(request, tables.schedules)
+        case (.fire(let firings), let tables?): try fire(firings, tables.schedules)
+        case (.removeDead(let ids), _): try removeDead(ids)
+        case (.resume, let tables?): try resume(tables)
         }
     }
 
@@ -164,7 +185,7 @@ extension JobMachine {
             var jobs: [LeasedJob] = []
             for id in ids {
                 guard let job = try findJob(id), job.token == token, job.state == .leased else { continue }
-                if let payload = try tables.payload(of: id) { jobs.append(leased(job, payload)) }
+                if let payload = try tables.payload(of: id) { jobs.append(try leased(job, payload)) }
             }
             return .leased(jobs)
         }
@@ -201,16 +222,29 @@ extension JobMachine {
     }
 
     /// Changes a job's state, and the counts of its queue. The row is written by the caller.
-    func move(_ job: inout JobRow, to state: JobState, rank: UInt64) {
+    func move(_ job: inout JobRow, to state: JobState, rank: UInt64) throws(DatabaseFault) {
         let place = queues.place(of: job.queue)
+        if state != job.state { noteVacancy(job) }
         queues[place].remove(job)
         (job.state, job.rank) = (state, rank)
         queues[place].add(job)
         if state == .ready { noteReady(job, place) }
+        if job.extras.contains(.limit) { try automation?.keys.update(job) }
     }
 
-    func makeReady(_ job: inout JobRow, at time: UInt64) {
-        move(&job, to: .ready, rank: JobRank.ready(job.head.priority, at: time))
+    /// A job with a key is held until `admitHeld` finds room for it. In an ordered queue, a job that has run before
+    /// gets its old place back.
+    func makeReady(_ job: inout JobRow, at time: UInt64) throws(DatabaseFault) {
+        let time = job.token.rawValue != 0 && isOrdered(job.queue) ? min(time, job.enqueuedAt) : time
+        guard !job.extras.contains(.limit) else { return try move(&job, to: .held, rank: time) }
+        try move(&job, to: .ready, rank: JobRank.ready(job.head.priority, at: time))
+    }
+
+    /// The job is about to leave its state, which may free a slot of its queue.
+    private func noteVacancy(_ job: JobRow) {
+        guard job.state == .leased || job.state == .retrying, let rules = automation?.rules, rules[job.queue] != nil
+        else { return }
+        rules.freed.insert(job.queue)
     }
 
     func noteReady(_ job: JobRow, _ place: Int) {
@@ -233,6 +267,9 @@ extension JobMachine {
         if job.extras.contains(.notes) { try notes.deleteNotes(of: job.id) }
         if job.extras.contains(.attempts) { try notes.deleteAttempts(of: job.id) }
         try notes.delete(job.head.tags, of: job.id)
+        if job.extras.contains(.plan) { try automation?.deletePlan(of: job.id) }
+        if job.extras.contains(.limit) { try automation?.keys.remove(job) }
+        noteVacancy(job)
         try tables.delete(job.id)
         queues[queues.place(of: job.queue)].remove(job)
     }

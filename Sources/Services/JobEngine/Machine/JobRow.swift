@@ -35,6 +35,9 @@ struct JobRow: Sendable {
         static let attempts = Extras(rawValue: 2)
         /// It holds its unique key for as long as it runs or waits.
         static let key = Extras(rawValue: 4)
+        static let plan = Extras(rawValue: 8)
+        /// Its plan has a limit, so it is in the table `keyed`.
+        static let limit = Extras(rawValue: 16)
     }
 
     var enqueuedAt: UInt64 { id.milliseconds }

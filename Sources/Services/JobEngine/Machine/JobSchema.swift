@@ -53,18 +53,48 @@ enum JobSchema {
             bytes BLOB NOT NULL);
         CREATE TABLE vote (id INTEGER PRIMARY KEY, checksum INTEGER NOT NULL, state BLOB NOT NULL);
         """,
+        """
+        CREATE TABLE rules (id INTEGER PRIMARY KEY, recent BLOB NOT NULL, setup BLOB NOT NULL);
+        CREATE TABLE plans (id INTEGER PRIMARY KEY, plan BLOB NOT NULL);
+        CREATE TABLE limits (
+            queue INTEGER NOT NULL, key TEXT NOT NULL, bounds BLOB NOT NULL, recent BLOB NOT NULL, wake INTEGER,
+            PRIMARY KEY (queue, key)) WITHOUT ROWID;
+        CREATE INDEX limits_wake ON limits (wake) WHERE wake IS NOT NULL;
+        CREATE TABLE keyed (
+            id INTEGER PRIMARY KEY, queue INTEGER NOT NULL, key TEXT NOT NULL, state INTEGER NOT NULL,
+            rank INTEGER NOT NULL);
+        CREATE INDEX keyed_by_state ON keyed (queue, key, state, rank);
+        CREATE TABLE schedules (
+            number INTEGER PRIMARY KEY, revision INTEGER NOT NULL UNIQUE, last INTEGER NOT NULL, tick INTEGER,
+            name TEXT NOT NULL, queue TEXT NOT NULL, cron TEXT NOT NULL, zone TEXT NOT NULL, skips INTEGER NOT NULL,
+            paused INTEGER NOT NULL, created INTEGER NOT NULL, job BLOB NOT NULL, UNIQUE (name, queue));
+        CREATE TABLE suspension (id INTEGER PRIMARY KEY);
+        """,
     ]
 
-    /// Brings the tables of a new or older file to this release's version, and refuses a file that isn't ours to write.
+    /// Opening a file takes it only this far. A snapshot is the file itself, and the previous release refuses a later
+    /// version, so the next step waits for the entry `raise` (Job rule 46).
+    private static let openingVersion = 2
+
+    static func isRaised(_ database: Database) throws(DatabaseFault) -> Bool {
+        try database.number(of: "user_version") > openingVersion
+    }
+
+    /// Within the caller's transaction.
+    static func raise(_ database: Database) throws(DatabaseFault) {
+        try database.execute("\(migrations[openingVersion]) PRAGMA user_version = \(openingVersion + 1);")
+    }
+
+    /// Brings the tables of a new or older file to `openingVersion`, and refuses a file that isn't ours to write.
     static func migrate(_ database: Database, _ partition: JobPartitionID) throws(JobStoreFault) {
         try JobStoreFault.catching {
             let version = try database.number(of: "user_version")
             let mark = try database.number(of: "application_id")
             guard version <= migrations.count else { throw JobStoreFault.laterVersion(version) }
             guard mark == (version == 0 ? 0 : applicationID) else { throw JobStoreFault.foreign }
-            for step in version..<migrations.count { try migrate(database, partition, step) }
+            for step in min(version, openingVersion)..<openingVersion { try migrate(database, partition, step) }
             // From now on the file itself says what it is, whatever becomes of its write-ahead log.
-            if version < migrations.count { try database.checkpoint() }
+            if version < openingVersion { try database.checkpoint() }
             let owner = try database.prepare("SELECT partition FROM meta").first { $0.int(0) }
             guard owner == Int(partition.rawValue) else { throw JobStoreFault.foreign }
         }

@@ -99,7 +99,7 @@ extension JobCopy {
         // Alone, entries that change no job need no sync: nobody else knows their numbers.
         if !wasAlone, log.state != before || results.write != nil { needsSave = true }
         results.needsCommit = results.needsCommit || results.write != nil || wasAlone
-        results.ready = machine.takeReady()
+        results.ready = try machine.takeReady()
         results.status = try status()
         return results
     }
@@ -136,11 +136,14 @@ extension JobCopy {
     }
 
     package func status() throws(DatabaseFault) -> JobCopyStatus {
-        let waiting = [try machine.tables.nextDue(.scheduled), try machine.tables.nextDue(.retrying)]
+        let waiting = [
+            try machine.tables.nextDue(.scheduled), try machine.tables.nextDue(.retrying),
+            try machine.automation?.nextWake,
+        ]
         return JobCopyStatus(
             applied: log.state.applied.index, base: log.state.base.index, time: machine.time,
             nextReady: waiting.compactMap { $0 }.min(), nextLeaseEnd: try machine.tables.nextDue(.leased),
-            isUsed: machine.last.number > 0)
+            isUsed: machine.last.number > 0, automation: machine.automation?.status ?? AutomationStatus())
     }
 
     private func keep(_ write: RaftWrite, _ admission: Admission, _ results: inout JobResults) throws(DatabaseFault) {
@@ -193,7 +196,7 @@ extension JobCopy {
     }
 
     private func apply(_ bytes: [UInt8], _ admission: Admission) throws(DatabaseFault) -> JobAnswer {
-        guard bytes.count > 2, bytes[0] == JobEntry.format, bytes[1] <= JobRewind.kind else {
+        guard bytes.count >= 2, bytes[0] == JobEntry.format, bytes[1] <= JobEntry.kindMax else {
             throw DatabaseFault(.tooNew, "a later release of Tribe wrote an entry of the log")
         }
         guard admission != .nothing else { return .refused(.storageFull) }
@@ -209,9 +212,13 @@ extension JobCopy {
             try machine.rewind(rewind)
             return .changed(count: 0, hasMore: false)
         }
+        if bytes == JobEntry.raise {
+            try machine.raise()
+            return .changed(count: 0, hasMore: false)
+        }
         // All copies refuse it alike. If they stopped instead, one bad command would end the partition.
         guard let entry = try? JobEntry(reading: bytes.span) else { return .refused(.conflict) }
-        if admission == .noNewJobs, case .enqueue = entry.command { return .refused(.storageFull) }
+        if admission == .noNewJobs, entry.command.addsJobs { return .refused(.storageFull) }
         return try machine.apply(entry.command, id: entry.id, at: step(to: entry.time))
     }
 

@@ -19,6 +19,8 @@ package struct JobReplica: Sendable {
     }
     /// False: a member may be of a release that knows neither checksums nor rewinds.
     package var areMembersCurrent = true
+    /// Every node of the roster knows the tables of version 3.
+    package var isRosterCurrent = true
     package private(set) var status: JobCopyStatus
 
     private var disk = DiskWatch()
@@ -39,6 +41,8 @@ package struct JobReplica: Sendable {
     private var applying: LogIndex
     /// When a follower applies the committed entries that it is holding back, and their size.
     private var batch = (dueAt: UInt64.max, bytes: 0)
+    /// This leader has put `raise` into the log within the last second.
+    private var isRaising = false
     private var tidyAt: UInt64 = 0
     private var work = Work()
 
@@ -92,7 +96,9 @@ extension JobReplica {
         if case .lease(let request) = command, hasOthers, !request.queues.contains(where: busyQueues.contains) {
             probes[ticket] = JobEntry(command, id: id)
             read(ticket, .probe(request, id: id), at: moment)
-        } else if case .enqueue = command, hasOthers, !hasRoom {
+        } else if !status.automation.isRaised, command.needsRaise, !raise(at: moment) {
+            answer(ticket, timekeeper == nil || mayRaise ? nil : .refused(.upgradePending))
+        } else if !hasRoom, hasOthers, command.addsJobs {
             // A member with room is about to take over, if there is one.
             answer(ticket, raft.target?.leader == nil ? .refused(.storageFull) : nil)
         } else {
@@ -129,6 +135,15 @@ extension JobReplica {
         proposals.append(Proposal(ticket: ticket, position: position, queues: queues))
     }
 
+    private var mayRaise: Bool { areMembersCurrent && isRosterCurrent }
+
+    /// Puts `raise` into the log once all nodes know it (Job rule 46). Returns whether it is there.
+    private mutating func raise(at moment: Moment) -> Bool {
+        guard !isRaising, mayRaise, timekeeper != nil, !disk.isFull else { return isRaising }
+        if case .accepted = raft.propose(JobEntry.raise, at: moment.monotonic) { isRaising = true }
+        return isRaising
+    }
+
     private mutating func answer(_ ticket: UInt64, _ answer: JobAnswer?) {
         probes[ticket] = nil
         work.answers.append((ticket, answer))
@@ -142,7 +157,7 @@ extension JobReplica {
         while let last = proposals.last, last.position.index > raft.committed {
             answer(proposals.removeLast().ticket, nil)
         }
-        (busyQueues, comparison) = ([], StateComparison())
+        (busyQueues, comparison, isRaising) = ([], StateComparison(), false)
         timekeeper = term.map { JobTimekeeper($0, status, settings, clock, at: moment) }
         proposeTick(at: moment)
     }
@@ -262,6 +277,7 @@ extension JobReplica {
     package mutating func takeWork(at moment: Moment) -> Work {
         noteRole(at: moment)
         proposeTick(at: moment)
+        if !status.automation.isRaised { _ = raise(at: moment) }
         releaseAnswers(at: moment)
         let next = raft.takeWork()
         let mayApply = isBatchDue(adding: next.write, at: moment.monotonic)
@@ -305,6 +321,7 @@ extension JobReplica {
         // On the full second, so that all partitions wake the node together.
         tidyAt = (moment.monotonic / Self.tidyInterval + 1) * Self.tidyInterval
         disk.tick()
+        isRaising = false
         guard !isDiskHung else {
             raft.isFitToLead = false
             _ = raft.handOver(at: moment.monotonic)

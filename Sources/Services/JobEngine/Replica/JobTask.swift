@@ -55,4 +55,5 @@ package struct JobCopyStatus: Sendable {
     package var nextLeaseEnd: UInt64?
     /// It has, or once had, a job or a queue.
     package var isUsed = false
+    package var automation = AutomationStatus()
 }

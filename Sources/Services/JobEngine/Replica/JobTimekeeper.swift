@@ -75,8 +75,13 @@ struct JobTimekeeper: Sendable {
         return status.time
     }
 
-    /// Rewrites when new jobs start, so that none is early once the partition's time is set.
+    /// Rewrites when new jobs start, so that none is early once the partition's time is set. Schedules get the wall
+    /// clock.
     func translate(_ command: JobCommand, time: UInt64, wall: UInt64) -> JobCommand {
+        if case .schedule(var request) = command {
+            request.now = wall
+            return .schedule(request)
+        }
         guard gap != nil || isUnchecked, case .enqueue(var request) = command else { return command }
         let isAhead = gap?.isAhead == true
         for place in request.jobs.indices {

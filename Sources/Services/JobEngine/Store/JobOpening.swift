@@ -72,5 +72,8 @@ package struct JobOpening: Sendable {
 
 extension JobCopy {
     /// Entries that are not applied may hold jobs too.
-    fileprivate var isUsed: Bool { machine.last.number > 0 || log.unapplied.contains { $0.content.kind == .command } }
+    fileprivate var isUsed: Bool {
+        machine.last.number > 0
+            || log.unapplied.contains { $0.content.kind == .command && $0.content.bytes != JobEntry.raise }
+    }
 }

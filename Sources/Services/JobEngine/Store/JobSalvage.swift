@@ -32,6 +32,12 @@ package struct JobSalvage: Sendable {
         for (table, key) in [("attempts", "job"), ("tags", "hash"), ("keys", "queue")] {
             try Rows(table, key: key, from: old, to: new).copy()
         }
+        let isRaised = try JobSchema.isRaised(old)
+        if isRaised {
+            try JobSchema.raise(new)
+            for table in ["rules", "plans", "suspension"] { try Rows(table, key: "id", from: old, to: new).copy() }
+            try Rows("schedules", key: "number", from: old, to: new).copy()
+        }
         let states = JobState.allCases.map { "\($0)" }.joined(separator: " + ")
         let counted = try new.prepare("SELECT total(\(states)) FROM queues").first { $0.int(0) } ?? 0
         let tables = copy.machine.tables
@@ -45,12 +51,36 @@ package struct JobSalvage: Sendable {
             }
         }
         lost = max(0, counted - jobs)
+        if isRaised { try Self.repairPlans(in: new, tables) }
         try new.execute(Self.repairs)
         // No group has this log, so the file can only found a new one.
         copy.log.state.log = 0
         try copy.log.save()
         try new.execute("COMMIT")
         try new.checkpoint(emptiesLog: true)
+    }
+
+    /// Fills the tables of keys anew from the plans. A job whose plan is lost goes on as a plain one.
+    private static func repairPlans(in new: Database, _ tables: JobTables) throws(DatabaseFault) {
+        try new.execute(
+            """
+            DELETE FROM plans WHERE id NOT IN (SELECT id FROM jobs);
+            UPDATE meta SET entry = max(entry, (SELECT ifnull(max(revision), 0) FROM schedules));
+            """)
+        guard let automation = try AutomationTables(new) else { return }
+        let planned = try new.prepare("SELECT id FROM jobs WHERE extras & ? ORDER BY id")
+        for id in try planned.bind(Int(JobRow.Extras.plan.rawValue)).all({ JobID(rawValue: $0.uint(0)) }) {
+            guard var job = try tables.job(id) else { continue }
+            if let plan = try? automation.plan(of: job) {
+                if let limit = plan.limit { try automation.keys.add(job, limit) }
+                continue
+            }
+            try automation.deletePlan(of: id)
+            job.extras.subtract([.plan, .limit])
+            if job.state == .held { (job.state, job.rank) = (.ready, JobRank.ready(job.head.priority, at: job.rank)) }
+            try tables.update(job)
+        }
+        try automation.keys.reset(in: new)
     }
 
     private static var repairs: String {

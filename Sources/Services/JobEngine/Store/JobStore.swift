@@ -51,6 +51,7 @@ package final class JobStore: @unchecked Sendable {
         let shortage: String?
         let isDiskHung: Bool
         let isUsed: Bool
+        let automation: AutomationStatus
     }
 
     /// Heartbeats leave at multiples of this many milliseconds, so those of all partitions travel together.
@@ -173,10 +174,12 @@ extension JobStore {
         for (_, completion) in unanswered { completion(answer) }
     }
 
-    /// - Parameter areMembersCurrent: see `JobReplica`.
-    package func adopt(_ clock: ClusterClock, areMembersCurrent: Bool) {
+    /// See `JobReplica` for the flags.
+    package func adopt(_ clock: ClusterClock, areMembersCurrent: Bool, isRosterCurrent: Bool) {
         if clock.trust != replica.clock.trust { flushSoon() }
-        (replica.clock, replica.areMembersCurrent) = (clock, areMembersCurrent)
+        (replica.clock, replica.areMembersCurrent, replica.isRosterCurrent) = (
+            clock, areMembersCurrent, isRosterCurrent
+        )
     }
 
     package func adopt(_ settings: JobStoreSettings) {
@@ -332,7 +335,8 @@ extension JobStore {
         if !work.ready.isEmpty { tell(.ready(work.ready)) }
         let outline = Outline(
             standing: replica.raft.standing, members: replica.raft.members, isSettled: replica.raft.isSettled,
-            shortage: statistics.shortage, isDiskHung: replica.isDiskHung, isUsed: replica.status.isUsed)
+            shortage: statistics.shortage, isDiskHung: replica.isDiskHung, isUsed: replica.status.isUsed,
+            automation: replica.status.automation)
         guard outline != told else { return }
         told = outline
         tell(.changed)

@@ -40,6 +40,7 @@ package final class RestoredFile: @unchecked Sendable {
             try database.execute("BEGIN IMMEDIATE; DELETE FROM entries; DELETE FROM vote; DELETE FROM requests;")
             try database.prepare("UPDATE meta SET entry = max(entry, ?)").bind(now * 1_000).run()
             if pausesQueues { try database.execute("UPDATE queues SET paused = 1;") }
+            try AutomationTables(database)?.suspend()
             let tables = try JobTables(database)
             for id in try tables.damagedPayloads(in: database) { try tables.markPayloadLost(of: id) }
             try database.execute("COMMIT;")

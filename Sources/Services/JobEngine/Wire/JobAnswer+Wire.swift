@@ -16,6 +16,12 @@ extension JobAnswer {
         case changed = 7
         case refused = 8
         case filePart = 9
+        // Only a raised partition answers with these, so the node that asks knows them (Job rule 46).
+        case jobWithPlan = 10
+        case queuesWithRules = 11
+        case schedules = 12
+        case timings = 13
+        case key = 14
     }
 
     package var bytes: [UInt8] {
@@ -50,15 +56,18 @@ extension JobAnswer {
             writer.append(Kind.settled.rawValue)
             writer.append(list: outcomes) { $1.write(to: &$0) }
         case .job(let details):
-            writer.append(Kind.job.rawValue)
+            writer.append((details.plan == nil ? Kind.job : .jobWithPlan).rawValue)
             details.write(to: &writer)
+            details.plan?.write(to: &writer)
         case .jobs(let jobs, let next):
             writer.append(Kind.jobs.rawValue)
             writer.append(list: jobs) { $1.write(to: &$0) }
             writer.append(optional: next) { $1.write(to: &$0) }
         case .queues(let queues):
-            writer.append(Kind.queues.rawValue)
+            let hasRules = queues.contains { $0.setup != nil }
+            writer.append((hasRules ? Kind.queuesWithRules : .queues).rawValue)
             writer.append(list: queues) { $1.write(to: &$0) }
+            for queue in queues where hasRules { writer.append(optional: queue.setup) { $1.write(to: &$0) } }
         case .changed(let count, let hasMore):
             writer.append(Kind.changed.rawValue)
             writer.append(count: count)
@@ -71,40 +80,45 @@ extension JobAnswer {
             writer.append(part.size)
             for count in [part.queues] + part.counts { writer.append(count: count) }
             writer.append(data: part.bytes)
+        case .schedules(let schedules):
+            writer.append(Kind.schedules.rawValue)
+            writer.append(list: schedules) { $1.write(to: &$0) }
+        case .timings(let timings):
+            writer.append(Kind.timings.rawValue)
+            writer.append(list: timings) { $1.write(to: &$0) }
+        case .key(let figures):
+            writer.append(Kind.key.rawValue)
+            figures.limit.write(to: &writer)
+            for count in [figures.running, figures.waiting, figures.recent] { writer.append(count: count) }
         }
     }
 
     package init(reading bytes: Span<UInt8>) throws(WireFault) {
         var reader = WireReader(bytes)
         guard try reader.number(UInt8.self) == Self.format else { throw .invalid }
-        switch try reader.word(Kind.self) {
+        let (kind, jobsMax) = (try reader.word(Kind.self), JobLimits.jobsPerEntryMax)
+        switch kind {
         case .enqueued:
             self = .enqueued(
-                try reader.list(max: JobLimits.jobsPerEntryMax) { reader throws(WireFault) in
+                try reader.list(max: jobsMax) { reader throws(WireFault) in
                     Enqueued(id: try reader.jobID(), isDuplicate: try reader.flag())
                 })
-        case .leased:
-            self = .leased(
-                try reader.list(max: JobLimits.jobsPerEntryMax) { reader throws(WireFault) in
-                    try LeasedJob(reading: &reader)
-                })
-        case .settled:
-            self = .settled(
-                try reader.list(max: JobLimits.jobsPerEntryMax) { reader throws(WireFault) in
-                    try Settled(reading: &reader)
-                })
-        case .job: self = .job(try JobDetails(reading: &reader))
+        case .leased: self = .leased(try reader.list(max: jobsMax, LeasedJob.init(reading:)))
+        case .settled: self = .settled(try reader.list(max: jobsMax, Settled.init(reading:)))
+        case .job, .jobWithPlan:
+            var details = try JobDetails(reading: &reader)
+            if kind == .jobWithPlan { details.plan = try JobPlan(reading: &reader) }
+            self = .job(details)
         case .jobs:
-            let jobs = try reader.list(max: JobLimits.rowsPerPageMax) { reader throws(WireFault) in
-                try JobSummary(reading: &reader)
+            let jobs = try reader.list(max: JobLimits.rowsPerPageMax, JobSummary.init(reading:))
+            self = .jobs(jobs, next: try reader.optional(JobPosition.init(reading:)))
+        case .queues, .queuesWithRules:
+            var queues = try reader.list(max: JobLimits.queuesMax, QueueFigures.init(reading:))
+            for place in queues.indices where kind == .queuesWithRules {
+                queues[place].setup = try reader.optional(QueueSetup.init(reading:))
             }
-            let next = try reader.optional { reader throws(WireFault) in try JobPosition(reading: &reader) }
-            self = .jobs(jobs, next: next)
-        case .queues:
-            self = .queues(
-                try reader.list(max: JobLimits.queuesMax) { reader throws(WireFault) in
-                    try QueueFigures(reading: &reader)
-                })
+            guard kind == .queues || queues.contains(where: { $0.setup != nil }) else { throw .invalid }
+            self = .queues(queues)
         case .changed: self = .changed(count: try reader.count(), hasMore: try reader.flag())
         case .refused: self = .refused(try reader.word())
         case .filePart:
@@ -113,6 +127,14 @@ extension JobAnswer {
             for state in part.counts.indices { part.counts[state] = try reader.count() }
             part.bytes = try reader.data()
             self = .filePart(part)
+        case .schedules:
+            self = .schedules(try reader.list(max: JobLimits.schedulesPerPageMax, ScheduleDetails.init(reading:)))
+        case .timings: self = .timings(try reader.list(max: jobsMax, ScheduleTiming.init(reading:)))
+        case .key:
+            self = .key(
+                KeyFigures(
+                    limit: try JobLimit(reading: &reader), running: try reader.count(), waiting: try reader.count(),
+                    recent: try reader.count()))
         }
         try reader.finish()
     }

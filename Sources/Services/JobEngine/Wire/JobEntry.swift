@@ -14,6 +14,9 @@ package struct JobEntry: Hashable, Sendable {
     package var command: JobCommand
 
     static let format: UInt8 = 1
+    /// The entry that gives a file the tables of version 3 (Job rule 46).
+    static let raise: [UInt8] = [format, 11]
+    static let kindMax = Kind.resume.rawValue
     private static let noID = WriteID(high: 0, low: 0)
 
     enum Kind: UInt8 {
@@ -25,6 +28,13 @@ package struct JobEntry: Hashable, Sendable {
         case configure = 6
         case purge = 7
         case redrive = 8
+        // 9 to 11 are `JobTick`, `JobRewind` and `raise`.
+        case enqueueWithPlans = 12
+        case setRules = 13
+        case schedule = 14
+        case fire = 15
+        case removeDead = 16
+        case resume = 17
     }
 
     package init(_ command: JobCommand, id: WriteID? = nil, time: UInt64 = 0) {
@@ -66,7 +76,7 @@ package struct JobEntry: Hashable, Sendable {
 extension JobCommand {
     fileprivate var kind: JobEntry.Kind {
         switch self {
-        case .enqueue: .enqueue
+        case .enqueue: needsRaise ? .enqueueWithPlans : .enqueue
         case .lease: .lease
         case .settle: .settle
         case .cancel: .cancel
@@ -74,12 +84,21 @@ extension JobCommand {
         case .configure: .configure
         case .purge: .purge
         case .redrive: .redrive
+        case .setRules: .setRules
+        case .schedule: .schedule
+        case .fire: .fire
+        case .removeDead: .removeDead
+        case .resume: .resume
         }
     }
 
     fileprivate func write(to writer: inout WireWriter) {
         switch self {
-        case .enqueue(let request): request.write(to: &writer)
+        case .enqueue(let request):
+            request.write(to: &writer)
+            guard needsRaise else { return }
+            writer.append(optional: request.rules) { $1.write(to: &$0) }
+            for job in request.jobs { writer.append(optional: job.plan) { $1.write(to: &$0) } }
         case .lease(let request): request.write(to: &writer)
         case .settle(let settlements): writer.append(list: settlements) { $1.write(to: &$0) }
         case .cancel(let id), .retry(let id): writer.append(id.rawValue)
@@ -94,6 +113,14 @@ extension JobCommand {
             writer.append(text: queue)
             writer.append(optional: type) { $0.append(text: $1) }
             writer.append(count: max)
+        case .setRules(let queue, let change):
+            writer.append(text: queue)
+            change.values.write(to: &writer)
+            writer.append(list: change.members) { $0.append($1.rawValue) }
+        case .schedule(let request): request.write(to: &writer)
+        case .fire(let firings): writer.append(list: firings) { $1.write(to: &$0) }
+        case .removeDead(let ids): writer.append(list: ids) { $0.append($1.rawValue) }
+        case .resume: break
         }
     }
 
@@ -124,6 +151,26 @@ extension JobCommand {
             let queue = try reader.text()
             let type = try reader.optionalText()
             self = .redrive(queue: queue, type: type, max: try reader.count())
+        case .enqueueWithPlans:
+            var request = try EnqueueRequest(reading: &reader)
+            request.rules = try reader.optionalRules()
+            for place in request.jobs.indices where try reader.flag() {
+                request.jobs[place].plan = try JobPlan(reading: &reader)
+            }
+            self = .enqueue(request)
+            guard needsRaise else { throw .invalid }
+        case .setRules:
+            let (queue, values) = (try reader.text(), try QueueRules(reading: &reader))
+            let members = try reader.list(max: RulesChange.Member.allCases.count) { reader throws(WireFault) in
+                try reader.word(RulesChange.Member.self)
+            }
+            self = .setRules(queue: queue, RulesChange(values, members))
+        case .schedule: self = .schedule(try ScheduleRequest(reading: &reader))
+        case .fire: self = .fire(try reader.list(max: JobLimits.jobsPerEntryMax, Firing.init(reading:)))
+        case .removeDead:
+            self = .removeDead(
+                try reader.list(max: JobLimits.jobsPerEntryMax) { reader throws(WireFault) in try reader.jobID() })
+        case .resume: self = .resume
         }
     }
 }

@@ -12,6 +12,9 @@ extension JobQuery {
         case queues = 3
         case queue = 4
         case filePart = 5
+        case schedules = 6
+        case timings = 7
+        case key = 8
     }
 
     package var bytes: [UInt8] {
@@ -34,6 +37,15 @@ extension JobQuery {
             writer.append(Kind.filePart.rawValue)
             writer.append(transfer)
             writer.append(offset)
+        case .schedules(let filter):
+            writer.append(Kind.schedules.rawValue)
+            filter.write(to: &writer)
+        case .timings(let revision):
+            writer.append(Kind.timings.rawValue)
+            writer.append(revision)
+        case .key(let key, let queue):
+            writer.append(Kind.key.rawValue)
+            for text in [key, queue] { writer.append(text: text) }
         }
         return writer.bytes
     }
@@ -50,6 +62,9 @@ extension JobQuery {
         case .queues: self = .queues
         case .queue: self = .queue(try reader.text())
         case .filePart: self = .filePart(transfer: try reader.number(), offset: try reader.number())
+        case .schedules: self = .schedules(try ScheduleFilter(reading: &reader))
+        case .timings: self = .timings(after: try reader.number())
+        case .key: self = .key(try reader.text(), queue: try reader.text())
         }
         try reader.finish()
     }

@@ -1,6 +1,7 @@
 import ArgumentParser
 import Client
 import Cluster
+import JobsAPI
 import Reactor
 import Settings
 
@@ -145,6 +146,8 @@ struct DemoCommand: ParsableCommand {
 
     private func write(_ plan: DemoPlan, to file: String) throws {
         do {
+            let key = PushKeys.random().texts[0] + "\n"
+            try HostFile.replace(HostFile.folder(of: file) + "/" + DemoPlan.keysFile, with: Array(key.utf8))
             try HostFile.replace(file, with: plan.settings(loops: max(1, HostProcess.coreCount / plan.nodes.count)))
         } catch {
             throw CommandFailure(kind: .negative, message: "\(error)")

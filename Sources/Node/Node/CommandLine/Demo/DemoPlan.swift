@@ -16,6 +16,8 @@ struct DemoPlan: Equatable {
     static let host = "127.0.0.1"
     /// Of one node's cache; several share a machine that may be a laptop.
     static let memory = "256MiB"
+    /// Beside the settings.
+    static let keysFile = "push.keys"
 
     /// `http`, `resp`, `peer`: ports of the first node, those of the others follow. Nil: some port would be none, or
     /// two of them the same.
@@ -54,7 +56,8 @@ struct DemoPlan: Equatable {
             \(lines.joined(separator: ",\n"))
                 ],
                 "loops": \(loops),
-                "cache": {"memory": "\(Self.memory)"}
+                "cache": {"memory": "\(Self.memory)"},
+                "jobs": {"push": {"keysFile": "\(Self.keysFile)", "allow": ["127.0.0.0/8", "::1"]}}
             }
 
             """

@@ -6,6 +6,7 @@ import { ago, count, exact, full, plural, span } from '../format.js'
 import { live, line, page, perMinute, Resource } from '../live.js'
 import { ask, attempt, button, empty, field, problem, section, state, stateIn, table, tell } from '../parts.js'
 import { jobDetails, jobStates } from './job.js'
+import { rulesOf, scheduleTable } from './schedules.js'
 
 const spans = [
   ['', 'Any time'],
@@ -21,6 +22,7 @@ const sweepMax = 10_000
 let list = null
 let job = null
 let queues = null
+let schedules = null
 let filter = {}
 /** `since` as a fixed time. If it moved, the cursors of the list would become invalid. */
 let from = null
@@ -40,9 +42,10 @@ export const jobs = {
     trail = []
     adopt(here)
     queues = new Resource((signal) => get('/v1/queues', signal), 3_000)
+    schedules = new Resource((signal) => get('/v1/schedules', signal), 5_000)
     list = new Resource((signal) => get(`/v1/jobs${listQuery()}`, signal), 3_000)
     return () => {
-      for (const resource of [queues, list, job]) resource?.stop()
+      for (const resource of [queues, schedules, list, job]) resource?.stop()
       job = null
       shownItem = null
     }
@@ -59,6 +62,7 @@ export const jobs = {
   draw: () => [
     h.h1({ class: 'unseen' }, 'Jobs'),
     queueTable(),
+    scheduleTable(schedules),
     h.div(
       { class: `split ${shownItem ? 'open' : ''}` },
       search(),
@@ -110,12 +114,16 @@ function queueTable() {
           [
             {
               name: 'Queue',
-              cell: (queue) => h.a({ href: `#/jobs${query({ queue: queue.name })}`, class: 'name' }, queue.name)
+              cell: (queue) => [
+                h.a({ href: `#/jobs${query({ queue: queue.name })}`, class: 'name' }, queue.name),
+                rulesOf(queue)
+              ]
             },
             { name: 'State', cell: (queue) => queueState(queue, figures.get(queue.name)) },
             { name: 'Waiting', ...of('ready') },
             { name: 'Oldest', number: true, class: 'more', cell: oldest },
             { name: 'Running', class: 'more', ...of('leased') },
+            { name: 'Held', class: 'more', ...of('held') },
             { name: 'Retrying', class: 'more', ...of('retrying') },
             { name: 'Scheduled', class: 'more', ...of('scheduled') },
             { name: 'Failed', ...of('dead') },
@@ -133,6 +141,8 @@ function queueTable() {
 function queueState(queue, figures) {
   if (queue.paused) return state('idle', 'Paused')
   if (!figures) return state('idle', '–')
+  const breaker = live.now.breakers.find(({ name }) => name === queue.breaker)
+  if (/open/i.test(breaker?.state)) return state('warn', `Waits for ${queue.breaker}`)
   const oldest = figures.oldestSeconds
   if (queue.counts.ready > 0 && queue.counts.leased === 0 && !figures.waitingWorkers && oldest > 30)
     return state('bad', 'No workers')

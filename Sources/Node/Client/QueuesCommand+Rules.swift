@@ -1,0 +1,166 @@
+import ArgumentParser
+import Reactor
+
+extension QueuesCommand {
+    struct Push: ParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Have Tribe send each job of a queue to a URL.",
+            discussion: """
+                The nodes need jobs.push.keysFile, and the token needs the role admin. See docs/push.md.
+
+                EXAMPLES
+                  tribe queues push mail https://shop.example.com/api/jobs
+                  tribe queues push mail off
+                """)
+
+        @Argument(help: "Name of the queue.")
+        var name: String
+
+        @Argument(help: ArgumentHelp("Where to send its jobs, or off.", valueName: "url"))
+        var target: String
+
+        @Option(
+            help: ArgumentHelp(
+                "File with further headers, one `Name: value` per line. Other users could read them in an argument.",
+                valueName: "file"))
+        var headers: String?
+
+        @OptionGroup var options: ClientOptions
+
+        func run() throws {
+            try reportingFailures {
+                let fields = try headers.map(Self.read) ?? []
+                try QueuesCommand.put(name, options) { json in
+                    json.key("push")
+                    guard target != "off" else { return json.null() }
+                    json.object { json in
+                        json.member("url", target)
+                        json.object("headers") { json in for (name, value) in fields { json.member(name, value) } }
+                    }
+                }
+            }
+        }
+
+        private static func read(_ path: String) throws -> [(String, String)] {
+            let text: [UInt8]
+            do {
+                text = try HostFile.text(of: path, bytesMax: 32 << 10, [])
+            } catch {
+                throw CommandFailure(kind: .usage, message: "\(error)")
+            }
+            let lines = String(decoding: text, as: UTF8.self).split(whereSeparator: \.isNewline)
+            return try lines.filter { !$0.allSatisfy(\.isWhitespace) }.map { line in
+                let parts = line.split(separator: ":", maxSplits: 1).map { String($0.drop(while: \.isWhitespace)) }
+                guard parts.count == 2 else {
+                    throw CommandFailure(kind: .usage, message: "\(path): each line must be `Name: value`")
+                }
+                return (parts[0], parts[1])
+            }
+        }
+    }
+
+    struct Limit: ParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Limit how many jobs of a queue run, or hold them back while a breaker is open.",
+            discussion: """
+                Settings that you leave out stay as they are, and the value off removes one.
+
+                EXAMPLES
+                  tribe queues limit mail --rate 2/1s --breaker email
+                  tribe queues limit imports --concurrency 1 --ordered on
+                  tribe queues limit mail --rate off
+                """)
+
+        @Argument(help: "Name of the queue.")
+        var name: String
+
+        @Option(help: ArgumentHelp("Jobs that may run at once.", valueName: "count"))
+        var concurrency: String?
+
+        @Option(help: ArgumentHelp("Jobs that may start within a period, such as 100/1m.", valueName: "count/period"))
+        var rate: String?
+
+        @Option(help: ArgumentHelp("Whether a job that is retried keeps its place.", valueName: "on|off"))
+        var ordered: String?
+
+        @Option(help: ArgumentHelp("No jobs start while this breaker is open.", valueName: "name"))
+        var breaker: String?
+
+        @OptionGroup var options: ClientOptions
+
+        private var rateParts: (count: Int, period: String)? {
+            guard let parts = rate?.split(separator: "/"), parts.count == 2, let count = Int(parts[0]) else {
+                return nil
+            }
+            return (count, (parts[1].first?.isLetter == true ? "1" : "") + parts[1])
+        }
+
+        func validate() throws {
+            let faults = [
+                (
+                    concurrency ?? rate ?? ordered ?? breaker == nil,
+                    "Give --concurrency, --rate, --ordered or --breaker."
+                ),
+                (concurrency.map { $0 != "off" && Int($0) == nil } ?? false, "--concurrency takes a number, or off."),
+                (rate != nil && rate != "off" && rateParts == nil, "--rate takes a form like 2/1s or 100/1m, or off."),
+                (!["on", "off"].contains(ordered ?? "on"), "--ordered takes on or off."),
+            ]
+            if let fault = faults.first(where: \.0) { throw ValidationError(fault.1) }
+        }
+
+        func run() throws {
+            try reportingFailures {
+                try QueuesCommand.put(name, options) { json in
+                    let all = [
+                        ("concurrency", concurrency), ("rate", rate), ("ordered", ordered), ("breaker", breaker),
+                    ]
+                    for (name, value) in all where value == "off" {
+                        json.key(name)
+                        json.null()
+                    }
+                    if let count = concurrency.flatMap({ Int($0) }) { json.member("concurrency", count) }
+                    if ordered == "on" { json.member("ordered", true) }
+                    if let breaker, breaker != "off" { json.member("breaker", breaker) }
+                    guard let (count, period) = rateParts else { return }
+                    json.object("rate") { json in
+                        json.member("count", count)
+                        json.member("per", period)
+                    }
+                }
+            }
+        }
+    }
+
+    private static func put(_ name: String, _ options: ClientOptions, _ members: (inout JSONWriter) -> Void) throws {
+        var json = JSONWriter()
+        json.object(members)
+        let answer = try options.client().request(
+            "PUT", "/v1/queues/\(NodeClient.percentEncoded(name))", headers: [("Content-Type", "application/json")],
+            body: json.bytes)
+        answer.warnIfNew("queue", name)
+        if options.json { Terminal.print(json: answer.body) }
+    }
+}
+
+extension JobsCommand {
+    struct Resume: ParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Start pushes and schedules, which a restore leaves paused.",
+            discussion: """
+                Do not run this in a drill: the cluster would call your production application.
+
+                EXAMPLES
+                  tribe jobs resume
+                """)
+
+        @OptionGroup var options: ClientOptions
+
+        func run() throws {
+            try reportingFailures {
+                let answer = try options.client().request("POST", "/v1/cluster/jobs/resume")
+                guard !options.json else { return Terminal.print(json: answer.body) }
+                HostProcess.writeToStandardOutput("pushes and schedules are running\n")
+            }
+        }
+    }
+}

@@ -1,0 +1,192 @@
+package import ArgumentParser
+import Reactor
+
+/// `tribe schedules`: jobs that are enqueued by the clock.
+package struct SchedulesCommand: ParsableCommand {
+    package static let configuration = CommandConfiguration(
+        commandName: "schedules",
+        abstract: "Enqueue jobs at the times of a cron expression.",
+        discussion: """
+            EXAMPLES
+              tribe schedules
+              tribe schedules next '0 3 * * *' --zone Europe/Brussels
+              tribe schedules set nightly '0 3 * * *' report --zone Europe/Brussels
+              tribe schedules run nightly
+            """,
+        subcommands: [List.self, Next.self, Set.self, Run.self, Pause.self, Resume.self, Delete.self],
+        defaultSubcommand: List.self)
+
+    package init() {}
+
+    struct Name: ParsableArguments {
+        @Argument(help: "Id of the schedule.")
+        var id: String
+
+        @Option(help: "The queue of its jobs.")
+        var queue = "default"
+
+        var path: String { QueuesCommand.path(queue, "schedules/" + NodeClient.percentEncoded(id)) }
+    }
+
+    static let zoneHelp = ArgumentHelp("Time zone of the expression, such as Europe/Brussels.", valueName: "name")
+
+    /// `2027-03-28 01:00:00 UTC`
+    fileprivate static func short(_ time: String?) -> String {
+        time.map { $0.prefix(10) + " " + $0.dropFirst(11).prefix(8) + " UTC" } ?? "-"
+    }
+}
+
+extension SchedulesCommand {
+    struct List: ParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "List schedules with their next time.",
+            discussion: """
+                --json prints one object per line, with the next five times.
+
+                EXAMPLES
+                  tribe schedules list
+                """)
+
+        @OptionGroup var options: ClientOptions
+
+        func run() throws {
+            try reportingFailures {
+                var rows = [["SCHEDULE", "QUEUE", "CRON", "ZONE", "NEXT"]]
+                let missing = try options.client().list("/v1/schedules", [], pageMax: 100) { schedule in
+                    guard !options.json else { return HostProcess.writeToStandardOutput(schedule.sourceText + "\n") }
+                    var times = schedule.member("next")?.elements
+                    let next = schedule.member("paused")?.boolean == true ? "paused" : short(times?.next()?.string)
+                    let words = ["id", "queue", "cron", "timeZone"].map { schedule.member($0)?.string ?? "" }
+                    rows.append(words.map { Terminal.cut($0, to: 24) } + [next])
+                }
+                if !options.json { HostProcess.writeToStandardOutput(Terminal.table(rows)) }
+                if let missing { HostProcess.writeToStandardError(missing) }
+            }
+        }
+    }
+
+    struct Next: ParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Print the next five times of an expression, as the cluster computes them. Changes nothing.",
+            discussion: """
+                EXAMPLES
+                  tribe schedules next '30 2 * * sun' --zone America/New_York
+                """)
+
+        @Argument(help: "A cron expression, in quotes.")
+        var cron: String
+
+        @Option(help: zoneHelp)
+        var zone = "UTC"
+
+        @OptionGroup var options: ClientOptions
+
+        func run() throws {
+            let query = "cron=\(NodeClient.percentEncoded(cron))&timeZone=\(NodeClient.percentEncoded(zone))"
+            try send("GET", "/v1/schedules/next?" + query, options)
+        }
+    }
+
+    struct Set: ParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Create or replace a schedule, and print its next five times.",
+            discussion: """
+                EXAMPLES
+                  tribe schedules set nightly '0 3 * * *' report '{"days":1}' --zone Europe/Brussels
+                """)
+
+        @OptionGroup var name: Name
+
+        @Argument(help: "A cron expression, in quotes.")
+        var cron: String
+
+        @Argument(help: "Type of its jobs.")
+        var type: String
+
+        @Argument(help: "Payload of its jobs, as JSON.")
+        var payload = "null"
+
+        @Option(help: zoneHelp)
+        var zone = "UTC"
+
+        @Flag(help: "Enqueue no job for ticks that were missed by over a minute.")
+        var skipMissed = false
+
+        @OptionGroup var options: ClientOptions
+
+        func validate() throws {
+            guard (try? JSONDocument(Array(payload.utf8))) != nil else {
+                throw ValidationError(#"The payload must be JSON, such as '{"days":1}' or '"text"'."#)
+            }
+        }
+
+        func run() throws {
+            var json = JSONWriter()
+            json.object { json in
+                json.member("cron", cron)
+                json.member("timeZone", zone)
+                json.member("misfire", skipMissed ? "skip" : "fire_once")
+                json.object("job") { json in
+                    json.member("type", type)
+                    json.key("payload")
+                    json.raw(payload.utf8.span)
+                }
+            }
+            try send("PUT", name.path, body: json.bytes, options)
+        }
+    }
+
+    struct Run: ParsableCommand {
+        static let configuration = described("run", "Enqueue the job of a schedule now, and print its id.")
+        @OptionGroup var name: Name
+        @OptionGroup var options: ClientOptions
+
+        func run() throws { try send("POST", name.path + "/run", options) }
+    }
+
+    struct Pause: ParsableCommand {
+        static let configuration = described("pause", "Pause a schedule.")
+        @OptionGroup var name: Name
+        @OptionGroup var options: ClientOptions
+
+        func run() throws { try send("POST", name.path + "/pause", options) }
+    }
+
+    struct Resume: ParsableCommand {
+        static let configuration = described("resume", "Resume a schedule from now, and print its next five times.")
+        @OptionGroup var name: Name
+        @OptionGroup var options: ClientOptions
+
+        func run() throws { try send("POST", name.path + "/resume", options) }
+    }
+
+    struct Delete: ParsableCommand {
+        static let configuration = described("delete", "Delete a schedule. Jobs that it has enqueued stay.")
+        @OptionGroup var name: Name
+        @OptionGroup var options: ClientOptions
+
+        func run() throws { try send("DELETE", name.path, options) }
+    }
+
+    private static func described(_ word: String, _ abstract: String) -> CommandConfiguration {
+        CommandConfiguration(abstract: abstract, discussion: "EXAMPLES\n  tribe schedules \(word) nightly")
+    }
+}
+
+extension ParsableCommand {
+    /// Sends a request about one schedule, and prints its next times or the id of its job.
+    fileprivate func send(_ method: String, _ path: String, body: [UInt8]? = nil, _ options: ClientOptions) throws {
+        try reportingFailures {
+            let headers = body == nil ? [] : [(name: "Content-Type", value: "application/json")]
+            let answer = try options.client().request(method, path, headers: headers, body: body)
+            guard let document = try? JSONDocument(answer.body) else { return }
+            guard !options.json else { return Terminal.print(json: answer.body) }
+            guard var times = document.root.member("next")?.elements else {
+                return HostProcess.writeToStandardOutput((document.root.member("id")?.string ?? "") + "\n")
+            }
+            while let time = times.next() {
+                HostProcess.writeToStandardOutput(SchedulesCommand.short(time.string) + "\n")
+            }
+        }
+    }
+}

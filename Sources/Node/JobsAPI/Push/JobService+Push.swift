@@ -1,0 +1,68 @@
+import Cluster
+package import Host
+import JobEngine
+import Reactor
+import Settings
+
+// The keys and the guard of this node's pushes. On the first loop, but for `objection`.
+extension JobService {
+    /// Nil: `jobs.push.keysFile` is not set. Called at the start and at each reload, which also rereads zone rules.
+    package func adopt(_ keys: PushKeys?) {
+        parts?.pusher.keys = keys ?? developmentKeys
+        parts?.schedules.forgetZones()
+    }
+
+    /// Says why the cluster cannot push to these URLs. On any loop.
+    func objection(to urls: [String]) async -> String? {
+        let (hasKeys, addresses) = await onFirstLoop { ($0?.pusher.keys != nil, $0?.pusher.addresses) }
+        guard hasKeys else {
+            return "pushes are signed, and there is no key: set jobs.push.keysFile on all nodes (docs/push.md)"
+        }
+        return urls.compactMap { HTTPURL($0)?.address.flatMap { addresses?.objection(to: $0) } }.first
+    }
+
+    /// After the settings or the roster have changed. Host names take a lookup, so their ports follow a moment later.
+    func updateGuard(_ roster: Roster) {
+        guard let parts else { return }
+        let (settings, node) = (parts.held.settings, parts.cluster.node)
+        let allowed = settings.jobs.pushAllow.compactMap(IPNetwork.init)
+        parts.pusher.addresses.allowed = allowed + (settings.isDevelopment ? AddressGuard.loopback : [])
+        guard guardedRoster != roster.mark else { return }
+        guardedRoster = roster.mark
+        let own = [node.httpAddress, node.respAddress]
+        let ports = roster.nodes.flatMap { node in
+            [node.peer, node.http, node.resp].map {
+                node.host.contains(":") ? "[\(node.host)]:\($0)" : "\(node.host):\($0)"
+            }
+        }
+        let ownPorts = own.compactMap { $0.split(separator: ":").last.flatMap { UInt16($0) } }
+        parts.pusher.addresses.ownPorts = Set(ownPorts + [settings.ownNode?.peer].compactMap { $0.map(UInt16.init) })
+        parts.pusher.addresses.nodes = (own + ports).compactMap { try? SocketAddress(parsing: $0) }
+        guard !roster.hostNames.isEmpty else { return }
+        loop.offload {
+            (own + ports).compactMap { try? SocketAddress(resolving: $0) }
+        } completion: { [self] nodes in
+            if guardedRoster == roster.mark { parts.pusher.addresses.nodes = nodes }
+        }
+    }
+
+    package func attach(to parts: LoopParts) -> (any LoopPart)? { LoopJobs(self, parts) }
+}
+
+/// The jobs' part of one loop: its QStash front and, on the first, the end of pushes when the node stops.
+private final class LoopJobs: LoopPart {
+    private let jobs: JobService
+    private let loop: EventLoop
+
+    init(_ jobs: JobService, _ parts: LoopParts) {
+        (self.jobs, loop) = (jobs, parts.loop)
+        parts.api.prefixedFronts.append(QStashFront(parts.api))
+    }
+
+    func add(to reading: inout LoopReading) {}
+
+    func drain(time: UInt64, completion: @escaping (_ cut: Int) -> Void) {
+        guard loop === jobs.loop, let pusher = jobs.parts?.pusher else { return completion(0) }
+        pusher.drain(time: time) { completion(0) }
+    }
+}

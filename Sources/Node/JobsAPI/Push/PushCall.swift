@@ -1,0 +1,101 @@
+import JobEngine
+import Reactor
+import Web
+
+/// One attempt of a pushed job: the request for it, and what its answer means. Pure.
+struct PushCall: Sendable {
+    let job: LeasedJob
+    let order: PushOrder
+    /// Of a QStash callback: the job that it reports on. Nil if that is gone.
+    var parent: JobDetails?
+
+    /// Milliseconds that an answer may put the next attempt off.
+    static let delayMax: UInt64 = 86_400_000
+    /// Bytes of an answer that an error quotes.
+    private static let excerptMax = 2 << 10
+
+    /// Nil: there is nowhere to send it. `now`: milliseconds since 1970.
+    func request(_ keys: PushKeys, at now: UInt64) -> HTTPTransfer.Request? {
+        var request: HTTPTransfer.Request
+        let target: PushTarget
+        switch order.destination {
+        case .none: return nil
+        case .message(let message): (request, target) = (self.request(of: message, keys, at: now), message.target)
+        case .queue(let queue):
+            var json = JSONWriter(capacity: 256 + job.payload.count)
+            job.write(to: &json, withLease: false)
+            (request, target) = (HTTPTransfer.Request("POST", queue.url), queue)
+            request.body = json.bytes
+            request.headers = keys.webhookHeaders(id: job.id.description, time: now / 1_000, body: json.bytes)
+            request.headers.append(("Content-Type", "application/json"))
+        }
+        let own = Set(target.headers.map { $0.name.lowercased() })
+        request.headers = (request.headers + [("User-Agent", "Tribe")]).filter { !own.contains($0.name.lowercased()) }
+        request.headers += target.headers.map { ($0.name, $0.value) }
+        (request.alias, request.timeout) = (target.origin, Int(order.timeout))
+        // An error for a long answer would repeat a call that has succeeded.
+        (request.bodyMax, request.cutsLongBody) = (JobLimits.resultBytesMax, true)
+        return request
+    }
+
+    func outcome(of result: HTTPClient.Outcome, at now: UInt64) -> Settlement.Outcome {
+        if case .message(let message) = order.destination { return outcome(of: message, result, at: now) }
+        switch result {
+        case .failure(let fault): return .fail(JobError(fault), retryIn: nil, isFinal: false)
+        case .success(let response) where response.isSuccess:
+            let isJSON = !response.isCut && (try? JSONDocument(response.body)) != nil
+            return .complete(result: isJSON ? response.body : nil)
+        case .success(let response):
+            let detail = String(decoding: response.body.prefix(Self.excerptMax), as: UTF8.self)
+            return .fail(
+                JobError(response, detail: detail), retryIn: response.retryAfter(at: now),
+                isFinal: response.status == 410)
+        }
+    }
+}
+
+extension HTTPTransfer.Response {
+    var isSuccess: Bool { (200..<300).contains(status) }
+
+    /// Milliseconds, from seconds or a date.
+    func retryAfter(at now: UInt64) -> UInt64? {
+        guard let text = header("Retry-After") else { return nil }
+        if let seconds = UInt64(text) { return min(seconds, PushCall.delayMax / 1_000) * 1_000 }
+        return HTTPTransfer.time(ofDate: text).map { min($0 - min($0, now), PushCall.delayMax) }
+    }
+}
+
+extension JobError {
+    init(_ fault: HTTPTransfer.Fault) {
+        let kind = if case .forbidden = fault { "forbidden_address" } else { "no_answer" }
+        self.init(kind: kind, message: "\(fault)")
+    }
+
+    init(_ response: HTTPTransfer.Response, detail: String) {
+        let hint = (300..<400).contains(response.status) ? ", and redirects are not followed" : ""
+        self.init(
+            kind: "http_\(response.status)", message: "The target answered \(response.status)\(hint).", detail: detail)
+    }
+}
+
+extension PushTarget {
+    /// They frame, route or sign the request.
+    private static let reserved: Set = [
+        "host", "content-length", "transfer-encoding", "connection", "keep-alive", "upgrade", "expect", "te", "trailer",
+        "proxy-connection", "webhook-id", "webhook-timestamp", "webhook-signature", "upstash-signature",
+        "upstash-message-id", "upstash-retried", "upstash-schedule-id",
+    ]
+
+    /// Says what is wrong with a header without quoting its value.
+    static func objection(to header: Header) -> String? {
+        let isToken = header.name.allSatisfy {
+            $0.isASCII && ($0.isLetter || $0.isNumber || "!#$%&'*+-.^_`|~".contains($0))
+        }
+        guard isToken, !header.name.isEmpty else { return "a header's name has only letters, digits and signs like -" }
+        guard !reserved.contains(header.name.lowercased()) else {
+            return "\(header.name) is set by Tribe: leave it out"
+        }
+        guard header.value.utf8.contains(where: { $0 < 0x20 || $0 == 0x7F }) else { return nil }
+        return "the value of \(header.name) has a line break or another control character: remove it"
+    }
+}

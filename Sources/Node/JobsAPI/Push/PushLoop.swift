@@ -1,0 +1,43 @@
+import JobEngine
+import Reactor
+
+/// Signs and sends pushes on an event loop of their own. A TLS handshake takes milliseconds of processor time, and a
+/// burst of them on the first loop could cause an election.
+final class PushLoop: @unchecked Sendable {
+    // The client and the tickets are used on `loop` only.
+
+    private let loop: EventLoop
+    private let callsMax: Int
+    private lazy var client = HTTPClient(loop: loop, requestsMax: callsMax)
+    private var tickets: [UInt64: HTTPClient.Ticket] = [:]
+
+    init(index: Int, callsMax: Int) throws { (loop, self.callsMax) = (try EventLoop(index: index), callsMax) }
+
+    /// Calls `completion` on the push loop, unless the call is aborted.
+    ///
+    /// - Parameter now: the cluster's time, which may differ from this machine's.
+    func send(
+        _ number: UInt64, _ call: PushCall, _ keys: PushKeys, _ addresses: AddressGuard, at now: UInt64,
+        completion: @escaping @Sendable (Settlement.Outcome) -> Void
+    ) {
+        loop.execute { [self] in
+            guard var request = call.request(keys, at: now) else { return completion(.noTarget) }
+            request.objection = { addresses.objection(to: $0) }
+            let began = loop.monotonicNow
+            tickets[number] = client.send(request) { [self] result in
+                tickets[number] = nil
+                completion(call.outcome(of: result, at: now + loop.monotonicNow - began))
+            }
+        }
+    }
+
+    func abort(_ number: UInt64) {
+        loop.execute { [self] in tickets.removeValue(forKey: number).map(client.abort) }
+    }
+}
+
+extension Settlement.Outcome {
+    fileprivate static let noTarget = fail(
+        JobError(kind: "no_target", message: "Its queue is for QStash messages, and this job has no URL."),
+        retryIn: nil, isFinal: true)
+}

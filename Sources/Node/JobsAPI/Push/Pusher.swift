@@ -1,0 +1,238 @@
+import Cluster
+import Host
+import JobEngine
+import Raft
+import Reactor
+import Settings
+
+/// A worker inside the leader: leases the jobs of pushed queues, calls the application, and settles them (Job rule
+/// 51). So retries, limits and breakers need no second implementation. Used on the first loop.
+///
+/// Leases are short and extended while a call lasts, so a new leader calls again soon after this one dies. Calls go on
+/// when leadership moves, because settlements follow the leader.
+final class Pusher: @unchecked Sendable {
+    // The push loop only carries the reference back.
+
+    private struct Flight {
+        let job: LeasedJob
+        /// Monotonic: when its lease was last granted or extended.
+        var renewedAt: UInt64
+        var isExtending = false
+    }
+
+    var keys: PushKeys? { didSet { held.reviewSoon() } }
+    var addresses = AddressGuard()
+    /// Calls that have ended since the node started, by outcome.
+    private(set) var ended = ["completed": 0, "failed": 0, "released": 0, "aborted": 0]
+
+    private let held: HeldPartitions
+    private let leases: WaitingLeases
+    private let calls: JobCalls
+    private let callsMax: Int
+    private var pushLoop: PushLoop?
+    /// The pushed queues of the partitions that this node leads.
+    private var queues: [String: JobPartitionID] = [:]
+    /// The lease that waits for each queue's next jobs.
+    private var waits: [String: WaitingLeases.Asker] = [:]
+    /// Queues that had no room for more calls, in the order in which they found that.
+    private var starved: [String] = []
+    private var flights: [UInt64: Flight] = [:]
+    private var bytes = 0
+    /// `JobCalls` numbers the other leases of this node, far below.
+    private var latestNumber: UInt64 = 1 << 63
+    private var outbox: [JobPartitionID: [(number: UInt64, settlement: Settlement)]] = [:]
+    private var unanswered = 0
+    private var timer: LoopTimer?
+    private var isTicking = false
+    private var draining: (deadline: UInt64, completion: (() -> Void)?)?
+
+    /// Milliseconds.
+    private static let leaseTime: UInt64 = 15_000
+    private static let extendAfter: UInt64 = 5_000
+    private static let tickTime: UInt64 = 250
+    private static let bytesMax = 64 << 20
+    private static let jobsPerLease = 100
+
+    init(_ held: HeldPartitions, _ leases: WaitingLeases, _ calls: JobCalls, descriptors: Int) {
+        (self.held, self.leases, self.calls, callsMax) = (held, leases, calls, min(1_000, descriptors / 4))
+        timer = LoopTimer(loop: held.loop) { [unowned self] in tick() }
+    }
+
+    var count: Int { flights.count }
+
+    /// Queues that this node should push, and cannot.
+    var stalledCount: Int { keys == nil ? queues.count : 0 }
+
+    private var loop: EventLoop { held.loop }
+    private var room: Int { bytes < Self.bytesMax ? callsMax - flights.count : 0 }
+
+    /// Leaders or the rules of queues may have changed.
+    func review() {
+        queues = [:]
+        for partition in held.all where partition.isLeader && draining == nil {
+            guard let status = partition.store?.replica.status.automation, !status.isSuspended else { continue }
+            for (name, rules) in status.rules where rules.isPushed { queues[name] = partition.id }
+        }
+        for (name, asker) in waits where queues[name] == nil || keys == nil {
+            waits[name] = nil
+            leases.withdraw(asker)
+        }
+        starved = []
+        for name in queues.keys { wait(for: name) }
+    }
+
+    /// Takes no more jobs, and releases those whose calls last longer than `time` milliseconds.
+    func drain(time: UInt64, completion: @escaping () -> Void) {
+        draining = (loop.monotonicNow + time, completion)
+        review()
+        finishDraining()
+    }
+
+    private func finishDraining() {
+        if flights.isEmpty, outbox.isEmpty, unanswered == 0 { draining?.completion.take()?() }
+    }
+}
+
+// MARK: - Leases
+
+extension Pusher {
+    private func wait(for name: String) {
+        guard waits[name] == nil, keys != nil, let partition = queues[name] else { return }
+        guard room > 0 else { return starved.append(name) }
+        var request = LeaseRequest(queues: [name])
+        (request.max, request.time, request.worker) = (
+            min(room, Self.jobsPerLease), Self.leaseTime, "push:\(held.own.id)"
+        )
+        latestNumber += 1
+        let asker = WaitingLeases.Asker(node: held.own.id, number: latestNumber)
+        waits[name] = asker
+        let call = LeaseCall(id: calls.makeRequestID(), waits: true, parts: [LeaseCall.Part(partition, request)])
+        leases.lease(call, asker) { [self] answer in
+            waits[name] = nil
+            // After a refusal the next review tries again, within a second.
+            guard case .leased(let jobs) = answer, !jobs.isEmpty else { return }
+            for job in jobs { start(job) }
+            wait(for: name)
+        }
+    }
+
+    private func start(_ job: LeasedJob) {
+        latestNumber += 1
+        let number = latestNumber
+        // Other queues may have taken the room since the lease began to wait.
+        guard room > 0, draining == nil, let order = job.push else { return post(job.givenBack, for: number) }
+        flights[number] = Flight(job: job, renewedAt: loop.monotonicNow)
+        bytes += job.payload.count
+        startTicking()
+        var call = PushCall(job: job, order: order)
+        guard let parent = call.reportedJob else { return send(number, call) }
+        calls.begin(.query(.job(parent)), in: job.id.home, time: Self.extendAfter) { [self] reply in
+            switch reply {
+            case .answer(.job(let details)): call.parent = details
+            case .answer(.refused(.notFound)): break
+            default: return end(number, .release(after: Self.tickTime))
+            }
+            send(number, call)
+        }
+    }
+
+    private func send(_ number: UInt64, _ call: PushCall) {
+        guard flights[number] != nil else { return }
+        if pushLoop == nil { pushLoop = try? PushLoop(index: held.settings.loops, callsMax: callsMax) }
+        guard let pushLoop, let keys else { return end(number, .release(after: Self.extendAfter)) }
+        let (home, now) = (loop, held.clusterTime)
+        pushLoop.send(number, call, keys, addresses, at: now) { [self] outcome in
+            home.execute { self.end(number, outcome) }
+        }
+    }
+
+    /// No outcome: the lease is gone, so there is nothing to settle.
+    private func end(_ number: UInt64, _ outcome: Settlement.Outcome?) {
+        guard let job = flights.removeValue(forKey: number)?.job else { return }
+        bytes -= job.payload.count
+        var outcome = outcome
+        // The service is known to be down, so the failure is not the job's.
+        if case .fail(_, let retryIn, isFinal: false) = outcome, leases.passage(of: job.queue) != .all {
+            outcome = .release(after: retryIn)
+        }
+        let word =
+            switch outcome {
+            case .complete: "completed"
+            case .fail: "failed"
+            case .release: "released"
+            case .extend, nil: "aborted"
+            }
+        ended[word, default: 0] += 1
+        if let outcome { post(Settlement(id: job.id, token: job.token, outcome: outcome), for: number) }
+        while room > 0, !starved.isEmpty { wait(for: starved.removeFirst()) }
+        finishDraining()
+    }
+
+    private func abort(_ number: UInt64, _ outcome: Settlement.Outcome? = nil) {
+        pushLoop?.abort(number)
+        end(number, outcome)
+    }
+
+    private func startTicking() {
+        guard !isTicking, !flights.isEmpty else { return }
+        isTicking = true
+        timer?.start(after: Self.tickTime)
+    }
+
+    private func tick() {
+        isTicking = false
+        let now = loop.monotonicNow
+        for (number, flight) in flights {
+            if now >= draining?.deadline ?? .max {
+                abort(number, .release(after: nil))
+            } else if now >= flight.renewedAt + Self.leaseTime {
+                abort(number)
+            } else if now >= flight.renewedAt + Self.extendAfter, !flight.isExtending {
+                flights[number]?.isExtending = true
+                let extend = Settlement.Outcome.extend(lease: nil, progress: nil)
+                post(Settlement(id: flight.job.id, token: flight.job.token, outcome: extend), for: number)
+            }
+        }
+        startTicking()
+    }
+}
+
+// MARK: - Settlements
+
+extension Pusher {
+    /// The settlements of one turn share an entry.
+    private func post(_ settlement: Settlement, for number: UInt64) {
+        if outbox.isEmpty { loop.atEndOfTurn { [self] in flush() } }
+        outbox[settlement.id.home, default: []].append((number, settlement))
+    }
+
+    private func flush() {
+        let (batches, sentAt) = (outbox, loop.monotonicNow)
+        outbox = [:]
+        for (partition, all) in batches {
+            for start in stride(from: 0, to: all.count, by: Self.jobsPerLease) {
+                let batch = all[start...].prefix(Self.jobsPerLease)
+                unanswered += 1
+                let command = JobCommand.settle(batch.map(\.settlement))
+                calls.begin(.command(command, id: nil), in: partition, time: draining == nil ? Self.leaseTime : 2_000) {
+                    [self] reply in
+                    unanswered -= 1
+                    for (place, (number, _)) in batch.enumerated() { noteExtension(of: number, reply, place, sentAt) }
+                    finishDraining()
+                }
+            }
+        }
+    }
+
+    /// Only a call that is still under way cares how its settlement ended.
+    private func noteExtension(of number: UInt64, _ reply: JobReply, _ place: Int, _ sentAt: UInt64) {
+        flights[number]?.isExtending = false
+        guard flights[number] != nil, case .answer(.settled(let all)) = reply, place < all.count else { return }
+        if case .done = all[place] { flights[number]?.renewedAt = sentAt } else { abort(number) }
+    }
+}
+
+extension JobID {
+    /// For ids that the job plane has made itself.
+    var home: JobPartitionID { JobPartitionID(rawValue: UInt16(partition)) }
+}

@@ -1,0 +1,146 @@
+import JobEngine
+import Reactor
+import Web
+
+// The delivery of a QStash message. It gets no signature of Standard Webhooks: that one does not cover the URL, so a
+// publisher could forge the push of another queue.
+
+extension PushCall {
+    /// QStash's wait after a failure, unless the message has its own.
+    private static let defaultDelay = "1000 * exp(2.5 * (retried + 1))"
+
+    /// The parent of a callback.
+    var reportedJob: JobID? {
+        guard case .message(let message) = order.destination, message.isCallback else { return nil }
+        return job.tags.value(after: "parent:").flatMap { JobID($0) }
+    }
+
+    func request(of message: PushMessage, _ keys: PushKeys, at now: UInt64) -> HTTPTransfer.Request {
+        let (id, url) = (QStashName.text(of: job.id), message.target.url)
+        let body =
+            message.isCallback ? report(isFailure: message.kind == .failureCallback) : message.body(of: job.payload)
+        var request = HTTPTransfer.Request(message.method, url)
+        request.body = body.isEmpty && ["GET", "HEAD"].contains(message.method) ? nil : body
+        request.headers = [
+            ("Upstash-Message-Id", id), ("Upstash-Retried", "\(job.attempt - 1)"),
+            ("Upstash-Signature", keys.qstashSignature(id: id, url: url, time: now / 1_000, body: body)),
+            // An empty value keeps libcurl from making one up.
+            ("Content-Type", ""),
+        ]
+        if let schedule = job.tags.value(after: QStashName.schedule) {
+            request.headers.append(("Upstash-Schedule-Id", schedule))
+        }
+        return request
+    }
+
+    func outcome(of message: PushMessage, _ result: HTTPClient.Outcome, at now: UInt64) -> Settlement.Outcome {
+        let delay = RetryDelay.milliseconds(message.retryDelay ?? Self.defaultDelay, retried: Int(job.attempt) - 1)
+        switch result {
+        case .failure(let fault): return .fail(JobError(fault), retryIn: delay, isFinal: false)
+        case .success(let response) where response.isSuccess:
+            return .complete(result: KeptResponse.json(of: response, bytesMax: JobLimits.resultBytesMax))
+        case .success(let response):
+            let kept = KeptResponse.json(of: response, bytesMax: JobLimits.errorBytesMax)
+            return .fail(
+                JobError(response, detail: String(decoding: kept, as: UTF8.self)),
+                retryIn: response.retryAfter(at: now) ?? delay,
+                isFinal: response.status == 489 && response.header("Upstash-NonRetryable-Error")?.lowercased() == "true"
+            )
+        }
+    }
+
+    /// The body of a callback. Times are numbers and `sourceBody` is always there: applications reject anything else.
+    private func report(isFailure: Bool) -> [UInt8] {
+        var (kept, attempt) = ("", 1)
+        if let document = try? JSONDocument(job.payload), let parent = document.root.member("parent") {
+            let result = parent.member("result")?.sourceText ?? ""
+            kept = parent.member("error")?.member("detail")?.string ?? result
+            attempt = parent.member("attempt")?.integer(as: Int.self) ?? 1
+        }
+        let (response, source) = (KeptResponse(kept), parent.flatMap(QStashMessage.init))
+        let id = reportedJob.map(QStashName.text) ?? ""
+        var json = JSONWriter()
+        json.object { json in
+            json.member("status", response.status)
+            json.member("header", json: response.headers)
+            json.member("body", response.body.base64)
+            json.member("retried", max(0, attempt - 1))
+            json.member("maxRetries", source?.retriesMax ?? 0)
+            json.member("sourceMessageId", id)
+            if isFailure { json.member("dlqId", id) }
+            json.member("url", source?.message.target.url ?? "")
+            json.member("method", source?.message.method ?? "POST")
+            json.member("sourceBody", source.map { $0.message.body(of: $0.details.payload).base64 } ?? "")
+            json.member("notBefore", number: source?.notBefore ?? job.enqueuedAt)
+            json.member("createdAt", number: reportedJob?.milliseconds ?? job.enqueuedAt)
+            if let schedule = source?.scheduleID { json.member("scheduleId", schedule) }
+        }
+        return json.bytes
+    }
+}
+
+/// A target's answer as a job keeps it, in its result or in the detail of its error.
+struct KeptResponse {
+    /// 0: there was no answer.
+    private(set) var status = 0
+    /// A JSON object from names to lists of values.
+    private(set) var headers = Array("{}".utf8)
+    private(set) var body: [UInt8] = []
+
+    private static let headerBytesMax = 4 << 10
+
+    init(_ text: String) {
+        guard let document = try? JSONDocument(Array(text.utf8)) else { return }
+        status = document.root.member("status")?.integer(as: Int.self) ?? 0
+        headers = Array((document.root.member("header")?.sourceText ?? "{}").utf8)
+        let encoded = document.root.member("body")?.string ?? ""
+        body = (try? Base64.decode(encoded.utf8.span)) ?? []
+    }
+
+    /// Headers and body are cut to fit.
+    static func json(of response: HTTPTransfer.Response, bytesMax: Int) -> [UInt8] {
+        var headers = response.headers.prefix(JobLimits.headersMax).map { PushTarget.Header($0.name, $0.value) }
+        while headers.json.count > headerBytesMax { headers.removeLast() }
+        var json = JSONWriter()
+        json.object { json in
+            json.member("status", response.status)
+            json.member("header", json: headers.json)
+            json.member("body", Array(response.body.prefix((bytesMax - headerBytesMax - 64) / 4 * 3)).base64)
+        }
+        return json.bytes
+    }
+}
+
+extension [PushTarget.Header] {
+    /// An object from names to lists of values.
+    var json: [UInt8] {
+        var json = JSONWriter()
+        json.object { json in
+            for (name, headers) in Dictionary(grouping: self, by: \.name).sorted(by: { $0.key < $1.key }) {
+                json.member(name, texts: headers.map(\.value))
+            }
+        }
+        return json.bytes
+    }
+}
+
+extension PushMessage {
+    var isCallback: Bool { kind == .callback || kind == .failureCallback }
+
+    /// The bytes that were published. A callback has none.
+    func body(of payload: [UInt8]) -> [UInt8] {
+        guard let document = try? JSONDocument(payload, limits: JSONLimits(bytesMax: payload.count + 1)),
+            let text = document.root.string
+        else { return [] }
+        return kind == .base64 ? (try? Base64.decode(text.utf8.span)) ?? [] : Array(text.utf8)
+    }
+}
+
+extension [String] {
+    /// The rest of the first tag that begins with `prefix`.
+    func value(after prefix: String) -> String? { values(after: prefix).first }
+
+    func values(after prefix: String) -> [String] {
+        filter { $0.hasPrefix(prefix) }.map { String($0.dropFirst(prefix.count)) }
+    }
+}

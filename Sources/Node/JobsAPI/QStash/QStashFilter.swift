@@ -1,0 +1,122 @@
+import JobEngine
+import Reactor
+import Web
+
+/// The query of a list, or of a change to many messages. An unknown parameter is refused: ignoring it would turn
+/// "delete those with this URL" into "delete all".
+struct QStashFilter: Sendable {
+    /// Nil: any message.
+    private(set) var ids: [JobID]?
+    private(set) var count: Int?
+    /// Of events.
+    private(set) var state: String?
+    /// Where the page begins, and how many of its events were on the last one.
+    private(set) var after: JobPosition?
+    private(set) var skipped = 0
+    private var queue: String?
+    private var tags: [String] = []
+
+    static let pageMax = 100
+    private static let idsMax = 1_000
+
+    /// `idsName`: the list of ids, in the query (JavaScript) or in the body (Python).
+    init(_ request: QStashRequest, idsName: String, takesState: Bool = false) throws {
+        var texts: [String]?
+        for (name, value) in request.query {
+            switch name {
+            case idsName, "messageId": texts = (texts ?? []) + value.split(separator: ",").map(String.init)
+            case "queueName": queue = try QStashName.queue(value)
+            case "scheduleId": tags.append(QStashName.schedule + value)
+            case "label": tags.append(QStashName.label + value)
+            case "count" where Int(value) ?? 0 > 0: count = Int(value)
+            case "state" where takesState && QStashMessage.states.contains(value): state = value
+            case "cursor" where !takeCursor(value): throw Problem.invalid("This cursor is not from this list.")
+            case "cursor": break
+            default:
+                throw Problem.invalid(
+                    "Cannot filter by this \(name). Known: \(idsName), messageId, queueName, scheduleId, label, count, "
+                        + "cursor\(takesState ? ", state" : "").")
+            }
+        }
+        if !request.body.isEmpty, let listed = try Self.ids(in: try request.json(), idsName) {
+            texts = (texts ?? []) + listed
+        }
+        guard texts?.count ?? 0 <= Self.idsMax else { throw Problem.invalid("At most \(Self.idsMax) ids at once.") }
+        ids = texts.map { Set($0.compactMap(QStashName.id)).sorted(by: >) }
+    }
+
+    private static func ids(in document: JSONDocument, _ name: String) throws -> [String]? {
+        let faults = JSONFaults()
+        var fields = JSONFields(of: document.root, faults)
+        let ids = fields.optional(name, .array(of: .string, countMax: idsMax))
+        fields.finish()
+        guard faults.isEmpty else { throw Problem.invalid("The body may only have \(name), a list of ids.") }
+        return ids
+    }
+
+    private mutating func takeCursor(_ text: String) -> Bool {
+        let numbers = text.split(separator: "-").compactMap { Int64($0) }
+        guard numbers.count == 3 else { return text.isEmpty }
+        after = numbers[1] == 0 ? nil : JobPosition(rank: UInt64(numbers[0]), id: JobID(rawValue: UInt64(numbers[1])))
+        skipped = Int(numbers[2])
+        return true
+    }
+
+    static func cursor(after position: JobPosition?, skipping skipped: Int = 0) -> String {
+        "\(position?.rank ?? 0)-\(position?.id.rawValue ?? 0)-\(skipped)"
+    }
+
+    var pageSize: Int { min(count ?? Self.pageMax, Self.pageMax) }
+
+    func jobFilter(_ state: JobState?) -> JobFilter {
+        var filter = JobFilter()
+        (filter.type, filter.state, filter.queue, filter.tag) = (QStashName.type, state, queue, tags.first)
+        return filter
+    }
+
+    func admits(_ job: JobSummary, _ state: JobState?) -> Bool {
+        (queue ?? job.queue) == job.queue && (state ?? job.state) == job.state && tags.allSatisfy(job.tags.contains)
+    }
+}
+
+extension QStashRequest {
+    /// One page of the messages in a state, or in any, and where the next one begins.
+    func page(
+        _ filter: QStashFilter, _ state: JobState?, after position: JobPosition?, limit: Int
+    ) async throws -> (messages: [QStashMessage], next: JobPosition?) {
+        let (ids, next): ([JobID], JobPosition?)
+        if let listed = filter.ids {
+            let rest = listed.filter { $0 < position?.id ?? JobID(rawValue: .max) }
+            ids = Array(rest.prefix(limit))
+            next = rest.count > limit ? JobPosition(rank: 0, id: rest[limit - 1]) : nil
+        } else {
+            var merging = JobMerging(filter.jobFilter(state))
+            for reply in await call.askEach(.list(filter.jobFilter(state), after: position, limit: limit)) {
+                if case .jobs(let jobs, let next) = try reply.answer { merging.add(jobs, next: next) }
+            }
+            let page = merging.page(limit: limit)
+            (ids, next) = (page.0.map(\.id), page.next)
+        }
+        return (try await messages(ids).filter { filter.admits($0.summary, state) }, next)
+    }
+
+    /// Has `change` work through the messages in these states, up to the filter's count, and adds up its results.
+    /// Fails when the request's time is over, so that the caller does not take a part for all.
+    func sweep(
+        _ filter: QStashFilter, _ states: [JobState], _ change: ([QStashMessage]) async throws -> Int
+    ) async throws -> Int {
+        var count = 0
+        for state in states {
+            var position: JobPosition?
+            repeat {
+                let left = (filter.count ?? .max) - count
+                guard left > 0 else { return count }
+                guard call.exchange.isAnswerable else { throw Problem(.deadline, "The request timed out.") }
+                let page = try await page(filter, state, after: position, limit: min(left, QStashFilter.pageMax))
+                count += try await change(page.messages)
+                position = page.next
+            } while position != nil
+        }
+        return count
+    }
+}

@@ -1,0 +1,174 @@
+import JobEngine
+import Reactor
+import Web
+
+/// Turns the `Upstash-…` headers of a message into a job. Names match in any case, and unknown ones are ignored.
+struct QStashOptions {
+    private let headers: [PushTarget.Header]
+
+    private static let methods = ["GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OPTIONS"]
+    private static let defaultParallelism = 100
+    private static let dedupeWindow: UInt64 = 600_000
+
+    init(_ headers: [PushTarget.Header]) { self.headers = headers }
+
+    /// The value of `Upstash-name`.
+    subscript(name: String) -> String? { value(of: "Upstash-" + name) }
+
+    private func value(of name: String) -> String? {
+        headers.first { $0.name.lowercased() == name.lowercased() }?.value
+    }
+
+    func job(to destination: String, body: [UInt8], queue: String) throws -> NewJob {
+        guard self["Workflow-RunId"] == nil else { throw Problem.notBuilt("workflows") }
+        let text = String(validating: body, as: UTF8.self)
+        var payload = JSONWriter(capacity: body.count + 16)
+        payload.string(text ?? body.base64)
+        var job = try request(text == nil ? .base64 : .text, "", to: destination, queue: queue)
+        (job.payload, job.start, job.tags) = (payload.bytes, try start(), try labels())
+        job.unique = try uniqueKey(of: job, body: body)
+        if let limit = try flowControl() { job.plan?.limit = limit }
+        let callbacks: [(FollowUp.Trigger, PushMessage.Kind, String)] = [
+            (.attempt, .callback, "Callback"), (.dead, .failureCallback, "Failure-Callback"),
+        ]
+        for (trigger, kind, name) in callbacks {
+            guard let url = self[name] else { continue }
+            var callback = try request(kind, name + "-", to: url, queue: queue)
+            callback.priority = JobLimits.priorityMax
+            job.plan?.followUps.append(FollowUp(on: trigger, callback))
+        }
+        guard job.plan?.bytes.count ?? 0 <= JobLimits.planBytesMax else {
+            throw Problem(.payloadTooLarge, "The URLs and headers of a message may take 64 KiB together.")
+        }
+        return job
+    }
+
+    /// The message itself or a callback, from the headers whose names go on with `prefix`.
+    private func request(_ kind: PushMessage.Kind, _ prefix: String, to text: String, queue: String) throws -> NewJob {
+        guard let url = HTTPURL(text) else {
+            if prefix.isEmpty, !text.isEmpty, !text.contains(":") { throw Problem.notBuilt("URL groups") }
+            let name = prefix.isEmpty ? "The destination" : "Upstash-" + prefix.dropLast()
+            throw Problem.invalid("\(name) must be a URL that begins with https:// or http://.")
+        }
+        let method = self[prefix + "Method"]?.uppercased() ?? "POST"
+        guard Self.methods.contains(method) else { throw fault(prefix + "Method", "an HTTP method") }
+        var message = PushMessage(
+            kind, method: method, PushTarget(url: text, origin: url.origin, headers: try forwarded(prefix)))
+        message.retryDelay = self[prefix + "Retry-Delay"]
+        guard message.retryDelay.map({ RetryDelay.milliseconds($0, retried: 0) != nil }) ?? true else {
+            throw fault(prefix + "Retry-Delay", "an expression such as 1000 * pow(2, retried)")
+        }
+        let redacted = self[prefix + "Redact-Fields"].map(Self.items) ?? []
+        message.isRedacted = redacted.contains("body")
+        var (job, plan) = (NewJob(type: QStashName.type, payload: Array("null".utf8)), JobPlan())
+        job.attemptsMax = UInt32(try number(prefix + "Retries", in: 0...Int(JobRanges.attemptsMax) - 1) ?? 3) + 1
+        job.timeout = try duration(prefix + "Timeout", in: JobRanges.lease) ?? 900_000
+        plan.message = message
+        // Otherwise one host that hangs would take every slot of the queue that all share.
+        if queue == QStashName.commonQueue {
+            plan.limit = KeyLimit(key: url.origin, JobLimit(concurrency: Self.defaultParallelism))
+        }
+        job.plan = plan
+        return job
+    }
+
+    private func forwarded(_ prefix: String) throws -> [PushTarget.Header] {
+        let marker = "upstash-\(prefix.lowercased())forward-"
+        var found = headers.filter { $0.name.lowercased().hasPrefix(marker) }.map {
+            PushTarget.Header(String($0.name.dropFirst(marker.count)), $0.value)
+        }
+        let hasType = found.contains { $0.name.lowercased() == "content-type" }
+        if !hasType, let type = prefix.isEmpty ? value(of: "Content-Type") : "application/json" {
+            found.append(PushTarget.Header("Content-Type", type))
+        }
+        if let reason = found.compactMap(PushTarget.objection).first {
+            throw Problem.invalid("Cannot forward: \(reason).")
+        }
+        guard found.count <= JobLimits.headersMax else { throw Problem.invalid("At most 100 headers are forwarded.") }
+        return found
+    }
+
+    private func start() throws -> NewJob.Start {
+        let latest = Int((WallClock.microseconds / 1_000 + JobLimits.waitMax) / 1_000)
+        if let time = try number("Not-Before", in: 0...latest) { return .at(UInt64(time) * 1_000) }
+        return try duration("Delay", in: JobRanges.delay).map { .after($0) } ?? .now
+    }
+
+    private func labels() throws -> [String] {
+        let tags = (self["Label"].map(Self.items) ?? []).map { QStashName.label + $0 }
+        guard tags.count <= JobLimits.scheduleTagsMax, tags.allSatisfy(JobName.isValid) else {
+            throw fault("Label", "up to \(JobLimits.scheduleTagsMax) short labels with commas between")
+        }
+        return tags
+    }
+
+    private func uniqueKey(of job: NewJob, body: [UInt8]) throws -> UniqueKey? {
+        var key = self["Deduplication-Id"]
+        if key == nil, self["Content-Based-Deduplication"]?.lowercased() == "true",
+            let target = job.plan?.message?.target
+        {
+            let lines = [target.url] + target.headers.map { "\($0.name.lowercased()):\($0.value)" }.sorted() + ["\n"]
+            let content = Array(lines.joined(separator: "\n").utf8) + body
+            key = SHA256Digest(of: content.span).hex
+        }
+        guard key.map(JobName.isValid) ?? true else { throw fault("Deduplication-Id", "text of 1 to 512 bytes") }
+        return key.map { UniqueKey(key: $0, until: .window(Self.dedupeWindow)) }
+    }
+
+    private func flowControl() throws -> KeyLimit? {
+        guard let key = self["Flow-Control-Key"] else { return nil }
+        guard JobName.isValid(key) else { throw fault("Flow-Control-Key", "text of 1 to 512 bytes") }
+        var (limit, count, period): (JobLimit, Int?, UInt64) = (
+            JobLimit(concurrency: Self.defaultParallelism), nil, 1_000
+        )
+        for item in self["Flow-Control-Value"].map(Self.items) ?? [] {
+            let value = String(item.drop { $0 != "=" }.dropFirst())
+            switch (item.prefix { $0 != "=" }.lowercased(), Int(value), Self.milliseconds(value)) {
+            case ("parallelism", let number?, _) where 1...JobLimits.concurrencyMax ~= number:
+                limit.concurrency = number
+            case ("rate", let number?, _) where 1...JobLimits.rateMax ~= number: count = number
+            case ("period", _, let time?) where JobRanges.ratePeriod ~= time: period = time
+            default: throw fault("Flow-Control-Value", "a list like parallelism=3, rate=4, period=2s")
+            }
+        }
+        limit.rate = count.map { JobRate(count: $0, per: period) }
+        return KeyLimit(key: key, limit)
+    }
+
+    // MARK: Values
+
+    private func number(_ name: String, in range: ClosedRange<Int>) throws -> Int? {
+        try self[name].map { text in
+            if let number = Int(text), range.contains(number) { return number }
+            throw fault(name, "a number from \(range.lowerBound) to \(range.upperBound)")
+        }
+    }
+
+    private func duration(_ name: String, in range: ClosedRange<UInt64>) throws -> UInt64? {
+        try self[name].map { text in
+            if let time = Self.milliseconds(text), range.contains(time) { return time }
+            let longest = DurationText.render(.milliseconds(Int64(range.upperBound)))
+            throw fault(name, "a duration like 90s or 1h30m, up to \(longest)")
+        }
+    }
+
+    /// Durations may be compound: `1h30m3s`.
+    private static func milliseconds(_ text: String) -> UInt64? {
+        var (rest, total): (Substring, UInt64) = (text[...], 0)
+        repeat {
+            let length = rest.prefix { !$0.isLetter }.count
+            let part = String(rest.prefix(length + rest.dropFirst(length).prefix(while: \.isLetter).count))
+            guard let time = try? DurationText.parse(part.utf8.span).milliseconds else { return nil }
+            (rest, total) = (rest.dropFirst(part.count), total + UInt64(time))
+        } while !rest.isEmpty && total <= JobLimits.waitMax
+        return total
+    }
+
+    private static func items(_ list: String) -> [String] {
+        list.split(separator: ",").map { $0.split(separator: " ").joined(separator: " ") }.filter { !$0.isEmpty }
+    }
+
+    private func fault(_ name: String, _ expected: String) -> Problem {
+        .invalid("Upstash-\(name) must be \(expected).")
+    }
+}

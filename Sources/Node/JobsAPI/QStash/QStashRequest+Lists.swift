@@ -1,0 +1,77 @@
+import JobEngine
+import Reactor
+import Web
+
+// The dead-letter list and the events.
+extension QStashRequest {
+    func deadMessage(_ text: String) async throws -> QStashMessage {
+        let message = try await message(text)
+        guard message.summary.state == .dead else { throw Self.noSuchMessage }
+        return message
+    }
+
+    func listDead() async throws -> Answer {
+        let filter = try QStashFilter(self, idsName: "dlqIds")
+        let (messages, next) = try await page(filter, .dead, after: filter.after, limit: filter.pageSize)
+        return Self.object { json in
+            json.array("messages") { json in for message in messages { json.object(message.writeAsDead) } }
+            if let next { json.member("cursor", QStashFilter.cursor(after: next)) }
+        }
+    }
+
+    func deleteDead() async throws -> Answer {
+        let count = try await sweep(try QStashFilter(self, idsName: "dlqIds"), [.dead]) { try await remove($0) }
+        return Self.object { $0.member("deleted", count) }
+    }
+
+    func removeDead(_ messages: [QStashMessage]) async throws -> Answer {
+        let count = try await remove(messages)
+        return Self.object { $0.member("deleted", count) }
+    }
+
+    private func remove(_ messages: [QStashMessage]) async throws -> Int {
+        var removed = 0
+        for (partition, ids) in Dictionary(grouping: messages.map(\.summary.id), by: \.home) {
+            if case .changed(let count, _) = try await call.run(.removeDead(ids), in: partition) { removed += count }
+        }
+        return removed
+    }
+
+    /// A message keeps its id.
+    func retryDead() async throws -> Answer {
+        var retried: [String] = []
+        _ = try await sweep(try QStashFilter(self, idsName: "dlqIds"), [.dead]) { messages in
+            let ids = try await change(messages) { .retry($0) }.map(\.id)
+            retried += ids
+            return ids.count
+        }
+        return Self.object { json in
+            json.array("responses") { json in for id in retried { json.object { $0.member("messageId", id) } } }
+        }
+    }
+
+    /// Message by message, the newest first. A page may end in the middle of a message's events.
+    func listEvents() async throws -> Answer {
+        let filter = try QStashFilter(self, idsName: "messageIds", takesState: true)
+        let (messages, next) = try await page(filter, nil, after: filter.after, limit: filter.pageSize)
+        var (found, before): ([(QStashMessage, QStashMessage.Event)], _) = ([], filter.after)
+        var cursor = next.map { QStashFilter.cursor(after: $0) }
+        for (place, message) in messages.enumerated() {
+            let skipped = place == 0 ? filter.skipped : 0
+            let events = message.events.filter { (filter.state ?? $0.state) == $0.state }.dropFirst(skipped)
+            let taken = events.prefix(filter.pageSize - found.count)
+            found += taken.map { (message, $0) }
+            guard taken.count == events.count else {
+                cursor = QStashFilter.cursor(after: before, skipping: skipped + taken.count)
+                break
+            }
+            before = JobPosition(rank: 0, id: message.summary.id)
+        }
+        return Self.object { json in
+            json.array("events") { json in
+                for (message, event) in found { json.object { message.write(event, to: &$0) } }
+            }
+            if let cursor { json.member("cursor", cursor) }
+        }
+    }
+}

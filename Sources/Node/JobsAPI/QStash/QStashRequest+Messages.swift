@@ -1,0 +1,130 @@
+import Host
+import JobEngine
+import Reactor
+import Web
+
+// Publishing, reading and cancelling messages.
+extension QStashRequest {
+    typealias Draft = (queue: String, job: NewJob)
+
+    func publish(to destination: String, queue name: String?) async throws -> Answer {
+        let draft = try draft(to: destination, queue: name, headers, body)
+        let job = try await enqueue([draft])[0]
+        return (job.isDuplicate ? HTTPStatus(202) : .ok, Self.object { Self.write(job, draft, to: &$0) }.json)
+    }
+
+    /// One bad item refuses all, because the Python SDK cannot read an error among results.
+    func publishBatch() async throws -> Answer {
+        let drafts = try drafts(in: try json())
+        return Self.list(Array(zip(try await enqueue(drafts), drafts))) { Self.write($0.0, $0.1, to: &$1) }
+    }
+
+    private func drafts(in document: JSONDocument) throws -> [Draft] {
+        guard var items = document.root.elements, items.count <= JobLimits.jobsPerEntryMax else {
+            throw Problem.invalid("The body must be a list of up to \(JobLimits.jobsPerEntryMax) messages.")
+        }
+        var drafts: [Draft] = []
+        while let item = items.next() {
+            var headers: [PushTarget.Header] = []
+            if var members = item.member("headers")?.members {
+                while let member = members.next() {
+                    headers.append(
+                        PushTarget.Header(member.name.string ?? "", member.value.string ?? member.value.sourceText))
+                }
+            }
+            let isText = item.member("body")?.string != nil || item.member("body")?.isNull ?? true
+            let body = (isText ? item.member("body")?.string : item.member("body")?.sourceText) ?? ""
+            let (destination, queue) = (item.member("destination")?.string ?? "", item.member("queue")?.string)
+            drafts.append(try draft(to: destination, queue: queue, headers, Array(body.utf8)))
+        }
+        return drafts
+    }
+
+    func draft(to destination: String, queue name: String?, _ headers: [PushTarget.Header], _ body: [UInt8]) throws
+        -> Draft
+    {
+        let queue = try QStashName.queue(name)
+        try requireAccess(to: queue)
+        let job = try QStashOptions(headers).job(to: destination, body: body, queue: queue)
+        let max = call.node.live.jobPayloadMax
+        guard job.payload.count <= max else {
+            throw Problem(.payloadTooLarge, "As JSON text, a body may have \(ByteSize.render(max)) (jobs.payloadMax).")
+        }
+        return (queue, job)
+    }
+
+    /// Refuses messages that spell out a forbidden address, and all while there is no key.
+    func vet(_ drafts: [Draft]) async throws {
+        let jobs = drafts.flatMap { [$0.job] + ($0.job.plan?.followUps.map(\.job) ?? []) }
+        if let reason = await call.jobs.objection(to: jobs.compactMap { $0.plan?.message?.target.url }) {
+            throw Problem.invalid("Cannot deliver: \(reason).")
+        }
+    }
+
+    private func enqueue(_ drafts: [Draft]) async throws -> [Enqueued] {
+        try await vet(drafts)
+        var results: [Int: Enqueued] = [:]
+        for (queue, places) in Dictionary(grouping: drafts.indices, by: { drafts[$0].queue }) {
+            var request = EnqueueRequest(queue: queue, jobs: places.map { drafts[$0].job })
+            request.rules = QStashName.rules(of: queue)
+            guard case .enqueued(let jobs) = try await call.run(.enqueue(request), in: call.jobs.partition(of: queue)),
+                jobs.count == places.count
+            else { throw Problem.unexpectedAnswer }
+            results.merge(zip(places, jobs)) { $1 }
+        }
+        return drafts.indices.compactMap { results[$0] }
+    }
+
+    private static func write(_ job: Enqueued, _ draft: Draft, to json: inout JSONWriter) {
+        json.member("messageId", QStashName.text(of: job.id))
+        json.member("url", draft.job.plan?.message?.target.url ?? "")
+        if job.isDuplicate { json.member("deduplicated", true) }
+    }
+
+    // MARK: Messages by id
+
+    static let noSuchMessage = Problem(.notFound, "There is no such message.")
+
+    func message(_ text: String) async throws -> QStashMessage {
+        guard let message = try await messages([text].compactMap(QStashName.id)).first else { throw Self.noSuchMessage }
+        return message
+    }
+
+    /// Leaves out ids that are unknown, no messages, or not the caller's.
+    func messages(_ ids: [JobID]) async throws -> [QStashMessage] {
+        try await call.jobs.ask(ids.map { (.job($0), call.home(of: $0)) }, time: call.time).compactMap { reply in
+            if case .answer(.refused(.notFound)) = reply { return nil }
+            guard case .job(let details) = try reply.answer, call.permits(details.summary.queue) else { return nil }
+            return QStashMessage(details)
+        }
+    }
+
+    func cancel(_ text: String) async throws -> Answer {
+        guard try await cancel([try await message(text)]) == 1 else { throw Self.noSuchMessage }
+        return Self.object { $0.member("cancelled", 1) }
+    }
+
+    func cancelMany() async throws -> Answer {
+        let (filter, states) = (
+            try QStashFilter(self, idsName: "messageIds"), JobState.allCases.filter { !$0.isSettled }
+        )
+        let count = try await sweep(filter, states) { try await cancel($0) }
+        return Self.object { $0.member("cancelled", count) }
+    }
+
+    private func cancel(_ messages: [QStashMessage]) async throws -> Int {
+        try await change(messages.filter { !$0.summary.state.isSettled }) { .cancel($0) }.count
+    }
+
+    /// Returns those whose state allowed the command.
+    func change(_ messages: [QStashMessage], _ command: (JobID) -> JobCommand) async throws -> [QStashMessage] {
+        let commands = messages.map { (command($0.summary.id), $0.summary.id.home) }
+        return try zip(messages, await call.jobs.run(commands, time: call.time)).filter { _, reply in
+            switch reply {
+            case .answer(.refused(.notFound)), .answer(.refused(.conflict)): return false
+            default: _ = try reply.answer
+            }
+            return true
+        }.map(\.0)
+    }
+}

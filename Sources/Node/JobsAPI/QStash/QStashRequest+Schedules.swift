@@ -1,0 +1,100 @@
+import JobEngine
+import Reactor
+import Web
+
+// QStash's schedules have one name in the whole cluster, and Tribe's belong to a queue. So an id is looked for in all
+// partitions.
+extension QStashRequest {
+    func putSchedule(to destination: String) async throws -> Answer {
+        let options = QStashOptions(headers)
+        var draft = try draft(to: destination, queue: options["Queue-Name"], headers, body)
+        guard draft.job.payload.count <= JobLimits.planBytesMax else {
+            throw Problem(.payloadTooLarge, "As JSON text, the body of a schedule may have 64 KiB.")
+        }
+        // Either would let only the first tick through.
+        draft.job.unique = nil
+        if case .at = draft.job.start { draft.job.start = .now }
+        let schedule = try Self.schedule(options["Cron"] ?? "", draft.job)
+        var random = SystemRandom()
+        let id = try options["Schedule-Id"].map { try QStashName.checked($0, "schedule") } ?? "scd_\(random.next())"
+        try await call.requireZone(schedule.zone, member: "Upstash-Cron")
+        try await vet([draft])
+        let former = try await schedules(id: id).filter { $0.name.queue != draft.queue }
+        let change = ScheduleRequest.Change.put(schedule, isPaused: nil, rules: QStashName.rules(of: draft.queue))
+        _ = try await call.change(ScheduleName(queue: draft.queue, id: id), change)
+        for details in former { _ = try await call.change(details.name, .delete) }
+        return Self.object { $0.member("scheduleId", id) }
+    }
+
+    private static let zonePrefix = "CRON_TZ="
+
+    private static func schedule(_ text: String, _ job: NewJob) throws -> Schedule {
+        let zone = text.hasPrefix(zonePrefix) ? text.prefix { $0 != " " } : ""
+        let cron = String(text.dropFirst(zone.count).drop { $0 == " " })
+        do throws(Cron.Fault) {
+            _ = try Cron(cron)
+        } catch {
+            throw Problem.invalid("Upstash-Cron\(zone.isEmpty ? "" : ", behind its zone,") is wrong \(error).")
+        }
+        return Schedule(
+            cron: cron, zone: zone.isEmpty ? ZoneRules.utcName : String(zone.dropFirst(zonePrefix.count)), job: job)
+    }
+
+    /// The caller's schedules of messages: all, or those with this id.
+    private func schedules(id: String?) async throws -> [ScheduleDetails] {
+        var (all, filter): ([ScheduleDetails], _) = ([], ScheduleFilter(id: id))
+        while call.exchange.isAnswerable {
+            let (page, missing) = try await call.schedules(filter)
+            guard missing.count == 0 else { throw missing.problem }
+            all += page.filter { $0.schedule.job.plan?.message != nil && call.permits($0.name.queue) }
+            guard all.reduce(0, { $0 + $1.schedule.job.payload.count }) <= Self.listBytesMax else {
+                throw Problem(.answerTooLarge, "There are too many schedules for one answer: use GET /v1/schedules.")
+            }
+            guard page.count == filter.limit else { return all }
+            filter.after = page.last?.name
+        }
+        throw Problem(.deadline, "The request timed out.")
+    }
+
+    private static let listBytesMax = 64 << 20
+
+    private func schedule(_ id: String) async throws -> ScheduleDetails {
+        guard let details = try await schedules(id: id).first else { throw Problem.noSuchSchedule }
+        return details
+    }
+
+    func changeSchedule(_ id: String, _ change: ScheduleRequest.Change) async throws -> Answer {
+        _ = try await call.change(try await schedule(id).name, change)
+        return Self.done
+    }
+
+    func getSchedule(_ id: String) async throws -> Answer {
+        let details = try await schedule(id)
+        let zones = await call.jobs.zones([details.schedule.zone])
+        return Self.object { write(details, zones, to: &$0) }
+    }
+
+    func listSchedules() async throws -> Answer {
+        let all = try await schedules(id: nil)
+        let zones = await call.jobs.zones(Set(all.map(\.schedule.zone)))
+        return Self.list(all) { write($0, zones, to: &$1) }
+    }
+
+    private func write(_ details: ScheduleDetails, _ zones: [String: ZoneRules], to json: inout JSONWriter) {
+        let (schedule, job) = (details.schedule, details.schedule.job)
+        json.member("scheduleId", details.name.id)
+        json.member("destination", job.plan?.message?.target.url ?? "")
+        json.member(
+            "cron", (schedule.zone == ZoneRules.utcName ? "" : "\(Self.zonePrefix)\(schedule.zone) ") + schedule.cron)
+        json.member("createdAt", number: details.createdAt)
+        json.member("retries", Int(job.attemptsMax) - 1)
+        json.member("isPaused", details.isPaused)
+        if case .after(let delay) = job.start { json.member("delay", number: delay / 1_000) }
+        if let last = details.lastTick { json.member("lastScheduleTime", number: last) }
+        if let next = details.ticks(1, after: call.exchange.loop.now, zones).first {
+            json.member("nextScheduleTime", number: next)
+        }
+        job.plan?.writeBody(job.payload, to: &json)
+        job.plan?.writeOptions(queue: details.name.queue, tags: job.tags, to: &json)
+    }
+}

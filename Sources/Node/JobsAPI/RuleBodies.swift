@@ -1,0 +1,150 @@
+import Host
+import JobEngine
+import Reactor
+import Web
+
+// Limits, follow-ups and the rules of queues, in requests and in answers.
+
+extension JobLimit {
+    static let concurrencyShape = JSONShape<Int>.integer(in: 1...JobLimits.concurrencyMax)
+
+    static let rateShape = JSONShape<JobRate>.object { fields in
+        let count = fields.required("count", .integer(in: 1...JobLimits.rateMax))
+        let per = fields.required("per", .duration(in: JobRanges.ratePeriod))
+        return count.flatMap { count in per.map { JobRate(count: count, per: $0) } }
+    }
+
+    func write(to json: inout JSONWriter) {
+        if let concurrency { json.member("concurrency", concurrency) }
+        guard let rate else { return }
+        json.object("rate") { json in
+            json.member("count", rate.count)
+            json.member("per", duration: rate.per)
+        }
+    }
+}
+
+extension JobPlan {
+    private static let limitShape = JSONShape<KeyLimit>.object { fields in
+        let key = fields.required("key", .jobName)
+        let limit = JobLimit(
+            concurrency: fields.optional("concurrency", JobLimit.concurrencyShape),
+            rate: fields.optional("rate", JobLimit.rateShape))
+        if limit == JobLimit() { fields.fault("key", "give concurrency, rate or both for this key") }
+        return key.map { KeyLimit(key: $0, limit) }
+    }
+
+    private static let followUp = JSONShape<NewJob>.object { JobBody.readJob(&$0, as: .followUp) }
+
+    /// Nil for a plain job.
+    static func read(_ fields: inout JSONFields, mayFollow: Bool) -> JobPlan? {
+        var plan = JobPlan()
+        plan.limit = fields.optional("limit", limitShape)
+        let (completed, dead) = (fields.optional("onComplete", followUp), fields.optional("onDead", followUp))
+        guard completed != nil || dead != nil else { return plan.limit == nil ? nil : plan }
+        plan.followUps = [completed.map { FollowUp(on: .completed, $0) }, dead.map { FollowUp(on: .dead, $0) }]
+            .compactMap(\.self)
+        let name = completed == nil ? "onDead" : "onComplete"
+        if !mayFollow {
+            fields.fault(name, "a follow-up cannot have follow-ups: enqueue the next job in its handler")
+        } else if plan.bytes.count > JobLimits.planBytesMax {
+            fields.fault(name, "follow-ups may take \(ByteSize.render(JobLimits.planBytesMax)) together")
+        }
+        return plan
+    }
+
+    /// Leaves out messages, whose targets are secrets.
+    func write(to json: inout JSONWriter) {
+        if let limit {
+            json.object("limit") { json in
+                json.member("key", limit.key)
+                limit.limit.write(to: &json)
+            }
+        }
+        for followUp in followUps where followUp.job.plan?.message == nil {
+            json.object(followUp.trigger == .dead ? "onDead" : "onComplete", followUp.job.write)
+        }
+    }
+}
+
+extension NewJob {
+    /// A job that is yet to be enqueued: a follow-up, or that of a schedule.
+    func write(to json: inout JSONWriter) {
+        json.member("type", type)
+        json.member("payload", json: plan.shown(payload))
+        json.member("priority", Int(priority))
+        json.member("maxAttempts", Int(attemptsMax))
+        json.member("timeout", duration: timeout)
+        json.member("tags", texts: tags)
+        plan?.write(to: &json)
+    }
+}
+
+extension JobPlan? {
+    func shown(_ payload: [UInt8]) -> [UInt8] {
+        self?.message?.isRedacted == true ? Array(#""REDACTED""#.utf8) : payload
+    }
+}
+
+extension RulesChange {
+    /// No fault quotes the URL or a header's value.
+    private static let target = JSONShape<PushTarget>.object { fields in
+        let (text, headers) = (fields.required("url", .string), fields.optional("headers", headers) ?? [])
+        guard let text else { return nil }
+        guard let url = HTTPURL(text) else {
+            fields.fault("url", #"expected a URL such as "https://example.com/api/jobs", without spaces"#)
+            return nil
+        }
+        return PushTarget(url: text, origin: url.origin, headers: headers)
+    }
+
+    private static let headers = JSONShape<[PushTarget.Header]> { value, faults in
+        guard var members = value.members else {
+            faults.add(.wrongType, at: value, "expected an object of names and values, got \(value.kind.phrase)")
+            return nil
+        }
+        var headers: [PushTarget.Header] = []
+        while let member = members.next() {
+            guard let text = JSONShape<String>.string.read(member.value, faults) else { continue }
+            headers.append(PushTarget.Header(member.name.string ?? "", text))
+            if let reason = headers.last.flatMap(PushTarget.objection) {
+                faults.add(.invalidValue, at: member.value, reason)
+            }
+        }
+        if headers.count > JobLimits.headersMax { faults.add(.outOfRange, at: value, "expected at most 100 headers") }
+        return headers
+    }
+
+    /// A member that is null removes its setting.
+    static func read(_ fields: inout JSONFields) -> RulesChange {
+        var change = RulesChange()
+        change.values.limit.concurrency = change.take(.concurrency, "concurrency", JobLimit.concurrencyShape, &fields)
+        change.values.limit.rate = change.take(.rate, "rate", JobLimit.rateShape, &fields)
+        change.values.isOrdered = change.take(.order, "ordered", .boolean, &fields) ?? false
+        change.values.target = change.take(.target, "push", target, &fields)
+        change.values.breaker = change.take(.breaker, "breaker", .jobName, &fields)
+        return change
+    }
+
+    private mutating func take<Value>(
+        _ member: Member, _ name: String, _ shape: JSONShape<Value>, _ fields: inout JSONFields
+    ) -> Value? {
+        let faults = fields.faults
+        guard let value = fields.value(name) else { return nil }
+        members.append(member)
+        return value.isNull ? nil : shape.read(value, faults)
+    }
+}
+
+extension QueueRules {
+    func write(to json: inout JSONWriter) {
+        effectiveLimit.write(to: &json)
+        if isOrdered { json.member("ordered", true) }
+        if let breaker { json.member("breaker", breaker) }
+        guard isPushed else { return }
+        json.object("push") { json in
+            json.member("origin", orNull: target?.origin)
+            json.member("headers", texts: target?.headers.map(\.name) ?? [])
+        }
+    }
+}

@@ -1,0 +1,233 @@
+import Cluster
+import Host
+import JobEngine
+import Reactor
+import Web
+
+/// Routes about schedules.
+enum ScheduleHandlers {
+    /// Ticks that an answer lists.
+    private static let nextCount = 5
+
+    static let put: APIRoute.Handler = { service, exchange, body in
+        let call = JobCall(service, exchange)
+        guard let name = call.scheduleInPath(), let (schedule, isPaused) = exchange.readJSON(body, read) else { return }
+        call.perform {
+            try await call.requireZone(schedule.zone, member: "/timeZone")
+            try await answer(call, try await call.change(name, .put(schedule, isPaused: isPaused, rules: nil)))
+        }
+    }
+
+    static let get = handler { call, name in
+        let filter = ScheduleFilter(queue: name.queue, id: name.id)
+        try await answer(call, try await call.ask(.schedules(filter), in: call.jobs.partition(of: name.queue)))
+    }
+
+    static let pause = handler { try await answer($0, try await $0.change($1, .setPaused(true))) }
+    static let resume = handler { try await answer($0, try await $0.change($1, .setPaused(false))) }
+
+    static let run = handler { call, name in
+        guard case .enqueued(let jobs) = try await call.change(name, .run), let job = jobs.first else {
+            throw Problem.unexpectedAnswer
+        }
+        call.answer(job.status) { job.write(to: &$0, hasDisk: call.hasDisk) }
+    }
+
+    static let delete = handler { call, name in
+        _ = try await call.change(name, .delete)
+        if call.exchange.isAnswerable { call.exchange.respond(.noContent).finish() }
+    }
+
+    private static func handler(
+        _ body: @escaping @Sendable (JobCall, ScheduleName) async throws -> Void
+    ) -> APIRoute.Handler {
+        { service, exchange, _ in
+            let call = JobCall(service, exchange)
+            if let name = call.scheduleInPath() { call.perform { try await body(call, name) } }
+        }
+    }
+
+    private static func answer(_ call: JobCall, _ answer: JobAnswer) async throws {
+        guard case .schedules(let found) = answer else { throw Problem.unexpectedAnswer }
+        guard let details = found.first else { throw Problem.noSuchSchedule }
+        let zones = await call.jobs.zones([details.schedule.zone])
+        call.answer { write(details, to: &$0, zones, now: call.exchange.loop.now) }
+    }
+
+    static let list: APIRoute.Handler = { service, exchange, _ in
+        let (call, head) = (JobCall(service, exchange), exchange.head)
+        var query = QueryFields(head.query)
+        var asked = ScheduleFilter(queue: query.text("queue"))
+        asked.limit = query.integer("limit", in: 1...asked.limit) ?? asked.limit
+        let cursor = query.bytes("cursor")
+        guard query.finish(exchange), call.admits([asked.queue].compactMap(\.self)) else { return }
+        asked.after = cursor.flatMap(ScheduleName.init(cursor:))
+        guard cursor == nil || asked.after != nil else {
+            return exchange.respond(.badCursor, "This cursor is not from a list of schedules.")
+        }
+        let filter = asked
+        call.perform {
+            let (page, missing) = try await call.schedules(filter)
+            let zones = await call.jobs.zones(Set(page.map(\.schedule.zone)))
+            call.answer { json in
+                json.array("items") { json in
+                    for details in page where call.permits(details.name.queue) {
+                        json.object { write(details, to: &$0, zones, now: exchange.loop.now) }
+                    }
+                }
+                json.member("next", orNull: page.count == filter.limit ? page.last?.name.cursor : nil)
+                missing.write(to: &json)
+            }
+        }
+    }
+
+    static let next: APIRoute.Handler = { service, exchange, _ in
+        let (call, head) = (JobCall(service, exchange), exchange.head)
+        var query = QueryFields(head.query)
+        let (text, name) = (query.text("cron") ?? "", query.text("timeZone") ?? ZoneRules.utcName)
+        let parsed = Result { () throws(Cron.Fault) in try Cron(text) }
+        if case .failure(let fault) = parsed { query.fault("cron", "\(fault)") }
+        guard query.finish(exchange), case .success(let cron) = parsed else { return }
+        call.perform {
+            guard let zone = await call.jobs.zones([name])[name] else {
+                let fault = Problem.Fault(parameter: "timeZone", ZoneRules.unknown)
+                throw Problem(.invalidParameter, "The request has invalid parameters or headers.", faults: [fault])
+            }
+            call.answer { write(next: cron.ticks(nextCount, after: exchange.loop.now, in: zone), to: &$0) }
+        }
+    }
+
+    // MARK: Bodies
+
+    private enum Misfire: String, CaseIterable {
+        case fireOnce = "fire_once"
+        case skip
+    }
+
+    private static let job = JSONShape<NewJob>.object { fields in
+        let job = JobBody.readJob(&fields, as: .scheduled)
+        if job?.payload.count ?? 0 > JobLimits.planBytesMax {
+            fields.fault("payload", "a schedule's payload has at most \(ByteSize.render(JobLimits.planBytesMax))")
+        }
+        return job
+    }
+
+    private static func read(_ fields: inout JSONFields) -> (Schedule, isPaused: Bool?)? {
+        let (cron, zone) = (fields.required("cron", .string), fields.optional("timeZone", .string))
+        let (job, misfire) = (fields.required("job", job), fields.optional("misfire", .word as JSONShape<Misfire>))
+        let isPaused = fields.optional("paused", .boolean)
+        guard let cron else { return nil }
+        do throws(Cron.Fault) {
+            _ = try Cron(cron)
+        } catch {
+            fields.fault("cron", "\(error)")
+        }
+        guard let job else { return nil }
+        var schedule = Schedule(cron: cron, zone: zone ?? ZoneRules.utcName, job: job)
+        schedule.skipsMissed = misfire == .skip
+        return (schedule, isPaused)
+    }
+
+    private static func write(
+        _ details: ScheduleDetails, to json: inout JSONWriter, _ zones: [String: ZoneRules], now: UInt64
+    ) {
+        let schedule = details.schedule
+        json.member("id", details.name.id)
+        json.member("queue", details.name.queue)
+        json.member("cron", schedule.cron)
+        json.member("timeZone", schedule.zone)
+        json.member("misfire", (schedule.skipsMissed ? Misfire.skip : .fireOnce).rawValue)
+        json.member("paused", details.isPaused)
+        json.object("job", schedule.job.write)
+        json.member("createdAt", time: details.createdAt)
+        if let tick = details.lastTick { json.member("last", time: tick) } else { json.nullMember("last") }
+        write(next: details.ticks(nextCount, after: now, zones), to: &json)
+    }
+
+    private static func write(next ticks: [UInt64], to json: inout JSONWriter) {
+        json.array("next") { json in
+            for tick in ticks {
+                let text = Timestamp(milliseconds: min(Int64(tick), Timestamp.range.upperBound)).rfc3339
+                json.string(utf8: text.span)
+            }
+        }
+    }
+}
+
+extension ScheduleDetails {
+    /// None while it is paused.
+    func ticks(_ count: Int, after now: UInt64, _ zones: [String: ZoneRules]) -> [UInt64] {
+        guard !isPaused, let zone = zones[schedule.zone], let cron = try? Cron(schedule.cron) else { return [] }
+        return cron.ticks(count, after: now, in: zone)
+    }
+}
+
+extension ScheduleName {
+    /// The tag `schedule:ID` has to fit too.
+    static let idBytesMax = 256
+
+    /// Names have no control characters, so a line feed can part them.
+    fileprivate var cursor: String { String(decoding: Hex.encode("\(id)\n\(queue)".utf8.span), as: UTF8.self) }
+
+    fileprivate init?(cursor: [UInt8]) {
+        guard let parts = Hex.decode(cursor.span)?.split(separator: 0x0A), parts.count == 2 else { return nil }
+        self.init(queue: String(decoding: parts[1], as: UTF8.self), id: String(decoding: parts[0], as: UTF8.self))
+    }
+}
+
+extension ZoneRules {
+    fileprivate static var unknown: String {
+        let cure =
+            HostFile.status(of: folder) == nil
+            ? "install the package tzdata on all nodes" : #"use a name like "Europe/Brussels", with its capitals"#
+        return "unknown time zone: \(cure)"
+    }
+}
+
+extension Problem {
+    static let noSuchSchedule = Problem(.notFound, "There is no such schedule.")
+}
+
+extension JobCall {
+    /// Nil after having answered that the path names none, or not one of the caller's.
+    fileprivate func scheduleInPath() -> ScheduleName? {
+        guard let queue = queueInPath(), let match = exchange.match else { return nil }
+        let head = exchange.head
+        var bytes: [UInt8] = []
+        if (try? PercentCoding.decode(segment: head.path.extracting(match.parameters[1]), appendingTo: &bytes)) != nil,
+            bytes.count <= ScheduleName.idBytesMax, let id = String(validating: bytes, as: UTF8.self),
+            JobName.isQueue(id)
+        {
+            return ScheduleName(queue: queue, id: id)
+        }
+        exchange.respond(.invalidKey, "A schedule's id has 1 to \(ScheduleName.idBytesMax) bytes of text.")
+        return nil
+    }
+
+    func change(_ name: ScheduleName, _ change: ScheduleRequest.Change) async throws -> JobAnswer {
+        let command = JobCommand.schedule(ScheduleRequest(name, change))
+        let reply = await jobs.run([(command, jobs.partition(of: name.queue))], time: time)[0]
+        if case .answer(.refused(.notFound)) = reply { throw Problem.noSuchSchedule }
+        return try reply.answer
+    }
+
+    func requireZone(_ name: String, member: String) async throws {
+        if await jobs.zones([name]).isEmpty { throw Problem(member: member, ZoneRules.unknown) }
+    }
+
+    /// One page from all partitions that may have such schedules, and those that did not answer.
+    func schedules(_ filter: ScheduleFilter) async throws -> ([ScheduleDetails], MissingPartitions) {
+        let partitions = filter.queue.map { [jobs.partition(of: $0)] } ?? jobs.partitions
+        var (found, missing): ([ScheduleDetails], _) = ([], MissingPartitions())
+        for (partition, reply) in zip(partitions, await askEach(.schedules(filter), of: partitions)) {
+            switch reply {
+            case .answer(.schedules(let more)): found += more
+            // A leader of the previous release has none.
+            case .answer(.refused(.upgradePending)): break
+            default: missing.add(partition, reply)
+            }
+        }
+        if missing.count == partitions.count { throw missing.problem }
+        return (Array(found.sorted { $0.name < $1.name }.prefix(filter.limit)), missing)
+    }
+}

@@ -1,0 +1,117 @@
+import Cluster
+import JobEngine
+import Logging
+import Raft
+import Reactor
+
+/// Fires the schedules of the partitions that this node leads. Used on the first loop; `Scheduler` decides.
+final class ScheduleRunner {
+    /// One partition in one term. It has one request under way at most, so answers cannot overtake each other.
+    private final class Timetable {
+        let store: JobStore
+        let term: Term
+        var scheduler = Scheduler()
+        var isBusy = false
+        /// Monotonic. After a refusal, such as a full disk, nothing is tried before this.
+        var pauseUntil: UInt64 = 0
+
+        init(_ store: JobStore) { (self.store, term) = (store, store.raft.promise.term) }
+    }
+
+    /// Ticks that got a job from this node since it started.
+    private(set) var ticks = 0
+
+    private let held: HeldPartitions
+    private var timetables: [JobPartitionID: Timetable] = [:]
+    private var timer: LoopTimer?
+
+    /// Milliseconds. The wall clock may be set at any time, so no wait is longer.
+    private static let sleepMax: UInt64 = 1_000
+
+    init(_ held: HeldPartitions) {
+        self.held = held
+        timer = LoopTimer(loop: held.loop) { [unowned self] in step() }
+    }
+
+    /// Schedules in these zones cannot fire.
+    var missingZones: [String] { Set(timetables.values.flatMap(\.scheduler.missingZones)).sorted() }
+
+    func forgetZones() {
+        timetables = [:]
+        held.reviewSoon()
+    }
+
+    /// Leaders or schedules may have changed.
+    func review() {
+        for partition in held.all {
+            guard partition.isLeader, let store = partition.store, store.replica.status.automation.scheduleRevision > 0
+            else {
+                timetables[partition.id] = nil
+                continue
+            }
+            let known = timetables[partition.id]
+            if known?.store !== store || known?.term != store.raft.promise.term || known?.scheduler.isCluttered == true
+            {
+                timetables[partition.id] = Timetable(store)
+            }
+        }
+        step()
+    }
+
+    private func step() {
+        // Until another node has confirmed this one's clock, a tick could be early.
+        guard !held.isStopping, !timetables.isEmpty, held.clock.trust != .unknown, held.clock.trust != .unchecked else {
+            return
+        }
+        let now = held.clusterTime
+        var sleep = Self.sleepMax
+        for timetable in timetables.values where !timetable.isBusy && timetable.pauseUntil <= held.loop.monotonicNow {
+            let status = timetable.store.replica.status.automation
+            if timetable.scheduler.revision < status.scheduleRevision {
+                load(timetable, current: status.scheduleRevision)
+            } else if !status.isSuspended, !held.isFenced {
+                fire(timetable.scheduler.due(at: now), timetable)
+                if !timetable.isBusy { sleep = min(sleep, timetable.scheduler.deadline - now) }
+            }
+        }
+        timer?.start(after: sleep)
+    }
+
+    private func load(_ timetable: Timetable, current: UInt64) {
+        timetable.isBusy = true
+        timetable.store.peek(.timings(after: timetable.scheduler.revision)) { [self] answer in
+            guard case .timings(let timings) = answer else { return finish(timetable, isRefused: true) }
+            let names = timetable.scheduler.unknownZones(in: timings)
+            held.loop.offload {
+                ZoneRules.read(names)
+            } completion: { [self] zones in
+                timetable.scheduler.adopt(timings, current: current, zones: zones)
+                finish(timetable, isRefused: false)
+            }
+        }
+    }
+
+    private func fire(_ firings: [Firing], _ timetable: Timetable) {
+        guard !firings.isEmpty else { return }
+        timetable.isBusy = true
+        timetable.store.submit(.fire(firings), id: nil) { [self] answer in
+            guard case .timings(let timings) = answer else { return finish(timetable, isRefused: true) }
+            timetable.scheduler.replace(firings, with: timings)
+            let lasts = Dictionary(timings.map { ($0.number, $0.last) }) { $1 }
+            let done = firings.filter { lasts[$0.number] == $0.through }
+            ticks += done.count { $0.tick != nil }
+            if case let count = done.count(where: { $0.through < $0.last }), count > 0 {
+                held.logger.warning(
+                    "schedules had fired ahead of time by a wrong clock: they go on from now",
+                    metadata: ["schedules": "\(count)"])
+            }
+            finish(timetable, isRefused: false)
+        }
+    }
+
+    private func finish(_ timetable: Timetable, isRefused: Bool) {
+        timetable.isBusy = false
+        if isRefused { timetable.pauseUntil = held.loop.monotonicNow + Self.sleepMax }
+        step()
+    }
+}

@@ -1,0 +1,64 @@
+// Schedules, and the rules of queues.
+
+import { h } from '../dom.js'
+import { post, query, segment } from '../api.js'
+import { ago, full, plural } from '../format.js'
+import { attempt, button, problem, section, state, table } from '../parts.js'
+
+/** A line under the name of a queue: where it is pushed, and its limits. */
+export function rulesOf({ push, concurrency, rate, ordered, breaker }) {
+  const parts = [
+    push && `pushed${push.origin ? ` to ${push.origin}` : ''}`,
+    concurrency && `${concurrency} at once`,
+    rate && `${rate.count} per ${rate.per}`,
+    ordered && 'ordered',
+    breaker && `breaker ${breaker}`
+  ].filter(Boolean)
+  return parts.length > 0 && h.small({ class: 'rules' }, parts.join(', '))
+}
+
+const when = (time) => (time ? h.time({ datetime: time, title: full(time) }, ago(time)) : '–')
+
+/** Nothing while there are no schedules. */
+export function scheduleTable(schedules) {
+  const rows = schedules.data?.items ?? []
+  const history = ({ id, queue }) => `#/jobs${query({ queue, tag: `schedule:${id}` })}`
+  return (
+    rows.length > 0 &&
+    section(
+      'Schedules',
+      { note: schedules.data.next ? `the first ${rows.length}` : plural(rows.length, 'schedule') },
+      problem(schedules.problem),
+      table(
+        'Schedules',
+        [
+          { name: 'Schedule', cell: (row) => h.a({ href: history(row), class: 'name' }, row.id) },
+          { name: 'Queue', class: 'more', cell: (row) => row.queue },
+          { name: 'Job', class: 'more', cell: (row) => row.job.type },
+          { name: 'When', class: 'more', cell: (row) => [h.code(row.cron), ` ${row.timeZone}`] },
+          { name: 'Last', class: 'more', cell: (row) => when(row.last) },
+          { name: 'Next', cell: (row) => (row.paused ? state('idle', 'Paused') : when(row.next[0])) },
+          { name: '', class: 'actions', cell: (row) => actions(row, schedules) }
+        ],
+        rows,
+        (row) => `${row.id}\n${row.queue}`
+      )
+    )
+  )
+}
+
+function actions({ id, queue, paused }, schedules) {
+  const action = (label, word, text) =>
+    button(
+      label,
+      async () => {
+        await attempt(() => post(`/v1/queues/${segment(queue)}/schedules/${segment(id)}/${word}`), text)
+        schedules.refresh()
+      },
+      { 'aria-label': `${label} ${id}` }
+    )
+  return [
+    action('Run now', 'run', `The job of ${id} is enqueued.`),
+    paused ? action('Resume', 'resume', `${id} has been resumed.`) : action('Pause', 'pause', `${id} is paused.`)
+  ]
+}

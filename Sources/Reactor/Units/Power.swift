@@ -1,0 +1,5 @@
+import Glibc
+
+extension Double {
+    package func raised(to exponent: Double) -> Double { pow(self, exponent) }
+}

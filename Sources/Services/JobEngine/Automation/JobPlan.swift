@@ -1,0 +1,120 @@
+/// The extras of a job that few jobs have. They are kept in a row of their own, so plain jobs don't pay for them.
+package struct JobPlan: Hashable, Sendable {
+    package var limit: KeyLimit?
+    /// Their own plans have no follow-ups, or one job could multiply without bound.
+    package var followUps: [FollowUp] = []
+    /// Set if the job came through the QStash front.
+    package var message: PushMessage?
+
+    package init() {}
+
+    /// Nil if it has nothing in it.
+    package var unlessEmpty: JobPlan? { self == JobPlan() ? nil : self }
+}
+
+/// How many leases a queue or a key may have. Nil means no limit.
+package struct JobLimit: Hashable, Sendable {
+    package var concurrency: Int?
+    package var rate: JobRate?
+
+    package init(concurrency: Int? = nil, rate: JobRate? = nil) { (self.concurrency, self.rate) = (concurrency, rate) }
+}
+
+/// At most `count` leases begin within any `per` milliseconds.
+package struct JobRate: Hashable, Sendable {
+    package var count: Int
+    package var per: UInt64
+
+    package init(count: Int, per: UInt64) { (self.count, self.per) = (count, per) }
+}
+
+/// A limit that the jobs of one queue with the same key share. The newest job's limit applies to all of them.
+package struct KeyLimit: Hashable, Sendable {
+    package var key: String
+    package var limit: JobLimit
+
+    package init(key: String, _ limit: JobLimit) { (self.key, self.limit) = (key, limit) }
+}
+
+package struct KeyFigures: Hashable, Sendable {
+    package var limit: JobLimit
+    package var running: Int
+    /// Held or ready, counted up to `JobLimits.concurrencyMax` each.
+    package var waiting: Int
+    /// Leases that count against the rate now.
+    package var recent: Int
+}
+
+/// A job that joins its parent's queue in the transaction that settles the parent.
+package struct FollowUp: Hashable, Sendable {
+    package enum Trigger: UInt8, Sendable {
+        case completed = 0
+        case dead = 1
+        /// Each attempt that completes or fails.
+        case attempt = 2
+    }
+
+    package var trigger: Trigger
+    package var job: NewJob
+
+    package init(on trigger: Trigger, _ job: NewJob) { (self.trigger, self.job) = (trigger, job) }
+}
+
+/// Where a job is sent. The URL and the header values are secrets; `origin` and the header names are not.
+package struct PushTarget: Hashable, Sendable {
+    package struct Header: Hashable, Sendable {
+        package var name: String
+        package var value: String
+
+        package init(_ name: String, _ value: String) { (self.name, self.value) = (name, value) }
+    }
+
+    package var url: String
+    package var origin: String
+    package var headers: [Header]
+
+    package init(url: String, origin: String, headers: [Header] = []) {
+        (self.url, self.origin, self.headers) = (url, origin, headers)
+    }
+
+    var withoutSecrets: PushTarget {
+        PushTarget(url: origin, origin: origin, headers: headers.map { Header($0.name, "") })
+    }
+}
+
+/// The request that a QStash message stands for. Its body is the job's payload, as a JSON string.
+package struct PushMessage: Hashable, Sendable {
+    package enum Kind: UInt8, Sendable {
+        case text = 0
+        case base64 = 1
+        /// The body is a report on the parent's attempt.
+        case callback = 2
+        case failureCallback = 3
+    }
+
+    package var kind: Kind
+    package var method: String
+    package var target: PushTarget
+    /// The text of `Upstash-Retry-Delay`.
+    package var retryDelay: String?
+    /// No route shows the body.
+    package var isRedacted = false
+
+    package init(_ kind: Kind, method: String, _ target: PushTarget) {
+        (self.kind, self.method, self.target) = (kind, method, target)
+    }
+}
+
+/// How the leader calls the application with a leased job.
+package struct PushOrder: Hashable, Sendable {
+    package enum Destination: Hashable, Sendable {
+        case queue(PushTarget)
+        case message(PushMessage)
+        /// A plain job in a queue that is for messages.
+        case none
+    }
+
+    package var destination: Destination
+    /// Milliseconds.
+    package var timeout: UInt64
+}

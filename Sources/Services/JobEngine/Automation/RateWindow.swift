@@ -1,0 +1,60 @@
+import Cluster
+
+/// The leases that count against a rate: a sliding window, because a fixed one lets twice the rate through around its
+/// edge. Rates above 32 round their leases up to a grid, which bounds the list and costs at most 3 % of the rate.
+struct RateWindow: Hashable, Sendable {
+    private struct Grant: Hashable, Sendable {
+        /// When it stops counting.
+        let end: UInt64
+        var count: Int
+    }
+
+    /// By their ends.
+    private var grants: [Grant] = []
+
+    private static let steps = 32
+
+    var firstEnd: UInt64? { grants.first?.end }
+    var lastEnd: UInt64? { grants.last?.end }
+
+    func used(at time: UInt64) -> Int { grants.reduce(0) { $0 + ($1.end > time ? $1.count : 0) } }
+
+    mutating func prune(at time: UInt64) { grants.removeAll { $0.end <= time } }
+
+    mutating func add(_ count: Int, of rate: JobRate, at time: UInt64) {
+        prune(at: time)
+        let step = rate.count > Self.steps ? rate.per / UInt64(Self.steps) + 1 : 1
+        // Always rounded up, because `time` is cut to the millisecond.
+        let end = ((time + rate.per) / step + 1) * step
+        if let last = grants.last, last.end >= end {
+            grants[grants.count - 1].count += count
+        } else {
+            grants.append(Grant(end: end, count: count))
+        }
+    }
+
+    var bytes: [UInt8] {
+        var writer = WireWriter(capacity: 16 * grants.count)
+        for grant in grants {
+            writer.append(grant.end)
+            writer.append(UInt32(grant.count))
+        }
+        return writer.bytes
+    }
+
+    init() {}
+
+    init(_ bytes: [UInt8]) {
+        var reader = WireReader(bytes.span)
+        while let end = try? reader.number(UInt64.self), let count = try? reader.number(UInt32.self) {
+            grants.append(Grant(end: end, count: Int(count)))
+        }
+    }
+}
+
+extension JobLimit {
+    /// How many more leases may begin now.
+    func room(running: Int, _ window: RateWindow, at time: UInt64) -> Int {
+        max(0, min(concurrency.map { $0 - running } ?? .max, rate.map { $0.count - window.used(at: time) } ?? .max))
+    }
+}

@@ -1,0 +1,146 @@
+import Cluster
+import Reactor
+
+/// The tables of version 3, which a file gets by the entry `raise` (Job rule 46).
+final class AutomationTables {
+    let rules: RuleTable
+    let keys: KeyTable
+    let schedules: ScheduleTable
+    private(set) var isSuspended: Bool
+
+    private let database: Database
+    private let insertPlan: Statement
+    private let selectPlan: Statement
+    private let deletePlan: Statement
+
+    /// Nil: the file is of version 2.
+    init?(_ database: Database) throws(DatabaseFault) {
+        guard try JobSchema.isRaised(database) else { return nil }
+        self.database = database
+        (rules, keys, schedules) = (try RuleTable(database), try KeyTable(database), try ScheduleTable(database))
+        isSuspended = try database.prepare("SELECT 1 FROM suspension").first { _ in true } ?? false
+        insertPlan = try database.prepare("INSERT INTO plans (id, plan) VALUES (?, ?)")
+        selectPlan = try database.prepare("SELECT plan FROM plans WHERE id = ?")
+        deletePlan = try database.prepare("DELETE FROM plans WHERE id = ?")
+    }
+
+    var status: AutomationStatus {
+        AutomationStatus(
+            isRaised: true, isSuspended: isSuspended, rules: rules.byName, scheduleRevision: schedules.revision)
+    }
+
+    /// When a rate lets the next job through.
+    var nextWake: UInt64? {
+        get throws(DatabaseFault) { [rules.throttled.values.min(), try keys.nextWake].compactMap(\.self).min() }
+    }
+
+    func insert(_ plan: JobPlan, of id: JobID) throws(DatabaseFault) {
+        try insertPlan.bind(id.rawValue).run(blob: plan.bytes)
+    }
+
+    func plan(of job: JobRow) throws(DatabaseFault) -> JobPlan? {
+        guard job.extras.contains(.plan) else { return nil }
+        let bytes = try selectPlan.bind(job.id.rawValue).first { $0.blob(0) } ?? []
+        var reader = WireReader(bytes.span)
+        guard let plan = try? JobPlan(reading: &reader) else { throw JobTables.damaged(job.id) }
+        return plan
+    }
+
+    func deletePlan(of id: JobID) throws(DatabaseFault) { try deletePlan.bind(id.rawValue).run() }
+
+    /// Stops pushes and schedules, if there are any: a restored copy must not call the application by itself.
+    func suspend() throws(DatabaseFault) {
+        let count = try schedules.count
+        guard count > 0 || rules.byName.values.contains(where: \.isPushed) else { return }
+        try database.execute("INSERT OR IGNORE INTO suspension VALUES (1)")
+        isSuspended = true
+    }
+
+    func resume() throws(DatabaseFault) {
+        try database.execute("DELETE FROM suspension")
+        isSuspended = false
+    }
+}
+
+/// The rules of all queues that have any, read once and written through.
+final class RuleTable {
+    struct Row {
+        let name: String
+        var setup: QueueSetup
+        var window = RateWindow()
+    }
+
+    private(set) var rows: [QueueID: Row] = [:]
+    private(set) var byName: [String: QueueRules] = [:]
+    /// Queues that have used up their rate, each with the time at which it has room again.
+    private(set) var throttled: [QueueID: UInt64] = [:]
+    /// Queues that may have got room since their workers were last told.
+    var freed: Set<QueueID> = []
+
+    private let insert: Statement
+    private let update: Statement
+    private let delete: Statement
+
+    init(_ database: Database) throws(DatabaseFault) {
+        insert = try database.prepare("INSERT OR REPLACE INTO rules (id, recent, setup) VALUES (?, ?, ?)")
+        update = try database.prepare("UPDATE rules SET recent = ? WHERE id = ?")
+        delete = try database.prepare("DELETE FROM rules WHERE id = ?")
+        let all = try database.prepare("SELECT id, name, recent, setup FROM rules JOIN queues USING (id)").all {
+            (QueueID(rawValue: $0.int(0)), $0.text(1), $0.blob(2), $0.blob(3))
+        }
+        for (queue, name, recent, bytes) in all {
+            var reader = WireReader(bytes.span)
+            guard let setup = try? QueueSetup(reading: &reader) else {
+                throw DatabaseFault(.corrupt, "the rules of a queue can't be read")
+            }
+            byName[name] = setup.rules
+            remember(Row(name: name, setup: setup, window: RateWindow(recent)), queue)
+        }
+        freed = []
+    }
+
+    subscript(queue: QueueID) -> QueueRules? { rows.isEmpty ? nil : rows[queue]?.setup.rules }
+
+    func set(_ rules: QueueRules, of queue: QueueRow, at time: UInt64) throws(DatabaseFault) {
+        guard rules != QueueRules() else {
+            (rows[queue.id], byName[queue.name], throttled[queue.id]) = (nil, nil, nil)
+            freed.insert(queue.id)
+            return try delete.bind(queue.id.rawValue).run()
+        }
+        let before = rows[queue.id]
+        let setup = QueueSetup(rules: rules, createdAt: before?.setup.createdAt ?? time, updatedAt: time)
+        var row = Row(name: queue.name, setup: setup)
+        if let before, before.setup.rules.limit.rate?.per == rules.limit.rate?.per { row.window = before.window }
+        var writer = WireWriter(capacity: 256)
+        setup.write(to: &writer)
+        try insert.bind(queue.id.rawValue).bind(row.window.bytes).run(blob: writer.bytes)
+        byName[queue.name] = rules
+        remember(row, queue.id)
+    }
+
+    /// How many more leases the queue may have now.
+    func room(in queue: QueueRow, at time: UInt64) -> Int {
+        guard !rows.isEmpty, let row = rows[queue.id] else { return .max }
+        let running = queue[.leased] + (row.setup.rules.isOrdered ? queue[.retrying] : 0)
+        return row.setup.rules.effectiveLimit.room(running: running, row.window, at: time)
+    }
+
+    func noteLeases(_ count: Int, in queue: QueueID, at time: UInt64) throws(DatabaseFault) {
+        guard count > 0, let rate = self[queue]?.limit.rate else { return }
+        try changeWindow(of: queue) { $0.add(count, of: rate, at: time) }
+    }
+
+    func changeWindow(of queue: QueueID, _ change: (inout RateWindow) -> Void) throws(DatabaseFault) {
+        guard var row = rows[queue] else { return }
+        change(&row.window)
+        try update.bind(row.window.bytes).bind(queue.rawValue).run()
+        remember(row, queue)
+    }
+
+    private func remember(_ row: Row, _ queue: QueueID) {
+        rows[queue] = row
+        let isFull = row.setup.rules.limit.rate.map { row.window.used(at: 0) >= $0.count } ?? false
+        throttled[queue] = isFull ? row.window.firstEnd : nil
+        freed.insert(queue)
+    }
+}

@@ -1,0 +1,129 @@
+import Reactor
+
+// Limits of queues and keys (Job rules 47 and 48).
+//
+// A queue at its limit hands out nothing, and its jobs stay ready. A job with a key never becomes ready by itself: it
+// becomes held, and `admitHeld` ends every entry by making as many ready as each key has room for. So one busy key
+// does not stand in the way of others, and there is a single place where a wake-up could be missed.
+
+extension JobMachine {
+    func setRules(_ name: String, _ change: RulesChange, _ tables: AutomationTables) throws(DatabaseFault) -> JobAnswer
+    {
+        guard let place = try findOrAddQueue(name) else { return .refused(.tooManyQueues) }
+        beginChange()
+        let queue = queues.rows[place]
+        try tables.rules.set(change.applied(to: tables.rules[queue.id] ?? QueueRules()), of: queue, at: time)
+        return .queues([try figures(place)])
+    }
+
+    /// Gives a queue the rules that come with its first message or schedule.
+    func adopt(_ rules: QueueRules?, for place: Int) throws(DatabaseFault) {
+        let queue = queues.rows[place]
+        guard let rules, let table = automation?.rules, table[queue.id]?.takesMessages != true else { return }
+        beginChange()
+        try table.set(table[queue.id].map(RulesChange(rules, [.messages]).applied) ?? rules, of: queue, at: time)
+    }
+
+    /// How many more leases the queue may have now.
+    func room(in place: Int) -> Int { automation?.rules.room(in: queues.rows[place], at: time) ?? .max }
+
+    func isOrdered(_ queue: QueueID) -> Bool { automation?.rules[queue]?.isOrdered == true }
+
+    /// Counts a lease against the job's key. False: the key's limit was lowered after the job became ready.
+    func takeSlot(for job: JobRow) throws(DatabaseFault) -> Bool {
+        guard job.extras.contains(.limit), let keys = automation?.keys else { return true }
+        let key = try keys.key(of: job)
+        guard var row = try keys.row(of: key), try keys.room(of: key, row, at: time) > 0 else { return false }
+        guard let rate = row.limit.rate else { return true }
+        row.window.add(1, of: rate, at: time)
+        try keys.set(row, of: key)
+        return true
+    }
+
+    /// Lets rates go on whose time has come. Returns whether there may be more.
+    func reopenRates() throws(DatabaseFault) -> Bool {
+        guard let automation else { return false }
+        let (open, keys) = (
+            automation.rules.throttled.filter { $0.value <= time }.keys,
+            try automation.keys.due(JobLimits.jobsPerEntryMax, at: time)
+        )
+        if !open.isEmpty || !keys.isEmpty { beginChange() }
+        for queue in open { try automation.rules.changeWindow(of: queue) { $0.prune(at: time) } }
+        for key in keys { automation.keys.touch(key) }
+        return keys.count == JobLimits.jobsPerEntryMax
+    }
+
+    /// After a rewind, recent leases would count for as long as the time was ahead.
+    func resetRates() throws(DatabaseFault) {
+        guard let automation else { return }
+        for queue in automation.rules.rows.keys { try automation.rules.changeWindow(of: queue) { $0 = RateWindow() } }
+        try automation.keys.reset(in: database)
+    }
+
+    /// Makes held jobs ready for each key whose jobs have changed.
+    func admitHeld() throws(DatabaseFault) {
+        guard let automation else { return }
+        let touched = automation.keys.takeTouched()
+        var budget = JobLimits.jobsPerEntryMax
+        for key in touched { try admitHeld(of: key, &budget, automation) }
+        // Those were touched again, by jobs that became ready.
+        _ = automation.keys.takeTouched()
+    }
+
+    private func admitHeld(of key: KeyTable.Key, _ budget: inout Int, _ tables: AutomationTables) throws(DatabaseFault)
+    {
+        let keys = tables.keys
+        var found = try keys.row(of: key)
+        if found == nil { found = try formerRow(of: key, tables) }
+        guard var row = found else { return }
+        row.window.prune(at: time)
+        let room = min(try keys.room(of: key, row, at: time), JobLimits.jobsPerEntryMax)
+        let wanted = room - (try keys.count(.ready, of: key, max: room))
+        let held = try keys.firstHeld(min(wanted, budget) + 1, of: key)
+        let admitted = held.prefix(min(wanted, budget))
+        for id in admitted {
+            var job = try namedJob(id)
+            try move(&job, to: .ready, rank: JobRank.ready(job.head.priority, at: job.rank))
+            try self.tables.update(job)
+        }
+        budget -= admitted.count
+        if held.count > admitted.count {
+            let isRateFull = row.limit.rate.map { $0.count - row.window.used(at: time) <= room } ?? false
+            row.wake = admitted.count < wanted ? time : isRateFull ? row.window.firstEnd : nil
+        } else if try keys.count(.scheduled, through: .retrying, of: key, max: 1) > 0 {
+            row.wake = nil
+        } else {
+            // An idle key's row stays for as long as its leases count.
+            guard let end = row.window.lastEnd else { return try keys.set(nil, of: key) }
+            row.wake = end
+        }
+        try keys.set(row, of: key)
+    }
+
+    /// The row of a key that was idle when one of its settled jobs was started again.
+    private func formerRow(of key: KeyTable.Key, _ tables: AutomationTables) throws(DatabaseFault) -> KeyTable.Row? {
+        guard let id = try tables.keys.firstHeld(1, of: key).first else { return nil }
+        return KeyTable.Row(limit: try tables.plan(of: try namedJob(id))?.limit?.limit ?? JobLimit())
+    }
+
+    /// Tells workers of the ready jobs of queues that have got room.
+    func noteFreedQueues() throws(DatabaseFault) {
+        guard let rules = automation?.rules, !rules.freed.isEmpty else { return }
+        let places = rules.freed.map(queues.place).sorted()
+        rules.freed = []
+        for place in places where !queues.rows[place].isPaused && queues.rows[place][.ready] > 0 {
+            try noteReadyJobs(of: place)
+        }
+    }
+
+    func figures(of name: String, in queue: String) throws(DatabaseFault) -> JobAnswer {
+        guard let keys = automation?.keys, let place = queues.place(of: queue) else { return .refused(.notFound) }
+        let key = KeyTable.Key(queue: queues.rows[place].id, name: name)
+        guard let row = try keys.row(of: key) else { return .refused(.notFound) }
+        return .key(
+            KeyFigures(
+                limit: row.limit, running: try keys.count(.leased, of: key),
+                waiting: try keys.count(.ready, of: key) + keys.count(.held, of: key), recent: row.window.used(at: time)
+            ))
+    }
+}

@@ -1,0 +1,168 @@
+import Cluster
+import Reactor
+
+/// The limits of keys, and the state of each job that has a key. Jobs are counted in an index instead of in counters,
+/// which could drift.
+final class KeyTable {
+    struct Key: Hashable {
+        let queue: QueueID
+        let name: String
+
+        /// By bytes, as SQLite compares them. Swift takes the two spellings of é for the same.
+        static func == (left: Key, right: Key) -> Bool {
+            left.queue == right.queue && left.name.utf8.elementsEqual(right.name.utf8)
+        }
+    }
+
+    struct Row {
+        var limit: JobLimit
+        var window = RateWindow()
+        /// When the key has to be looked at, though none of its jobs changes.
+        var wake: UInt64?
+    }
+
+    /// Keys whose jobs have changed in this entry, in that order.
+    private var touched: [Key] = []
+    private var isTouched: Set<Key> = []
+    private var knownWake: UInt64??
+
+    private let selectRow: Statement
+    private let insertRow: Statement
+    private let deleteRow: Statement
+    private let selectDue: Statement
+    private let selectWake: Statement
+    private let insertJob: Statement
+    private let updateJob: Statement
+    private let deleteJob: Statement
+    private let selectKey: Statement
+    private let countJobs: Statement
+    private let selectHeld: Statement
+
+    init(_ database: Database) throws(DatabaseFault) {
+        let ofKey = "WHERE queue = ? AND key = ?"
+        selectRow = try database.prepare("SELECT bounds, recent, wake FROM limits \(ofKey)")
+        insertRow = try database.prepare(
+            "INSERT OR REPLACE INTO limits (queue, key, bounds, recent, wake) VALUES (?, ?, ?, ?, ?)")
+        deleteRow = try database.prepare("DELETE FROM limits \(ofKey)")
+        let waking = "FROM limits INDEXED BY limits_wake WHERE wake IS NOT NULL"
+        selectDue = try database.prepare("SELECT queue, key \(waking) AND wake <= ? ORDER BY wake, queue, key LIMIT ?")
+        selectWake = try database.prepare("SELECT wake \(waking) ORDER BY wake LIMIT 1")
+        insertJob = try database.prepare("INSERT INTO keyed (queue, key, state, rank, id) VALUES (?, ?, ?, ?, ?)")
+        updateJob = try database.prepare("UPDATE keyed SET state = ?, rank = ? WHERE id = ?")
+        deleteJob = try database.prepare("DELETE FROM keyed WHERE id = ?")
+        selectKey = try database.prepare("SELECT key FROM keyed WHERE id = ?")
+        let jobs = "FROM keyed INDEXED BY keyed_by_state \(ofKey)"
+        countJobs = try database.prepare("SELECT count(*) FROM (SELECT 1 \(jobs) AND state BETWEEN ? AND ? LIMIT ?)")
+        selectHeld = try database.prepare(
+            "SELECT id \(jobs) AND state = \(JobState.held.rawValue) ORDER BY rank, id LIMIT ?")
+    }
+
+    func touch(_ key: Key) { if isTouched.insert(key).inserted { touched.append(key) } }
+
+    func takeTouched() -> [Key] {
+        guard !touched.isEmpty else { return [] }
+        defer { (touched, isTouched) = ([], []) }
+        return touched
+    }
+}
+
+// MARK: - Limits
+
+extension KeyTable {
+    func row(of key: Key) throws(DatabaseFault) -> Row? {
+        let found = try selectRow.bind(key).first { ($0.blob(0), $0.blob(1), $0.isNull(2) ? nil : $0.uint(2)) }
+        guard let (bounds, recent, wake) = found else { return nil }
+        var reader = WireReader(bounds.span)
+        guard let limit = try? JobLimit(reading: &reader) else {
+            throw DatabaseFault(.corrupt, "the limit of a key can't be read")
+        }
+        return Row(limit: limit, window: RateWindow(recent), wake: wake)
+    }
+
+    func set(_ row: Row?, of key: Key) throws(DatabaseFault) {
+        knownWake = .none
+        guard let row else { return try deleteRow.bind(key).run() }
+        var writer = WireWriter(capacity: 32)
+        row.limit.write(to: &writer)
+        try insertRow.bind(key).bind(writer.bytes).bind(row.window.bytes).bind(row.wake).run()
+    }
+
+    func due(_ max: Int, at time: UInt64) throws(DatabaseFault) -> [Key] {
+        try selectDue.bind(time).bind(max).all { Key(queue: QueueID(rawValue: $0.int(0)), name: $0.text(1)) }
+    }
+
+    var nextWake: UInt64? {
+        get throws(DatabaseFault) {
+            if let knownWake { return knownWake }
+            let wake = try selectWake.first { $0.uint(0) }
+            knownWake = .some(wake)
+            return wake
+        }
+    }
+
+    /// Forgets all recent leases, and has every key looked at.
+    func reset(in database: Database) throws(DatabaseFault) {
+        knownWake = .none
+        try database.execute("UPDATE limits SET recent = x'', wake = 0")
+    }
+}
+
+// MARK: - Jobs
+
+extension KeyTable {
+    /// The job's limit replaces the key's.
+    func add(_ job: JobRow, _ limit: KeyLimit) throws(DatabaseFault) {
+        let key = Key(queue: job.queue, name: limit.key)
+        try bindState(of: job, to: insertJob.bind(key)).run()
+        touch(key)
+        let before = try row(of: key)
+        guard before?.limit != limit.limit else { return }
+        let isSameRate = before?.limit.rate?.per == limit.limit.rate?.per
+        try set(Row(limit: limit.limit, window: (isSameRate ? before?.window : nil) ?? RateWindow()), of: key)
+    }
+
+    func update(_ job: JobRow) throws(DatabaseFault) {
+        touch(try key(of: job))
+        try bindState(of: job, to: updateJob).run()
+    }
+
+    func remove(_ job: JobRow) throws(DatabaseFault) {
+        if !job.state.isSettled { touch(try key(of: job)) }
+        try deleteJob.bind(job.id.rawValue).run()
+    }
+
+    private func bindState(of job: JobRow, to statement: Statement) -> Statement {
+        let rank = job.state == .held ? JobRank.ready(job.head.priority, at: job.rank) : 0
+        return statement.bind(Int(job.state.rawValue)).bind(rank).bind(job.id.rawValue)
+    }
+
+    func key(of job: JobRow) throws(DatabaseFault) -> Key {
+        guard let name = try selectKey.bind(job.id.rawValue).first({ $0.text(0) }) else {
+            throw JobTables.damaged(job.id)
+        }
+        return Key(queue: job.queue, name: name)
+    }
+
+    /// Counts the jobs in the states from `first` to `last`, up to `max`.
+    func count(
+        _ first: JobState, through last: JobState? = nil, of key: Key, max: Int = JobLimits.concurrencyMax
+    ) throws(DatabaseFault) -> Int {
+        countJobs.bind(key).bind(Int(first.rawValue)).bind(Int((last ?? first).rawValue))
+        return try countJobs.bind(max).first { $0.int(0) } ?? 0
+    }
+
+    func firstHeld(_ max: Int, of key: Key) throws(DatabaseFault) -> [JobID] {
+        try selectHeld.bind(key).bind(max).all { JobID(rawValue: $0.uint(0)) }
+    }
+
+    /// How many more leases the key may have now.
+    func room(of key: Key, _ row: Row, at time: UInt64) throws(DatabaseFault) -> Int {
+        let running = row.limit.concurrency == nil ? 0 : try count(.leased, of: key)
+        return row.limit.room(running: running, row.window, at: time)
+    }
+}
+
+extension Statement {
+    @discardableResult
+    fileprivate func bind(_ key: KeyTable.Key) -> Statement { bind(key.queue.rawValue).bind(key.name) }
+}

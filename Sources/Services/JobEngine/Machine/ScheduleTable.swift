@@ -1,0 +1,109 @@
+import Cluster
+import Reactor
+
+/// The schedules of a partition.
+final class ScheduleTable {
+    struct Row {
+        var timing: ScheduleTiming
+        var details: ScheduleDetails
+    }
+
+    /// Of the schedule that was changed last.
+    private(set) var revision: UInt64
+
+    private let insert: Statement
+    private let update: Statement
+    private let delete: Statement
+    private let selectByNumber: Statement
+    private let selectByName: Statement
+    private let selectPage: Statement
+    private let selectChanged: Statement
+    private let selectCount: Statement
+
+    private static let timing = "number, revision, last, cron, zone, skips, paused, length(job)"
+    private static let columns = "\(timing), name, queue, created, tick, job"
+
+    init(_ database: Database) throws(DatabaseFault) {
+        insert = try database.prepare(
+            """
+            INSERT OR REPLACE INTO schedules (number, revision, last, cron, zone, skips, paused, name, queue, created,
+                tick, job) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)
+            """)
+        update = try database.prepare("UPDATE schedules SET last = ?, tick = ifnull(?, tick) WHERE number = ?")
+        delete = try database.prepare("DELETE FROM schedules WHERE number = ?")
+        let select = "SELECT \(Self.columns) FROM schedules"
+        selectByNumber = try database.prepare("\(select) WHERE number = ?")
+        selectByName = try database.prepare("\(select) WHERE name = ? AND queue = ?")
+        selectPage = try database.prepare(
+            """
+            \(select) WHERE (name, queue) > (?1, ?2) AND name <= ifnull(?3, x'') AND queue = ifnull(?4, queue)
+            ORDER BY name, queue LIMIT ?5
+            """)
+        selectChanged = try database.prepare(
+            "SELECT \(Self.timing) FROM schedules WHERE revision > ? ORDER BY revision LIMIT ?")
+        selectCount = try database.prepare("SELECT count(*) FROM schedules")
+        revision = try database.prepare("SELECT max(revision) FROM schedules").first { $0.uint(0) } ?? 0
+    }
+
+    var count: Int {
+        get throws(DatabaseFault) { try selectCount.first { $0.int(0) } ?? 0 }
+    }
+
+    func row(_ number: UInt64) throws(DatabaseFault) -> Row? { try read(selectByNumber.bind(number)).first }
+
+    func row(_ name: ScheduleName) throws(DatabaseFault) -> Row? {
+        try read(selectByName.bind(name.id).bind(name.queue)).first
+    }
+
+    func page(_ filter: ScheduleFilter) throws(DatabaseFault) -> [ScheduleDetails] {
+        let first = ScheduleName(queue: "", id: filter.id ?? "")
+        let after = max(filter.after ?? first, first)
+        // SQLite sorts a blob above all text, so `x''` is no bound.
+        selectPage.bind(after.id).bind(after.queue).bind(filter.id).bind(filter.queue)
+        return try read(selectPage.bind(min(filter.limit, JobLimits.schedulesPerPageMax))).map(\.details)
+    }
+
+    func timings(after revision: UInt64) throws(DatabaseFault) -> [ScheduleTiming] {
+        try selectChanged.bind(revision).bind(JobLimits.rowsPerPageMax).all { ScheduleTiming($0) }
+    }
+
+    func save(_ details: ScheduleDetails, number: UInt64, revision: UInt64, last: UInt64) throws(DatabaseFault) {
+        self.revision = revision
+        let schedule = details.schedule
+        var writer = WireWriter(capacity: 256)
+        schedule.job.writeWithPlan(to: &writer)
+        insert.bind(number).bind(revision).bind(last).bind(schedule.cron).bind(schedule.zone)
+        insert.bind(schedule.skipsMissed ? 1 : 0).bind(details.isPaused ? 1 : 0).bind(details.name.id)
+        try insert.bind(details.name.queue).bind(details.createdAt).bind(details.lastTick).run(blob: writer.bytes)
+    }
+
+    func note(_ firing: Firing) throws(DatabaseFault) {
+        try update.bind(firing.through).bind(firing.tick).bind(firing.number).run()
+    }
+
+    func delete(_ number: UInt64) throws(DatabaseFault) { try delete.bind(number).run() }
+
+    private func read(_ select: Statement) throws(DatabaseFault) -> [Row] {
+        let rows: [Row?] = try select.all { row in
+            let (timing, bytes) = (ScheduleTiming(row), row.blob(12))
+            var reader = WireReader(bytes.span)
+            guard let job = try? NewJob(readingWithPlan: &reader) else { return nil }
+            var schedule = Schedule(cron: timing.cron, zone: timing.zone, job: job)
+            schedule.skipsMissed = timing.skipsMissed
+            let details = ScheduleDetails(
+                name: ScheduleName(queue: row.text(9), id: row.text(8)), schedule: schedule, isPaused: timing.isPaused,
+                createdAt: row.uint(10), lastTick: row.isNull(11) ? nil : row.uint(11))
+            return Row(timing: timing, details: details)
+        }
+        guard rows.allSatisfy({ $0 != nil }) else { throw DatabaseFault(.corrupt, "a schedule can't be read") }
+        return rows.compactMap(\.self)
+    }
+}
+
+extension ScheduleTiming {
+    fileprivate init(_ row: borrowing DatabaseRow) {
+        self.init(
+            number: row.uint(0), revision: row.uint(1), last: row.uint(2), cron: row.text(3), zone: row.text(4),
+            skipsMissed: row.int(5) != 0, isPaused: row.int(6) != 0, size: row.int(7))
+    }
+}

@@ -1,0 +1,89 @@
+/// A job that is enqueued at each tick of a cron expression.
+package struct Schedule: Hashable, Sendable {
+    package var cron: String
+    package var zone: String
+    /// Ticks that were missed by over a minute get no job. Otherwise they get one together.
+    package var skipsMissed = false
+    package var job: NewJob
+
+    package init(cron: String, zone: String, job: NewJob) { (self.cron, self.zone, self.job) = (cron, zone, job) }
+}
+
+package struct ScheduleName: Hashable, Comparable, Sendable {
+    package var queue: String
+    package var id: String
+
+    package init(queue: String, id: String) { (self.queue, self.id) = (queue, id) }
+
+    /// By bytes, as SQLite orders them.
+    package static func < (left: ScheduleName, right: ScheduleName) -> Bool {
+        left.id.utf8.elementsEqual(right.id.utf8)
+            ? left.queue.utf8.lexicographicallyPrecedes(right.queue.utf8)
+            : left.id.utf8.lexicographicallyPrecedes(right.id.utf8)
+    }
+}
+
+package struct ScheduleRequest: Hashable, Sendable {
+    package enum Change: Hashable, Sendable {
+        /// `isPaused`: nil leaves it as it is. `rules`: for a queue that has none.
+        case put(Schedule, isPaused: Bool?, rules: QueueRules?)
+        case setPaused(Bool)
+        /// Enqueues its job once, now.
+        case run
+        case delete
+    }
+
+    package var name: ScheduleName
+    package var change: Change
+    /// By the wall clock, which the leader fills in. The partition's own time may be ahead.
+    package var now: UInt64 = 0
+
+    package init(_ name: ScheduleName, _ change: Change) { (self.name, self.change) = (name, change) }
+}
+
+/// Times are milliseconds since 1970.
+package struct ScheduleDetails: Hashable, Sendable {
+    package var name: ScheduleName
+    package var schedule: Schedule
+    package var isPaused: Bool
+    package var createdAt: UInt64
+    /// The last tick that got a job.
+    package var lastTick: UInt64?
+}
+
+/// Selects schedules, in the order of their names.
+package struct ScheduleFilter: Hashable, Sendable {
+    package var queue: String?
+    package var id: String?
+    package var after: ScheduleName?
+    package var limit = JobLimits.schedulesPerPageMax
+
+    package init(queue: String? = nil, id: String? = nil) { (self.queue, self.id) = (queue, id) }
+}
+
+/// The part of a schedule that its leader needs to compute ticks.
+package struct ScheduleTiming: Hashable, Sendable {
+    /// The schedule's row.
+    package var number: UInt64
+    /// The entry that last changed it, other than by firing.
+    package var revision: UInt64
+    /// It has fired up to this time.
+    package var last: UInt64
+    package var cron: String
+    package var zone: String
+    package var skipsMissed: Bool
+    package var isPaused: Bool
+    /// Bytes of its job.
+    package var size: Int
+}
+
+/// Moves a schedule's `last` on, provided that it still has this revision and `last`. So two leaders cannot fire one
+/// tick twice (Job rule 49).
+package struct Firing: Hashable, Sendable {
+    package var number: UInt64
+    package var revision: UInt64
+    package var last: UInt64
+    package var through: UInt64
+    /// Nil: no job is enqueued.
+    package var tick: UInt64?
+}

@@ -1,0 +1,135 @@
+import Cluster
+
+// The fields of plans and rules, in entries, answers and tables alike.
+
+extension JobPlan {
+    package var bytes: [UInt8] {
+        var writer = WireWriter(capacity: 256)
+        write(to: &writer)
+        return writer.bytes
+    }
+
+    func write(to writer: inout WireWriter) {
+        writer.append(optional: limit) { writer, limit in
+            writer.append(text: limit.key)
+            limit.limit.write(to: &writer)
+        }
+        writer.append(optional: message) { $1.write(to: &$0) }
+        writer.append(list: followUps) { writer, followUp in
+            writer.append(followUp.trigger.rawValue)
+            followUp.job.writeWithPlan(to: &writer)
+        }
+    }
+
+    init(reading reader: inout WireReader, isOfFollowUp: Bool = false) throws(WireFault) {
+        limit = try reader.optional { reader throws(WireFault) in
+            KeyLimit(key: try reader.text(), try JobLimit(reading: &reader))
+        }
+        message = try reader.optional { reader throws(WireFault) in try PushMessage(reading: &reader) }
+        followUps = try reader.list(max: isOfFollowUp ? 0 : JobLimits.followUpsMax) { reader throws(WireFault) in
+            FollowUp(on: try reader.word(), try NewJob(readingWithPlan: &reader, isFollowUp: true))
+        }
+        guard followUps.allSatisfy({ $0.job.tags.count < JobLimits.tagsMax }) else { throw .invalid }
+    }
+}
+
+extension NewJob {
+    func writeWithPlan(to writer: inout WireWriter) {
+        write(to: &writer)
+        writer.append(optional: plan) { $1.write(to: &$0) }
+    }
+
+    init(readingWithPlan reader: inout WireReader, isFollowUp: Bool = false) throws(WireFault) {
+        try self.init(reading: &reader)
+        plan = try reader.optional { reader throws(WireFault) in
+            try JobPlan(reading: &reader, isOfFollowUp: isFollowUp)
+        }
+    }
+}
+
+extension JobLimit {
+    func write(to writer: inout WireWriter) {
+        writer.append(optional: concurrency) { $0.append(count: $1) }
+        writer.append(optional: rate) { writer, rate in
+            writer.append(count: rate.count)
+            writer.append(rate.per)
+        }
+    }
+
+    init(reading reader: inout WireReader) throws(WireFault) {
+        concurrency = try reader.optional { reader throws(WireFault) in try reader.count() }
+        rate = try reader.optional { reader throws(WireFault) in
+            JobRate(count: try reader.count(), per: try reader.number())
+        }
+        guard 1...JobLimits.concurrencyMax ~= concurrency ?? 1, 1...JobLimits.rateMax ~= rate?.count ?? 1,
+            1...JobLimits.waitMax ~= rate?.per ?? 1
+        else { throw .invalid }
+    }
+}
+
+extension PushTarget {
+    func write(to writer: inout WireWriter) {
+        writer.append(text: url)
+        writer.append(text: origin)
+        writer.append(list: headers) { writer, header in
+            writer.append(text: header.name)
+            writer.append(text: header.value)
+        }
+    }
+
+    init(reading reader: inout WireReader) throws(WireFault) {
+        (url, origin) = (try reader.text(), try reader.text())
+        headers = try reader.list(max: JobLimits.headersMax) { reader throws(WireFault) in
+            Header(try reader.text(), try reader.text())
+        }
+    }
+}
+
+extension PushMessage {
+    func write(to writer: inout WireWriter) {
+        writer.append(kind.rawValue)
+        writer.append(text: method)
+        target.write(to: &writer)
+        writer.append(optional: retryDelay) { $0.append(text: $1) }
+        writer.append(isRedacted)
+    }
+
+    init(reading reader: inout WireReader) throws(WireFault) {
+        self.init(try reader.word(), method: try reader.text(), try PushTarget(reading: &reader))
+        (retryDelay, isRedacted) = (try reader.optionalText(), try reader.flag())
+    }
+}
+
+extension QueueRules {
+    func write(to writer: inout WireWriter) {
+        limit.write(to: &writer)
+        writer.append(isOrdered)
+        writer.append(optional: target) { $1.write(to: &$0) }
+        writer.append(takesMessages)
+        writer.append(optional: breaker) { $0.append(text: $1) }
+    }
+
+    init(reading reader: inout WireReader) throws(WireFault) {
+        (limit, isOrdered) = (try JobLimit(reading: &reader), try reader.flag())
+        target = try reader.optional { reader throws(WireFault) in try PushTarget(reading: &reader) }
+        (takesMessages, breaker) = (try reader.flag(), try reader.optionalText())
+    }
+}
+
+extension QueueSetup {
+    func write(to writer: inout WireWriter) {
+        rules.write(to: &writer)
+        writer.append(createdAt)
+        writer.append(updatedAt)
+    }
+
+    init(reading reader: inout WireReader) throws(WireFault) {
+        (rules, createdAt, updatedAt) = (try QueueRules(reading: &reader), try reader.number(), try reader.number())
+    }
+}
+
+extension WireReader {
+    mutating func optionalRules() throws(WireFault) -> QueueRules? {
+        try flag() ? try QueueRules(reading: &self) : nil
+    }
+}

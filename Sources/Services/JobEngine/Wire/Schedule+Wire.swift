@@ -1,0 +1,117 @@
+import Cluster
+
+// The fields of the entries, questions and answers about schedules.
+
+extension Schedule {
+    func write(to writer: inout WireWriter) {
+        writer.append(text: cron)
+        writer.append(text: zone)
+        writer.append(skipsMissed)
+        job.writeWithPlan(to: &writer)
+    }
+
+    init(reading reader: inout WireReader) throws(WireFault) {
+        (cron, zone, skipsMissed) = (try reader.text(), try reader.text(), try reader.flag())
+        job = try NewJob(readingWithPlan: &reader)
+        guard job.tags.count <= JobLimits.scheduleTagsMax else { throw .invalid }
+    }
+}
+
+extension ScheduleName {
+    func write(to writer: inout WireWriter) {
+        writer.append(text: queue)
+        writer.append(text: id)
+    }
+
+    init(reading reader: inout WireReader) throws(WireFault) { (queue, id) = (try reader.text(), try reader.text()) }
+}
+
+extension ScheduleRequest {
+    private enum Word: UInt8 { case put, setPaused, run, delete }
+
+    func write(to writer: inout WireWriter) {
+        name.write(to: &writer)
+        writer.append(now)
+        switch change {
+        case .put(let schedule, let isPaused, let rules):
+            writer.append(Word.put.rawValue)
+            schedule.write(to: &writer)
+            writer.append(optional: isPaused) { $0.append($1) }
+            writer.append(optional: rules) { $1.write(to: &$0) }
+        case .setPaused(let isPaused):
+            writer.append(Word.setPaused.rawValue)
+            writer.append(isPaused)
+        case .run: writer.append(Word.run.rawValue)
+        case .delete: writer.append(Word.delete.rawValue)
+        }
+    }
+
+    init(reading reader: inout WireReader) throws(WireFault) {
+        (name, now) = (try ScheduleName(reading: &reader), try reader.number())
+        switch try reader.word(Word.self) {
+        case .put:
+            let schedule = try Schedule(reading: &reader)
+            let isPaused = try reader.flag() ? try reader.flag() : nil
+            change = .put(schedule, isPaused: isPaused, rules: try reader.optionalRules())
+        case .setPaused: change = .setPaused(try reader.flag())
+        case .run: change = .run
+        case .delete: change = .delete
+        }
+    }
+}
+
+extension Firing {
+    func write(to writer: inout WireWriter) {
+        for value in [number, revision, last, through] { writer.append(value) }
+        writer.append(optional: tick) { $0.append($1) }
+    }
+
+    init(reading reader: inout WireReader) throws(WireFault) {
+        (number, revision, last) = (try reader.number(), try reader.number(), try reader.number())
+        (through, tick) = (try reader.number(), try reader.optionalNumber())
+    }
+}
+
+extension ScheduleFilter {
+    func write(to writer: inout WireWriter) {
+        for text in [queue, id] { writer.append(optional: text) { $0.append(text: $1) } }
+        writer.append(optional: after) { $1.write(to: &$0) }
+        writer.append(count: limit)
+    }
+
+    init(reading reader: inout WireReader) throws(WireFault) {
+        (queue, id) = (try reader.optionalText(), try reader.optionalText())
+        after = try reader.flag() ? try ScheduleName(reading: &reader) : nil
+        limit = try reader.count()
+    }
+}
+
+extension ScheduleDetails {
+    func write(to writer: inout WireWriter) {
+        name.write(to: &writer)
+        schedule.write(to: &writer)
+        writer.append(isPaused)
+        writer.append(createdAt)
+        writer.append(optional: lastTick) { $0.append($1) }
+    }
+
+    init(reading reader: inout WireReader) throws(WireFault) {
+        (name, schedule) = (try ScheduleName(reading: &reader), try Schedule(reading: &reader))
+        (isPaused, createdAt, lastTick) = (try reader.flag(), try reader.number(), try reader.optionalNumber())
+    }
+}
+
+extension ScheduleTiming {
+    func write(to writer: inout WireWriter) {
+        for value in [number, revision, last] { writer.append(value) }
+        for text in [cron, zone] { writer.append(text: text) }
+        for flag in [skipsMissed, isPaused] { writer.append(flag) }
+        writer.append(count: size)
+    }
+
+    init(reading reader: inout WireReader) throws(WireFault) {
+        (number, revision, last) = (try reader.number(), try reader.number(), try reader.number())
+        (cron, zone) = (try reader.text(), try reader.text())
+        (skipsMissed, isPaused, size) = (try reader.flag(), try reader.flag(), try reader.count())
+    }
+}

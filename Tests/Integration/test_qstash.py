@@ -1,0 +1,209 @@
+"""Upstash's own Python SDK, unmodified, against three nodes and receivers on loopback."""
+import base64
+import json
+import time
+import uuid
+
+import pytest
+import qstash
+import tokens
+from pushing import KEY, NEXT_KEY, pushing
+from qstash.errors import QStashError, SignatureError
+from qstash.log import LogState
+from receiver import Receiver, Reply, send
+from waiting import wait_until
+
+
+@pytest.fixture(scope="module")
+def node():
+    with pushing(3) as cluster:
+        yield cluster.nodes[2]
+
+
+@pytest.fixture
+def sdk(node):
+    return qstash.QStash("any", base_url=node.url)
+
+
+@pytest.fixture
+def target():
+    """Answers with the status that the path ends in, else with 200."""
+    def answer(call):
+        word = call.target.rpartition("/")[2]
+        return Reply(int(word) if word.isdigit() else 200, b"said so", {"Upstash-NonRetryable-Error": "true"})
+    with Receiver(answer) as receiver:
+        yield receiver
+
+
+def calls(target, count: int, path: str = "") -> list:
+    return wait_until(lambda: len(found := [call for call in target.calls if call.target.startswith(path)]) >= count
+                      and found, f"{count} calls", 15)
+
+
+def name() -> str:
+    return uuid.uuid4().hex
+
+
+def test_a_message_arrives_byte_for_byte_and_the_sdks_receiver_accepts_it(sdk, target):
+    url = target.url + "//a%20b/c?d=e&f=%2F"
+    sent = sdk.message.publish_json(url=url, body={"to": "Zoë"}, headers={"X-Key": "hunter2"}, method="PUT")
+    (call,) = calls(target, 1)
+    assert (call.method, target.url + call.target, call.json()) == ("PUT", url, {"to": "Zoë"})
+    assert [call.headers[field] for field in ("x-key", "content-type", "upstash-message-id", "upstash-retried")] == [
+        "hunter2", "application/json", sent.message_id, "0"]
+    assert "webhook-signature" not in call.headers
+    checker, signature = qstash.Receiver(KEY, NEXT_KEY), call.headers["upstash-signature"]
+    checker.verify(signature=signature, body=call.body.decode(), url=url)
+    with pytest.raises(SignatureError):
+        checker.verify(signature=signature, body="{}", url=url)
+    assert sdk.message.get(sent.message_id).headers["X-Key"] == ["REDACTED"]
+    assert (sdk.signing_key.get().current, sdk.signing_key.get().next) == (KEY, NEXT_KEY)
+
+
+def test_bytes_that_are_no_text_and_redacted_bodies(sdk, node, target):
+    binary = sdk.message.publish(url=target.url, body=b"\xff\x00\xfe").message_id
+    assert calls(target, 1)[0].body == b"\xff\x00\xfe" and "content-type" not in target.calls[0].headers
+    assert sdk.message.get(binary).body_base64 == "/wD+"
+    hidden = sdk.message.publish(url=target.url, body="hunter2", redact={"body": True}).message_id
+    assert calls(target, 2)[1].body == b"hunter2"
+    assert "hunter2" not in str(sdk.message.get(hidden)) + str(node.get(f"/v1/jobs/{hidden[4:]}"))
+
+
+def test_delay_cancel_and_deduplication(sdk, target):
+    label, key = name(), name()
+    later = sdk.message.publish(url=target.url, delay="1h30m", deduplication_id=key, label=label)
+    again = sdk.message.publish(url=target.url, deduplication_id=key)
+    assert (again.message_id, again.deduplicated, later.deduplicated) == (later.message_id, True, False)
+    assert sdk.message.get(later.message_id).not_before / 1_000 == pytest.approx(time.time() + 5_400, abs=30)
+    same = [sdk.message.publish(url=target.url, body=body, content_based_deduplication=True,
+                                not_before=int(time.time()) + 3_600) for body in (key, key, label)]
+    assert [sent.deduplicated for sent in same] == [False, True, False]
+    assert sdk.message.cancel_many([]) == 0 and sdk.message.cancel_many([same[0].message_id]) == 1
+    sdk.message.cancel(later.message_id)
+    with pytest.raises(QStashError, match="404"):
+        sdk.message.cancel(later.message_id)
+    assert [log.state for log in sdk.log.list(filter={"label": label}).logs] == [LogState.CANCELED, LogState.CREATED]
+    assert sdk.message.cancel_all() == 1
+    began = time.monotonic()
+    sdk.message.publish(url=target.url, delay=1)
+    assert calls(target, 1)[0].at - began > 0.9
+
+
+def test_a_batch_is_refused_whole_or_answered_in_order(sdk, target):
+    with pytest.raises(QStashError, match="400.*Upstash-Delay"):
+        sdk.message.batch([{"url": target.url, "body": "never"}, {"url": target.url, "delay": "soon"}])
+    sent = sdk.message.batch_json([{"url": target.url, "body": number, "queue": None if number % 2 else "batch"}
+                                   for number in range(4)])
+    assert {call.headers["upstash-message-id"]: call.json() for call in calls(target, 4)} == {
+        each.message_id: number for number, each in enumerate(sent)}
+
+
+def test_a_queue_keeps_its_order_through_retries(sdk, target):
+    queue = name()
+    sdk.queue.upsert(queue, paused=True)
+    for path in ("500", "a", "b"):
+        sdk.message.enqueue(queue=queue, url=f"{target.url}/{path}", retries=2, retry_delay="50 * (retried + 1)")
+    found = sdk.queue.get(queue)
+    assert (found.lag, found.paused, found.parallelism, found in sdk.queue.list()) == (3, True, 1, True)
+    sdk.queue.resume(queue)
+    assert [(call.target, call.headers["upstash-retried"]) for call in calls(target, 5)] == [
+        ("/500", "0"), ("/500", "1"), ("/500", "2"), ("/a", "0"), ("/b", "0")]
+    sdk.queue.delete(queue)
+    assert queue not in [each.name for each in sdk.queue.list()]
+
+
+def test_callbacks_and_the_dead_letter_list(sdk, target):
+    label = name()
+    sent = sdk.message.publish(url=target.url + "/503", body="hello", retries=1, retry_delay="10", label=label,
+                               callback=target.url + "/each", failure_callback=target.url + "/last").message_id
+    reports = sorted((call.json() for call in calls(target, 2, "/each")), key=lambda report: report["retried"])
+    assert [(report["status"], report["retried"], report["maxRetries"]) for report in reports] == [
+        (503, 0, 1), (503, 1, 1)]
+    (last,) = calls(target, 1, "/last")
+    qstash.Receiver(KEY, NEXT_KEY).verify(signature=last.headers["upstash-signature"], body=last.body.decode())
+    assert [base64.b64decode(last.json()[member]) for member in ("body", "sourceBody")] == [b"said so", b"hello"]
+    assert (last.json()["dlqId"], last.json()["url"]) == (sent, target.url + "/503")
+    assert isinstance(last.json()["createdAt"], int)
+
+    final = sdk.message.publish(url=target.url + "/489", label=label).message_id
+    dead = wait_until(lambda: (found := sdk.dlq.list(filter={"label": label}).messages)[1:] and found, "both are dead")
+    assert [(each.dlq_id, each.response_status, each.response_body) for each in dead] == [
+        (final, 489, "said so"), (sent, 503, "said so")]
+    states, cursor = [], None
+    while (page := sdk.log.list(filter={"message_id": sent}, count=4, cursor=cursor)).logs:
+        states += [log.state.value for log in page.logs]
+        if not (cursor := page.cursor):
+            break
+    assert states == ["FAILED", "ERROR", "ACTIVE", "RETRY", "ERROR", "ACTIVE", "CREATED"]
+    sdk.dlq.delete(sent)
+    assert sdk.dlq.get(final).url == target.url + "/489" and sdk.dlq.delete_many([sent, final]) == 1
+
+
+def test_a_dead_message_is_retried_under_its_id(sdk, node, target):
+    sent = sdk.message.publish(url=target.url + "/489", callback=target.url + "/each").message_id
+    calls(target, 1, "/each")
+    assert send(node, "POST", f"/v2/dlq/retry?dlqIds={sent}").json() == {"responses": [{"messageId": sent}]}
+    assert {call.headers["upstash-message-id"] for call in calls(target, 2, "/489")} == {sent}
+
+
+def test_flow_control_limits_a_key(sdk):
+    key = name()
+    with Receiver(lambda _: Reply(after=60)) as slow:
+        control = {"key": key, "parallelism": 2, "rate": 5, "period": "1m"}
+        sent = [sdk.message.publish(url=slow.url, flow_control=control, retries=0).message_id for _ in range(5)]
+        calls(slow, 2)
+        found = sdk.flow_control.get(key)
+        assert (found.parallelism_count, found.wait_list_size, found.rate_max, found.rate_period) == (2, 3, 5, 60)
+        assert sdk.message.get(sent[0]).flow_control.period == 60 and len(slow.calls) == 2
+        assert sdk.flow_control.get_global_parallelism().parallelism_count >= 2
+        assert sdk.message.cancel_many(sent) == 5
+
+
+def test_schedules(sdk, target):
+    made = sdk.schedule.create_json(destination=target.url + "/tick", cron="@every 1s", body={"a": 1})
+    assert calls(target, 2)[1].headers["upstash-schedule-id"] == made and target.calls[0].json() == {"a": 1}
+    cron = "CRON_TZ=America/New_York 0 4 * * *"
+    assert sdk.schedule.create(destination=target.url, cron=cron, schedule_id=made, queue="moved", retries=1) == made
+    (found,) = [each for each in sdk.schedule.list() if each.schedule_id == made]
+    assert (found.cron, found.queue, found.retries) == (cron, "moved", 1)
+    assert found.next_schedule_time > time.time() * 1_000
+    sdk.schedule.pause(made)
+    assert sdk.schedule.get(made).paused
+    sdk.schedule.delete(made)
+    with pytest.raises(QStashError, match="404"):
+        sdk.schedule.get(made)
+
+
+def test_refusals_say_why(sdk, node, target):
+    with Receiver(host="127.0.0.2") as forbidden:
+        for attempt, words in [
+            (lambda: sdk.message.publish(url=forbidden.url), "400.*jobs.push.allow"),
+            (lambda: sdk.message.publish(url=target.url, callback=forbidden.url), "400.*jobs.push.allow"),
+            (lambda: sdk.message.publish(url=target.url, headers={"Host": "a"}), "400.*Host"),
+            (lambda: sdk.message.publish(url=target.url, body="x" * (2 << 20)), "413"),
+            (lambda: sdk.message.publish(url_group="group"), "501.*URL groups"),
+            (lambda: sdk.schedule.create(destination=target.url, cron="61 * * * *"), "400.*position 1"),
+            (lambda: sdk.dlq.list(filter={"url": target.url}), "400.*filter"), (sdk.signing_key.rotate, "501"),
+        ]:
+            with pytest.raises(QStashError, match=words):
+                attempt()
+    assert send(node, "POST", f"/v2/publish/{target.url}", **{"Upstash-Workflow-RunId": "1"}).status == 501
+    assert send(node, "DELETE", "/v2/messages", {"url": target.url}).status == 400
+    assert not target.calls and forbidden.connections == 0
+
+
+def test_tokens_need_the_role_and_the_queue(start_node, tmp_path, target):
+    entries = [tokens.entry("app", ["jobs"]), tokens.entry("mail", ["jobs"], queues=["qstash:mail"]),
+               tokens.entry("viewer", ["read"])]
+    node = start_node(tokens=tokens.write(tmp_path / "tokens.json", entries))
+
+    def status(who: str, method: str, path: str) -> int:
+        answer = send(node, method, "/v2/" + path, **tokens.bearer(who))
+        assert (answer.status >= 400) == ("error" in json.loads(answer.body))
+        return answer.status
+
+    sent = send(node, "POST", f"/v2/publish/{target.url}", **tokens.bearer("app")).json()["messageId"]
+    assert [status(who, "GET", f"messages/{sent}") for who in ("app", "mail", "viewer", "nobody")] == [
+        200, 404, 403, 401]
+    assert [status("mail", "POST", f"{route}/{target.url}") for route in ("publish", "enqueue/mail")] == [403, 200]
+    assert status("app", "GET", "keys") == 403

@@ -1,0 +1,90 @@
+import Cluster
+import Reactor
+import Testing
+
+@testable import JobEngine
+
+/// A machine with the tables of version 3, in memory. Time passes as a leader would let it: a tick comes only when the
+/// tables say that one is due, so a wake-up that they miss shows as a stall.
+final class RaisedMachine {
+    let machine: JobMachine
+    private(set) var time: UInt64 = 1_798_761_600_000
+    /// Queues whose workers were woken since this was last cleared.
+    var woken: Set<String> = []
+
+    init() throws {
+        machine = try JobMachine(try Database(nil), JobPartitionID(rawValue: 0))
+        try transact { try machine.raise() }
+    }
+
+    func transact<Value>(_ body: () throws -> Value) throws -> Value {
+        try machine.begin()
+        let value = try body()
+        woken.formUnion(try machine.takeReady().map(\.queue))
+        try machine.commit()
+        return value
+    }
+
+    /// As an entry of the log.
+    @discardableResult
+    func apply(_ command: JobCommand) throws -> JobAnswer {
+        let entry = try JobEntry(reading: JobEntry(command).bytes.span)
+        return try transact { try machine.apply(entry.command, id: nil, at: time) }
+    }
+
+    func pass(_ span: UInt64) throws {
+        let end = time + span
+        while true {
+            let dues = try [JobState.scheduled, .retrying, .leased].map(machine.tables.nextDue)
+            guard let next = (dues + [try machine.automation?.nextWake]).compactMap(\.self).min(), next <= end else {
+                break
+            }
+            time = max(time, next)
+            _ = try transact { try machine.advance(to: time, leasesMayEnd: true) }
+        }
+        time = end
+    }
+
+    func setRules(_ change: (inout QueueRules) -> Void) throws {
+        var rules = QueueRules()
+        change(&rules)
+        try apply(.setRules(queue: "q", RulesChange(rules, RulesChange.Member.allCases)))
+    }
+
+    @discardableResult
+    func enqueue(_ jobs: [NewJob]) throws -> [JobID] {
+        guard case .enqueued(let all) = try apply(.enqueue(EnqueueRequest(queue: "q", jobs: jobs))) else { return [] }
+        return all.map(\.id)
+    }
+
+    func lease(_ max: Int = 1_000) throws -> [LeasedJob] { try lease(LeaseRequest(queues: ["q"]), max) }
+
+    func lease(_ request: LeaseRequest, _ max: Int) throws -> [LeasedJob] {
+        var request = request
+        request.max = max
+        return if case .leased(let jobs) = try apply(.lease(request)) { jobs } else { [] }
+    }
+
+    func settle(_ job: LeasedJob, _ outcome: Settlement.Outcome = .complete(result: nil)) throws {
+        try apply(.settle([Settlement(id: job.id, token: job.token, outcome: outcome)]))
+    }
+
+    func count(_ state: JobState) -> Int { machine.queues.rows.reduce(0) { $0 + $1[state] } }
+
+    func rows(in table: String) throws -> Int {
+        try machine.database.prepare("SELECT count(*) FROM \(table)").first { $0.int(0) } ?? 0
+    }
+}
+
+extension NewJob {
+    static func keyed(_ key: String, _ limit: JobLimit) -> NewJob {
+        make(key) {
+            $0.plan = JobPlan()
+            $0.plan?.limit = KeyLimit(key: key, limit)
+        }
+    }
+}
+
+extension Settlement.Outcome {
+    static func failure(retryIn: UInt64? = nil) -> Self { .fail(JobError(kind: "E"), retryIn: retryIn, isFinal: false) }
+}
