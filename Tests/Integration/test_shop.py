@@ -10,6 +10,7 @@ import pytest
 from cluster import Cluster, ClusterMember
 from expectations import is_served
 from job_groups import wait_until_settled
+from pushing import pushing
 from servers import REPOSITORY, Server
 from waiting import wait_until
 
@@ -48,7 +49,7 @@ class Shop(Server):
         # It says what to try.
         self.url, self.mail_url, self.payments_url = [
             re.search(pattern, self.output())[1]
-            for pattern in (r"curl (\S+)/tours", r"/cron/mail\s+curl (\S+)", r"curl -X POST (\S+)/down")]
+            for pattern in (r"curl (\S+)/tours", r"(?m)curl (http://\w+:\d+)$", r"curl -X POST (\S+)/down")]
         return self
 
     def order(self, number: int, card: str) -> tuple[int, object]:
@@ -118,6 +119,16 @@ def test_pages_come_from_the_cache_and_each_booking_gets_one_mail(cluster, shop)
     wait_until(is_counted, "all requests are counted")
     for route in ROUTES:
         wait_until(lambda route=route: is_same_everywhere(cluster, route), f"{route} is the same at each node")
+
+
+def test_with_a_signing_key_mails_and_the_report_come_by_push():
+    push = {"keysFile": "push.keys", "allow": ["127.0.0.1", "::1"]}
+    with pushing(3, jobs={"push": push}) as cluster, Shop(cluster) as shop:
+        for number in range(5):
+            shop.book(number)
+        wait_until(lambda: shop.mails() == {f"{number}@{shop.domain}": 1 for number in range(5)}, "all mails", 30)
+        assert ask(re.search(r"\S+/nightly/run", shop.output())[0], method="POST")[0] == 202
+        wait_until(lambda: ask(shop.mail_url)[1][-1]["subject"] == "Bookings so far: 5", "the report")
 
 
 def test_health_is_public_and_the_admin_routes_need_the_shops_password(shop):

@@ -24,6 +24,10 @@ export async function addBooking(booking) {
   return bookings.at(-1)
 }
 
+export async function countBookings() {
+  return bookings.length
+}
+
 export async function findUnconfirmedBookings() {
   return bookings.filter(booking => !booking.isConfirmed)
 }

@@ -20,6 +20,7 @@ const url = await serve({
   'GET /tours': shop.listTours,
   'POST /tours': shop.addTour,
   'POST /bookings': shop.book,
+  'POST /api/jobs': shop.jobs,
   'POST /cron/mail': shop.sendMail,
   'GET /api/health': shop.admin,
   'GET /api/admin/metrics': shop.admin,
@@ -28,16 +29,38 @@ const url = await serve({
 }, port)
 const node = process.env.TRIBE_URL.split(',')[0]
 
+/** Does what an operator does once (docs/push.md). False: the cluster has no signing key, or wants a token for this. */
+async function setUpPush() {
+  const keys = await fetch(`${node}/v2/keys`).catch(() => undefined)
+  if (!keys?.ok) return false
+  process.env.TRIBE_SIGNING_KEY ??= (await keys.json()).current
+  const rules = { push: { url: `${url}/api/jobs` }, rate: { count: 2, per: '1s' }, breaker: 'email' }
+  if (!(await fetch(`${node}/v1/queues/default`, { method: 'PUT', body: new Blob([JSON.stringify(rules)]) })).ok) return false
+  await shop.scheduleReport()
+  return true
+}
+
+const mailing = await setUpPush()
+  ? `Tribe pushes it to the shop at once:
+
+    curl ${url}/bookings -d '{"tour": 1, "email": "ada@example.com"}'
+    curl ${mail}
+
+The report is scheduled for every night. To get one now:
+
+    curl -X POST ${node}/v1/queues/default/schedules/nightly/run`
+  : `the cron route sends it:
+
+    curl ${url}/bookings -d '{"tour": 1, "email": "ada@example.com"}'
+    curl -X POST ${url}/cron/mail
+    curl ${mail}`
+
 console.log(`
 The shop is open. Look at the tours: slow the first time, then from the cache.
 
     curl ${url}/tours
 
-Book one. The confirmation is a job, and the cron route sends it:
-
-    curl ${url}/bookings -d '{"tour": 1, "email": "ada@example.com"}'
-    curl -X POST ${url}/cron/mail
-    curl ${mail}
+Book one. The confirmation is a job, and ${mailing}
 
 A declined card is refused, and is no outage:
 

@@ -3,7 +3,7 @@ import { createServer } from 'node:http'
 import { text } from 'node:stream/consumers'
 
 /** `routes` has names like 'GET /tours'. Port 0 is any free one. Resolves with the address. */
-export async function serve(routes, port) {
+export async function serve(routes, port, host = 'localhost') {
   const server = createServer(async (incoming, outgoing) => {
     const { method, url, headers } = incoming
     const { href, pathname } = new URL(url, `http://${headers.host}`)
@@ -17,6 +17,6 @@ export async function serve(routes, port) {
     }
     outgoing.writeHead(response.status, Object.fromEntries(response.headers)).end(`${await response.text()}\n`)
   })
-  await new Promise((resolve, reject) => server.listen(port, 'localhost', resolve).on('error', reject))
-  return `http://localhost:${server.address().port}`
+  await new Promise((resolve, reject) => server.listen(port, host, resolve).on('error', reject))
+  return `http://${host}:${server.address().port}`
 }

@@ -4,7 +4,8 @@ import { randomUUID } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
 // An application imports this from 'tribe-client', or from its own copy of tribe.ts.
 import {
-  adminHandler, cacheWithRefresh, enqueue, invalidate, processQueue, safeEmailCall, safeStripeCall, track, withMetrics,
+  adminHandler, cacheWithRefresh, enqueue, invalidate, processQueue, receive, safeEmailCall, safeStripeCall, schedule,
+  track, withMetrics,
 } from '../../clients/typescript/dist/tribe.js'
 import * as database from './database.js'
 import { resendAt, stripeAt } from './libraries.js'
@@ -51,8 +52,8 @@ export const book = withMetrics(async request => {
 })
 
 /**
- * Leaves the mail to the cron route. Should no node take the job, that route tries again: the first try may have got
- * through all the same, so both give the job the same key, under which it is added once.
+ * Leaves the mail to a job. Should no node take it, the report or the cron route tries again: the first try may have got
+ * through all the same, so all give the job the same key, under which it is added once.
  */
 async function confirm(booking) {
   const mail = { to: booking.email, subject: `Your booking: ${booking.tour}` }
@@ -64,13 +65,31 @@ async function confirm(booking) {
   }
 }
 
-/** For cron, every five minutes. It has no `withMetrics`: its long runs would pass for slow pages. */
-export async function sendMail() {
+async function confirmTheRest() {
   for (const booking of await database.findUnconfirmedBookings()) await confirm(booking)
+}
+
+/** No fallback: the job has to fail while the breaker is open. The key keeps a second attempt from sending twice. */
+const deliver = (mail, job) =>
+  safeEmailCall(() => resend.emails.send(mail, { idempotencyKey: job.id }), undefined, { timeout: '10s' })
+
+/** Tribe calls this route the moment a job is ready, at the rate that the queue allows. */
+export const jobs = receive({
+  send_mail: deliver,
+  async report(_, job) {
+    await confirmTheRest()
+    const mail = { to: 'owner@example.com', subject: `Bookings so far: ${await database.countBookings()}` }
+    await enqueue('send_mail', mail, { idempotencyKey: job.id })
+  },
+})
+
+export const scheduleReport = () => schedule('nightly', '0 3 * * *', 'report', null, { timeZone: 'Europe/Brussels' })
+
+/** The alternative to push: for cron, every five minutes. With `withMetrics` its long runs would pass for slow pages. */
+export async function sendMail() {
+  await confirmTheRest()
   return Response.json(await processQueue('send_mail', async (mail, job) => {
-    // No fallback: the job has to fail while the breaker is open. The key keeps a second attempt from sending twice.
-    const result = await safeEmailCall(
-      () => resend.emails.send(mail, { idempotencyKey: job.id }), undefined, { timeout: '10s' })
+    const result = await deliver(mail, job)
     // The mail service takes two calls a second.
     await sleep(500)
     return result

@@ -50,8 +50,28 @@ export interface EnqueueOptions {
     tags?: string[];
     /** While a job with this key waits or runs, its queue takes no other: `enqueue` gives the id of the first. */
     unique?: string;
+    /** How long a pushed call may take. Default: `'60s'`. */
+    timeout?: TimeSpan;
+    /** Limits all jobs of the queue with this key together. */
+    limit?: {
+        key: string;
+        concurrency?: number;
+        rate?: {
+            count: number;
+            per: TimeSpan;
+        };
+    };
+    /** A job for the same queue, enqueued when this one completes. Its handler gets `{ payload, parent }`. */
+    onComplete?: FollowUp;
+    /** The same, when this one has failed for good. */
+    onDead?: FollowUp;
     /** For callers that try again later: of all calls with the same key within 24 hours, one adds a job. */
     idempotencyKey?: string;
+}
+export interface FollowUp extends Pick<EnqueueOptions, 'priority' | 'maxAttempts' | 'backoff' | 'timeout' | 'limit'> {
+    type: string;
+    /** Plain JSON. */
+    payload?: unknown;
 }
 export interface WorkOptions {
     /** Default: `'default'`. */
@@ -66,6 +86,18 @@ export interface WorkOptions {
     isFailure?: (result: any) => boolean;
     /** Stores what the handler returns, up to 64 KiB of JSON, for `getJob`. */
     keepResult?: boolean;
+    /** A job that meets an open breaker waits 5 s and spends no attempt. Default: it fails. */
+    waitsForBreakers?: boolean;
+}
+export interface ReceiveOptions extends Pick<WorkOptions, 'timeout' | 'isFailure' | 'keepResult'> {
+    /** A line of the nodes' `jobs.push.keysFile`. Default: the variable `TRIBE_SIGNING_KEY`. */
+    key?: string;
+}
+export interface ScheduleOptions extends Omit<EnqueueOptions, 'idempotencyKey' | 'runAt'> {
+    /** A name like `'Europe/Brussels'`. Default: UTC. */
+    timeZone?: string;
+    /** Ticks that were missed by over a minute get one job together (the default), or none. */
+    misfire?: 'fire_once' | 'skip';
 }
 export interface ProcessOptions extends WorkOptions {
     /** End after this many jobs. */
@@ -189,6 +221,26 @@ export interface Tribe {
     worker<Payload>(type: string, handler: Handler<Payload>, options?: WorkOptions): {
         stop(): Promise<void>;
     };
+    /**
+     * A route handler for the jobs that Tribe pushes, with a handler for each type. It refuses calls without a valid
+     * signature. Needs Web Crypto, which Node.js has from version 20 on.
+     *
+     * @example export const POST = receive({ send_email: (mail: Mail) => mailer.send(mail) })
+     */
+    receive(handlers: Record<string, Handler<any>>, options?: ReceiveOptions): (request: Request) => Promise<Response>;
+    /**
+     * Has Tribe enqueue a job at each tick of `cron`, and resolves with the next five. Calling it again with the same
+     * `id` replaces the schedule and loses no tick.
+     *
+     * @example await schedule('nightly', '0 3 * * *', 'report', {}, { timeZone: 'Europe/Brussels' })
+     */
+    schedule(id: string, cron: string, type: string, payload?: unknown, options?: ScheduleOptions): Promise<{
+        next: string[];
+    }>;
+    /** Deletes a schedule. False: there was none. */
+    unschedule(id: string, options?: {
+        queue?: string;
+    }): Promise<boolean>;
     /** The job with this id; `null` if there is none. `wait`: for up to a minute, until it has ended. */
     getJob<Payload = unknown>(id: string, options?: {
         wait?: TimeSpan;
@@ -253,6 +305,9 @@ export declare const invalidate: Tribe['invalidate'];
 export declare const enqueue: Tribe['enqueue'];
 export declare const processQueue: Tribe['processQueue'];
 export declare const worker: Tribe['worker'];
+export declare const receive: Tribe['receive'];
+export declare const schedule: Tribe['schedule'];
+export declare const unschedule: Tribe['unschedule'];
 export declare const getJob: Tribe['getJob'];
 export declare const cancelJob: Tribe['cancelJob'];
 export declare const retryJob: Tribe['retryJob'];

@@ -1,991 +1,250 @@
-export class TribeError extends Error {
-	name = 'TribeError';
-	status;
-	code;
-	constructor(message, status = 0, code = 'unreachable') {
-		super(message);
-		this.status = status;
-		this.code = code;
-	}
-}
-export class Discard extends Error {
-	name = 'Discard';
-	isDiscard = true;
-}
-const units = { ms: 1, s: 1000, m: 60000, h: 3600000, d: 86400000 };
-function inMilliseconds(span, name) {
-	const [, number, unit = 's'] = /^(-?[\d.]+(?:e[+-]?\d+)?|Infinity)(ms|s|m|h|d)?$/.exec(String(span)) ?? [];
-	const time = Number(number) * units[unit];
-	if (Number.isNaN(time))
-		throw optionError(`${name}: '${span}' is not a time span such as 300, '5m' or '250ms'`);
-	return time;
-}
-const optionError = (message) => new TribeError(message, 422, 'invalid_option');
-const spanText = (milliseconds) => `${Math.ceil(milliseconds)}ms`;
-const after = (milliseconds, action) => setTimeout(action, Math.min(Math.max(milliseconds, 0), 2 ** 31 - 1));
-const sleep = (milliseconds) => new Promise(resolve => after(milliseconds, resolve));
-async function within(milliseconds, work, otherwise) {
-	if (milliseconds === Infinity)
-		return work;
-	let timer;
-	const late = new Promise(resolve => { timer = after(milliseconds, resolve); }).then(otherwise);
-	try {
-		return await Promise.race([work, late]);
-	}
-	finally {
-		clearTimeout(timer);
-	}
-}
-async function limited(milliseconds, controller, work) {
-	return within(milliseconds, work(), () => {
-		const error = Object.assign(new Error(`No result within ${milliseconds} ms`), { name: 'TimeoutError' });
-		after(0, () => controller.abort(error));
-		throw error;
-	});
-}
-const halves = /[\ud800-\udfff]/gu;
-const segment = (text) => encodeURIComponent(String(text).replace(halves, half => `%${half.charCodeAt(0).toString(16)}`));
-const shortened = (text, length) => String(text).slice(0, length).replace(halves, '');
-const marked = /^\$+(date|bigint|map|set):/;
-function encode(value, isCached, warn) {
-	let hasTypes = false;
-	const marks = new WeakSet();
-	const text = JSON.stringify(value, function (name, json) {
-		if (name === '0' && marks.has(this))
-			return json;
-		const original = isCached ? this[name] : json;
-		if (original instanceof Date && json)
-			return `$date:${json}`;
-		if (typeof original === 'bigint') {
-			hasTypes = true;
-			return `$bigint:${original}`;
-		}
-		if (json instanceof Map || json instanceof Set) {
-			hasTypes = true;
-			const list = [json instanceof Map ? '$map:' : '$set:', ...json];
-			marks.add(list);
-			return list;
-		}
-		if (json instanceof RegExp || json instanceof Error || json instanceof Promise || ArrayBuffer.isView(json)) {
-			warn(`a ${json.constructor.name} travels as JSON, and will not come back as such`);
-		}
-		return typeof json === 'string' && marked.test(json) ? `$${json}` : json;
-	});
-	return { text, hasTypes };
-}
-function decode(text) {
-	const unmark = (_, value) => {
-		if (Array.isArray(value) && (value[0] === Map || value[0] === Set))
-			return new value[0](value.slice(1));
-		if (typeof value !== 'string' || !marked.test(value))
-			return value;
-		if (value.startsWith('$date:'))
-			return new Date(value.slice(6));
-		if (value.startsWith('$bigint:'))
-			return BigInt(value.slice(8));
-		return value === '$map:' ? Map : value === '$set:' ? Set : value.replace(/^\$\$/, '$');
-	};
-	try {
-		return JSON.parse(text, text.includes('"$') ? unmark : undefined);
-	}
-	catch {
-		return text;
-	}
-}
-const plainJSON = (value) => JSON.stringify(value, (_, each) => typeof each === 'bigint' ? String(each) : each);
-function causes(error) {
-	const all = [error];
-	while (all.length < 5 && Object(all.at(-1)).cause)
-		all.push(Object(all.at(-1)).cause);
-	return all;
-}
-const signalDigest = /^(NEXT_|DYNAMIC_SERVER_USAGE|BAILOUT_TO_C|HANGING_PROMISE_REJECTION)/;
-const isSignal = (error) => causes(error).some(each => signalDigest.test(each?.digest) || each?.code === 'NEXT_STATIC_GEN_BAILOUT'
-	|| each?.$$typeof === Symbol.for('react.postpone'));
-function statusOf(error) {
-	return causes(error).flatMap(each => [
-		each?.statusCode, each?.status, each?.response?.status, each?.response?.statusCode, each?.$metadata?.httpStatusCode,
-		each?.errors && each.code,
-	]).map(status => typeof status === 'string' ? Number(status) : status)
-		.find(status => Number.isInteger(status) && status >= 100 && status < 600);
-}
-const isBadQuery = (error) => causes(error).some(each => each?.name === 'PrismaClientValidationError' || /^P2(?!024|028|036|037)\d{3}$/.test(each?.code));
-function isCallerError(error) {
-	const status = statusOf(error) ?? 0;
-	return status >= 400 && status < 500 && ![408, 425, 429].includes(status) || isBadQuery(error);
-}
-function retryAfterOf(error) {
-	const headers = error?.headers ?? error?.response?.headers;
-	const seconds = Number(typeof headers?.get === 'function' ? headers.get('retry-after') : headers?.['retry-after']);
-	return seconds > 0 ? Math.min(seconds, 86400) * 1000 : undefined;
-}
-function returnedError(result, isFailure) {
-	const isResponse = typeof result?.ok === 'boolean' && typeof result.status === 'number' && 'headers' in result;
-	const isRefusal = !isResponse && result?.error && 'data' in result
-		&& (result.data === null || typeof result.data === 'object' && !Array.isArray(result.data)
-			&& Object.values(result.data).every(value => value === null));
-	if (!(isFailure ? isFailure(result) : isRefusal || isResponse && (result.status >= 500 || result.status === 429))) {
-		return undefined;
-	}
-	const { name, message } = describe(result?.error ?? result);
-	return Object.assign(new Error(isResponse ? `The answer was ${result.status} ${result.statusText}`.trim() : message), {
-		name: isResponse ? 'Response' : name, stack: '', headers: result?.headers,
-		status: statusOf(result?.error) ?? statusOf(result),
-	});
-}
-function describe(error) {
-	try {
-		const all = causes(error).flatMap(each => [each, ...Array.isArray(each?.errors) ? each.errors.slice(0, 5) : []]);
-		const words = all.map(each => typeof each?.message === 'string' ? each.message || each.code
-			: typeof each === 'object' ? plainJSON(each) : String(each));
-		const { name = 'Error', constructor } = typeof error === 'object' && error || {};
-		const stacks = all.map(each => each?.stack ?? (each?.message && plainJSON(each))).filter(stack => stack);
-		return {
-			name: shortened(name === 'Error' && error instanceof Error && constructor.name || name, 80),
-			message: shortened([...new Set(words)].filter(text => text).join(': '), 1000),
-			detail: stacks.map(stack => shortened(stack, 4000 / stacks.length)).join('\nCaused by: '),
-		};
-	}
-	catch {
-		return { name: 'Error', message: Object.prototype.toString.call(error), detail: '' };
-	}
-}
-function variable(name, isNeeded = false) {
-	try {
-		const isAllowed = isNeeded || typeof Deno === 'undefined'
-			|| Deno.permissions.querySync({ name: 'env', variable: name }).state === 'granted';
-		return isAllowed ? process.env[name] : undefined;
-	}
-	catch {
-		return undefined;
-	}
-}
-const randomName = () => globalThis.crypto?.randomUUID?.()
-	?? [Date.now(), Math.random(), Math.random()].map(number => number.toString(36).replace('0.', '')).join('-');
-function platformOf(settings) {
-	const warned = new Set();
-	function warn(text, topic = text) {
-		if (warned.has(topic) || warned.size >= 100)
-			return;
-		warned.add(topic);
-		console.warn(`Tribe: ${text}`);
-	}
-	function checkOptions(call, options, known) {
-		const names = known.split(' ');
-		for (const name of typeof options === 'object' ? Object.keys(options ?? {}) : [String(options)]) {
-			if (!names.includes(name))
-				warn(`${call} ignores the option '${name}'; it knows ${names.join(', ')}`);
-		}
-	}
-	function inBackground(work) {
-		const quiet = work.catch(() => undefined);
-		const platform = globalThis;
-		try {
-			const context = platform[Symbol.for('@next/request-context')] ?? platform[Symbol.for('@vercel/request-context')];
-			if (settings.waitUntil)
-				settings.waitUntil(quiet);
-			else
-				context?.get?.()?.waitUntil?.(quiet);
-		}
-		catch {
-		}
-	}
-	function batched(interval, send) {
-		let items = [];
-		let sentAt = 0;
-		let dueAt = 0;
-		async function sendLater() {
-			dueAt = Math.max(sentAt + interval, Date.now());
-			await sleep(Math.min(dueAt - Date.now(), interval));
-			sentAt = Date.now();
-			const all = items;
-			items = [];
-			while (all.length) {
-				let length = 0;
-				const count = all.findIndex((item, index) => (length += item.length) > 300000 || index === 1000);
-				await send(`[${all.splice(0, count > 0 ? count : all.length)}]`);
-			}
-		}
-		return item => {
-			if (!items.length || Date.now() > dueAt + 1000)
-				inBackground(sendLater());
-			if (items.length < 10000)
-				items.push(JSON.stringify(item));
-		};
-	}
-	return { warn, checkOptions, inBackground, batched };
-}
-const connectionTime = 3000;
-function connect(settings) {
-	const platform = platformOf(settings);
-	const { warn, inBackground } = platform;
-	let nodes;
-	let token;
-	platform.checkOptions('createTribe', settings, 'url token waitUntil');
-	function allNodes() {
-		if (nodes)
-			return nodes;
-		token = (settings.token ?? variable('TRIBE_TOKEN', settings.url === undefined))?.trim();
-		if (token && /[^ -~]/.test(token)) {
-			warn('TRIBE_TOKEN has a character that no token has, and is not sent');
-			token = undefined;
-		}
-		const urls = (settings.url ?? variable('TRIBE_URL', true) ?? '').split(',');
-		return nodes = urls.map(url => url.trim().replace(/\/+$/, '')).filter(url => url).map(url => ({
-			url: url.includes('://') ? url : `http://${url}`, idle: [], distance: 0, failingSince: 0, askAgainAt: 0,
-		}));
-	}
-	async function exchange(node, method, path, question) {
-		const began = Date.now();
-		node.idle = node.idle.filter(since => began - since < connectionTime);
-		const isNew = node.idle.pop() === undefined;
-		const patience = (!node.failingSince && question.patience || 250) + (isNew ? 750 : 0);
-		const limit = patience + node.distance * (isNew ? 3 : 1) + (question.wait ?? 0);
-		const controller = new AbortController();
-		const abort = () => controller.abort(new Error(`no answer in ${limit} ms`));
-		if (question.signal?.aborted)
-			abort();
-		question.signal?.addEventListener('abort', abort);
-		let timer = after(limit / 2, () => {
-			const due = Date.now() + limit / 2;
-			timer = after(limit / 2, () => { timer = after(Date.now() > due + 100 ? patience : 0, abort); });
-		});
-		try {
-			const response = await fetch(node.url + path, {
-				method,
-				headers: {
-					'X-Request-Timeout': `${Math.round(patience * 0.8)}ms`,
-					...token && { Authorization: `Bearer ${token}` },
-					...question.body !== undefined && { 'Content-Type': 'application/json' },
-					...question.headers,
-				},
-				...question.body !== undefined && { body: question.body },
-				signal: controller.signal,
-				cache: 'no-store',
-			});
-			clearTimeout(timer);
-			timer = after(10000, abort);
-			const { status, headers } = response;
-			const text = await response.text();
-			if (status === 503 && /^(draining|joining|refused)|"code":"draining"/.test(text)) {
-				throw new Error('it does not serve now');
-			}
-			const isWebPage = headers.get('Content-Type')?.includes('html') && !headers.has('Cache-Status');
-			if (isWebPage && status !== 413)
-				throw new Error(`a web page came back, with status ${status}`);
-			node.idle.push(Date.now());
-			node.distance = Math.max(Math.min(node.distance || 500, Date.now() - began), 1);
-			node.failingSince = 0;
-			return { status, headers, text };
-		}
-		finally {
-			clearTimeout(timer);
-			question.signal?.removeEventListener('abort', abort);
-		}
-	}
-	async function askNode(node, method, path, question) {
-		for (let mayRepeat = node.distance > 0;; mayRepeat = false) {
-			try {
-				return await exchange(node, method, path, question);
-			}
-			catch (error) {
-				if (isSignal(error))
-					throw error;
-				const { message } = describe(error);
-				const reason = `${node.url.replace(/\/\/.*@/, '//')}: ${message.replace(/\/\/\S*@/, '//')}`;
-				if (question.signal?.aborted)
-					throw new TribeError(reason);
-				node.idle = [];
-				if (mayRepeat && /ECONNRESET|EPIPE|other side closed/.test(message))
-					continue;
-				const now = Date.now();
-				node.failingSince ||= now;
-				node.askAgainAt = now + Math.min(Math.max(now - node.failingSince, 500), 10000);
-				if (!node.distance || /cert/i.test(message))
-					warn(`cannot reach ${reason}`, node.url);
-				throw new TribeError(reason);
-			}
-		}
-	}
-	async function ask(method, path, question = {}) {
-		const all = allNodes();
-		if (!all.length)
-			throw new TribeError('TRIBE_URL is not set', 0, 'no_url');
-		const failing = all.filter(node => node.failingSince);
-		for (const node of failing.filter(node => node.askAgainAt < Date.now())) {
-			node.askAgainAt = Date.now() + 10000;
-			inBackground(askNode(node, 'GET', '/readyz', {}));
-		}
-		let reason = 'none did lately';
-		for (const node of [...all.filter(node => !node.failingSince), ...question.insist ? failing : []]) {
-			try {
-				return await askNode(node, method, path, question);
-			}
-			catch (error) {
-				if (!(error instanceof TribeError))
-					throw error;
-				reason = error.message;
-				if (question.signal?.aborted)
-					break;
-			}
-		}
-		throw new TribeError(`No Tribe node answers (${reason})`);
-	}
-	async function tryToAsk(method, path, question) {
-		const answer = await ask(method, path, question).catch(error => {
-			if (isSignal(error))
-				throw error;
-			return undefined;
-		});
-		if (!answer || answer.status < 400 || [404, 409].includes(answer.status))
-			return answer;
-		const { status, code, message } = problemOf(answer);
-		if (status < 500)
-			warn(`a node refuses ${method} ${path.replace(/\?.*/, '')}: ${message}`, code + status);
-		return undefined;
-	}
-	return { ...platform, ask, tryToAsk, hasNodes: () => allNodes().length > 0 };
-}
-function problemOf({ status, text }) {
-	let problem = {};
-	try {
-		problem = Object(JSON.parse(text));
-	}
-	catch {
-	}
-	const { title = 'Refused', detail = 'no reason given', code = 'unknown', errors = [] } = problem;
-	const faults = errors.map(fault => `${fault.pointer ?? fault.parameter ?? fault.header ?? ''} ${fault.detail}`.trim());
-	return new TribeError(`${status} ${title}: ${faults.join('; ') || detail}`, status, code);
-}
-const leaseField = 'X-Tribe-Refresh';
-const loadTime = 20000;
-const memoryMax = 8000000;
-const memoryTime = 60000;
-function cacheOver({ tryToAsk, inBackground, hasNodes, warn, checkOptions }) {
-	const memory = new Map();
-	let memorySize = 0;
-	const loading = new Map();
-	let changes = 0;
-	function forget(key) {
-		memorySize -= memory.get(key)?.text.length ?? 0;
-		memory.delete(key);
-	}
-	function remember(key, text, milliseconds) {
-		forget(key);
-		memory.set(key, { text, until: Date.now() + (hasNodes() ? Math.min(milliseconds, memoryTime) : milliseconds) });
-		memorySize += text.length;
-		for (const oldest of memory.keys()) {
-			if (memorySize <= memoryMax)
-				break;
-			forget(oldest);
-		}
-	}
-	function recall(key) {
-		const entry = memory.get(key);
-		return entry && entry.until > Date.now() ? entry.text : undefined;
-	}
-	function rememberAnswer(key, { headers, text }) {
-		const ttl = /ttl=(-?\d+)/.exec(headers.get('Cache-Status') ?? '')?.[1];
-		remember(key, text, ttl === undefined ? Infinity : Number(ttl) * 1000);
-	}
-	function readOptions(call, options) {
-		checkOptions(call, options, 'ttl stale tags');
-		try {
-			const ttl = inMilliseconds(options.ttl ?? Infinity, 'ttl');
-			const stale = inMilliseconds(options.stale ?? 0, 'stale');
-			if (ttl <= 0)
-				throw new Error(`ttl: ${options.ttl} is over at once`);
-			const query = [
-				ttl < Infinity && `ttl=${spanText(ttl)}`,
-				ttl < Infinity && stale > 0 && `stale=${spanText(Math.min(stale, 3650 * 86400000))}`,
-				options.tags?.length && `tags=${[options.tags].flat().map(segment)}`,
-			];
-			return { ttl, query: query.filter(part => part).join('&') };
-		}
-		catch (error) {
-			warn(`${call} caches nothing: ${describe(error).message}`);
-			return undefined;
-		}
-	}
-	function textOf(value) {
-		try {
-			return encode(value, true, warn).text;
-		}
-		catch (error) {
-			warn(`cannot cache this value: ${describe(error).message}`);
-			return undefined;
-		}
-	}
-	const giveBack = (key, lease) => tryToAsk('DELETE', `/v1/cache/${segment(key)}/refresh`, { headers: { [leaseField]: lease } });
-	async function store(key, text, { query }, lease) {
-		const answer = await tryToAsk('PUT', `/v1/cache/${segment(key)}?${query}`, {
-			body: text, patience: 1000, ...lease && { headers: { [leaseField]: lease } },
-		});
-		if (lease && !answer)
-			await giveBack(key, lease);
-		return answer !== undefined && answer.status < 300;
-	}
-	async function loadAndStore(key, load, storing, lease) {
-		const before = changes;
-		let text;
-		try {
-			const value = await load();
-			text = textOf(value);
-			if (text === undefined)
-				return () => value;
-		}
-		finally {
-			if (lease && text === undefined)
-				inBackground(giveBack(key, lease));
-		}
-		if (changes === before)
-			remember(key, text, storing.ttl);
-		if (lease)
-			inBackground(store(key, text, storing, lease));
-		return () => decode(text);
-	}
-	async function findOrLoad(key, load, storing) {
-		const path = `/v1/cache/${segment(key)}?refresh=${spanText(loadTime)}`;
-		let answer = await tryToAsk('GET', path);
-		if (answer?.status === 404 && !answer.headers.has(leaseField)) {
-			answer = await tryToAsk('GET', `${path}&wait=${spanText(loadTime)}`, { wait: loadTime });
-		}
-		const lease = answer?.headers.get(leaseField);
-		if (answer?.status === 200) {
-			const { text } = answer;
-			rememberAnswer(key, answer);
-			if (lease)
-				inBackground(loadAndStore(key, load, storing, lease));
-			return () => decode(text);
-		}
-		const text = answer ? undefined : recall(key);
-		return text === undefined ? loadAndStore(key, load, storing, lease) : () => decode(text);
-	}
-	function share(key, begin, isPatient = false) {
-		const other = loading.get(key);
-		const left = (other?.until ?? 0) - Date.now();
-		if (other && left > 0) {
-			const joined = other.found.catch(error => isSignal(error) ? begin() : Promise.reject(error));
-			return isPatient ? joined : within(left + 10, joined, () => share(key, begin, true));
-		}
-		const found = begin().finally(() => {
-			if (loading.get(key)?.found === found)
-				loading.delete(key);
-		});
-		loading.set(key, { found, until: Date.now() + loadTime });
-		return found;
-	}
-	function hasChanged(key) {
-		changes++;
-		for (const each of key === undefined ? [...memory.keys()] : [key])
-			forget(each);
-		if (key === undefined)
-			loading.clear();
-		else
-			loading.delete(key);
-	}
-	async function remove(path, key) {
-		const answer = await tryToAsk('DELETE', path, { patience: key === undefined ? 5000 : 2000, insist: true });
-		hasChanged(key);
-		return answer ? answer.status < 300 : !hasNodes();
-	}
-	return {
-		async cacheWithRefresh(key, load, options = {}) {
-			const storing = readOptions('cacheWithRefresh', options);
-			return storing ? (await share(key, () => findOrLoad(key, load, storing)))() : load();
-		},
-		async get(key) {
-			const answer = await tryToAsk('GET', `/v1/cache/${segment(key)}`);
-			if (answer?.status === 200)
-				rememberAnswer(key, answer);
-			else if (answer)
-				forget(key);
-			const text = answer?.status === 200 ? answer.text : recall(key);
-			return text === undefined ? null : decode(text);
-		},
-		async set(key, value, options = {}) {
-			const storing = readOptions('set', options);
-			const text = textOf(value);
-			if (!storing || text === undefined)
-				return false;
-			const isStored = await store(key, text, storing);
-			hasChanged(key);
-			remember(key, text, storing.ttl);
-			return isStored || !hasNodes();
-		},
-		del: (key) => remove(`/v1/cache/${segment(key)}`, key),
-		invalidate(values) {
-			checkOptions('invalidate', values, 'tag prefix');
-			const parts = ['tag', 'prefix'].filter(name => values[name] !== undefined);
-			return remove(`/v1/cache?${parts.map(name => `${name}=${segment(values[name])}`).join('&')}`);
-		},
-	};
-}
-const restartTime = 2000;
-const typedTag = 'tribe:typed';
-const payloadOf = ({ payload, tags }) => tags?.includes(typedTag) ? decode(JSON.stringify(payload)) : payload;
-const isPassing = (error) => error instanceof TribeError
-	&& (error.status >= 500 || error.status === 429 || ['unreachable', 'idempotency_key_in_flight'].includes(error.code));
-function jobRequestsOver({ ask }) {
-	const outages = new Set();
-	async function insist(path, content, deadline, question = {}) {
-		const body = content && { body: JSON.stringify(content) };
-		for (let pause = 100;; pause = Math.min(pause * 2, 2000)) {
-			try {
-				const answer = await ask(body ? 'POST' : 'GET', path, { patience: 5000, ...question, ...body, insist: true });
-				if (answer.status >= 300)
-					throw problemOf(answer);
-				return JSON.parse(answer.text || '{}');
-			}
-			catch (error) {
-				if (!isPassing(error) || Date.now() + pause > deadline || question.signal?.aborted)
-					throw error;
-			}
-			await sleep(pause * (0.5 + Math.random() / 2));
-		}
-	}
-	async function askQueue(queue, path, content, question) {
-		try {
-			const answer = await insist(path, content, Date.now() + (outages.has(queue) ? 0 : restartTime), question);
-			outages.delete(queue);
-			return answer;
-		}
-		catch (error) {
-			if (isPassing(error))
-				outages.add(queue);
-			throw error;
-		}
-	}
-	return { insist, askQueue };
-}
-function jobsOver({ warn }, { insist, askQueue }) {
-	const askAbout = (id, rest, content, wait = 0) => insist(`/v1/jobs/${segment(id)}${rest}`, content, Date.now() + restartTime, { wait }).catch(error => {
-		if (error instanceof TribeError && [404, 409].includes(error.status))
-			return null;
-		throw error;
-	});
-	return {
-		async enqueue(type, payload, options = {}) {
-			const { idempotencyKey, delay, unique, ...rest } = options;
-			if (rest.runAt instanceof Date && Number.isNaN(+rest.runAt))
-				throw optionError('runAt is an invalid Date');
-			const { text, hasTypes } = encode(payload, false, warn);
-			const path = `/v1/jobs${idempotencyKey ? '' : '?keyFor=10m'}`;
-			const key = idempotencyKey ? String(idempotencyKey).replace(/[^ -~]+/g, segment) : newKey();
-			const { id, duplicate } = await askQueue(options.queue ?? 'default', path, {
-				type, payload, ...rest,
-				...hasTypes && { payload: JSON.parse(text), tags: [...rest.tags ?? [], typedTag] },
-				...delay !== undefined && { delay: spanText(Math.max(inMilliseconds(delay, 'delay'), 0)) },
-				...unique !== undefined && { unique: { key: unique, until: 'finished' } },
-			}, { headers: { 'Idempotency-Key': key } });
-			return { id, duplicate: duplicate === true };
-		},
-		async getJob(id, options = {}) {
-			const wait = Math.max(inMilliseconds(options.wait ?? 0, 'wait'), 0);
-			const job = id ? await askAbout(id, wait ? `?wait=${spanText(wait)}` : '', undefined, wait) : null;
-			return job && { ...job, payload: payloadOf(job) };
-		},
-		cancelJob: async (id) => await askAbout(id, '/cancel', {}) !== null,
-		retryJob: async (id) => await askAbout(id, '/retry', {}) !== null,
-	};
-}
-const newKey = () => `${Date.now().toString(36)}-${randomName()}`;
-const workOptions = 'queue concurrency lease timeout isFailure keepResult';
-const resultMax = 65536;
-const pauseMax = 10000;
-function workersOver({ warn, checkOptions }, { insist, askQueue }) {
-	function kept(value) {
-		try {
-			const text = plainJSON(value) ?? 'null';
-			if (new TextEncoder().encode(text).length > resultMax)
-				throw new Error('it has more than 64 KiB');
-			return { result: JSON.parse(text) };
-		}
-		catch (error) {
-			warn(`the result of a job is not kept: ${describe(error).message}`);
-			return {};
-		}
-	}
-	async function attempt(job, plan, controller) {
-		const { token, payload, ...details } = job;
-		try {
-			const result = await limited(plan.timeout, controller, () => plan.handler(payloadOf(job), { ...details, signal: controller.signal }));
-			const error = returnedError(result, plan.isFailure);
-			if (error)
-				throw error;
-			return { word: 'complete', report: plan.keepResult ? kept(result) : {} };
-		}
-		catch (error) {
-			if (isSignal(error)) {
-				warn(`the handler of '${job.type}' ended with a signal of Next.js, so its job stays in the queue`);
-				return { word: 'release', report: { retryIn: '1m' }, error };
-			}
-			const { name, ...words } = describe(error);
-			const isLast = Object(error).isDiscard === true || name === 'Discard';
-			return { word: 'fail', report: { error: { class: name, ...words }, ...isLast && { retry: false } }, error };
-		}
-	}
-	async function perform(job, plan) {
-		const { token } = job;
-		const { lease } = plan;
-		const path = `/v1/jobs/${segment(job.id)}`;
-		const controller = new AbortController();
-		let extendedAt = Date.now();
-		const heartbeat = setInterval(() => {
-			insist(`${path}/extend`, { token, lease: spanText(lease) }, Date.now() + lease / 3).then(() => { extendedAt = Date.now(); }, error => { if ([404, 409].includes(error.status) || Date.now() > extendedAt + lease)
-				controller.abort(); });
-		}, lease / 3);
-		const ending = await attempt(job, plan, controller).finally(() => clearInterval(heartbeat));
-		const isNoted = await insist(`${path}/${ending.word}`, { token, ...ending.report }, Date.now() + lease).then(() => true, () => false);
-		return { ...ending, isNoted };
-	}
-	async function work(type, handler, options, stopping) {
-		const { queue = 'default', concurrency = 1, max = Infinity } = options;
-		const lease = inMilliseconds(options.lease ?? '30s', 'lease');
-		const plan = { ...options, handler, lease, timeout: inMilliseconds(options.timeout ?? Infinity, 'timeout') };
-		const wait = stopping ? 20000 : 0;
-		const ends = stopping ? Infinity : Date.now() + inMilliseconds(options.time ?? '50s', 'time');
-		const worker = `${variable('HOSTNAME') || 'client'}-${randomName().slice(-6)}`;
-		const counts = { done: 0, failed: 0 };
-		const running = new Set();
-		let [started, pausedUntil] = [0, 0];
-		let signal;
-		function start(job) {
-			const run = perform(job, plan).then(({ word, error, isNoted }) => {
-				running.delete(run);
-				if (word === 'release')
-					signal = error;
-				else
-					counts[isNoted && word === 'complete' ? 'done' : 'failed']++;
-				if (statusOf(error) === 429)
-					pausedUntil = Date.now() + Math.min(retryAfterOf(error) ?? 1000, pauseMax);
-			});
-			running.add(run);
-			started++;
-		}
-		while (started < max && Math.max(Date.now(), pausedUntil) < ends && !stopping?.aborted) {
-			if (pausedUntil > Date.now())
-				await sleep(pausedUntil - Date.now());
-			const wasBusy = running.size > 0;
-			let jobs = [];
-			try {
-				({ jobs } = await askQueue(queue, `/v1/queues/${segment(queue)}/lease`, {
-					worker, types: [type], max: Math.min(concurrency - running.size, max - started, 1000),
-					lease: spanText(lease), wait: spanText(wait),
-				}, { wait, signal: stopping }));
-			}
-			catch (error) {
-				if (!stopping && !started)
-					throw error;
-				if (isSignal(error))
-					signal = error;
-				if (!stopping || stopping.aborted)
-					break;
-				if (!isPassing(error))
-					warn(`the worker for '${type}' gets no jobs: ${describe(error).message}`);
-				await sleep(1000);
-			}
-			jobs.forEach(start);
-			const isEmpty = !jobs.length && !stopping;
-			if (isEmpty && !wasBusy)
-				break;
-			if (running.size && (isEmpty || running.size >= concurrency))
-				await Promise.race(running);
-		}
-		await Promise.all(running);
-		if (signal && !stopping)
-			throw signal;
-		return counts;
-	}
-	return {
-		processQueue(type, handler, options = {}) {
-			checkOptions('processQueue', options, `${workOptions} max time`);
-			return work(type, handler, options);
-		},
-		worker(type, handler, options = {}) {
-			checkOptions('worker', options, workOptions);
-			const controller = new AbortController();
-			const ended = work(type, handler, options, controller.signal).catch(error => warn(`the worker for '${type}' cannot start: ${describe(error).message}`));
-			return {
-				async stop() {
-					controller.abort();
-					await ended;
-				},
-			};
-		},
-	};
-}
-const verdictTime = 5000;
-const doubtTime = 200;
-const ownRule = { calls: 20, window: 30000, inARow: 5, openFor: 5000 };
-function ownBreaker() {
-	let calls = [];
-	let streak = { since: 0, count: 0 };
-	let openUntil = 0;
-	return {
-		allows() {
-			if (Date.now() < openUntil)
-				return false;
-			if (openUntil)
-				openUntil = Date.now() + ownRule.openFor;
-			return true;
-		},
-		note(failed) {
-			const now = Date.now();
-			if (!failed && openUntil) {
-				openUntil = 0;
-				calls = [];
-			}
-			streak = { since: streak.count ? streak.since : now, count: failed ? streak.count + 1 : 0 };
-			calls = [...calls, { at: now, failed }].slice(-ownRule.calls).filter(call => now - call.at < ownRule.window);
-			const isFrequent = calls.length === ownRule.calls && calls.filter(call => call.failed).length * 2 >= calls.length;
-			const isLasting = streak.count >= ownRule.inARow && now - streak.since > ownRule.window;
-			if (isFrequent || isLasting)
-				openUntil = now + ownRule.openFor;
-		},
-	};
-}
-function makeBreaker(name, { tryToAsk, batched, checkOptions }, track) {
-	const path = `/v1/breakers/${segment(name)}`;
-	const own = ownBreaker();
-	let verdict = { state: '', heardAt: 0, deniedUntil: 0 };
-	let slowAfter;
-	let failedAt = 0;
-	function hear(answer) {
-		if (answer?.status !== 200 || !answer.headers.get('Content-Type')?.includes('json'))
-			return undefined;
-		const said = JSON.parse(answer.text);
-		const { state, retryAfter = '5s' } = said;
-		const heardAt = Date.now();
-		const isOpen = state === 'open' || state === 'forced_open' || said.allow === false;
-		verdict = { state, heardAt, deniedUntil: isOpen ? heardAt + inMilliseconds(retryAfter, 'retryAfter') : 0 };
-		slowAfter = said.slowAfter && inMilliseconds(said.slowAfter, 'slowAfter');
-		return said;
-	}
-	const send = batched(200, async (reports) => {
-		hear(await tryToAsk('POST', `${path}/report`, { body: `{"reports":${reports}}` }));
-	});
-	async function askPermission() {
-		const now = Date.now();
-		const age = now - verdict.heardAt;
-		if (age < verdictTime && now < verdict.deniedUntil)
-			return { allow: false };
-		const isTrusted = age < (verdict.heardAt < failedAt + 1000 ? doubtTime : verdictTime);
-		if (isTrusted && ['closed', 'disabled', 'observe'].includes(verdict.state))
-			return { allow: true };
-		return hear(await tryToAsk('POST', `${path}/acquire`)) ?? { allow: own.allows() };
-	}
-	function watch(token) {
-		const began = performance.now();
-		const isProbe = verdict.state === 'half_open';
-		let wasRunning = false;
-		function report(outcome, details) {
-			if (outcome === 'failure' || outcome === 'running')
-				failedAt = Date.now();
-			const duration = spanText(Math.min(performance.now() - began, 86400000));
-			send({ outcome, duration, ...details, ...token ? { token } : { local: true }, ...wasRunning && { wasRunning } });
-		}
-		const timer = slowAfter && after(slowAfter, () => {
-			report('running');
-			wasRunning = true;
-		});
-		return (failure) => {
-			clearTimeout(timer);
-			if (failure && isSignal(failure.error)) {
-				if (isProbe || wasRunning)
-					report('ignored');
-				return;
-			}
-			track.operation(name, !failure, performance.now() - began);
-			own.note(!!failure && (failure.isCertain || !isCallerError(failure.error)));
-			if (!failure)
-				return report('success');
-			const { error, isCertain } = failure;
-			const retryAfter = retryAfterOf(error);
-			report(isBadQuery(error) ? 'ignored' : 'failure', {
-				class: describe(error).name, status: isCertain ? undefined : statusOf(error),
-				retryAfter: retryAfter && spanText(retryAfter),
-			});
-		};
-	}
-	async function call(work, fallback, options) {
-		checkOptions('a breaker', options ?? {}, 'timeout throwCallerErrors isFailure');
-		const timeout = inMilliseconds(options?.timeout ?? Infinity, 'timeout');
-		const { allow, token } = await askPermission();
-		if (!allow) {
-			if (fallback !== undefined)
-				return fallback;
-			throw new TribeError(`The circuit breaker '${name}' is open`, 503, 'breaker_open');
-		}
-		const finish = watch(token);
-		try {
-			const controller = new AbortController();
-			const result = await limited(timeout, controller, () => options ? work(controller.signal) : work());
-			const error = returnedError(result, options?.isFailure);
-			finish(error && { error, isCertain: !!options?.isFailure });
-			return result;
-		}
-		catch (error) {
-			finish({ error });
-			if (fallback === undefined || isSignal(error) || options?.throwCallerErrors && isCallerError(error))
-				throw error;
-			return fallback;
-		}
-	}
-	return { call };
-}
-function breakersOver(connection, track) {
-	const breakers = new Map();
-	function breaker(name) {
-		const known = breakers.get(name) ?? makeBreaker(name, connection, track);
-		breakers.set(name, known);
-		return known;
-	}
-	return {
-		breaker,
-		safeStripeCall: breaker('stripe').call,
-		safeEmailCall: breaker('email').call,
-		safeDatabaseCall: breaker('database').call,
-	};
-}
-function metricsOver({ tryToAsk, batched, inBackground }) {
-	const report = batched(1000, events => tryToAsk('POST', '/v1/metrics/events', { body: `{"events":${events}}`, patience: 1000 }));
-	const name = (text) => shortened(text, 80) || 'unknown';
-	const duration = (milliseconds) => Math.min(Math.max(Number(milliseconds), 0), 86400000) / 1000 || 0;
-	const statusCode = (status) => status >= 100 && status < 600 ? Math.floor(Number(status)) : 500;
-	const track = {
-		request: (route, status, milliseconds) => report({ kind: 'request', route: name(route), status: statusCode(status), duration: duration(milliseconds) }),
-		query: milliseconds => report({ kind: 'query', duration: duration(milliseconds) }),
-		user: id => report({ kind: 'user', id: name(id) }),
-		error(error, route) {
-			if (isSignal(error))
-				return;
-			const { name: kind, message } = describe(error);
-			report({ kind: 'error', class: name(kind), message: shortened(message, 500), ...route && { route: name(route) } });
-		},
-		operation: (service, ok, milliseconds) => report({
-			kind: 'operation', name: name(service), outcome: ok ? 'success' : 'failure', duration: duration(milliseconds),
-		}),
-	};
-	function withMetrics(handler, route) {
-		return async (...all) => {
-			const began = performance.now();
-			function count(status, failure) {
-				const took = performance.now() - began;
-				const send = (params) => {
-					const pattern = route ?? routeOf(String(Object(all[0]).url), Object(params));
-					if (failure)
-						track.error(failure.error, pattern);
-					track.request(pattern, status, took);
-				};
-				const params = route === undefined && Object(all[1]).params;
-				inBackground((async () => send(params?.then ? await within(100, params, () => ({})) : params))());
-			}
-			try {
-				const response = await handler(...all);
-				count(response?.status ?? 200);
-				return response;
-			}
-			catch (error) {
-				if (!isSignal(error))
-					count(500, { error });
-				const [, kind, status] = /^NEXT_(REDIRECT|NOT_FOUND|HTTP).*?(?:;(\d{3});?)?$/s.exec(Object(error).digest) ?? [];
-				if (kind)
-					count(Number(status ?? (kind === 'REDIRECT' ? 307 : 404)));
-				throw error;
-			}
-		};
-	}
-	return { track, withMetrics };
-}
-const idLike = /^(\d+|[\da-f]{8}-[\da-f-]{27}|[\da-f]{24,}|(?=.*\d)([a-z\d]{20,}|[a-z]+_[a-z\d]{14,}))$/i;
-function routeOf(url, params) {
-	const parts = url.replace(/^\w+:\/\/[^/]+|[?#].*/g, '').split('/');
-	let end = parts.length;
-	for (const [name, value] of Object.entries(params).reverse()) {
-		const values = [value].flat().map(each => unescaped(String(each)));
-		let place = values.length ? end - values.length : -1;
-		while (place >= 0 && values.some((each, index) => unescaped(parts[place + index]) !== each))
-			place--;
-		if (place < 0)
-			continue;
-		parts.splice(place, values.length, `:${name}${Array.isArray(value) ? '*' : ''}`);
-		end = place;
-	}
-	return parts.map(part => idLike.test(part) ? ':id' : part).join('/') || '/';
-}
-function unescaped(text) {
-	try {
-		return decodeURIComponent(text);
-	}
-	catch {
-		return text;
-	}
-}
-const adminRoutes = {
-	'/api/health': ['GET', 'HEAD'],
-	'/api/admin/metrics': ['GET', 'HEAD'],
-	'/api/admin/circuit-breakers': ['GET', 'HEAD', 'POST'],
-};
-const respond = (status, content) => new Response(typeof content === 'string' ? content : JSON.stringify(content), { status, headers: { 'Content-Type': 'application/json', 'Cache-Control': 'no-store' } });
-const adminOver = ({ ask, warn }) => isAdmin => async (request) => {
-	const { pathname } = new URL(request.url);
-	const path = Object.keys(adminRoutes).find(route => pathname.replace(/\/$/, '').endsWith(route));
-	if (!path)
-		return respond(404, { error: 'Not found' });
-	if (!adminRoutes[path].includes(request.method))
-		return respond(405, { error: 'Method not allowed' });
-	const isAllowed = await isAdmin(request) === true;
-	if (!isAllowed && path !== '/api/health')
-		return respond(403, { error: 'For administrators only' });
-	const isChange = request.method === 'POST';
-	if (isChange && !request.headers.get('Content-Type')?.startsWith('application/json')) {
-		return respond(415, { error: 'Send Content-Type: application/json' });
-	}
-	try {
-		const answer = await ask(isChange ? 'POST' : 'GET', path, {
-			patience: 3000, insist: true, ...isChange && { body: await request.text() },
-		});
-		if ([401, 403].includes(answer.status))
-			throw problemOf(answer);
-		if (isAllowed)
-			return respond(answer.status, answer.text);
-		const { status, score } = JSON.parse(answer.text);
-		return respond(answer.status, { status: score === undefined ? 'unknown' : status, score });
-	}
-	catch (error) {
-		if (isSignal(error))
-			throw error;
-		const { message } = describe(error);
-		warn(`${path} cannot be served: ${message}`, path);
-		return respond(503, { status: 'unknown', ...isAllowed && { error: message } });
-	}
-};
-export function createTribe(settings = {}) {
-	const connection = connect(settings);
-	const metrics = metricsOver(connection);
-	const requests = jobRequestsOver(connection);
-	return {
-		...cacheOver(connection), ...jobsOver(connection, requests), ...workersOver(connection, requests),
-		...breakersOver(connection, metrics.track), ...metrics, adminHandler: adminOver(connection),
-	};
-}
-const standard = createTribe();
-export const cacheWithRefresh = standard.cacheWithRefresh;
-export const get = standard.get;
-export const set = standard.set;
-export const del = standard.del;
-export const invalidate = standard.invalidate;
-export const enqueue = standard.enqueue;
-export const processQueue = standard.processQueue;
-export const worker = standard.worker;
-export const getJob = standard.getJob;
-export const cancelJob = standard.cancelJob;
-export const retryJob = standard.retryJob;
-export const breaker = standard.breaker;
-export const safeStripeCall = standard.safeStripeCall;
-export const safeEmailCall = standard.safeEmailCall;
-export const safeDatabaseCall = standard.safeDatabaseCall;
-export const track = standard.track;
-export const withMetrics = standard.withMetrics;
-export const adminHandler = standard.adminHandler;
+export class TribeError extends Error{name="TribeError";status;code;constructor(e,t=0,n="unreachable"){super(e);
+this.status=t;this.code=n}}export class Discard extends Error{name="Discard";isDiscard=true}const units={ms:1,s:1e3,
+m:6e4,h:36e5,d:864e5};function inMilliseconds(e,t){const[,n,r="s"
+]=/^(-?[\d.]+(?:e[+-]?\d+)?|Infinity)(ms|s|m|h|d)?$/.exec(String(e))??[];const s=Number(n)*units[r];if(Number.isNaN(s)
+)throw optionError(`${t}: '${e}' is not a time span such as 300, '5m' or '250ms'`);return s}
+const optionError=e=>new TribeError(e,422,"invalid_option");const spanText=e=>`${Math.ceil(e)}ms`;const after=(e,t
+)=>setTimeout(t,Math.min(Math.max(e,0),2**31-1));const sleep=t=>new Promise(e=>after(t,e));async function within(t,e,n){
+if(t===Infinity)return e;let r;const s=new Promise(e=>{r=after(t,e)}).then(n);try{return await Promise.race([e,s])
+}finally{clearTimeout(r)}}async function limited(t,n,e){return within(t,e(),()=>{const e=Object.assign(new Error(
+`No result within ${t} ms`),{name:"TimeoutError"});after(0,()=>n.abort(e));throw e})}const halves=/[\ud800-\udfff]/gu;
+const segment=e=>encodeURIComponent(String(e).replace(halves,e=>`%${e.charCodeAt(0).toString(16)}`));const shortened=(e,
+t)=>String(e).slice(0,t).replace(halves,"");const marked=/^\$+(date|bigint|map|set):/;function encode(e,s,a){let o=false
+const i=new WeakSet;const t=JSON.stringify(e,function(e,t){if(e==="0"&&i.has(this))return t;const n=s?this[e]:t;if(
+n instanceof Date&&t)return`$date:${t}`;if(typeof n==="bigint"){o=true;return`$bigint:${n}`}if(
+t instanceof Map||t instanceof Set){o=true;const r=[t instanceof Map?"$map:":"$set:",...t];i.add(r);return r}if(
+t instanceof RegExp||t instanceof Error||t instanceof Promise||ArrayBuffer.isView(t)){a(
+`a ${t.constructor.name} travels as JSON, and will not come back as such`)}return typeof t==="string"&&marked.test(t
+)?`$${t}`:t});return{text:t,hasTypes:o}}function decode(e){const t=(e,t)=>{if(Array.isArray(t)&&(t[0]===Map||t[0]===Set)
+)return new t[0](t.slice(1));if(typeof t!=="string"||!marked.test(t))return t;if(t.startsWith("$date:"))return new Date(
+t.slice(6));if(t.startsWith("$bigint:"))return BigInt(t.slice(8));return t==="$map:"?Map:t==="$set:"?Set:t.replace(
+/^\$\$/,"$")};try{return JSON.parse(e,e.includes('"$')?t:undefined)}catch{return e}}const plainJSON=e=>JSON.stringify(e,
+(e,t)=>typeof t==="bigint"?String(t):t);function causes(e){const t=[e];while(t.length<5&&Object(t.at(-1)).cause)t.push(
+Object(t.at(-1)).cause);return t}
+const signalDigest=/^(NEXT_|DYNAMIC_SERVER_USAGE|BAILOUT_TO_C|HANGING_PROMISE_REJECTION)/;const isSignal=e=>causes(e
+).some(e=>signalDigest.test(e?.digest)||e?.code==="NEXT_STATIC_GEN_BAILOUT"||e?.$$typeof===Symbol.for("react.postpone"))
+function statusOf(e){return causes(e).flatMap(e=>[e?.statusCode,e?.status,e?.response?.status,e?.response?.statusCode,
+e?.$metadata?.httpStatusCode,e?.errors&&e.code]).map(e=>typeof e==="string"?Number(e):e).find(e=>Number.isInteger(e
+)&&e>=100&&e<600)}const isBadQuery=e=>causes(e).some(
+e=>e?.name==="PrismaClientValidationError"||/^P2(?!024|028|036|037)\d{3}$/.test(e?.code));function isCallerError(e){
+const t=statusOf(e)??0;return t>=400&&t<500&&![408,425,429].includes(t)||isBadQuery(e)}function retryAfterOf(e){
+const t=e?.headers??e?.response?.headers;const n=Number(typeof t?.get==="function"?t.get("retry-after"):t?.[
+"retry-after"]);return n>0?Math.min(n,86400)*1e3:undefined}function returnedError(e,t){
+const n=typeof e?.ok==="boolean"&&typeof e.status==="number"&&"headers"in e;const r=!n&&e?.error&&"data"in e&&(
+e.data===null||typeof e.data==="object"&&!Array.isArray(e.data)&&Object.values(e.data).every(e=>e===null));if(!(t?t(e
+):r||n&&(e.status>=500||e.status===429))){return undefined}const{name:s,message:a}=describe(e?.error??e);
+return Object.assign(new Error(n?`The answer was ${e.status} ${e.statusText}`.trim():a),{name:n?"Response":s,stack:"",
+headers:e?.headers,status:statusOf(e?.error)??statusOf(e)})}function describe(e){try{const t=causes(e).flatMap(e=>[e,
+...Array.isArray(e?.errors)?e.errors.slice(0,5):[]]);const n=t.map(
+e=>typeof e?.message==="string"?e.message||e.code:typeof e==="object"?plainJSON(e):String(e));const{name:r="Error",
+constructor:s}=typeof e==="object"&&e||{};const a=t.map(e=>e?.stack??(e?.message&&plainJSON(e))).filter(e=>e);return{
+name:shortened(r==="Error"&&e instanceof Error&&s.name||r,80),message:shortened([...new Set(n)].filter(e=>e).join(": "),
+1e3),detail:a.map(e=>shortened(e,4e3/a.length)).join("\nCaused by: ")}}catch{return{name:"Error",
+message:Object.prototype.toString.call(e),detail:""}}}function variable(e,t=false){try{
+const n=t||typeof Deno==="undefined"||Deno.permissions.querySync({name:"env",variable:e}).state==="granted";
+return n?process.env[e]:undefined}catch{return undefined}}const randomName=()=>globalThis.crypto?.randomUUID?.()??[
+Date.now(),Math.random(),Math.random()].map(e=>e.toString(36).replace("0.","")).join("-");function platformOf(s){
+const n=new Set;function warn(e,t=e){if(n.has(t)||n.size>=100)return;n.add(t);console.warn(`Tribe: ${e}`)}
+function checkOptions(e,t,n){const r=n.split(" ");for(const s of typeof t==="object"?Object.keys(t??{}):[String(t)]){if(
+!r.includes(s))warn(`${e} ignores the option '${s}'; it knows ${r.join(", ")}`)}}function inBackground(e){
+const t=e.catch(()=>undefined);const n=globalThis;try{const r=n[Symbol.for("@next/request-context")]??n[Symbol.for(
+"@vercel/request-context")];if(s.waitUntil)s.waitUntil(t);else r?.get?.()?.waitUntil?.(t)}catch{}}function batched(n,r){
+let s=[];let a=0;let o=0;async function sendLater(){o=Math.max(a+n,Date.now());await sleep(Math.min(o-Date.now(),n));
+a=Date.now();const e=s;s=[];while(e.length){let n=0;const t=e.findIndex((e,t)=>(n+=e.length)>3e5||t===1e3);await r(
+`[${e.splice(0,t>0?t:e.length)}]`)}}return e=>{if(!s.length||Date.now()>o+1e3)inBackground(sendLater());if(s.length<1e4
+)s.push(JSON.stringify(e))}}return{warn:warn,checkOptions:checkOptions,inBackground:inBackground,batched:batched}}
+const connectionTime=3e3;function connect(t){const e=platformOf(t);const{warn:c,inBackground:i}=e;let n;let w;
+e.checkOptions("createTribe",t,"url token waitUntil");function allNodes(){if(n)return n;w=(t.token??variable(
+"TRIBE_TOKEN",t.url===undefined))?.trim();if(w&&/[^ -~]/.test(w)){c(
+"TRIBE_TOKEN has a character that no token has, and is not sent");w=undefined}const e=(t.url??variable("TRIBE_URL",true
+)??"").split(",");return n=e.map(e=>e.trim().replace(/\/+$/,"")).filter(e=>e).map(e=>({url:e.includes("://"
+)?e:`http://${e}`,idle:[],distance:0,failingSince:0,askAgainAt:0}))}async function exchange(e,t,n,r){const s=Date.now();
+e.idle=e.idle.filter(e=>s-e<connectionTime);const a=e.idle.pop()===undefined;const o=(!e.failingSince&&r.patience||250
+)+(a?750:0);const i=o+e.distance*(a?3:1)+(r.wait??0);const c=new AbortController;const u=()=>c.abort(new Error(
+`no answer in ${i} ms`));if(r.signal?.aborted)u();r.signal?.addEventListener("abort",u);let l=after(i/2,()=>{
+const e=Date.now()+i/2;l=after(i/2,()=>{l=after(Date.now()>e+100?o:0,u)})});try{const d=await fetch(e.url+n,{method:t,
+headers:{"X-Request-Timeout":`${Math.round(o*.8)}ms`,...w&&{Authorization:`Bearer ${w}`},...r.body!==undefined&&{
+"Content-Type":"application/json"},...r.headers},...r.body!==undefined&&{body:r.body},signal:c.signal,cache:"no-store"})
+clearTimeout(l);l=after(1e4,u);const{status:f,headers:h}=d;const p=await d.text();if(
+f===503&&/^(draining|joining|refused)|"code":"draining"/.test(p)){throw new Error("it does not serve now")}
+const m=h.get("Content-Type")?.includes("html")&&!h.has("Cache-Status");if(m&&f!==413)throw new Error(
+`a web page came back, with status ${f}`);e.idle.push(Date.now());e.distance=Math.max(Math.min(e.distance||500,Date.now(
+)-s),1);e.failingSince=0;return{status:f,headers:h,text:p}}finally{clearTimeout(l);r.signal?.removeEventListener("abort"
+,u)}}async function askNode(n,e,r,s){for(let t=n.distance>0;;t=false){try{return await exchange(n,e,r,s)}catch(e){if(
+isSignal(e))throw e;const{message:a}=describe(e);const o=`${n.url.replace(/\/\/.*@/,"//")}: ${a.replace(/\/\/\S*@/,"//"
+)}`;if(s.signal?.aborted)throw new TribeError(o);n.idle=[];if(t&&/ECONNRESET|EPIPE|other side closed/.test(a))continue;
+const i=Date.now();n.failingSince||=i;n.askAgainAt=i+Math.min(Math.max(i-n.failingSince,500),1e4);if(
+!n.distance||/cert/i.test(a))c(`cannot reach ${o}`,n.url);throw new TribeError(o)}}}async function ask(e,t,n={}){
+const r=allNodes();if(!r.length)throw new TribeError("TRIBE_URL is not set",0,"no_url");const s=r.filter(
+e=>e.failingSince);for(const o of s.filter(e=>e.askAgainAt<Date.now())){o.askAgainAt=Date.now()+1e4;i(askNode(o,"GET",
+"/readyz",{}))}let a="none did lately";for(const o of[...r.filter(e=>!e.failingSince),...n.insist?s:[]]){try{
+return await askNode(o,e,t,n)}catch(e){if(!(e instanceof TribeError))throw e;a=e.message;if(n.signal?.aborted)break}}
+throw new TribeError(`No Tribe node answers (${a})`)}async function tryToAsk(e,t,n){const r=await ask(e,t,n).catch(e=>{
+if(isSignal(e))throw e;return undefined});if(!r||r.status<400||[404,409].includes(r.status))return r;const{status:s,
+code:a,message:o}=problemOf(r);if(s<500)c(`a node refuses ${e} ${t.replace(/\?.*/,"")}: ${o}`,a+s);return undefined}
+return{...e,ask:ask,tryToAsk:tryToAsk,hasNodes:()=>allNodes().length>0}}function problemOf({status:e,text:t}){let n={};
+try{n=Object(JSON.parse(t))}catch{}const{title:r="Refused",detail:s="no reason given",code:a="unknown",errors:o=[]}=n;
+const i=o.map(e=>`${e.pointer??e.parameter??e.header??""} ${e.detail}`.trim());return new TribeError(
+`${e} ${r}: ${i.join("; ")||s}`,e,a)}const leaseField="X-Tribe-Refresh";const loadTime=2e4;const memoryMax=8e6;
+const memoryTime=6e4;function cacheOver({tryToAsk:i,inBackground:c,hasNodes:o,warn:a,checkOptions:u}){const s=new Map;
+let l=0;const d=new Map;let f=0;function forget(e){l-=s.get(e)?.text.length??0;s.delete(e)}function remember(e,t,n){
+forget(e);s.set(e,{text:t,until:Date.now()+(o()?Math.min(n,memoryTime):n)});l+=t.length;for(const r of s.keys()){if(
+l<=memoryMax)break;forget(r)}}function recall(e){const t=s.get(e);return t&&t.until>Date.now()?t.text:undefined}
+function rememberAnswer(e,{headers:t,text:n}){const r=/ttl=(-?\d+)/.exec(t.get("Cache-Status")??"")?.[1];remember(e,n,
+r===undefined?Infinity:Number(r)*1e3)}function readOptions(t,e){u(t,e,"ttl stale tags");try{const n=inMilliseconds(
+e.ttl??Infinity,"ttl");const r=inMilliseconds(e.stale??0,"stale");if(n<=0)throw new Error(
+`ttl: ${e.ttl} is over at once`);const s=[n<Infinity&&`ttl=${spanText(n)}`,n<Infinity&&r>0&&`stale=${spanText(Math.min(r
+,3650*864e5))}`,e.tags?.length&&`tags=${[e.tags].flat().map(segment)}`];return{ttl:n,query:s.filter(e=>e).join("&")}
+}catch(e){a(`${t} caches nothing: ${describe(e).message}`);return undefined}}function textOf(e){try{return encode(e,true
+,a).text}catch(e){a(`cannot cache this value: ${describe(e).message}`);return undefined}}const h=(e,t)=>i("DELETE",
+`/v1/cache/${segment(e)}/refresh`,{headers:{[leaseField]:t}});async function store(e,t,{query:n},r){const s=await i(
+"PUT",`/v1/cache/${segment(e)}?${n}`,{body:t,patience:1e3,...r&&{headers:{[leaseField]:r}}});if(r&&!s)await h(e,r);
+return s!==undefined&&s.status<300}async function loadAndStore(e,t,n,r){const s=f;let a;try{const o=await t();a=textOf(o
+);if(a===undefined)return()=>o}finally{if(r&&a===undefined)c(h(e,r))}if(f===s)remember(e,a,n.ttl);if(r)c(store(e,a,n,r))
+return()=>decode(a)}async function findOrLoad(e,t,n){const r=`/v1/cache/${segment(e)}?refresh=${spanText(loadTime)}`;
+let s=await i("GET",r);if(s?.status===404&&!s.headers.has(leaseField)){s=await i("GET",`${r}&wait=${spanText(loadTime)}`
+,{wait:loadTime})}const a=s?.headers.get(leaseField);if(s?.status===200){const{text:o}=s;rememberAnswer(e,s);if(a)c(
+loadAndStore(e,t,n,a));return()=>decode(o)}const o=s?undefined:recall(e);return o===undefined?loadAndStore(e,t,n,a):(
+)=>decode(o)}function share(e,t,n=false){const r=d.get(e);const s=(r?.until??0)-Date.now();if(r&&s>0){
+const o=r.found.catch(e=>isSignal(e)?t():Promise.reject(e));return n?o:within(s+10,o,()=>share(e,t,true))}const a=t(
+).finally(()=>{if(d.get(e)?.found===a)d.delete(e)});d.set(e,{found:a,until:Date.now()+loadTime});return a}
+function hasChanged(e){f++;for(const t of e===undefined?[...s.keys()]:[e])forget(t);if(e===undefined)d.clear(
+);else d.delete(e)}async function remove(e,t){const n=await i("DELETE",e,{patience:t===undefined?5e3:2e3,insist:true});
+hasChanged(t);return n?n.status<300:!o()}return{async cacheWithRefresh(e,t,n={}){const r=readOptions("cacheWithRefresh",
+n);return r?(await share(e,()=>findOrLoad(e,t,r)))():t()},async get(e){const t=await i("GET",`/v1/cache/${segment(e)}`);
+if(t?.status===200)rememberAnswer(e,t);else if(t)forget(e);const n=t?.status===200?t.text:recall(e);
+return n===undefined?null:decode(n)},async set(e,t,n={}){const r=readOptions("set",n);const s=textOf(t);if(
+!r||s===undefined)return false;const a=await store(e,s,r);hasChanged(e);remember(e,s,r.ttl);return a||!o()},
+del:e=>remove(`/v1/cache/${segment(e)}`,e),invalidate(t){u("invalidate",t,"tag prefix");const e=["tag","prefix"].filter(
+e=>t[e]!==undefined);return remove(`/v1/cache?${e.map(e=>`${e}=${segment(t[e])}`).join("&")}`)}}}const restartTime=2e3;
+const typedTag="tribe:typed";const payloadOf=({payload:e,tags:t})=>t?.includes(typedTag)?decode(JSON.stringify(e)):e;
+const isPassing=e=>e instanceof TribeError&&(e.status>=500||e.status===429||["unreachable","idempotency_key_in_flight"
+].includes(e.code));function jobRequestsOver({ask:o}){const a=new Set;async function insist(e,t,n,r={}){const s=t&&{
+body:JSON.stringify(t)};for(let t=100;;t=Math.min(t*2,2e3)){try{const a=await o(r.method??(s?"POST":"GET"),e,{
+patience:5e3,...r,...s,insist:true});if(a.status>=300)throw problemOf(a);return JSON.parse(a.text||"{}")}catch(e){if(
+!isPassing(e)||Date.now()+t>n||r.signal?.aborted)throw e}await sleep(t*(.5+Math.random()/2))}}async function askQueue(t,
+e,n,r){try{const s=await insist(e,n,Date.now()+(a.has(t)?0:restartTime),r);a.delete(t);return s}catch(e){if(isPassing(e)
+)a.add(t);throw e}}return{insist:insist,askQueue:askQueue}}function jobsOver({warn:i},{insist:d,askQueue:c}){const s=(e,
+t,n)=>d(e,t,Date.now()+restartTime,n).catch(e=>{if(e instanceof TribeError&&[404,409].includes(e.status))return null;
+throw e});const a=(e,t,n,r=0)=>s(`/v1/jobs/${segment(e)}${t}`,n,{wait:r});const f=(e,t="default"
+)=>`/v1/queues/${segment(t)}/schedules/${segment(e)}`;function jobOf(e,t,{delay:n,unique:r,...s}){if(
+s.runAt instanceof Date&&Number.isNaN(+s.runAt))throw optionError("runAt is an invalid Date");const{text:a,hasTypes:o
+}=encode(t,false,i);return{type:e,payload:t,...s,...o&&{payload:JSON.parse(a),tags:[...s.tags??[],typedTag]},
+...n!==undefined&&{delay:spanText(Math.max(inMilliseconds(n,"delay"),0))},...r!==undefined&&{unique:{key:r,
+until:"finished"}}}}return{async enqueue(e,t,{idempotencyKey:n,...r}={}){const s=`/v1/jobs${n?"":"?keyFor=10m"}`;
+const a=n?String(n).replace(/[^ -~]+/g,segment):newKey();const{id:o,duplicate:i}=await c(r.queue??"default",s,jobOf(e,t,
+r),{headers:{"Idempotency-Key":a}});return{id:o,duplicate:i===true}},async schedule(e,t,n,r,s={}){const{queue:a,
+timeZone:o,misfire:i,...c}=s;const u={cron:t,timeZone:o,misfire:i,job:jobOf(n,r,c)};const{next:l}=await d(f(e,a),u,
+Date.now()+restartTime,{method:"PUT"});return{next:l}},unschedule:async(e,t={})=>await s(f(e,t.queue),undefined,{
+method:"DELETE"})!==null,async getJob(e,t={}){const n=Math.max(inMilliseconds(t.wait??0,"wait"),0);const r=e?await a(e,
+n?`?wait=${spanText(n)}`:"",undefined,n):null;return r&&{...r,payload:payloadOf(r)}},cancelJob:async e=>await a(e,
+"/cancel",{})!==null,retryJob:async e=>await a(e,"/retry",{})!==null}}const newKey=()=>`${Date.now().toString(36
+)}-${randomName()}`;const bytesOf=e=>Uint8Array.from(atob(e),e=>e.charCodeAt(0));async function isSigned(t,e,n){const[r,
+s,a]=["id","timestamp","signature"].map(e=>t.get(`webhook-${e}`)??"");if(!(Math.abs(Date.now()/1e3-+s)<300))return false
+const o=(new TextEncoder).encode(`${r}.${s}.${e}`);for(const[,i]of n.matchAll(/whsec_([\w+/=]+)/g)){
+const c=await crypto.subtle.importKey("raw",bytesOf(i),{name:"HMAC",hash:"SHA-256"},false,["verify"]);for(const[,u
+]of a.matchAll(/v1,([a-z\d+/]{43}=)/gi)){if(await crypto.subtle.verify("HMAC",c,bytesOf(u),o))return true}}return false}
+const workOptions="queue concurrency lease timeout isFailure keepResult waitsForBreakers";const resultMax=65536;
+const pauseMax=1e4;function workersOver({warn:b,checkOptions:a},{insist:l,askQueue:k}){function kept(e){try{
+const t=plainJSON(e)??"null";if((new TextEncoder).encode(t).length>resultMax)throw new Error("it has more than 64 KiB");
+return{result:JSON.parse(t)}}catch(e){b(`the result of a job is not kept: ${describe(e).message}`);return{}}}
+async function attempt(e,t,n){const{token:r,payload:s,...a}=e;try{const o=await limited(t.timeout,n,()=>t.handler(
+payloadOf(e),{...a,signal:n.signal}));const i=returnedError(o,t.isFailure);if(i)throw i;return{word:"complete",
+report:t.keepResult?kept(o):{}}}catch(i){if(isSignal(i)){b(
+`the handler of '${e.type}' ended with a signal of Next.js, so its job stays in the queue`);return{word:"release",
+report:{retryIn:"1m"},error:i}}const{name:c,...u}=describe(i);if(Object(i).code==="breaker_open"&&t.waitsForBreakers){
+return{word:"release",report:{retryIn:"5s"}}}const l=Object(i).isDiscard===true||c==="Discard";return{word:"fail",
+report:{error:{class:c,...u},...l&&{retry:false}},error:i}}}async function perform(e,t){const{token:n}=e;const{lease:r
+}=t;const s=`/v1/jobs/${segment(e.id)}`;const a=new AbortController;let o=Date.now();const i=setInterval(()=>{l(
+`${s}/extend`,{token:n,lease:spanText(r)},Date.now()+r/3).then(()=>{o=Date.now()},e=>{if([404,409].includes(e.status
+)||Date.now()>o+r)a.abort()})},r/3);const c=await attempt(e,t,a).finally(()=>clearInterval(i));const u=await l(
+`${s}/${c.word}`,{token:n,...c.report},Date.now()+r).then(()=>true,()=>false);return{...c,isNoted:u}}
+async function work(t,e,n,r){const{queue:s="default",concurrency:a=1,max:o=Infinity}=n;const i=inMilliseconds(
+n.lease??"30s","lease");const c={...n,handler:e,lease:i,timeout:inMilliseconds(n.timeout??Infinity,"timeout")};
+const u=r?2e4:0;const l=r?Infinity:Date.now()+inMilliseconds(n.time??"50s","time");const d=`${variable("HOSTNAME"
+)||"client"}-${randomName().slice(-6)}`;const f={done:0,failed:0};const h=new Set;let[p,m]=[0,0];let w;function start(e
+){const r=perform(e,c).then(({word:e,error:t,isNoted:n})=>{h.delete(r);if(e==="release")w??=t;else f[
+n&&e==="complete"?"done":"failed"]++;if(statusOf(t)===429)m=Date.now()+Math.min(retryAfterOf(t)??1e3,pauseMax)});h.add(r
+);p++}while(p<o&&Math.max(Date.now(),m)<l&&!r?.aborted){if(m>Date.now())await sleep(m-Date.now());const y=h.size>0;
+let e=[];try{({jobs:e}=await k(s,`/v1/queues/${segment(s)}/lease`,{worker:d,types:[t],max:Math.min(a-h.size,o-p,1e3),
+lease:spanText(i),wait:spanText(u)},{wait:u,signal:r}))}catch(e){if(!r&&!p)throw e;if(isSignal(e))w=e;if(!r||r.aborted
+)break;if(!isPassing(e))b(`the worker for '${t}' gets no jobs: ${describe(e).message}`);await sleep(1e3)}e.forEach(start
+);const g=!e.length&&!r;if(g&&!y)break;if(h.size&&(g||h.size>=a))await Promise.race(h)}await Promise.all(h);if(w&&!r
+)throw w;return f}return{processQueue(e,t,n={}){a("processQueue",n,`${workOptions} max time`);return work(e,t,n)},
+receive:(f,h={})=>async e=>{const t=await e.text();const n=h.key??variable("TRIBE_SIGNING_KEY",true);if(!n)b(
+"receive refuses all jobs: set TRIBE_SIGNING_KEY");if(!n||!await isSigned(e.headers,t,n))return new Response(
+"Wrong signature",{status:401});const r=JSON.parse(t);if(!Object.keys(f).includes(r.type))return new Response(
+`No handler for '${r.type}'`,{status:501});const s={...h,handler:f[r.type],lease:0};const a=inMilliseconds(
+h.timeout??Infinity,"timeout");const{word:o,report:i,error:c}=await attempt(r,{...s,timeout:a},new AbortController);if(
+isSignal(c))throw c;const{result:u,retry:l}=Object(i);const d=retryAfterOf(c);return new Response(JSON.stringify(
+o==="complete"?u:i),{status:o==="complete"?200:l===false?410:500,headers:d?{"Retry-After":`${Math.ceil(d/1e3)}`}:{}})},
+worker(t,e,n={}){a("worker",n,workOptions);const r=new AbortController;const s=work(t,e,n,r.signal).catch(e=>b(
+`the worker for '${t}' cannot start: ${describe(e).message}`));return{async stop(){r.abort();await s}}}}}
+const verdictTime=5e3;const doubtTime=200;const ownRule={calls:20,window:3e4,inARow:5,openFor:5e3};function ownBreaker(
+){let s=[];let a={since:0,count:0};let o=0;return{allows(){if(Date.now()<o)return false;if(o)o=Date.now(
+)+ownRule.openFor;return true},note(e){const t=Date.now();if(!e&&o){o=0;s=[]}a={since:a.count?a.since:t,
+count:e?a.count+1:0};s=[...s,{at:t,failed:e}].slice(-ownRule.calls).filter(e=>t-e.at<ownRule.window);
+const n=s.length===ownRule.calls&&s.filter(e=>e.failed).length*2>=s.length;
+const r=a.count>=ownRule.inARow&&t-a.since>ownRule.window;if(n||r)o=t+ownRule.openFor}}}function makeBreaker(l,{
+tryToAsk:r,batched:e,checkOptions:d},c){const s=`/v1/breakers/${segment(l)}`;const u=ownBreaker();let f={state:"",
+heardAt:0,deniedUntil:0};let h;let p=0;function hear(e){if(e?.status!==200||!e.headers.get("Content-Type")?.includes(
+"json"))return undefined;const t=JSON.parse(e.text);const{state:n,retryAfter:r="5s"}=t;const s=Date.now();
+const a=n==="open"||n==="forced_open"||t.allow===false;f={state:n,heardAt:s,deniedUntil:a?s+inMilliseconds(r,
+"retryAfter"):0};h=t.slowAfter&&inMilliseconds(t.slowAfter,"slowAfter");return t}const m=e(200,async e=>{hear(await r(
+"POST",`${s}/report`,{body:`{"reports":${e}}`}))});async function askPermission(){const e=Date.now();const t=e-f.heardAt
+if(t<verdictTime&&e<f.deniedUntil)return{allow:false};const n=t<(f.heardAt<p+1e3?doubtTime:verdictTime);if(n&&["closed",
+"disabled","observe"].includes(f.state))return{allow:true};return hear(await r("POST",`${s}/acquire`))??{allow:u.allows(
+)}}function watch(r){const s=performance.now();const a=f.state==="half_open";let o=false;function report(e,t){if(
+e==="failure"||e==="running")p=Date.now();const n=spanText(Math.min(performance.now()-s,864e5));m({outcome:e,duration:n,
+...t,...r?{token:r}:{local:true},...o&&{wasRunning:o}})}const i=h&&after(h,()=>{report("running");o=true});return e=>{
+clearTimeout(i);if(e&&isSignal(e.error)){if(a||o)report("ignored");return}c.operation(l,!e,performance.now()-s);u.note(
+!!e&&(e.isCertain||!isCallerError(e.error)));if(!e)return report("success");const{error:t,isCertain:n}=e;
+const r=retryAfterOf(t);report(isBadQuery(t)?"ignored":"failure",{class:describe(t).name,status:n?undefined:statusOf(t),
+retryAfter:r&&spanText(r)})}}async function call(e,t,n){d("a breaker",n??{},"timeout throwCallerErrors isFailure");
+const r=inMilliseconds(n?.timeout??Infinity,"timeout");const{allow:s,token:a}=await askPermission();if(!s){if(
+t!==undefined)return t;throw new TribeError(`The circuit breaker '${l}' is open`,503,"breaker_open")}const o=watch(a);
+try{const i=new AbortController;const c=await limited(r,i,()=>n?e(i.signal):e());const u=returnedError(c,n?.isFailure);
+o(u&&{error:u,isCertain:!!n?.isFailure});return c}catch(u){o({error:u});if(t===undefined||isSignal(u
+)||n?.throwCallerErrors&&isCallerError(u))throw u;return t}}return{call:call}}function breakersOver(n,r){const s=new Map
+function breaker(e){const t=s.get(e)??makeBreaker(e,n,r);s.set(e,t);return t}return{breaker:breaker,
+safeStripeCall:breaker("stripe").call,safeEmailCall:breaker("email").call,safeDatabaseCall:breaker("database").call}}
+function metricsOver({tryToAsk:t,batched:e,inBackground:c}){const s=e(1e3,e=>t("POST","/v1/metrics/events",{
+body:`{"events":${e}}`,patience:1e3}));const a=e=>shortened(e,80)||"unknown";const r=e=>Math.min(Math.max(Number(e),0),
+864e5)/1e3||0;const o=e=>e>=100&&e<600?Math.floor(Number(e)):500;const u={request:(e,t,n)=>s({kind:"request",route:a(e),
+status:o(t),duration:r(n)}),query:e=>s({kind:"query",duration:r(e)}),user:e=>s({kind:"user",id:a(e)}),error(e,t){if(
+isSignal(e))return;const{name:n,message:r}=describe(e);s({kind:"error",class:a(n),message:shortened(r,500),...t&&{
+route:a(t)}})},operation:(e,t,n)=>s({kind:"operation",name:a(e),outcome:t?"success":"failure",duration:r(n)})};
+function withMetrics(r,i){return async(...a)=>{const o=performance.now();function count(n,r){const s=performance.now()-o
+const e=e=>{const t=i??routeOf(String(Object(a[0]).url),Object(e));if(r)u.error(r.error,t);u.request(t,n,s)};
+const t=i===undefined&&Object(a[1]).params;c((async()=>e(t?.then?await within(100,t,()=>({})):t))())}try{
+const e=await r(...a);count(e?.status??200);return e}catch(e){if(!isSignal(e))count(500,{error:e});const[,t,n
+]=/^NEXT_(REDIRECT|NOT_FOUND|HTTP).*?(?:;(\d{3});?)?$/s.exec(Object(e).digest)??[];if(t)count(Number(n??(
+t==="REDIRECT"?307:404)));throw e}}}return{track:u,withMetrics:withMetrics}}
+const idLike=/^(\d+|[\da-f]{8}-[\da-f-]{27}|[\da-f]{24,}|(?=.*\d)([a-z\d]{20,}|[a-z]+_[a-z\d]{14,}))$/i;
+function routeOf(e,t){const r=e.replace(/^\w+:\/\/[^/]+|[?#].*/g,"").split("/");let s=r.length;for(const[a,o
+]of Object.entries(t).reverse()){const i=[o].flat().map(e=>unescaped(String(e)));let n=i.length?s-i.length:-1;while(
+n>=0&&i.some((e,t)=>unescaped(r[n+t])!==e))n--;if(n<0)continue;r.splice(n,i.length,`:${a}${Array.isArray(o)?"*":""}`);
+s=n}return r.map(e=>idLike.test(e)?":id":e).join("/")||"/"}function unescaped(e){try{return decodeURIComponent(e)}catch{
+return e}}const adminRoutes={"/api/health":["GET","HEAD"],"/api/admin/metrics":["GET","HEAD"],
+"/api/admin/circuit-breakers":["GET","HEAD","POST"]};const respond=(e,t)=>new Response(
+typeof t==="string"?t:JSON.stringify(t),{status:e,headers:{"Content-Type":"application/json","Cache-Control":"no-store"}
+});const adminOver=({ask:l,warn:d})=>u=>async e=>{const{pathname:t}=new URL(e.url);const n=Object.keys(adminRoutes
+).find(e=>t.replace(/\/$/,"").endsWith(e));if(!n)return respond(404,{error:"Not found"});if(!adminRoutes[n].includes(
+e.method))return respond(405,{error:"Method not allowed"});const r=await u(e)===true;if(!r&&n!=="/api/health"
+)return respond(403,{error:"For administrators only"});const s=e.method==="POST";if(s&&!e.headers.get("Content-Type"
+)?.startsWith("application/json")){return respond(415,{error:"Send Content-Type: application/json"})}try{
+const a=await l(s?"POST":"GET",n,{patience:3e3,insist:true,...s&&{body:await e.text()}});if([401,403].includes(a.status)
+)throw problemOf(a);if(r)return respond(a.status,a.text);const{status:o,score:i}=JSON.parse(a.text);return respond(
+a.status,{status:i===undefined?"unknown":o,score:i})}catch(e){if(isSignal(e))throw e;const{message:c}=describe(e);d(
+`${n} cannot be served: ${c}`,n);return respond(503,{status:"unknown",...r&&{error:c}})}};export function createTribe(
+e={}){const t=connect(e);const n=metricsOver(t);const r=jobRequestsOver(t);return{...cacheOver(t),...jobsOver(t,r),
+...workersOver(t,r),...breakersOver(t,n.track),...n,adminHandler:adminOver(t)}}const standard=createTribe();
+export const cacheWithRefresh=standard.cacheWithRefresh;export const get=standard.get;export const set=standard.set;
+export const del=standard.del;export const invalidate=standard.invalidate;export const enqueue=standard.enqueue;
+export const processQueue=standard.processQueue;export const worker=standard.worker;
+export const receive=standard.receive;export const schedule=standard.schedule;
+export const unschedule=standard.unschedule;export const getJob=standard.getJob;
+export const cancelJob=standard.cancelJob;export const retryJob=standard.retryJob;export const breaker=standard.breaker;
+export const safeStripeCall=standard.safeStripeCall;export const safeEmailCall=standard.safeEmailCall;
+export const safeDatabaseCall=standard.safeDatabaseCall;export const track=standard.track;
+export const withMetrics=standard.withMetrics;export const adminHandler=standard.adminHandler;

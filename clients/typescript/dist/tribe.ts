@@ -49,8 +49,22 @@ export interface EnqueueOptions {
   tags?: string[]
   /** While a job with this key waits or runs, its queue takes no other: `enqueue` gives the id of the first. */
   unique?: string
+  /** How long a pushed call may take. Default: `'60s'`. */
+  timeout?: TimeSpan
+  /** Limits all jobs of the queue with this key together. */
+  limit?: { key: string; concurrency?: number; rate?: { count: number; per: TimeSpan } }
+  /** A job for the same queue, enqueued when this one completes. Its handler gets `{ payload, parent }`. */
+  onComplete?: FollowUp
+  /** The same, when this one has failed for good. */
+  onDead?: FollowUp
   /** For callers that try again later: of all calls with the same key within 24 hours, one adds a job. */
   idempotencyKey?: string
+}
+
+export interface FollowUp extends Pick<EnqueueOptions, 'priority' | 'maxAttempts' | 'backoff' | 'timeout' | 'limit'> {
+  type: string
+  /** Plain JSON. */
+  payload?: unknown
 }
 
 export interface WorkOptions {
@@ -66,6 +80,20 @@ export interface WorkOptions {
   isFailure?: (result: any) => boolean
   /** Stores what the handler returns, up to 64 KiB of JSON, for `getJob`. */
   keepResult?: boolean
+  /** A job that meets an open breaker waits 5 s and spends no attempt. Default: it fails. */
+  waitsForBreakers?: boolean
+}
+
+export interface ReceiveOptions extends Pick<WorkOptions, 'timeout' | 'isFailure' | 'keepResult'> {
+  /** A line of the nodes' `jobs.push.keysFile`. Default: the variable `TRIBE_SIGNING_KEY`. */
+  key?: string
+}
+
+export interface ScheduleOptions extends Omit<EnqueueOptions, 'idempotencyKey' | 'runAt'> {
+  /** A name like `'Europe/Brussels'`. Default: UTC. */
+  timeZone?: string
+  /** Ticks that were missed by over a minute get one job together (the default), or none. */
+  misfire?: 'fire_once' | 'skip'
 }
 
 export interface ProcessOptions extends WorkOptions {
@@ -182,6 +210,22 @@ export interface Tribe {
     type: string, handler: Handler<Payload>, options?: ProcessOptions): Promise<{ done: number; failed: number }>
   /** Does jobs of a type as they come, until it is stopped. `stop` resolves when the last one has ended. */
   worker<Payload>(type: string, handler: Handler<Payload>, options?: WorkOptions): { stop(): Promise<void> }
+  /**
+   * A route handler for the jobs that Tribe pushes, with a handler for each type. It refuses calls without a valid
+   * signature. Needs Web Crypto, which Node.js has from version 20 on.
+   *
+   * @example export const POST = receive({ send_email: (mail: Mail) => mailer.send(mail) })
+   */
+  receive(handlers: Record<string, Handler<any>>, options?: ReceiveOptions): (request: Request) => Promise<Response>
+  /**
+   * Has Tribe enqueue a job at each tick of `cron`, and resolves with the next five. Calling it again with the same
+   * `id` replaces the schedule and loses no tick.
+   *
+   * @example await schedule('nightly', '0 3 * * *', 'report', {}, { timeZone: 'Europe/Brussels' })
+   */
+  schedule(id: string, cron: string, type: string, payload?: unknown, options?: ScheduleOptions): Promise<{ next: string[] }>
+  /** Deletes a schedule. False: there was none. */
+  unschedule(id: string, options?: { queue?: string }): Promise<boolean>
   /** The job with this id; `null` if there is none. `wait`: for up to a minute, until it has ended. */
   getJob<Payload = unknown>(id: string, options?: { wait?: TimeSpan }): Promise<JobDetails<Payload> | null>
   /** Cancels a job. False: it has already ended, or is unknown. */
@@ -900,6 +944,8 @@ const payloadOf = ({ payload, tags }: { payload: unknown; tags?: string[] }) =>
 const isPassing = (error: unknown) => error instanceof TribeError
   && (error.status >= 500 || error.status === 429 || ['unreachable', 'idempotency_key_in_flight'].includes(error.code))
 
+type Asking = Question & { method?: string }
+
 type JobRequests = ReturnType<typeof jobRequestsOver>
 
 function jobRequestsOver({ ask }: Connection) {
@@ -907,11 +953,11 @@ function jobRequestsOver({ ask }: Connection) {
   const outages = new Set<string>()
 
   /** Asks until a node has done it; without `content` by GET. After `deadline` it throws what stood in the way. */
-  async function insist(path: string, content: object | undefined, deadline: number, question: Question = {}) {
+  async function insist(path: string, content: object | undefined, deadline: number, question: Asking = {}) {
     const body = content && { body: JSON.stringify(content) }
     for (let pause = 100; ; pause = Math.min(pause * 2, 2000)) {
       try {
-        const answer = await ask(body ? 'POST' : 'GET', path, { patience: 5000, ...question, ...body, insist: true })
+        const answer = await ask(question.method ?? (body ? 'POST' : 'GET'), path, { patience: 5000, ...question, ...body, insist: true })
         if (answer.status >= 300) throw problemOf(answer)
         return JSON.parse(answer.text || '{}')
       } catch (error) {
@@ -937,30 +983,47 @@ function jobRequestsOver({ ask }: Connection) {
 }
 
 function jobsOver({ warn }: Connection, { insist, askQueue }: JobRequests) {
-  /** Null: the job is unknown, or not in a state for this. */
-  const askAbout = (id: string, rest: string, content?: object, wait = 0) =>
-    insist(`/v1/jobs/${segment(id)}${rest}`, content, Date.now() + restartTime, { wait }).catch(error => {
+  /** Null: it is unknown, or not in a state for this. */
+  const askIfThere = (path: string, content?: object, question?: Asking) =>
+    insist(path, content, Date.now() + restartTime, question).catch(error => {
       if (error instanceof TribeError && [404, 409].includes(error.status)) return null
       throw error
     })
+  const askAbout = (id: string, rest: string, content?: object, wait = 0) =>
+    askIfThere(`/v1/jobs/${segment(id)}${rest}`, content, { wait })
+  const schedulePath = (id: string, queue = 'default') => `/v1/queues/${segment(queue)}/schedules/${segment(id)}`
+
+  function jobOf(type: string, payload: unknown, { delay, unique, ...rest }: EnqueueOptions) {
+    // JSON would turn it into null, which means now.
+    if (rest.runAt instanceof Date && Number.isNaN(+rest.runAt)) throw optionError('runAt is an invalid Date')
+    const { text, hasTypes } = encode(payload, false, warn)
+    return {
+      type, payload, ...rest,
+      ...hasTypes && { payload: JSON.parse(text!), tags: [...rest.tags ?? [], typedTag] },
+      ...delay !== undefined && { delay: spanText(Math.max(inMilliseconds(delay, 'delay'), 0)) },
+      ...unique !== undefined && { unique: { key: unique, until: 'finished' } },
+    }
+  }
 
   return {
-    async enqueue(type: string, payload: unknown, options: EnqueueOptions = {}) {
-      const { idempotencyKey, delay, unique, ...rest } = options
-      // JSON would turn it into null, which means now.
-      if (rest.runAt instanceof Date && Number.isNaN(+rest.runAt)) throw optionError('runAt is an invalid Date')
-      const { text, hasTypes } = encode(payload, false, warn)
+    async enqueue(type: string, payload: unknown, { idempotencyKey, ...options }: EnqueueOptions = {}) {
       const path = `/v1/jobs${idempotencyKey ? '' : '?keyFor=10m'}`
       // A header holds ASCII only.
       const key = idempotencyKey ? String(idempotencyKey).replace(/[^ -~]+/g, segment) : newKey()
-      const { id, duplicate } = await askQueue(options.queue ?? 'default', path, {
-        type, payload, ...rest,
-        ...hasTypes && { payload: JSON.parse(text!), tags: [...rest.tags ?? [], typedTag] },
-        ...delay !== undefined && { delay: spanText(Math.max(inMilliseconds(delay, 'delay'), 0)) },
-        ...unique !== undefined && { unique: { key: unique, until: 'finished' } },
-      }, { headers: { 'Idempotency-Key': key } })
+      const { id, duplicate } = await askQueue(
+        options.queue ?? 'default', path, jobOf(type, payload, options), { headers: { 'Idempotency-Key': key } })
       return { id, duplicate: duplicate === true }
     },
+
+    async schedule(id: string, cron: string, type: string, payload?: unknown, options: ScheduleOptions = {}) {
+      const { queue, timeZone, misfire, ...rest } = options
+      const content = { cron, timeZone, misfire, job: jobOf(type, payload, rest) }
+      const { next } = await insist(schedulePath(id, queue), content, Date.now() + restartTime, { method: 'PUT' })
+      return { next }
+    },
+
+    unschedule: async (id: string, options: { queue?: string } = {}) =>
+      await askIfThere(schedulePath(id, options.queue), undefined, { method: 'DELETE' }) !== null,
 
     async getJob<Payload>(id: string, options: { wait?: TimeSpan } = {}): Promise<JobDetails<Payload> | null> {
       const wait = Math.max(inMilliseconds(options.wait ?? 0, 'wait'), 0)
@@ -975,6 +1038,24 @@ function jobsOver({ warn }: Connection, { insist, askQueue }: JobRequests) {
 
 /** Begins with the time: nodes keep keys sorted on the disk, where neighbours cost less to write. */
 const newKey = () => `${Date.now().toString(36)}-${randomName()}`
+
+// ---- Signatures of pushed jobs (Standard Webhooks) ----
+
+const bytesOf = (base64: string) => Uint8Array.from(atob(base64), letter => letter.charCodeAt(0))
+
+/** `keys`: one `whsec_…`, or two during a rotation. A call that is five minutes old may be a replay. */
+async function isSigned(headers: Headers, body: string, keys: string) {
+  const [id, time, signatures] = ['id', 'timestamp', 'signature'].map(name => headers.get(`webhook-${name}`) ?? '')
+  if (!(Math.abs(Date.now() / 1000 - +time!) < 300)) return false
+  const content = new TextEncoder().encode(`${id}.${time}.${body}`)
+  for (const [, secret] of keys.matchAll(/whsec_([\w+/=]+)/g)) {
+    const key = await crypto.subtle.importKey('raw', bytesOf(secret!), { name: 'HMAC', hash: 'SHA-256' }, false, ['verify'])
+    for (const [, signature] of signatures!.matchAll(/v1,([a-z\d+/]{43}=)/gi)) {
+      if (await crypto.subtle.verify('HMAC', key, bytesOf(signature!), content)) return true
+    }
+  }
+  return false
+}
 
 // ---- Workers ----
 
@@ -997,7 +1078,7 @@ interface Ending {
   error?: unknown
 }
 
-const workOptions = 'queue concurrency lease timeout isFailure keepResult'
+const workOptions = 'queue concurrency lease timeout isFailure keepResult waitsForBreakers'
 /** Bytes of a result that a node keeps. */
 const resultMax = 65_536
 /** After a 429, no job is started for as long as the service asks, up to this time. */
@@ -1030,6 +1111,10 @@ function workersOver({ warn, checkOptions }: Connection, { insist, askQueue }: J
         return { word: 'release', report: { retryIn: '1m' }, error }
       }
       const { name, ...words } = describe(error)
+      // The service is known to be down, which is no fault of the job.
+      if (Object(error).code === 'breaker_open' && plan.waitsForBreakers) {
+        return { word: 'release', report: { retryIn: '5s' } }
+      }
       const isLast = Object(error).isDiscard === true || name === 'Discard'
       return { word: 'fail', report: { error: { class: name, ...words }, ...isLast && { retry: false } }, error }
     }
@@ -1070,7 +1155,7 @@ function workersOver({ warn, checkOptions }: Connection, { insist, askQueue }: J
     function start(job: LeasedJob) {
       const run = perform(job, plan).then(({ word, error, isNoted }) => {
         running.delete(run)
-        if (word === 'release') signal = error
+        if (word === 'release') signal ??= error
         else counts[isNoted && word === 'complete' ? 'done' : 'failed']++
         // Otherwise every waiting job would spend an attempt on the same rate limit.
         if (statusOf(error) === 429) pausedUntil = Date.now() + Math.min(retryAfterOf(error) ?? 1000, pauseMax)
@@ -1110,6 +1195,25 @@ function workersOver({ warn, checkOptions }: Connection, { insist, askQueue }: J
     processQueue(type: string, handler: Handler<never>, options: ProcessOptions = {}) {
       checkOptions('processQueue', options, `${workOptions} max time`)
       return work(type, handler, options)
+    },
+
+    receive: (handlers: Record<string, Handler<never>>, options: ReceiveOptions = {}) => async (request: Request) => {
+      const body = await request.text()
+      const keys = options.key ?? variable('TRIBE_SIGNING_KEY', true)
+      if (!keys) warn('receive refuses all jobs: set TRIBE_SIGNING_KEY')
+      if (!keys || !await isSigned(request.headers, body, keys)) return new Response('Wrong signature', { status: 401 })
+      const job: LeasedJob = JSON.parse(body)
+      if (!Object.keys(handlers).includes(job.type)) return new Response(`No handler for '${job.type}'`, { status: 501 })
+      const plan = { ...options, handler: handlers[job.type]!, lease: 0 }
+      const timeout = inMilliseconds(options.timeout ?? Infinity, 'timeout')
+      const { word, report, error } = await attempt(job, { ...plan, timeout }, new AbortController())
+      if (isSignal(error)) throw error
+      const { result, retry } = Object(report)
+      const wait = retryAfterOf(error)
+      return new Response(JSON.stringify(word === 'complete' ? result : report), {
+        status: word === 'complete' ? 200 : retry === false ? 410 : 500,
+        headers: wait ? { 'Retry-After': `${Math.ceil(wait / 1000)}` } : {},
+      })
     },
 
     worker(type: string, handler: Handler<never>, options: WorkOptions = {}) {
@@ -1433,6 +1537,9 @@ export const invalidate: Tribe['invalidate'] = standard.invalidate
 export const enqueue: Tribe['enqueue'] = standard.enqueue
 export const processQueue: Tribe['processQueue'] = standard.processQueue
 export const worker: Tribe['worker'] = standard.worker
+export const receive: Tribe['receive'] = standard.receive
+export const schedule: Tribe['schedule'] = standard.schedule
+export const unschedule: Tribe['unschedule'] = standard.unschedule
 export const getJob: Tribe['getJob'] = standard.getJob
 export const cancelJob: Tribe['cancelJob'] = standard.cancelJob
 export const retryJob: Tribe['retryJob'] = standard.retryJob

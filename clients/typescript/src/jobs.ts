@@ -1,4 +1,4 @@
-import { TribeError, type EnqueueOptions, type JobDetails, type TimeSpan } from './api.js'
+import { TribeError, type EnqueueOptions, type JobDetails, type ScheduleOptions, type TimeSpan } from './api.js'
 import { problemOf, type Connection, type Question } from './connection.js'
 import { randomName } from './platform.js'
 import { inMilliseconds, optionError, sleep, spanText } from './time.js'
@@ -18,6 +18,8 @@ export const payloadOf = ({ payload, tags }: { payload: unknown; tags?: string[]
 export const isPassing = (error: unknown) => error instanceof TribeError
   && (error.status >= 500 || error.status === 429 || ['unreachable', 'idempotency_key_in_flight'].includes(error.code))
 
+type Asking = Question & { method?: string }
+
 export type JobRequests = ReturnType<typeof jobRequestsOver>
 
 export function jobRequestsOver({ ask }: Connection) {
@@ -25,11 +27,11 @@ export function jobRequestsOver({ ask }: Connection) {
   const outages = new Set<string>()
 
   /** Asks until a node has done it; without `content` by GET. After `deadline` it throws what stood in the way. */
-  async function insist(path: string, content: object | undefined, deadline: number, question: Question = {}) {
+  async function insist(path: string, content: object | undefined, deadline: number, question: Asking = {}) {
     const body = content && { body: JSON.stringify(content) }
     for (let pause = 100; ; pause = Math.min(pause * 2, 2000)) {
       try {
-        const answer = await ask(body ? 'POST' : 'GET', path, { patience: 5000, ...question, ...body, insist: true })
+        const answer = await ask(question.method ?? (body ? 'POST' : 'GET'), path, { patience: 5000, ...question, ...body, insist: true })
         if (answer.status >= 300) throw problemOf(answer)
         return JSON.parse(answer.text || '{}')
       } catch (error) {
@@ -55,30 +57,47 @@ export function jobRequestsOver({ ask }: Connection) {
 }
 
 export function jobsOver({ warn }: Connection, { insist, askQueue }: JobRequests) {
-  /** Null: the job is unknown, or not in a state for this. */
-  const askAbout = (id: string, rest: string, content?: object, wait = 0) =>
-    insist(`/v1/jobs/${segment(id)}${rest}`, content, Date.now() + restartTime, { wait }).catch(error => {
+  /** Null: it is unknown, or not in a state for this. */
+  const askIfThere = (path: string, content?: object, question?: Asking) =>
+    insist(path, content, Date.now() + restartTime, question).catch(error => {
       if (error instanceof TribeError && [404, 409].includes(error.status)) return null
       throw error
     })
+  const askAbout = (id: string, rest: string, content?: object, wait = 0) =>
+    askIfThere(`/v1/jobs/${segment(id)}${rest}`, content, { wait })
+  const schedulePath = (id: string, queue = 'default') => `/v1/queues/${segment(queue)}/schedules/${segment(id)}`
+
+  function jobOf(type: string, payload: unknown, { delay, unique, ...rest }: EnqueueOptions) {
+    // JSON would turn it into null, which means now.
+    if (rest.runAt instanceof Date && Number.isNaN(+rest.runAt)) throw optionError('runAt is an invalid Date')
+    const { text, hasTypes } = encode(payload, false, warn)
+    return {
+      type, payload, ...rest,
+      ...hasTypes && { payload: JSON.parse(text!), tags: [...rest.tags ?? [], typedTag] },
+      ...delay !== undefined && { delay: spanText(Math.max(inMilliseconds(delay, 'delay'), 0)) },
+      ...unique !== undefined && { unique: { key: unique, until: 'finished' } },
+    }
+  }
 
   return {
-    async enqueue(type: string, payload: unknown, options: EnqueueOptions = {}) {
-      const { idempotencyKey, delay, unique, ...rest } = options
-      // JSON would turn it into null, which means now.
-      if (rest.runAt instanceof Date && Number.isNaN(+rest.runAt)) throw optionError('runAt is an invalid Date')
-      const { text, hasTypes } = encode(payload, false, warn)
+    async enqueue(type: string, payload: unknown, { idempotencyKey, ...options }: EnqueueOptions = {}) {
       const path = `/v1/jobs${idempotencyKey ? '' : '?keyFor=10m'}`
       // A header holds ASCII only.
       const key = idempotencyKey ? String(idempotencyKey).replace(/[^ -~]+/g, segment) : newKey()
-      const { id, duplicate } = await askQueue(options.queue ?? 'default', path, {
-        type, payload, ...rest,
-        ...hasTypes && { payload: JSON.parse(text!), tags: [...rest.tags ?? [], typedTag] },
-        ...delay !== undefined && { delay: spanText(Math.max(inMilliseconds(delay, 'delay'), 0)) },
-        ...unique !== undefined && { unique: { key: unique, until: 'finished' } },
-      }, { headers: { 'Idempotency-Key': key } })
+      const { id, duplicate } = await askQueue(
+        options.queue ?? 'default', path, jobOf(type, payload, options), { headers: { 'Idempotency-Key': key } })
       return { id, duplicate: duplicate === true }
     },
+
+    async schedule(id: string, cron: string, type: string, payload?: unknown, options: ScheduleOptions = {}) {
+      const { queue, timeZone, misfire, ...rest } = options
+      const content = { cron, timeZone, misfire, job: jobOf(type, payload, rest) }
+      const { next } = await insist(schedulePath(id, queue), content, Date.now() + restartTime, { method: 'PUT' })
+      return { next }
+    },
+
+    unschedule: async (id: string, options: { queue?: string } = {}) =>
+      await askIfThere(schedulePath(id, options.queue), undefined, { method: 'DELETE' }) !== null,
 
     async getJob<Payload>(id: string, options: { wait?: TimeSpan } = {}): Promise<JobDetails<Payload> | null> {
       const wait = Math.max(inMilliseconds(options.wait ?? 0, 'wait'), 0)

@@ -1,8 +1,9 @@
-import type { Handler, Job, ProcessOptions, WorkOptions } from './api.js'
+import type { Handler, Job, ProcessOptions, ReceiveOptions, WorkOptions } from './api.js'
 import type { Connection } from './connection.js'
 import { describe, isSignal, retryAfterOf, returnedError, statusOf } from './failures.js'
 import { isPassing, payloadOf, type JobRequests } from './jobs.js'
 import { randomName, variable } from './platform.js'
+import { isSigned } from './signatures.js'
 import { inMilliseconds, limited, sleep, spanText } from './time.js'
 import { plainJSON, segment } from './values.js'
 
@@ -27,7 +28,7 @@ interface Ending {
   error?: unknown
 }
 
-const workOptions = 'queue concurrency lease timeout isFailure keepResult'
+const workOptions = 'queue concurrency lease timeout isFailure keepResult waitsForBreakers'
 /** Bytes of a result that a node keeps. */
 const resultMax = 65_536
 /** After a 429, no job is started for as long as the service asks, up to this time. */
@@ -60,6 +61,10 @@ export function workersOver({ warn, checkOptions }: Connection, { insist, askQue
         return { word: 'release', report: { retryIn: '1m' }, error }
       }
       const { name, ...words } = describe(error)
+      // The service is known to be down, which is no fault of the job.
+      if (Object(error).code === 'breaker_open' && plan.waitsForBreakers) {
+        return { word: 'release', report: { retryIn: '5s' } }
+      }
       const isLast = Object(error).isDiscard === true || name === 'Discard'
       return { word: 'fail', report: { error: { class: name, ...words }, ...isLast && { retry: false } }, error }
     }
@@ -100,7 +105,7 @@ export function workersOver({ warn, checkOptions }: Connection, { insist, askQue
     function start(job: LeasedJob) {
       const run = perform(job, plan).then(({ word, error, isNoted }) => {
         running.delete(run)
-        if (word === 'release') signal = error
+        if (word === 'release') signal ??= error
         else counts[isNoted && word === 'complete' ? 'done' : 'failed']++
         // Otherwise every waiting job would spend an attempt on the same rate limit.
         if (statusOf(error) === 429) pausedUntil = Date.now() + Math.min(retryAfterOf(error) ?? 1000, pauseMax)
@@ -140,6 +145,25 @@ export function workersOver({ warn, checkOptions }: Connection, { insist, askQue
     processQueue(type: string, handler: Handler<never>, options: ProcessOptions = {}) {
       checkOptions('processQueue', options, `${workOptions} max time`)
       return work(type, handler, options)
+    },
+
+    receive: (handlers: Record<string, Handler<never>>, options: ReceiveOptions = {}) => async (request: Request) => {
+      const body = await request.text()
+      const keys = options.key ?? variable('TRIBE_SIGNING_KEY', true)
+      if (!keys) warn('receive refuses all jobs: set TRIBE_SIGNING_KEY')
+      if (!keys || !await isSigned(request.headers, body, keys)) return new Response('Wrong signature', { status: 401 })
+      const job: LeasedJob = JSON.parse(body)
+      if (!Object.keys(handlers).includes(job.type)) return new Response(`No handler for '${job.type}'`, { status: 501 })
+      const plan = { ...options, handler: handlers[job.type]!, lease: 0 }
+      const timeout = inMilliseconds(options.timeout ?? Infinity, 'timeout')
+      const { word, report, error } = await attempt(job, { ...plan, timeout }, new AbortController())
+      if (isSignal(error)) throw error
+      const { result, retry } = Object(report)
+      const wait = retryAfterOf(error)
+      return new Response(JSON.stringify(word === 'complete' ? result : report), {
+        status: word === 'complete' ? 200 : retry === false ? 410 : 500,
+        headers: wait ? { 'Retry-After': `${Math.ceil(wait / 1000)}` } : {},
+      })
     },
 
     worker(type: string, handler: Handler<never>, options: WorkOptions = {}) {

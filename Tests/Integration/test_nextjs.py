@@ -1,0 +1,117 @@
+"""examples/nextjs and docs/nextjs.md, as plain Request-to-Response handlers. Next.js itself is not run."""
+import json
+import re
+import shutil
+import subprocess
+import time
+from datetime import UTC, datetime
+
+import pytest
+from http_client import Connection
+from pushing import KEY, NEXT_KEY, configure, enqueue, job_in, pushing
+from receiver import send
+from servers import REPOSITORY, Server
+from standardwebhooks import Webhook
+from waiting import wait_until
+
+EXAMPLE = REPOSITORY / "examples/nextjs"
+SERVE = """
+const { serve } = await import(process.env.SERVE)
+const load = async path => (await import(`${process.env.BUILT}/${path}.js`)).default
+const { Discard, receive, schedule, unschedule } = await load('lib/tribe')
+await (await load('instrumentation')).register()
+await serve({
+  'GET /api/tours': (await load('app/api/tours/route')).GET,
+  'POST /api/bookings': (await load('app/api/bookings/route')).POST,
+  'POST /api/jobs': (await load('app/api/jobs/route')).POST,
+  'GET /sent': async () => Response.json([...(await load('lib/services')).sent.values()]),
+  'POST /more': receive({
+    discard() { throw new Discard('no such user') },
+    limited() { throw Object.assign(new Error('slow down'), { status: 429, headers: { 'retry-after': '120' } }) },
+    refused: () => ({ data: null, error: { message: 'mail is down' } }),
+    echo: payload => payload,
+  }, { keepResult: true }),
+  'POST /unschedule': async () => Response.json([
+    (await schedule('s', '@daily', 't')).next.length, await unschedule('s'), await unschedule('s')]),
+}, Number(process.env.PORT), '127.0.0.1')
+console.log('ready')
+"""
+# The declarations of Debian's TypeScript are older than this function.
+RESPONSE_JSON = "declare const Response: typeof globalThis.Response & { json(x: unknown, i?: object): Response }\n"
+
+
+class Application(Server):
+    name = "nextjs"
+
+    def __init__(self, node):
+        super().__init__()
+        self.node = node
+        source = shutil.copytree(EXAMPLE, self.folder / "source")
+        (source / "lib/tribe.ts").write_bytes(send(node, "GET", "/assets/tribe.ts").body)
+        (source / "next-env.d.ts").write_text("declare const process: { env: Record<string, string | undefined> }\n")
+        for route in source.rglob("route.ts"):
+            route.write_text(route.read_text() + RESPONSE_JSON)
+        subprocess.run(["tsc", "--strict", "--target", "es2022", "--module", "commonjs",
+                        "--outDir", self.folder / "built", *source.rglob("*.ts")], check=True)
+
+    def command(self):
+        return ["node", "--input-type=module", "--eval", SERVE]
+
+    def environment(self):
+        return super().environment() | {
+            "TRIBE_URL": self.node.url, "TRIBE_SIGNING_KEY": NEXT_KEY, "VERCEL_ENV": "production",
+            "PORT": str(self.port), "BUILT": str(self.folder / "built"),
+            "SERVE": str(REPOSITORY / "examples/shop/serve.js")}
+
+    def is_ready(self):
+        return "ready" in self.output()
+
+
+@pytest.fixture(scope="module")
+def app():
+    with pushing() as cluster, Application(cluster.nodes[0]) as application:
+        yield application
+
+
+def test_the_page_quotes_the_example():
+    quoted = re.findall(r"`([\w/]+\.ts)`:\n\n```ts\n(.*?)```", (REPOSITORY / "docs/nextjs.md").read_text(), re.DOTALL)
+    assert len(quoted) == 4 and all((EXAMPLE / name).read_text() == code for name, code in quoted)
+
+
+def test_a_booking_gets_its_mail_and_the_report_is_scheduled(app):
+    configure(app.node, "default", push={"url": f"http://127.0.0.1:{app.port}/api/jobs"}, breaker="email")
+    assert app_json(app, "/api/tours")[0]["id"] == 1
+    assert send(app, "POST", "/api/bookings", {"email": "ada@example.com"}).status == 201
+    assert send(app.node, "POST", "/v1/queues/default/schedules/nightly/run").status == 202
+    wait_until(lambda: [mail["subject"] for mail in app_json(app, "/sent")] == ["Your booking", "1 bookings"],
+               "two mails")
+    assert send(app, "POST", "/unschedule").json() == [5, True, False]
+
+
+def app_json(app, path: str):
+    return send(app, "GET", path).json()
+
+
+@pytest.mark.parametrize("kind, state, words", [
+    ("discard", "dead", "no such user"), ("refused", "retrying", "mail is down"), ("limited", "retrying", "slow down"),
+    ("constructor", "retrying", "No handler"), ("echo", "completed", "Zoë")])
+def test_receive_turns_what_a_handler_does_into_an_answer(app, kind, state, words):
+    configure(app.node, "more", push={"url": f"http://127.0.0.1:{app.port}/more"})
+    job = job_in(app.node, enqueue(app.node, "more", type=kind, payload="Zoë"), state)
+    assert words in str(job.get("result") or job["attempts"])
+    if kind == "limited":
+        assert datetime.fromisoformat(job["runAt"]).timestamp() - time.time() > 100
+
+
+def test_receive_refuses_forged_changed_and_old_calls(app):
+    body = json.dumps({"id": "1", "type": "echo", "payload": 1})
+
+    def status(key: str | None, age: int = 0, sent: str = body) -> int:
+        now = int(time.time()) - age
+        signature = Webhook(key).sign("1", datetime.fromtimestamp(now, UTC), body) if key else "v1,!"
+        headers = {"webhook-id": "1", "webhook-timestamp": str(now), "webhook-signature": signature}
+        with Connection(app.port) as client:
+            return client.request("POST", "/more", headers, sent.encode()).status
+
+    assert status(NEXT_KEY) == 200
+    assert {status(None), status(KEY), status(NEXT_KEY, age=400), status(NEXT_KEY, sent=body + " ")} == {401}
