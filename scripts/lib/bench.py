@@ -10,6 +10,7 @@ import bench_http
 import bench_jobs
 import bench_memory
 import bench_page
+import bench_push
 import bench_resp
 import bench_services
 import bench_snapshot
@@ -21,7 +22,7 @@ from servers import raise_descriptor_limit
 BENCHES = {"http": bench_http, "resp": bench_resp, "upstash": bench_upstash, "memory": bench_memory,
            "connections": bench_connections, "tls": bench_tls, "cluster": bench_cluster, "jobs": bench_jobs,
            "snapshot": bench_snapshot, "page": bench_page, "services": bench_services,
-           "forwarding": bench_forwarding, "count": bench_count}
+           "forwarding": bench_forwarding, "count": bench_count, "push": bench_push}
 
 
 def parse_arguments() -> argparse.Namespace:

@@ -7,6 +7,7 @@ import soak_backup
 import soak_differential
 import soak_fuzz
 import soak_membership
+import soak_outage
 import soak_slow
 import soak_strangers
 import soak_subscribers
@@ -16,7 +17,8 @@ from servers import raise_descriptor_limit
 
 SOAKS = {
     "slow": soak_slow, "fuzz": soak_fuzz, "tsan": soak_tsan, "differential": soak_differential, "torn": soak_torn,
-    "subscribers": soak_subscribers, "membership": soak_membership, "strangers": soak_strangers, "backup": soak_backup}
+    "subscribers": soak_subscribers, "membership": soak_membership, "strangers": soak_strangers, "backup": soak_backup,
+    "outage": soak_outage}
 
 
 def parse_arguments() -> argparse.Namespace:
