@@ -199,6 +199,17 @@ def test_strings_under_way_take_a_part_of_the_memory(start_node):
     wait_until(is_served, "one who tries again is served")
 
 
+def test_a_pipeline_goes_on_while_no_memory_is_left_for_input(start_node):
+    """Each read ends within a command, so the next one is joined to its rest."""
+    node = start_node(memory="32MiB")
+    with connections(node, 2) as (other, client):
+        other.send(b"*3\r\n$3\r\nSET\r\n$1\r\na\r\n$12582912\r\n" + b"x" * (11 * MEBIBYTE))
+        wait_until(lambda: memory_used(client) > 11 * MEBIBYTE, "the half command is charged")
+        replies = client.pipeline([["SET", f"key:{number}", "x" * 8_000] for number in range(10_000)])
+        assert {reply.code for reply in replies if reply != OK} <= {"OOM"} and replies.count(OK) > 5_000
+        assert client.call("PING") == PONG
+
+
 def test_a_large_command_that_comes_steadily_is_in_time_from_the_first_on(start_node):
     """A look at the deadlines falls into it, seconds after the connection began and hours after the machine did."""
     node = start_node()

@@ -6,7 +6,7 @@ import Reactor
 /// All that is charged as arriving is a part of the budget that other clients wait for. So the rate that bodies by HTTP
 /// have to keep is that of commands too, once they are large enough to be charged.
 extension RESPConnection {
-    private static let unchargedInputMax = 64 << 10
+    static let unchargedInputMax = 64 << 10
 
     /// Charges what input of `count` bytes may occupy. A little is not charged: every connection has it at times.
     func chargeInput(_ count: Int) -> Bool {

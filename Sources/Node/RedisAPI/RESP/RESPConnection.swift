@@ -115,10 +115,10 @@ extension RESPConnection {
     }
 
     /// Keeps what is no whole command yet. Without memory for it the connection ends: its next command would begin
-    /// somewhere in what was not kept.
+    /// somewhere in what was not kept. One read on top of a short rest is always taken, as pipelines need that.
     private func keep(_ bytes: Span<UInt8>) {
         if isEnded { return }
-        guard chargeInput(input.count + bytes.count) else {
+        guard chargeInput(input.count + bytes.count) || input.count <= Self.unchargedInputMax else {
             replyInTurn { $0.error(CommandError.outOfMemory.text) }
             return end()
         }
