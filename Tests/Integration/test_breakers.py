@@ -121,8 +121,9 @@ def test_settings_of_the_longest_prefix_hold(cluster):
     put(cluster.nodes[0], "pay.*", minimumCalls=2)
     put(cluster.nodes[0], "pay.card.*", minimumCalls=4, fallback={"card": None})
     post(cluster.nodes[1], "pay.card.visa/acquire")
-    settings = ask(cluster.nodes[1], "GET", "/v1/breakers/pay.card.visa").json()["settings"]
-    assert settings["minimumCalls"] == 4
+    # A new breaker gets its settings from the node's first loop, just after its first use.
+    wait_until(lambda: ask(cluster.nodes[1], "GET", "/v1/breakers/pay.card.visa").json().get("settings", {})
+               .get("minimumCalls") == 4, "the settings of pay.card.*")
     report(cluster.nodes[1], "pay.card.visa", *[FAILED] * 4)
     wait_until(is_everywhere(cluster.nodes, "pay.card.visa", "open"), "the breaker is open everywhere")
     assert post(cluster.nodes[2], "pay.card.visa/acquire")["fallback"] == {"card": None}

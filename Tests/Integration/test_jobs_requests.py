@@ -61,8 +61,8 @@ def test_what_is_not_there_is_404(client, method, path):
     expect_problem(client.request(method, path), 404, "not_found")
 
 
-@pytest.mark.parametrize("path", ["/v1/schedules", "/v1/queues/a/schedules/b", "/v1/queues/a/hold"])
-def test_routes_of_later_versions_are_404(client, path):
+@pytest.mark.parametrize("path", ["/v1/schedule", "/v1/queues/a/schedules/b/c", "/v1/queues/a/hold"])
+def test_unknown_routes_are_404(client, path):
     expect_problem(client.request("GET", path), 404, "no_such_route")
 
 

@@ -148,7 +148,7 @@ def test_other_methods_are_405_in_this_fronts_form(client, key, method):
 
 
 @pytest.mark.parametrize(
-    "path", ["/nosuch/key", "/v1/get", "/api/get/x", "/assets", "/v2/set/a/b", "//get/x", "/get%20x"])
+    "path", ["/nosuch/key", "/v1/get", "/api/get/x", "/assets", "/v3/set/a/b", "//get/x", "/get%20x"])
 def test_a_path_that_begins_with_no_command_is_a_problem(client, path):
     expect_problem(client.request("GET", path), 404)
 

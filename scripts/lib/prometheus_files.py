@@ -51,6 +51,8 @@ ALERTS = [
           "critical", "{{ $value }} job partitions have lost their majority"),
     Alert("TribeJobsQuorumAtRisk", "max(tribe_jobs_partitions_at_risk) > 0", "1m",
           "warning", "{{ $value }} job partitions have too few sound copies"),
+    Alert("TribeJobsStalled", "max(tribe_jobs_automation_stalled) > 0", "1m",
+          "critical", "Pushes or schedules stand still: tribe status says why"),
     Alert("TribeJobsLate", "max by (queue) (tribe_jobs_oldest_ready_seconds) > 900" + NOT_PAUSED, "0s",
           "warning", "A job of {{ $labels.queue }} has waited for {{ $value | humanizeDuration }}"),
     Alert("TribeJobsWithoutWorkers",
