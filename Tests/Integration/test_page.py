@@ -1,6 +1,7 @@
 """The page of the cluster, in a browser, as people use it."""
 import os
 from pathlib import Path
+from urllib.parse import quote
 
 import busy_shop
 import pytest
@@ -8,6 +9,8 @@ import tokens
 from browser import Browser, Page
 from expectations import is_served
 from http_client import Connection
+from pushing import configure, enqueue, pushing
+from receiver import Receiver, Reply, send
 from servers import Tribe
 from waiting import wait_until
 
@@ -67,20 +70,25 @@ def failed_job(shop: Tribe) -> str:
         return client.request("GET", "/v1/jobs?state=dead").json()["items"][0]["id"]
 
 
+def judge(page: Page, view: str):
+    """The page must have axe."""
+    for width, dark in ((1280, False), (1280, True), (390, False), (390, True)):
+        page.look(width, 800, dark)
+        assert page.evaluate("document.documentElement.scrollWidth") <= width, f"{view} is wider than the screen"
+        # Each theme and each width is judged once: that takes longest.
+        if (width == 390) == dark:
+            assert page.evaluate(JUDGE) == [], view
+        if PICTURES:
+            name = view.split("?")[0].replace("/", "-").replace(":", "")
+            page.screenshot(Path(PICTURES) / f"{name}-{width}-{'dark' if dark else 'light'}.png")
+
+
 def test_everybody_can_use_every_view(browser, shop, axe):
     page = open_page(browser, shop.port)
     page.evaluate(f"{axe}; 0")
     for view in [*VIEWS, f"jobs/{failed_job(shop)}", "cache/product:3?prefix=product:"]:
         show(page, view)
-        for width, dark in ((1280, False), (1280, True), (390, False), (390, True)):
-            page.look(width, 800, dark)
-            assert page.evaluate("document.documentElement.scrollWidth") <= width, f"{view} is wider than the screen"
-            # Each theme and each width is judged once: that takes longest.
-            if (width == 390) == dark:
-                assert page.evaluate(JUDGE) == [], view
-            if PICTURES:
-                name = view.split("?")[0].replace("/", "-").replace(":", "")
-                page.screenshot(Path(PICTURES) / f"{name}-{width}-{'dark' if dark else 'light'}.png")
+        judge(page, view)
     assert page.errors == []
     assert {url.split("/")[2] for url in page.requests if not url.startswith("about:")} == {f"127.0.0.1:{shop.port}"}
 
@@ -150,6 +158,32 @@ def test_operators_act_on_jobs_breakers_and_the_cache(browser, start_node):
         click(page, "Invalidate a tag…", tag="shop")
         wait_until(lambda: client.request("GET", "/v1/cache/product:0").status == 404, "the entry is gone")
     assert page.errors == []
+
+
+def test_schedules_targets_and_held_jobs_are_shown(browser, axe):
+    with pushing() as cluster, Receiver(lambda _: Reply(500)) as target:
+        node, name = cluster.nodes[0], busy_shop.MARKUP
+        configure(node, "mail", push={"url": target.url}, rate={"count": 2, "per": "1s"}, breaker="email")
+        for _ in range(5):
+            enqueue(node, "imports", limit={"key": "shop-7", "concurrency": 2})
+        path = f"/v1/queues/mail/schedules/{quote(name)}"
+        schedule = {"cron": "0 3 * * *", "timeZone": "Europe/Brussels", "job": {"type": "report"}}
+        assert send(node, "PUT", path, schedule).status == 200
+        page = open_page(browser, node.port)
+        page.evaluate(f"{axe}; 0")
+        show(page, "jobs")
+        for text in (name, "0 3 * * * Europe/Brussels", "pushed to http://127.0.0.1", "2 per 1s"):
+            page.wait(f"document.querySelector('main').textContent.includes({text!r})", text)
+        held = page.evaluate("""(() => { const table = document.querySelector('main table')
+            const column = [...table.rows[0].cells].findIndex((cell) => cell.textContent === 'Held')
+            return [...table.rows].slice(1).map((row) => row.cells[column].textContent) })()""")
+        assert "3" in held and page.evaluate("document.querySelectorAll('main img').length") == 0
+        judge(page, "schedules")
+        click(page, f"Pause {name}")
+        wait_until(lambda: node.get(path)["paused"], "the schedule is paused")
+        click(page, f"Run now {name}")
+        wait_until(lambda: target.calls, "its job is pushed")
+        assert page.errors == []
 
 
 def test_every_plot_can_be_read_as_a_table(browser, shop):
