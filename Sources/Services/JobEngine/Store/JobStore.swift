@@ -133,7 +133,9 @@ extension JobStore {
     /// Calls `completion` once a majority has the command on disk. The ids of one sender should rise: they are kept in
     /// that order.
     package func submit(_ command: JobCommand, id: WriteID?, completion: @escaping Completion) {
-        if let ticket = admit(completion) { replica.submit(ticket, command, id: id, at: moment) }
+        guard let ticket = admit(completion) else { return }
+        replica.submit(ticket, command, id: id, at: moment)
+        if let jobs = replica.anticipate(command) { tell(.ready([jobs])) }
     }
 
     package func ask(_ query: JobQuery, completion: @escaping Completion) {
