@@ -179,6 +179,7 @@ def test_schedules_targets_and_held_jobs_are_shown(browser, axe):
             return [...table.rows].slice(1).map((row) => row.cells[column].textContent) })()""")
         assert "3" in held and page.evaluate("document.querySelectorAll('main img').length") == 0
         judge(page, "schedules")
+        assert page.evaluate("document.querySelector('main table').offsetWidth") <= 390, "the rules wrap"
         click(page, f"Pause {name}")
         wait_until(lambda: node.get(path)["paused"], "the schedule is paused")
         click(page, f"Run now {name}")
