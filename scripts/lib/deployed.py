@@ -21,5 +21,6 @@ class Deployed(ClusterNode):
         if tls is not None:
             self.members["tls"] = {"cert": str(tls.certificate), "key": str(tls.key)}
         if has_tokens:
-            self.members["tokensFile"] = str(tokens.write(self.folder / "tokens.json", [tokens.entry("bench")]))
+            entry = tokens.entry("bench", [*tokens.ALL_ROLES, "scripts"])
+            self.members["tokensFile"] = str(tokens.write(self.folder / "tokens.json", [entry]))
         self.write(self.members)
