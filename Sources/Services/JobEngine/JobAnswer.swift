@@ -4,7 +4,7 @@ package enum JobAnswer: Hashable, Sendable {
     case enqueued([Enqueued])
     case leased([LeasedJob])
     case settled([Settled])
-    case job(JobDetails)
+    indirect case job(JobDetails)
     /// `next`: where the following page begins; nil: that was all.
     case jobs([JobSummary], next: JobPosition?)
     case queues([QueueFigures])
@@ -90,7 +90,7 @@ package struct LeasedJob: Hashable, Sendable {
     package var priority: UInt8
     package var tags: [String]
     /// Set if its queue is pushed. It has secrets, so it is not among the bytes of an answer.
-    package var push: PushOrder?
+    @Boxed package var push: PushOrder?
 
     package init(
         id: JobID, queue: String, type: String, payload: [UInt8], attempt: UInt32, attemptsMax: UInt32,

@@ -1,24 +1,24 @@
 // What may be asked of a job partition, and what it answers. The asking node checks all that can be checked without the
 // jobs, so the machine takes these as they are. Times are milliseconds.
 
-/// Changes a partition. `JobEntry` writes it down.
+/// Changes a partition. `JobEntry` writes it down. Large cases are indirect, because a command is copied often.
 package enum JobCommand: Hashable, Sendable {
     /// All of them or none. At most 1,000 jobs.
-    case enqueue(EnqueueRequest)
-    case lease(LeaseRequest)
+    indirect case enqueue(EnqueueRequest)
+    indirect case lease(LeaseRequest)
     /// Each by itself; the answers are in the same order.
     case settle([Settlement])
     /// Ends jobs that have not settled. A worker that has one learns it at its next settlement.
     case cancel(JobID)
     /// A settled job starts anew with all its attempts; one that waits for its time starts now.
     case retry(JobID)
-    case configure(queue: String, QueueChange)
+    indirect case configure(queue: String, QueueChange)
     /// Removes up to 1,000 waiting jobs of these states; the answer says how many are left.
     case purge(queue: String, states: [JobState])
     /// Makes up to `max` dead jobs ready again.
     case redrive(queue: String, type: String?, max: Int)
-    case setRules(queue: String, RulesChange)
-    case schedule(ScheduleRequest)
+    indirect case setRules(queue: String, RulesChange)
+    indirect case schedule(ScheduleRequest)
     case fire([Firing])
     /// Deletes those of up to 1,000 jobs that are dead.
     case removeDead([JobID])
@@ -28,7 +28,7 @@ package enum JobCommand: Hashable, Sendable {
     /// Whether it needs the tables of version 3, and with them nodes that know those (Job rule 46).
     package var needsRaise: Bool {
         switch self {
-        case .enqueue(let request): request.rules != nil || request.jobs.contains { $0.plan != nil }
+        case .enqueue(let request): request.$rules || request.jobs.contains { $0.$plan }
         case .lease, .settle, .cancel, .retry, .configure, .purge, .redrive: false
         case .setRules, .schedule, .fire, .removeDead, .resume: true
         }
@@ -50,7 +50,7 @@ package struct EnqueueRequest: Hashable, Sendable {
     /// Nil: a request that comes twice enqueues twice.
     package var idempotency: IdempotencyKey?
     /// For a queue that takes no messages yet.
-    package var rules: QueueRules?
+    @Boxed package var rules: QueueRules?
 
     package init(queue: String, jobs: [NewJob], idempotency: IdempotencyKey? = nil) {
         (self.queue, self.jobs, self.idempotency) = (queue, jobs, idempotency)
@@ -83,7 +83,7 @@ package struct NewJob: Hashable, Sendable {
     package var timeout: UInt64 = 60_000
     package var unique: UniqueKey?
     package var tags: [String] = []
-    package var plan: JobPlan?
+    @Boxed package var plan: JobPlan?
 
     package enum Start: Hashable, Sendable {
         case now

@@ -12,7 +12,7 @@ extension JobMachine {
             return answer
         }
         beginChange()
-        try adopt(request.rules, for: place)
+        if request.$rules { try adopt(request.rules, for: place) }
         var enqueued: [Enqueued] = []
         enqueued.reserveCapacity(request.jobs.count)
         for job in request.jobs { enqueued.append(try enqueue(job, place, queue)) }

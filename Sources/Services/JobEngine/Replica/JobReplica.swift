@@ -109,8 +109,9 @@ extension JobReplica {
     /// Returns the jobs that a submitted command is about to add to a pushed queue. A lease that is submitted now
     /// follows them in the log and shares their sync, so the application is called one round earlier.
     package mutating func anticipate(_ command: JobCommand) -> ReadyJobs? {
-        guard case .enqueue(let request) = command, status.automation.rules[request.queue]?.isPushed == true,
-            timekeeper != nil, let job = request.jobs.first, job.start == .now
+        guard !status.automation.rules.isEmpty, case .enqueue(let request) = command,
+            status.automation.rules[request.queue]?.isPushed == true, timekeeper != nil, let job = request.jobs.first,
+            job.start == .now
         else { return nil }
         busyQueues.insert(request.queue)
         return ReadyJobs(queue: request.queue, type: job.type, count: 1)
