@@ -1,4 +1,5 @@
 import Foundation
+import RedisCommands
 import Testing
 
 @testable import RedisAPI
@@ -24,7 +25,7 @@ import Testing
     }
 
     @Test func keysStandWhereTheTableSaysTheyDo() {
-        for command in CommandTable.shared.commands where command.isKeyed && !command.keys.isCounted {
+        for command in CommandTable.shared.commands where command.isKeyed && !command.keys.isMovable {
             let least = abs(command.arity)
             let places = Array(command.keys.places(in: least))
             #expect(

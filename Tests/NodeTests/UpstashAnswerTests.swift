@@ -1,4 +1,5 @@
 import Reactor
+import RedisCommands
 import Testing
 
 @testable import RedisAPI

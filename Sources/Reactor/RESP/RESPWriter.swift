@@ -8,7 +8,7 @@ package enum RESPVersion: UInt8, Sendable {
 /// and values, a double as text, a truth value as 0 or 1.
 package struct RESPWriter {
     private let output: OutputBuffer
-    private let version: RESPVersion
+    package let version: RESPVersion
 
     package init(_ output: OutputBuffer, _ version: RESPVersion) {
         self.output = output
@@ -136,7 +136,7 @@ package enum RESPNumberText {
     package static func text(of number: Double) -> String {
         if number.isNaN { return "nan" }
         if number.isInfinite { return number < 0 ? "-inf" : "inf" }
-        if let whole = Int64(exactly: number), whole.magnitude < 1 << 53 { return "\(whole)" }
+        if let whole = Int64(exactly: number), whole.magnitude < 100_000_000_000_000_000 { return "\(whole)" }
         return "\(number)"
     }
 }

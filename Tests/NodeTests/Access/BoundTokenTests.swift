@@ -1,4 +1,5 @@
 import Reactor
+import RedisCommands
 import TestSupport
 import Testing
 
@@ -45,8 +46,17 @@ import Testing
             let own = command.name.split(separator: "|").map(String.init)
             var words = own
             while words.count < abs(command.arity) + (command.arity < 0 ? 4 : 0) { words.append("app:x") }
-            if command.keys.isCounted { words[2] = "\(words.count - 3)" }
-            for place in command.keys.places(in: words.count) {
+            switch command.keys.search {
+            case .fixed: break
+            case .counted: words[command.keys.first - 1] = "\(words.count - command.keys.first)"
+            case .destinationAndCounted: words[2] = "\(words.count - 3)"
+            case .streams: words[words.count - 5] = "STREAMS"
+            case .sortStore, .geoStore: words[words.count - 2] = "STORE"
+            }
+            let valid = ArgumentList(words.map { Array($0.utf8) })
+            let places = Array(command.keys.places(in: valid.arguments))
+            #expect(!places.isEmpty, "\(words)")
+            for place in places {
                 var call = words
                 call[place] = "other"
                 var list = ArgumentList()

@@ -1,3 +1,4 @@
+import RedisCommands
 import Testing
 
 @testable import RedisAPI

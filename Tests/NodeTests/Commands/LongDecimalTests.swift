@@ -1,4 +1,5 @@
 import Glibc
+import RedisCommands
 import TestSupport
 import Testing
 

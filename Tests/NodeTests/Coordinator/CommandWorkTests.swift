@@ -1,5 +1,6 @@
 import Cluster
 import Reactor
+import RedisCommands
 import Replication
 import Testing
 

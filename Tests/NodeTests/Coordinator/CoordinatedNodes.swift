@@ -2,6 +2,7 @@ import CacheEngine
 import Cluster
 import Host
 import Reactor
+import RedisCommands
 import Replication
 import TestSupport
 import Web

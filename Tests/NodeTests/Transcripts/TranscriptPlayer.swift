@@ -2,6 +2,7 @@ import CacheAPI
 import CacheEngine
 import Host
 import Reactor
+import RedisCommands
 import Web
 
 @testable import Node

@@ -1,5 +1,6 @@
 import CacheEngine
 import Reactor
+import RedisCommands
 
 /// One GET, SET or INCRBY of a BITFIELD.
 struct BitFieldStep {

@@ -1,4 +1,5 @@
 import Reactor
+import RedisCommands
 import Web
 
 /// Which names a command is about: what a token that is bound to patterns is held to.

@@ -2,6 +2,7 @@ import CacheEngine
 import Cluster
 import Host
 import Reactor
+import RedisCommands
 import Web
 
 /// One row of the command table: all that dispatch, COMMAND, the fronts and the documentation need to know.
@@ -56,6 +57,8 @@ final class Command: Sendable {
         }
     }
 
+    var isScript: Bool { flags.contains(.script) }
+
     /// Whether its time is worth measuring always: it may take long. Others take constant time, and a look at the clock
     /// would be a good part of it.
     var isMeasured: Bool { !flags.contains(.fast) && complexity != "O(1)" }
@@ -108,6 +111,8 @@ struct CommandFlags: OptionSet, Sendable {
     static let devOnly = CommandFlags(rawValue: 1 << 17)
     /// One of its words can name a second database.
     static let crossesDatabases = CommandFlags(rawValue: 1 << 20)
+    /// It runs a script: EVAL and its variants.
+    static let script = CommandFlags(rawValue: 1 << 21)
 }
 
 extension CommandFlags {
@@ -121,46 +126,11 @@ extension CommandFlags {
 }
 
 enum CommandGroup: String, Sendable, CaseIterable {
-    case string, bitmap, generic, connection, server, pubsub, transactions, scripting, cluster
+    case string, bitmap, list, hash, set
+    case sortedSet = "sorted-set"
+    case stream, geo, hyperloglog, generic, connection, server, pubsub, transactions, scripting, cluster
 }
 
-/// Which words are keys: from `first` to `last`, every `step`th; `last` below zero counts from the end.
-struct KeyPositions: Sendable, Equatable {
-    let first: Int
-    let last: Int
-    let step: Int
-    /// The word before the first says how many there are.
-    var isCounted = false
-
-    static let none = KeyPositions(first: 0, last: 0, step: 0)
-    static let one = KeyPositions(first: 1, last: 1, step: 1)
-    static let two = KeyPositions(first: 1, last: 2, step: 1)
-    static let all = KeyPositions(first: 1, last: -1, step: 1)
-    static let everySecond = KeyPositions(first: 1, last: -1, step: 2)
-    static let fromSecond = KeyPositions(first: 2, last: -1, step: 1)
-    static let second = KeyPositions(first: 2, last: 2, step: 1)
-    static let counted = KeyPositions(first: 3, last: -1, step: 1, isCounted: true)
-
-    /// The places of the keys in a call. If their number is no number, or too great, there are none.
-    func places(in arguments: Arguments) -> StrideThrough<Int> {
-        guard isCounted else { return places(in: arguments.count) }
-        var count = 0
-        if arguments.count >= first, let number = DecimalText.parse(arguments[first - 1]), number > 0,
-            number <= arguments.count - first
-        {
-            count = Int(number)
-        }
-        return stride(from: first, through: first + count - 1, by: step)
-    }
-
-    /// The places of the keys among `count` words, a number of words that the command takes.
-    func places(in count: Int) -> StrideThrough<Int> {
-        guard first > 0 else { return stride(from: 1, through: 0, by: 1) }
-        return stride(from: first, through: min(last < 0 ? count + last : last, count - 1), by: step)
-    }
-}
-
-typealias KeyedHandler = @Sendable (any Keyspace, Arguments) throws(CommandError) -> Reply
 typealias LocalHandler = @Sendable (CommandContext, Arguments) throws(CommandError) -> Reply
 typealias NodeHandler = @Sendable (CommandContext, ArgumentList, @escaping @Sendable (Reply) -> Void) -> Void
 

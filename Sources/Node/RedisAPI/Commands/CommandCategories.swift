@@ -1,4 +1,5 @@
 import Reactor
+import RedisCommands
 
 // What COMMAND says of a command in Redis' words, derived from its row.
 
@@ -22,11 +23,19 @@ extension Command {
         func add(_ name: StaticString, if condition: Bool) {
             if condition { categories.append(name) }
         }
-        add("@keyspace", if: !isContainer && (group == .generic && !keys.isNone || flags.contains(.keyspace)))
+        let sorts = name == "sort" || name == "sort_ro"
+        add("@keyspace", if: !isContainer && !sorts && (group == .generic && !keys.isNone || flags.contains(.keyspace)))
         add("@read", if: flags.contains(.readonly))
         add("@write", if: flags.contains(.write))
+        add("@set", if: group == .set || sorts)
+        add("@sortedset", if: group == .sortedSet || sorts)
+        add("@list", if: group == .list || sorts)
+        add("@hash", if: group == .hash)
         add("@string", if: group == .string)
         add("@bitmap", if: group == .bitmap)
+        add("@hyperloglog", if: group == .hyperloglog)
+        add("@geo", if: group == .geo)
+        add("@stream", if: group == .stream && !isContainer)
         add("@pubsub", if: flags.contains(.pubsub))
         add("@admin", if: flags.contains(.admin))
         add("@fast", if: flags.contains(.fast))
@@ -40,11 +49,7 @@ extension Command {
     }
 
     /// Besides what administrators do.
-    private static let dangerous: Set<String> = ["flushall", "flushdb", "info", "keys", "swapdb"]
-}
-
-extension KeyPositions {
-    var isNone: Bool { first == 0 }
+    private static let dangerous: Set<String> = ["flushall", "flushdb", "info", "keys", "sort", "sort_ro", "swapdb"]
 }
 
 /// Some keys of a command, and what it does with them.
@@ -84,6 +89,9 @@ struct KeyUse {
     static func of(_ command: Command) -> [KeyUse] {
         if let mixed = mixed[command.name] { return mixed }
         guard !command.keys.isNone else { return [] }
+        if command.keys == .destinationAndCounted {
+            return [KeyUse(.at(1), ["OW", "update"]), KeyUse(.counted(at: 2), ["RO", "access"])]
+        }
         let usual: [StaticString] = command.flags.contains(.write) ? ["RW", "update"] : ["RO", "access"]
         return [KeyUse(command.keys, uses[command.name] ?? usual)]
     }

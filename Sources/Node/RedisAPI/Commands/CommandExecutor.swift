@@ -3,6 +3,7 @@ import CacheEngine
 import Cluster
 import Host
 import Reactor
+import RedisCommands
 import Web
 
 /// Runs commands for the fronts of one loop: here, on the loop that owns the key, or over several. Used on its loop.
@@ -44,7 +45,7 @@ final class CommandExecutor: @unchecked Sendable {
     }
 
     func place(
-        of keys: StrideThrough<Int>, in arguments: Arguments
+        of keys: KeyPlaces, in arguments: Arguments
     ) throws(CommandError) -> Place {
         var owner: Int?
         var isSpread = false

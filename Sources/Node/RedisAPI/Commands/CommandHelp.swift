@@ -1,4 +1,5 @@
 import Reactor
+import RedisCommands
 
 /// The HELP subcommand of every command that has subcommands: their rows, laid out as Redis lays out its own.
 enum CommandHelp {

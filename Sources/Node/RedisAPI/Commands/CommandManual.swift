@@ -54,6 +54,13 @@ extension CommandGroup {
         switch self {
         case .string: "Strings"
         case .bitmap: "Bitmaps"
+        case .list: "Lists"
+        case .hash: "Hashes"
+        case .set: "Sets"
+        case .sortedSet: "Sorted sets"
+        case .stream: "Streams"
+        case .geo: "Geospatial indexes"
+        case .hyperloglog: "HyperLogLog"
         case .generic: "Keys"
         case .connection: "Connection"
         case .server: "Server"

@@ -1,3 +1,4 @@
+import RedisCommands
 import Web
 
 /// What dispatch needs of a command, without references: it is looked at for every command that arrives.

@@ -1,4 +1,5 @@
 import Reactor
+import RedisCommands
 import Web
 
 /// All commands, and the way from a name to its row: a lookup costs one multiplication and, nearly always, one

@@ -1,3 +1,4 @@
+import RedisCommands
 import Web
 
 // Of Redis' users there is what a client may ask about itself: who is who is said by the tokens file.

@@ -1,4 +1,5 @@
 import Reactor
+import RedisCommands
 
 /// SETBIT, GETBIT, BITCOUNT and BITPOS.
 extension BitmapCommands {

@@ -1,5 +1,6 @@
 import CacheEngine
 import Reactor
+import RedisCommands
 
 /// BITOP: strings combined bit by bit. Shorter ones have zeros behind their end.
 extension BitmapCommands {

@@ -1,5 +1,6 @@
 import CacheEngine
 import Reactor
+import RedisCommands
 
 /// BITFIELD: integers of any width up to 64 bits within a string.
 extension BitmapCommands {

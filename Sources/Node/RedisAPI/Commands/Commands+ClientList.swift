@@ -1,5 +1,6 @@
 import Host
 import Reactor
+import RedisCommands
 import Web
 
 // Commands about the connections of the whole node.

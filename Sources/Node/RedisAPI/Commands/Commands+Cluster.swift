@@ -1,6 +1,7 @@
 import Cluster
 import Host
 import Reactor
+import RedisCommands
 import Web
 
 // A node answers for every key, so a client that knows about clusters is told that the node which it asks has all

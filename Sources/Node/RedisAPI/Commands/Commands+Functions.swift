@@ -1,4 +1,5 @@
 import Reactor
+import RedisCommands
 import Web
 
 // There are no functions. Test harnesses begin by removing all of them, which succeeds.

@@ -1,5 +1,6 @@
 import Host
 import Reactor
+import RedisCommands
 import Settings
 import Web
 
@@ -159,6 +160,9 @@ enum IntrospectionCommands {
         guard !command.keys.isNone else { throw CommandError("ERR The command has no key arguments") }
         guard command.takes(arguments.count) else {
             throw CommandError("ERR Invalid number of arguments specified for command")
+        }
+        guard command.isScript || !Array(command.keys.places(in: arguments)).isEmpty else {
+            throw CommandError("ERR Invalid arguments specified for command")
         }
         return command
     }

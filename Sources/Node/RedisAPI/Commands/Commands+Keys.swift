@@ -1,6 +1,7 @@
 import CacheEngine
 import Cluster
 import Reactor
+import RedisCommands
 
 /// Commands about keys whatever stands under them. What concerns their expiry is in `Commands+KeysExpiry`, what looks
 /// inside in `Commands+KeysInspection`, and what concerns all keys at once in `Commands+Keyspace`.

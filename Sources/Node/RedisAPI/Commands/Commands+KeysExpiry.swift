@@ -1,5 +1,6 @@
 import CacheEngine
 import Reactor
+import RedisCommands
 
 extension CommandTable {
     static let expiryCommands: [Command] = [

@@ -1,5 +1,6 @@
 import CacheEngine
 import Reactor
+import RedisCommands
 import Web
 
 extension CommandTable {

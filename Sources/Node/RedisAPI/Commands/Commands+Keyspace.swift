@@ -2,6 +2,7 @@ import CacheAPI
 import CacheEngine
 import Cluster
 import Reactor
+import RedisCommands
 import Web
 
 /// Commands about all keys at once, of this node or of all nodes. They ask every loop or partition, one after the other

@@ -1,6 +1,7 @@
 import CacheEngine
 import Host
 import Reactor
+import RedisCommands
 import Web
 
 extension CommandTable {

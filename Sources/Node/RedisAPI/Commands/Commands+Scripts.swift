@@ -1,6 +1,7 @@
 import CacheAPI
 import Host
 import Reactor
+import RedisCommands
 import Web
 
 // Scripts in Lua: see `ScriptRunner`.
@@ -8,26 +9,27 @@ import Web
 extension CommandTable {
     static let scriptCommands: [Command] = [
         Command(
-            "eval", arity: -3, [.noScript, .stale], keys: .counted, roles: .scripts, .scripting, since: "2.6.0",
-            complexity: cost, "Runs a Lua script.",
+            "eval", arity: -3, [.noScript, .stale, .script], keys: .counted(at: 2), roles: .scripts,
+            .scripting, since: "2.6.0", complexity: cost, "Runs a Lua script.",
             .keyed { keys, arguments throws(CommandError) in
                 try ScriptRunner.current.evaluate(arguments, ScriptScope(), on: keys)
             }),
         Command(
-            "evalsha", arity: -3, [.noScript, .stale], keys: .counted, roles: .scripts, .scripting, since: "2.6.0",
-            complexity: cost, "Runs a cached script by its SHA-1 digest.",
+            "evalsha", arity: -3, [.noScript, .stale, .script], keys: .counted(at: 2), roles: .scripts,
+            .scripting, since: "2.6.0", complexity: cost, "Runs a cached script by its SHA-1 digest.",
             .keyed { keys, arguments throws(CommandError) in
                 try ScriptRunner.current.evaluate(arguments, ScriptScope(isByName: true), on: keys)
             }),
         Command(
-            "eval_ro", arity: -3, [.noScript, .readonly, .stale], keys: .counted, roles: .scripts, .scripting,
-            since: "7.0.0", complexity: cost, "Runs a script that changes nothing.",
+            "eval_ro", arity: -3, [.noScript, .readonly, .stale, .script], keys: .counted(at: 2), roles: .scripts,
+            .scripting, since: "7.0.0", complexity: cost, "Runs a script that changes nothing.",
             .keyed { keys, arguments throws(CommandError) in
                 try ScriptRunner.current.evaluate(arguments, ScriptScope(isReadOnly: true), on: keys)
             }),
         Command(
-            "evalsha_ro", arity: -3, [.noScript, .readonly, .stale], keys: .counted, roles: .scripts, .scripting,
-            since: "7.0.0", complexity: cost, "Runs a script that changes nothing, by the SHA-1 digest of its text.",
+            "evalsha_ro", arity: -3, [.noScript, .readonly, .stale, .script], keys: .counted(at: 2), roles: .scripts,
+            .scripting, since: "7.0.0", complexity: cost,
+            "Runs a script that changes nothing, by the SHA-1 digest of its text.",
             .keyed { keys, arguments throws(CommandError) in
                 try ScriptRunner.current.evaluate(arguments, ScriptScope(isByName: true, isReadOnly: true), on: keys)
             }),

@@ -1,5 +1,6 @@
 import Host
 import Reactor
+import RedisCommands
 import Web
 
 extension CommandTable {

@@ -1,5 +1,6 @@
 import Host
 import Reactor
+import RedisCommands
 import Settings
 import Web
 

@@ -2,6 +2,7 @@ import CacheEngine
 import Cluster
 import Host
 import Reactor
+import RedisCommands
 
 enum ServerCommands {
     /// `INFO [section …]`.

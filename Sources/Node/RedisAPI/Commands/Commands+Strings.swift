@@ -1,3 +1,5 @@
+import RedisCommands
+
 extension CommandTable {
     static let stringCommands = stringReadCommands + stringWriteCommands + stringChangeCommands
 

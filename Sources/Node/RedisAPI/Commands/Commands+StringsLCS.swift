@@ -1,5 +1,6 @@
 import CacheEngine
 import Reactor
+import RedisCommands
 
 /// LCS: what two strings have in common.
 extension StringCommands {

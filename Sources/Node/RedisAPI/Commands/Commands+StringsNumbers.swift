@@ -1,5 +1,6 @@
 import CacheEngine
 import Reactor
+import RedisCommands
 
 /// Commands that take strings for numbers.
 extension StringCommands {

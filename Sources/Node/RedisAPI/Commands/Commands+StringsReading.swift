@@ -1,5 +1,6 @@
 import CacheEngine
 import Reactor
+import RedisCommands
 
 /// Commands that read strings, and some that do something to the key then.
 extension StringCommands {

@@ -1,5 +1,6 @@
 import CacheEngine
 import Reactor
+import RedisCommands
 
 /// Commands that store whole strings.
 extension StringCommands {

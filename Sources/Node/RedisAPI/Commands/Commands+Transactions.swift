@@ -1,3 +1,4 @@
+import RedisCommands
 import Web
 
 extension CommandTable {

@@ -3,6 +3,7 @@ import CacheEngine
 import Cluster
 import Host
 import Reactor
+import RedisCommands
 import Settings
 
 /// A parameter of CONFIG GET and CONFIG SET, under the name that Redis has for it.

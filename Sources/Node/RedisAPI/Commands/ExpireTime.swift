@@ -1,4 +1,5 @@
 import CacheEngine
+import RedisCommands
 
 /// A moment from which on a key is gone, as commands name it.
 struct ExpireTime: Equatable {

@@ -1,5 +1,6 @@
 import CacheAPI
 import Reactor
+import RedisCommands
 
 /// Looks for keys: what SCAN and KEYS have in common.
 ///

@@ -1,4 +1,5 @@
 import Reactor
+import RedisCommands
 
 /// What the replies of a transaction hold in memory, charged to the budget as they are made: hundreds of them, each
 /// within its limit, may together ask for more than there is. Given back with the last reference, unless whoever writes

@@ -1,5 +1,6 @@
 import CacheEngine
 import Reactor
+import RedisCommands
 
 /// What SET and GETEX say behind their key and value, parsed without an allocation.
 struct StringOptions {

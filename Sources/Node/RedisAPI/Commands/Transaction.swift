@@ -3,6 +3,7 @@ import CacheEngine
 import Cluster
 import Host
 import Reactor
+import RedisCommands
 import Settings
 
 /// Commands that are done as one: EXEC, or one command over keys of several loops.

@@ -1,5 +1,6 @@
 import CacheEngine
 import Cluster
+import RedisCommands
 
 /// A key as it was when a client began to watch it.
 struct WatchedKey: Sendable {
@@ -35,4 +36,9 @@ struct WatchedKey: Sendable {
     func mayHaveComeAndGone(in keys: ShardKeyspace) -> Bool {
         absentAt.map { keys.mayHaveGone(key.span, since: $0) } ?? false
     }
+}
+
+extension CommandError {
+    static let tooManyWatched = CommandError(
+        "ERR a client watches at most \(WatchedKeys.countMax) keys of \(WatchedKeys.bytesMax) bytes")
 }

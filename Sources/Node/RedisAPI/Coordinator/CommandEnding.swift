@@ -1,5 +1,6 @@
 import CacheAPI
 import Cluster
+import RedisCommands
 import Replication
 
 /// What clients of commands are told of a request that nobody did, in the words that clients of Redis clusters know:

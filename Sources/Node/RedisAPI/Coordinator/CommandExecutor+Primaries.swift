@@ -3,6 +3,7 @@ import CacheEngine
 import Cluster
 import Host
 import Reactor
+import RedisCommands
 import Replication
 
 // Commands on a node that has replicas: each goes to the primary of its keys' partition. Those that do with every key
@@ -17,7 +18,7 @@ extension CommandExecutor {
     }
 
     /// Whether a command over these keys, all of them on this loop, may be run here and now.
-    func mayRunHere(_ command: Command, _ keys: StrideThrough<Int>, _ arguments: Arguments) -> Bool {
+    func mayRunHere(_ command: Command, _ keys: KeyPlaces, _ arguments: Arguments) -> Bool {
         guard let coordinator, !coordinator.isSolo else { return true }
         guard command.flags.contains(.readonly) else { return false }
         let partitions = keys.map { shard.partition(of: arguments[$0]) }
@@ -34,7 +35,7 @@ extension CommandExecutor {
             let work = CommandWork(command, list)
             submit(partition, isRead: isRead, work) { [self] ending in
                 let reply = Reply(ending)
-                guard case .error(.noScript) = reply, command.keys.isCounted else { return completion(reply) }
+                guard case .error(.noScript) = reply, command.isScript else { return completion(reply) }
                 var withText = work
                 withText.sendsScriptText = true
                 submit(partition, isRead: isRead, withText) { completion(Reply($0)) }

@@ -1,5 +1,6 @@
 import Cluster
 import Reactor
+import RedisCommands
 
 /// A command over keys of several partitions, in parts of one partition each: one that does with every key the same, so
 /// that the replies can be joined. Of the parts each is atomic by itself.

@@ -3,6 +3,7 @@ import CacheEngine
 import Cluster
 import Host
 import Reactor
+import RedisCommands
 import Replication
 
 /// Commands about keys of one partition, done one after the other with nothing in between: one command, or what stood
@@ -108,7 +109,7 @@ extension CommandWork {
         writer.append(UInt32(commands.count))
         for queued in commands {
             let list =
-                queued.command.keys.isCounted
+                queued.command.isScript
                 ? ScriptRunner.current.wordsForPeer(queued.list, addsText: sendsScriptText) : queued.list
             let arguments = list.arguments
             writer.append(UInt32(arguments.count))

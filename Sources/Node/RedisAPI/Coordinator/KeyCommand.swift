@@ -3,6 +3,7 @@ import CacheEngine
 import Cluster
 import Host
 import Reactor
+import RedisCommands
 import Replication
 
 /// The client of a `KeyCommand`. Called on the loop of the key's partition.

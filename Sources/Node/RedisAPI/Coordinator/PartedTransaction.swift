@@ -1,6 +1,7 @@
 import CacheEngine
 import Host
 import Reactor
+import RedisCommands
 
 /// Carries out a `TransactionPlan`, and joins the replies.
 ///
@@ -72,7 +73,8 @@ final class PartedTransaction: @unchecked Sendable {
             for (place, reply) in zip(part.places, found) { put(charge.keep(reply), at: place) }
         case .nullArray: hasWatchedKeyChanged = true
         case .error(let error): fail(part, error)
-        case .ok, .status, .line, .integer, .bytes, .text, .blob, .slice, .double, .null, .array, .map, .set, .verbatim:
+        case .ok, .status, .line, .integer, .bytes, .text, .blob, .slice, .double, .null, .array, .map, .set, .pairs,
+            .keyed, .strings, .verbatim:
             fail(part, .peerUnreadable)
         }
     }

@@ -1,5 +1,6 @@
 import Cluster
 import Reactor
+import RedisCommands
 
 /// How a `Reply` is written for another node, and for whoever asks again: a tag, then what belongs to it.
 ///
@@ -18,6 +19,8 @@ enum ReplyCodec {
         case set = 9
         case verbatim = 10
         case error = 11
+        case pairs = 12
+        case keyed = 13
     }
 
     /// Arrays in arrays.
@@ -63,7 +66,9 @@ enum ReplyCodec {
         case .bytes(let bytes): 5 + bytes.count
         case .blob(let blob): 5 + blob.count
         case .slice(_, let range): 5 + range.count
-        case .array(let items), .map(let items), .set(let items): items.reduce(5) { $0 + byteCount(of: $1) }
+        case .strings(let list): 5 + list.count + list.byteCount
+        case .array(let items), .map(let items), .set(let items), .pairs(let items), .keyed(let items):
+            items.reduce(5) { $0 + byteCount(of: $1) }
         case .error(let error): 5 + error.text.utf8.count
         }
     }
@@ -88,6 +93,9 @@ enum ReplyCodec {
         case .array(let items): write(.array, items, to: &writer)
         case .map(let items): write(.map, items, to: &writer)
         case .set(let items): write(.set, items, to: &writer)
+        case .pairs(let items): write(.pairs, items, to: &writer)
+        case .keyed(let items): write(.keyed, items, to: &writer)
+        case .strings(let list): write(list.unpacked, to: &writer)
         case .verbatim(let text): write(.verbatim, Array(text.utf8).span, to: &writer)
         case .error(let error): write(.error, Array(error.text.utf8).span, to: &writer)
         }
@@ -120,6 +128,8 @@ enum ReplyCodec {
         case .array: return .array(try items(&reader, depth: depth + 1))
         case .map: return .map(try items(&reader, depth: depth + 1))
         case .set: return .set(try items(&reader, depth: depth + 1))
+        case .pairs: return .pairs(try items(&reader, depth: depth + 1))
+        case .keyed: return .keyed(try items(&reader, depth: depth + 1))
         case .verbatim: return .verbatim(try text(&reader))
         case .error: return .error(CommandError(try text(&reader)))
         }

@@ -1,5 +1,6 @@
 import Cluster
 import Reactor
+import RedisCommands
 
 /// How a transaction is carried out on a node with others: in rounds, one after the other.
 ///

@@ -2,6 +2,7 @@ import CacheAPI
 import CacheEngine
 import Cluster
 import Reactor
+import RedisCommands
 import Web
 
 // Clients send names, and their connection says which database they mean. *Binding* rewrites a command so that it no
@@ -27,7 +28,7 @@ extension CommandExecutor {
         let (command, list, database) = (queued.command, queued.list, queued.database)
         guard command.needsBinding(in: database, caller) else { return queued }
         let arguments = list.arguments
-        if command.keys.isCounted { return ScriptScope.bind(queued, caller) }
+        if command.isScript { return ScriptScope.bind(queued, caller) }
         guard let transfer = Transfer(command, arguments, from: database) else {
             return QueuedCommand(command: command, list: command.words(arguments, in: database), database: database)
         }
@@ -41,7 +42,7 @@ extension Command {
     /// False if the command can run with the words that the client sent.
     func needsBinding(in database: DatabaseID, _ caller: Caller) -> Bool {
         if database != .zero { return !keys.isNone }
-        return flags.contains(.crossesDatabases) || keys.isCounted && ScriptScope.restricts(caller)
+        return flags.contains(.crossesDatabases) || isScript && ScriptScope.restricts(caller)
     }
 
     /// The words with keys of `database` in place of names.
@@ -83,7 +84,6 @@ extension Command {
 }
 
 extension CommandError {
-    static let noSuchDatabase = CommandError("ERR DB index is out of range")
     static let sameObjects = CommandError("ERR source and destination objects are the same")
     static let reservedKey = CommandError("ERR the first 8 bytes of this key are reserved for databases")
     static let databasesNeedUpgrade = CommandError("ERR only database 0 is available until all nodes are upgraded")

@@ -2,6 +2,7 @@ import CacheAPI
 import Cluster
 import Host
 import Reactor
+import RedisCommands
 
 /// SWAPDB: lists the names in both databases and swaps the entries of each name.
 ///

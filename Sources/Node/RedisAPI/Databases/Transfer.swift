@@ -1,6 +1,7 @@
 import CacheEngine
 import Cluster
 import Reactor
+import RedisCommands
 
 /// Moves, copies or swaps entries between two keys of different databases.
 struct Transfer: Sendable {

@@ -3,6 +3,7 @@ import CacheEngine
 import Cluster
 import Host
 import Reactor
+import RedisCommands
 
 /// Carries out a transfer whose keys may be on different loops or nodes.
 ///

@@ -1,5 +1,6 @@
 import Cluster
 import Reactor
+import RedisCommands
 
 /// A command as MONITOR shows it, in Redis' form: `1339518083.107412 [0 127.0.0.1:60866] "keys" "*"`.
 enum MonitorLine {

@@ -3,6 +3,7 @@ import CacheEngine
 import Cluster
 import Host
 import Reactor
+import RedisCommands
 
 /// Publishing on one loop: who subscribes here, and the way to those who subscribe on others. Used on its loop.
 ///

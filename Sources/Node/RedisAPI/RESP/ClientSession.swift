@@ -1,5 +1,6 @@
 import Cluster
 import Reactor
+import RedisCommands
 import Web
 
 /// What a connection of the Redis protocol has said about itself, and what it is in the middle of. Used on its loop.

@@ -1,5 +1,6 @@
 import CacheEngine
 import Reactor
+import RedisCommands
 import Web
 
 // Who is at the other end of a connection of the Redis protocol, and what he may have run.

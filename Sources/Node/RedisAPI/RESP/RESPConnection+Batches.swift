@@ -1,5 +1,6 @@
 import CacheEngine
 import Reactor
+import RedisCommands
 
 // Commands about keys of other loops: they travel together, and so do their replies.
 

@@ -1,4 +1,5 @@
 import Reactor
+import RedisCommands
 import Settings
 import Web
 

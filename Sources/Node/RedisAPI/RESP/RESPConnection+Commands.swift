@@ -1,5 +1,6 @@
 import CacheEngine
 import Reactor
+import RedisCommands
 
 // Commands that are not about one key, or not just run.
 
@@ -94,7 +95,7 @@ extension RESPConnection {
         return true
     }
 
-    private func isReserved(_ keys: StrideThrough<Int>, _ arguments: Arguments) -> Bool {
+    private func isReserved(_ keys: KeyPlaces, _ arguments: Arguments) -> Bool {
         guard executor.shard.hasReservations else { return false }
         return keys.contains { executor.shard.isReserved(arguments[$0]) }
     }

@@ -1,5 +1,6 @@
 import Host
 import Reactor
+import RedisCommands
 
 /// A command that is being run, for what is counted of it.
 struct CommandCall: Sendable {

@@ -1,4 +1,5 @@
 import Reactor
+import RedisCommands
 
 extension RESPConnection: CommandMonitor {
     /// Shows this client every command from now on. A second time nothing happens, and nothing is answered.

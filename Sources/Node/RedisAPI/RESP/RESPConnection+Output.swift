@@ -1,5 +1,6 @@
 import CacheEngine
 import Reactor
+import RedisCommands
 
 /// What replies cost while their client has not read them.
 ///

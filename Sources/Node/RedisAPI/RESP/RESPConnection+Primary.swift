@@ -3,6 +3,7 @@ import CacheEngine
 import Cluster
 import Host
 import Reactor
+import RedisCommands
 import Web
 
 // Commands about one key on a node that has replicas: what this loop may not do at once goes to the coordinator of the

@@ -1,5 +1,6 @@
 import CacheEngine
 import Reactor
+import RedisCommands
 
 // Subscribing over the Redis protocol. In RESP2 a client that has subscribed may do little else, because a message
 // looks like a reply; in RESP3 messages are pushes, and every command is allowed.

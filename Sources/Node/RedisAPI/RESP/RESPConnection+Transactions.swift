@@ -1,6 +1,7 @@
 import CacheEngine
 import Cluster
 import Reactor
+import RedisCommands
 import Web
 
 // Commands about the connection itself, transactions first of all.

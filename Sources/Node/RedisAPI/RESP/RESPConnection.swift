@@ -2,6 +2,7 @@ import CacheAPI
 import CacheEngine
 import Cluster
 import Reactor
+import RedisCommands
 import Web
 
 /// The Redis protocol on one connection: decodes commands, runs them, and keeps the replies in order.

@@ -1,6 +1,7 @@
 import CacheEngine
 import Host
 import Reactor
+import RedisCommands
 
 /// Counts of one loop since the last CONFIG RESETSTAT, apart from those of commands.
 struct ServerTotals: Sendable {

@@ -1,5 +1,6 @@
 import CacheEngine
 import Reactor
+import RedisCommands
 
 /// Commands of one connection for one other loop, which arrived together: they travel in one message, and so do their
 /// replies. Of pipelined commands those for one key keep their order; those for different loops run at the same time.

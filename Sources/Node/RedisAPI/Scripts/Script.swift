@@ -1,4 +1,5 @@
 import Reactor
+import RedisCommands
 import Web
 
 /// A script: its text, and what the line says that it may begin with, as in `#!lua flags=no-writes`.

@@ -1,4 +1,5 @@
 import Reactor
+import RedisCommands
 
 private let okText = Array("OK".utf8)
 
@@ -16,7 +17,10 @@ extension LuaValue {
         case .slice(let blob, let range): self = .string([UInt8](span: blob.span.extracting(range)))
         case .double(let number): self = .string(Array(RESPNumberText.text(of: number).utf8))
         case .null, .nullArray: self = .null
-        case .array(let items), .map(let items), .set(let items): self = .array(items.map { LuaValue($0) })
+        case .array(let items), .map(let items), .set(let items), .pairs(let items):
+            self = .array(items.map { LuaValue($0) })
+        case .keyed(let items): self = LuaValue(Reply.nesting(items))
+        case .strings(let list): self = LuaValue(list.unpacked)
         case .error(let error): self = .error(Array(error.text.utf8))
         }
     }

@@ -1,6 +1,7 @@
 import CacheEngine
 import Cluster
 import Reactor
+import RedisCommands
 import Web
 
 /// Runs the commands that the current script calls, and remembers how to undo them. Each loop reuses one.

@@ -3,6 +3,7 @@ import Cluster
 import Host
 import Logging
 import Reactor
+import RedisCommands
 
 /// Runs the scripts of one loop.
 ///
@@ -213,13 +214,13 @@ extension ScriptRunner {
 
 extension Command {
     /// Whether it may change entries: scripts say so only when they run.
-    var mayWrite: Bool { flags.contains(.write) || keys.isCounted && !flags.contains(.readonly) }
+    var mayWrite: Bool { flags.contains(.write) || isScript && !flags.contains(.readonly) }
 
     /// Libraries name an empty key for what they do not use.
     func isBlank(_ key: Span<UInt8>) -> Bool {
-        keys.isCounted && DatabaseID.name(of: key).isEmpty && !DatabaseID(of: key).isGroup
+        isScript && DatabaseID.name(of: key).isEmpty && !DatabaseID(of: key).isGroup
     }
 
     /// Why it cannot be done if its keys are in several partitions.
-    var crossSlot: CommandError { keys.isCounted ? .scriptCrossSlot : .crossSlot }
+    var crossSlot: CommandError { isScript ? .scriptCrossSlot : .crossSlot }
 }

@@ -1,5 +1,6 @@
 import Cluster
 import Reactor
+import RedisCommands
 import Web
 
 /// How a script was called and what its caller may do.
@@ -47,7 +48,7 @@ struct ScriptScope {
 
     private static func command(_ name: String, _ base: ScriptScope) -> Command {
         .hidden(
-            "scoped-\(name)", arity: -4, base.isReadOnly ? [.readonly] : [], keys: .counted,
+            "scoped-\(name)", arity: -4, base.isReadOnly ? [.readonly, .script] : [.script], keys: .counted(at: 2),
             .keyed { keys, arguments throws(CommandError) in
                 var scope = base
                 let words = try scope.unbind(arguments)

@@ -2,6 +2,7 @@ import CacheAPI
 import CacheEngine
 import Cluster
 import Reactor
+import RedisCommands
 
 /// KEYS and SCAN for a script whose loop holds the whole database. Unlike `KeySearch`, it never yields the loop.
 struct ScriptSearch {

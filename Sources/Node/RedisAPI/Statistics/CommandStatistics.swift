@@ -1,3 +1,5 @@
+import RedisCommands
+
 /// What one loop counts of the commands that its clients call, but for the calls themselves, which `RESPLoopServer`
 /// counts. Used on its loop.
 ///

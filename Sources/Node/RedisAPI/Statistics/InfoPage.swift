@@ -3,6 +3,7 @@ import CacheEngine
 import Cluster
 import Host
 import Reactor
+import RedisCommands
 import Settings
 
 /// The text of INFO, in the names that Redis has for what there is here. A name that would have nothing behind it is

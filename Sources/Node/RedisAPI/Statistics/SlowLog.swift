@@ -1,6 +1,7 @@
 import Cluster
 import DequeModule
 import Reactor
+import RedisCommands
 
 /// The slow commands of one loop's clients, the newest `slowlog-max-len` of them. Used on its loop.
 final class SlowLog: @unchecked Sendable {

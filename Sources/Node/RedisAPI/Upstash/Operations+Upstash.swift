@@ -1,3 +1,4 @@
+import RedisCommands
 import Web
 
 // The fixed paths of the Upstash front, as `/openapi.json` describes them.

@@ -1,5 +1,6 @@
 import CacheEngine
 import Reactor
+import RedisCommands
 import Web
 
 // From replies to answers.
@@ -141,7 +142,9 @@ extension Reply {
         case .text(let text), .line(let text), .verbatim(let text): return own + text.utf8.count
         case .blob(let blob): return own + blob.count
         case .slice(_, let range): return own + range.count
-        case .array(let items), .map(let items), .set(let items): return items.reduce(own) { $0 + $1.weight }
+        case .strings(let list): return own * (1 + list.count) + list.byteCount
+        case .array(let items), .map(let items), .set(let items), .pairs(let items), .keyed(let items):
+            return items.reduce(own) { $0 + $1.weight }
         case .error(let error): return own + error.text.utf8.count
         }
     }
@@ -155,7 +158,7 @@ extension JSONWriter {
             case .error(let error): writer.member("error", error.text)
             case .ok: writer.member("result", "OK")
             case .status, .line, .integer, .bytes, .text, .blob, .slice, .double, .null, .nullArray, .array, .map,
-                .set, .verbatim:
+                .set, .pairs, .keyed, .strings, .verbatim:
                 writer.key("result")
                 writer.write(reply, isBase64: isBase64)
             }
@@ -175,7 +178,9 @@ extension JSONWriter {
         case .slice(let blob, let range): string(blob.span.extracting(range), isBase64: isBase64)
         case .double(let number): string(RESPNumberText.text(of: number).utf8.span, isBase64: isBase64)
         case .null, .nullArray: null()
-        case .array(let items), .map(let items), .set(let items):
+        case .keyed(let items): write(.nesting(items), isBase64: isBase64)
+        case .strings(let list): write(list.unpacked, isBase64: isBase64)
+        case .array(let items), .map(let items), .set(let items), .pairs(let items):
             array { writer in
                 for item in items { writer.write(item, isBase64: isBase64) }
             }

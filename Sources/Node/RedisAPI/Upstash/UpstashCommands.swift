@@ -2,6 +2,7 @@ import CacheAPI
 import CacheEngine
 import Cluster
 import Reactor
+import RedisCommands
 import Web
 
 // Which commands this front offers, and how one is begun.
@@ -56,7 +57,7 @@ extension UpstashFront {
         PubSubHub.of(executor.loop).showToMonitors(command, arguments, from: address)
     }
 
-    private func isReserved(_ keys: StrideThrough<Int>, _ arguments: Arguments) -> Bool {
+    private func isReserved(_ keys: KeyPlaces, _ arguments: Arguments) -> Bool {
         guard executor.shard.hasReservations else { return false }
         return keys.contains { executor.shard.isReserved(arguments[$0]) }
     }

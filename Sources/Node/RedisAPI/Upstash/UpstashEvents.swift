@@ -1,6 +1,7 @@
 import CacheEngine
 import Host
 import Reactor
+import RedisCommands
 import Web
 
 /// One client that is sent events: what it subscribed, or every command of the node.

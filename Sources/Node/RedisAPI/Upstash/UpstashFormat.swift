@@ -1,4 +1,5 @@
 import Reactor
+import RedisCommands
 import Web
 
 /// How a request wants to be answered.

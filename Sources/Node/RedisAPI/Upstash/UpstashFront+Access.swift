@@ -1,5 +1,6 @@
 import Host
 import Reactor
+import RedisCommands
 import Web
 
 // Who may use the Upstash front. Whether somebody may at all is decided by the head; what, command by command.

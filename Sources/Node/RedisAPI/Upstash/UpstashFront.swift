@@ -1,6 +1,7 @@
 import CacheEngine
 import Host
 import Reactor
+import RedisCommands
 import Settings
 import Web
 
@@ -130,7 +131,7 @@ extension UpstashFront {
     /// Whether the command that a path begins with changes nothing and, as no script can promise, takes little time.
     private func isReadOnly(_ head: HTTPRequestHead) -> Bool {
         guard let place = executor.table.place(of: head.firstSegment) else { return false }
-        return executor.table.plans[place].has(.readonly) && !executor.table.commands[place].keys.isCounted
+        return executor.table.plans[place].has(.readonly) && !executor.table.commands[place].isScript
     }
 }
 

@@ -1,4 +1,5 @@
 import Reactor
+import RedisCommands
 
 /// The commands of one pipeline request, in their order.
 ///

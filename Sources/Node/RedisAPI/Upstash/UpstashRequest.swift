@@ -1,4 +1,5 @@
 import Reactor
+import RedisCommands
 
 /// Reads requests into the words of their commands. A pure core; its buffers serve one request after the other.
 struct UpstashReader: Sendable {

@@ -1,4 +1,4 @@
-import CacheEngine
+package import CacheEngine
 import Reactor
 
 /// How handlers get at strings: a value of another kind is refused, and what the cache cannot do is put into the words
@@ -6,7 +6,7 @@ import Reactor
 extension Keyspace {
     /// Shows the string under `key`. False: there is none.
     @discardableResult
-    func readString(
+    package func readString(
         _ key: Span<UInt8>, isCounted: Bool = true, _ body: (Span<UInt8>) -> Void
     ) throws(CommandError) -> Bool {
         guard let facts = read(key, isCounted: isCounted, body) else { return false }
@@ -15,21 +15,21 @@ extension Keyspace {
     }
 
     /// The string under `key`, to be kept.
-    func string(_ key: Span<UInt8>, isCounted: Bool = true) throws(CommandError) -> StoredEntry.Value? {
+    package func string(_ key: Span<UInt8>, isCounted: Bool = true) throws(CommandError) -> StoredEntry.Value? {
         guard let found = value(of: key, isCounted: isCounted) else { return nil }
         guard found.kind == .bytes else { throw .wrongType }
         return found.value
     }
 
     /// The length of the string under `key`; nil: there is none.
-    func stringLength(_ key: Span<UInt8>, isCounted: Bool = false) throws(CommandError) -> Int? {
+    package func stringLength(_ key: Span<UInt8>, isCounted: Bool = false) throws(CommandError) -> Int? {
         guard let facts = facts(of: key, isCounted: isCounted) else { return nil }
         guard facts.kind == .bytes else { throw .wrongType }
         return facts.length
     }
 
     /// Stores a plain value that never expires.
-    func putPlain(_ key: Span<UInt8>, _ value: CacheValue) throws(CommandError) {
+    package func putPlain(_ key: Span<UInt8>, _ value: CacheValue) throws(CommandError) {
         do throws(CacheFault) {
             try put(key, value)
         } catch {
@@ -39,7 +39,7 @@ extension Keyspace {
 
     /// Writes `bytes` into the string under `key`, whose length then fits.
     @discardableResult
-    func write(_ bytes: Span<UInt8>, into key: Span<UInt8>, at offset: Int) throws(CommandError) -> Int {
+    package func write(_ bytes: Span<UInt8>, into key: Span<UInt8>, at offset: Int) throws(CommandError) -> Int {
         do throws(CacheFault) {
             return try overwrite(key, from: offset, with: bytes)
         } catch {
@@ -48,7 +48,7 @@ extension Keyspace {
     }
 
     /// Gives the entry under `key` new deadlines.
-    func renew(_ key: Span<UInt8>, _ deadlines: Deadlines) throws(CommandError) {
+    package func renew(_ key: Span<UInt8>, _ deadlines: Deadlines) throws(CommandError) {
         do throws(CacheFault) {
             _ = try setDeadlines(key, deadlines)
         } catch {
@@ -59,7 +59,7 @@ extension Keyspace {
 
 extension Reply {
     /// A large string is not copied.
-    init(_ value: StoredEntry.Value) {
+    package init(_ value: StoredEntry.Value) {
         switch value {
         case .bytes(let bytes): self = .bytes(bytes)
         case .blob(let blob): self = .blob(blob)
@@ -67,7 +67,7 @@ extension Reply {
     }
 
     /// A part of a string. A part of a large one is not copied: some hundred commands for it would need memory for all.
-    init(_ value: StoredEntry.Value, _ places: ClosedRange<Int>) {
+    package init(_ value: StoredEntry.Value, _ places: ClosedRange<Int>) {
         switch value {
         case .bytes(let bytes) where places.count == bytes.count: self = .bytes(bytes)
         case .bytes(let bytes): self = .bytes(bytes.span.extracting(places))
@@ -77,13 +77,13 @@ extension Reply {
     }
 
     /// Smaller parts of a string are copied, which costs less than another piece of a write.
-    static let sharedMin = 16 << 10
+    package static let sharedMin = 16 << 10
 }
 
 /// A range of places as clients give it: both ends belong to it, and below zero they are counted from the end.
-enum PlaceRange {
+package enum PlaceRange {
     /// The places among `count`; nil: none.
-    static func places(from start: Int64, through end: Int64, in count: Int) -> ClosedRange<Int>? {
+    package static func places(from start: Int64, through end: Int64, in count: Int) -> ClosedRange<Int>? {
         let first = clamped(start, count)
         let last = min(clamped(end, count), count - 1)
         return first <= last ? first...last : nil
@@ -91,7 +91,7 @@ enum PlaceRange {
 
     /// Ends that are both before the first place and stand in the wrong order name no place. Without this, they would
     /// name the first.
-    static func isCrossed(_ start: Int64, _ end: Int64) -> Bool { start < 0 && end < 0 && start > end }
+    package static func isCrossed(_ start: Int64, _ end: Int64) -> Bool { start < 0 && end < 0 && start > end }
 
     private static func clamped(_ place: Int64, _ count: Int) -> Int {
         place < 0 ? max(0, count + Int(place)) : Int(place)

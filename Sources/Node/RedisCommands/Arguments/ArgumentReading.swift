@@ -1,12 +1,11 @@
 import CacheEngine
-import Cluster
-import Reactor
-import Web
+package import Cluster
+package import Reactor
 
 /// How handlers read their words.
 extension Arguments {
     /// Whether the word at `index` is `name`, which is in lower case, in any case.
-    func has(_ name: StaticString, at index: Int) -> Bool {
+    package func has(_ name: StaticString, at index: Int) -> Bool {
         let word = self[index]
         guard word.count == name.utf8CodeUnitCount else { return false }
         for place in word.indices {
@@ -18,13 +17,13 @@ extension Arguments {
     }
 
     /// The integer that the word at `index` spells.
-    func integer(_ index: Int, _ error: CommandError = .notAnInteger) throws(CommandError) -> Int64 {
+    package func integer(_ index: Int, _ error: CommandError = .notAnInteger) throws(CommandError) -> Int64 {
         guard let number = DecimalText.parse(self[index]) else { throw error }
         return number
     }
 
     /// The database that the word at `index` names.
-    func database(_ index: Int) throws(CommandError) -> DatabaseID {
+    package func database(_ index: Int) throws(CommandError) -> DatabaseID {
         let number = try integer(index)
         guard Int32(exactly: number) != nil else {
             throw CommandError("ERR value is out of range, value must between \(Int32.min) and \(Int32.max)")
@@ -33,7 +32,7 @@ extension Arguments {
         return database
     }
 
-    func text(_ index: Int) -> String { String(copying: self[index]) }
+    package func text(_ index: Int) -> String { String(decoding: bytes(index), as: UTF8.self) }
 
-    func bytes(_ index: Int) -> [UInt8] { [UInt8](span: self[index]) }
+    package func bytes(_ index: Int) -> [UInt8] { [UInt8](span: self[index]) }
 }

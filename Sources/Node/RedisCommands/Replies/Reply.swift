@@ -1,7 +1,7 @@
-import Reactor
+package import Reactor
 
 /// What a command answers: a value that knows nothing of the wire. `RESPWriter` and the Upstash front render it.
-enum Reply: Sendable {
+package enum Reply: Sendable {
     case ok
     /// A status: one word or line that is no data.
     case status(StaticString)
@@ -22,32 +22,44 @@ enum Reply: Sendable {
     /// Keys and values in turn.
     case map([Reply])
     case set([Reply])
+    /// The halves of pairs in turn, such as members and scores: one flat array in RESP2, an array of pairs in RESP3.
+    case pairs([Reply])
+    /// Keys and their results in turn, as XREAD gives them: an array of pairs in RESP2, a map in RESP3.
+    case keyed([Reply])
+    /// An aggregate of strings and scores that share one buffer.
+    case strings(StringList)
     /// Text for people.
     case verbatim(String)
     case error(CommandError)
 
     /// Strings that are copied for a reply may have so many bytes together: with short values and one key named often,
     /// a small command would else ask for any amount of memory.
-    static let copiedMax = 256 << 20
+    package static let copiedMax = 256 << 20
 
     /// Bytes of the strings that were copied for it, or of the places of a list if those take more.
-    var copiedBytes: Int {
+    package var copiedBytes: Int {
         switch self {
         case .ok, .status, .integer, .blob, .slice, .double, .null, .nullArray, .error: return 0
         case .bytes(let bytes): return bytes.count
         case .line(let text), .text(let text), .verbatim(let text): return text.utf8.count
-        case .array(let items), .map(let items), .set(let items):
+        case .strings(let list): return list.byteCount
+        case .array(let items), .map(let items), .set(let items), .pairs(let items), .keyed(let items):
             return max(items.count * MemoryLayout<Reply>.stride, items.reduce(0) { $0 + $1.copiedBytes })
         }
     }
 
-    static func integer(_ number: Int) -> Reply { .integer(Int64(number)) }
-    static func bytes(_ span: Span<UInt8>) -> Reply { .bytes([UInt8](span: span)) }
-    static func flag(_ value: Bool) -> Reply { .integer(value ? 1 : 0) }
+    package static func integer(_ number: Int) -> Reply { .integer(Int64(number)) }
+    package static func bytes(_ span: Span<UInt8>) -> Reply { .bytes([UInt8](span: span)) }
+    package static func flag(_ value: Bool) -> Reply { .integer(value ? 1 : 0) }
+
+    /// An array of pairs, from their halves in turn.
+    package static func nesting(_ items: [Reply]) -> Reply {
+        .array(stride(from: 1, to: items.count, by: 2).map { .array([items[$0 - 1], items[$0]]) })
+    }
 }
 
 extension RESPWriter {
-    func write(_ reply: Reply) {
+    package func write(_ reply: Reply) {
         switch reply {
         case .ok: ok()
         case .status(let text): simple(text)
@@ -69,6 +81,9 @@ extension RESPWriter {
         case .set(let items):
             set(items.count)
             for item in items { write(item) }
+        case .pairs(let items): write(version == .two ? .array(items) : .nesting(items))
+        case .keyed(let items): write(version == .two ? .nesting(items) : .map(items))
+        case .strings(let list): write(list)
         case .verbatim(let text): verbatim(text)
         case .error(let error): self.error(error.text)
         }

@@ -1,12 +1,12 @@
-import Web
+import Reactor
 
 /// A number as INCRBYFLOAT reads, adds and writes it. Redis uses C's `long double`: 64 bits of precision on x86-64,
 /// where replies are equal to the last digit; elsewhere this has the 53 bits of a double.
-struct LongDecimal {
+package struct LongDecimal {
     #if arch(x86_64)
-        typealias Value = Float80
+        package typealias Value = Float80
     #else
-        typealias Value = Double
+        package typealias Value = Double
     #endif
 
     /// Longer texts are no numbers.
@@ -14,19 +14,19 @@ struct LongDecimal {
     /// Digits behind the point.
     private static let fractionDigits = 17
 
-    let value: Value
+    package let value: Value
 
-    init(_ value: Value) {
+    package init(_ value: Value) {
         self.value = value
     }
 
     /// What C's strtold reads from all of `text`: decimal or hexadecimal, or a word for infinity. Nil: it is no number,
     /// or one that is too large or too small.
-    init?(parsing text: Span<UInt8>) {
+    package init?(parsing text: Span<UInt8>) {
         guard text.count > 0, text.count < Self.textMax else { return nil }
         // For the C library a text ends with a zero byte.
         for index in text.indices where text[index] == 0 { return nil }
-        let text = String(copying: text)
+        let text = String(decoding: [UInt8](span: text), as: UTF8.self)
         guard let value = Value(text), !value.isNaN else { return nil }
         let digits = text.lowercased().drop { "+-".contains($0) }
         guard value.isFinite || digits.hasPrefix("inf") else { return nil }
@@ -42,7 +42,7 @@ struct LongDecimal {
     }
 
     /// As C's `%.17Lf` without zeros at its end: exact, halves to even. The value is finite.
-    var text: [UInt8] {
+    package var text: [UInt8] {
         guard value != 0 else { return [UInt8(ascii: "0")] }
         // value = significand x 2^exponent
         let significand = UInt64(value.magnitude.significand * 0x1p63)

@@ -1,0 +1,66 @@
+package import CacheEngine
+package import Reactor
+
+/// Why a command was not done, in the words of Redis 7: clients look at them. The first word is a code.
+package struct CommandError: Error, Equatable, Sendable {
+    package let text: String
+
+    package init(_ text: String) {
+        self.text = text
+    }
+
+    package static let syntax = CommandError("ERR syntax error")
+    package static let wrongType = CommandError("WRONGTYPE Operation against a key holding the wrong kind of value")
+    package static let notAnInteger = CommandError("ERR value is not an integer or out of range")
+    package static let notAFloat = CommandError("ERR value is not a valid float")
+    package static let overflow = CommandError("ERR increment or decrement would overflow")
+    package static let outOfMemory = CommandError("OOM command not allowed when used memory > 'maxmemory'.")
+    package static let replyTooLarge = CommandError(
+        "ERR the strings of a reply have at most \(Reply.copiedMax) bytes: ask for less at once")
+    /// Short: there may be one for each command of a transaction.
+    package static let noRoomForReply = CommandError("ERR no room for this reply")
+    package static let noSuchKey = CommandError("ERR no such key")
+    package static let stringTooLong = CommandError("ERR string exceeds maximum allowed size (proto-max-bulk-len)")
+    package static let execAborted = CommandError("EXECABORT Transaction discarded because of previous errors.")
+    package static let noSuchDatabase = CommandError("ERR DB index is out of range")
+    package static let keyTooLong = CommandError("ERR a key has at most \(CacheKey.lengthMax) bytes")
+
+    package static func arity(_ name: String) -> CommandError {
+        CommandError("ERR wrong number of arguments for '\(name)' command")
+    }
+
+    package static func invalidExpire(_ name: String) -> CommandError {
+        CommandError("ERR invalid expire time in '\(name)' command")
+    }
+
+    /// Of a command that does not exist. As Redis does, repeats of each word what comes before a zero byte, up to 128
+    /// bytes in all.
+    package static func unknown(_ arguments: Arguments) -> CommandError {
+        var list = ""
+        var index = 1
+        while index < arguments.count, list.utf8.count < namedMax {
+            list += "'\(repeated(arguments[index], max: namedMax - list.utf8.count))' "
+            index += 1
+        }
+        let name = repeated(arguments[0], max: namedMax)
+        return CommandError("ERR unknown command '\(name)', with args beginning with: \(list)")
+    }
+
+    /// A word of a client's, as errors repeat it: what comes before a zero byte.
+    package static func repeated(_ word: Span<UInt8>, max: Int = namedMax) -> String {
+        let kept = word.extracting(first: min(word.firstIndex(of: 0) ?? word.count, max))
+        return String(decoding: [UInt8](span: kept), as: UTF8.self)
+    }
+
+    package static let namedMax = 128
+
+    package init(_ fault: CacheFault) {
+        switch fault {
+        case .notAnInteger: self = .notAnInteger
+        case .overflow: self = .overflow
+        case .full: self = .outOfMemory
+        case .tooLarge: self = CommandError("OOM the entry alone is larger than the memory for the cache")
+        case .noAddressSpace: preconditionFailure("only a start asks for addresses")
+        }
+    }
+}
