@@ -47,6 +47,10 @@ struct tribe_lua {
     int is_interrupted;
     int is_out_of_memory;
     int is_running;
+    // `bytes_used` has passed `bytes_max`, and garbage has not been collected since.
+    int is_overdrawn;
+    // The script was interrupted because a collection did not free enough.
+    int is_beyond_limit;
     // Bytes allocated since the last look at whether the script has to end.
     size_t bytes_since_look;
     // Values in the reply so far.
@@ -57,6 +61,8 @@ struct tribe_lua {
     uint64_t random;
     // What patterns have taken so far.
     unsigned steps;
+    // Calls of `look_sometimes`.
+    unsigned looks_asked;
 };
 
 // Where things lie in the registry.
@@ -77,6 +83,16 @@ void blocks_free_all(blocks *spare);
 void buffer_append(buffer *buffer, const void *bytes, size_t count);
 void buffer_append_byte(buffer *buffer, uint8_t byte);
 void buffer_append_text(buffer *buffer, const char *text);
+buffer *empty_scratch(lua_State *lua);
+// Raises an error if an append has failed. Lua does not own the buffer, so it would not notice.
+void check_room(lua_State *lua, buffer *buffer);
+
+// The IEEE 754 number of 4 or 8 bytes with these bits.
+static inline double float_of_bits(uint64_t bits, size_t size) {
+    union { uint32_t bits; float number; } narrow = {(uint32_t)bits};
+    union { uint64_t bits; double number; } wide = {bits};
+    return size == 4 ? narrow.number : wide.number;
+}
 
 // Pushes the value at `at` and returns where the next one begins.
 const uint8_t *push_value(lua_State *lua, const uint8_t *at);
@@ -90,12 +106,17 @@ void push_error(lua_State *lua, const char *text);
 // Each leaves a library at the top of the stack.
 void push_redis(lua_State *lua);
 void push_json(lua_State *lua);
+void push_msgpack(lua_State *lua);
+void push_bit(lua_State *lua);
+void push_struct(lua_State *lua);
 
 // Puts `find`, `match`, `gmatch` and `gsub` into the table at the top.
 void replace_pattern_functions(lua_State *lua);
 
 // Raises an error if the script has to end. For what takes long without an instruction of Lua.
 void look_between(lua_State *lua);
+// The same once in many calls, for steps that are usually short.
+void look_sometimes(lua_State *lua);
 
 // Makes of the globals what scripts may see.
 void close_sandbox(lua_State *lua);

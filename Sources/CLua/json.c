@@ -97,6 +97,7 @@ static void encode_table(lua_State *lua, buffer *output, int depth) {
     if (depth > DEPTH_MAX || !lua_checkstack(lua, 4)) {
         luaL_error(lua, "Cannot serialise, excessive depth (%d)", depth);
     }
+    look_sometimes(lua);
     int length = array_length(lua);
     if (length <= 0) return encode_object(lua, output, depth);
     buffer_append_byte(output, '[');
@@ -125,18 +126,12 @@ static void encode(lua_State *lua, buffer *output, int depth) {
         if (!lua_islightuserdata(lua, -1) || lua_touserdata(lua, -1) != NULL) refuse(lua, -1, "type not supported");
         buffer_append_text(output, "null");
     }
-    // Its room is not Lua's, so Lua would not notice.
-    if (output->is_short) {
-        output->is_short = 0;
-        luaL_error(lua, "not enough memory");
-    }
+    check_room(lua, output);
 }
 
 static int json_encode(lua_State *lua) {
     luaL_argcheck(lua, lua_gettop(lua) == 1, 1, "expected 1 argument");
-    buffer *output = &state_of(lua)->scratch;
-    output->count = 0;
-    output->is_short = 0;
+    buffer *output = empty_scratch(lua);
     encode(lua, output, 0);
     lua_pushlstring(lua, (const char *)output->bytes, output->count);
     return 1;
@@ -231,8 +226,7 @@ static size_t read_scalar(const char *at, const char *end, buffer *text) {
 
 static void decode_string(parser *parser, const char *expected) {
     static const char from[] = "btnfr\"\\/", to[] = "\b\t\n\f\r\"\\/";
-    buffer *text = &state_of(parser->lua)->scratch;
-    text->count = 0;
+    buffer *text = empty_scratch(parser->lua);
     parser->at++;
     for (;;) {
         const char *start = parser->at;
@@ -251,10 +245,7 @@ static void decode_string(parser *parser, const char *expected) {
             buffer_append_byte(text, (uint8_t)to[found - from]);
         }
     }
-    if (text->is_short) {
-        text->is_short = 0;
-        luaL_error(parser->lua, "not enough memory");
-    }
+    check_room(parser->lua, text);
     lua_pushlstring(parser->lua, (const char *)text->bytes, text->count);
 }
 

@@ -61,6 +61,8 @@ static int run_command(lua_State *lua, int raises) {
     }
     state->answer.count = 0;
     state->host.call(state->host.context, words, (size_t)count);
+    // Thousands of arguments leave no room on the stack for the reply.
+    lua_settop(lua, 0);
     if (state->answer.is_short) {
         state->answer.is_short = 0;
         push_error(lua, "the reply is too long for a script");

@@ -291,7 +291,9 @@ static void replace_globals(lua_State *lua) {
 }
 
 void close_sandbox(lua_State *lua) {
-    static const char *const libraries[] = {"string", "table", "math", "coroutine", "redis", "cjson"};
+    static const char *const libraries[] = {
+        "string", "table", "math", "coroutine", "redis", "cjson", "cmsgpack", "bit", "struct",
+    };
     lua_newtable(lua);
     lua_rawseti(lua, LUA_REGISTRYINDEX, PROXIES);
     replace_globals(lua);

@@ -8,15 +8,25 @@
 static const int INSTRUCTIONS_PER_LOOK = 200;
 // Allocation looks too: each coroutine counts its own instructions, so short ones never reach the hook.
 static const size_t BYTES_PER_LOOK = 256 << 10;
+// Steps of a library between two looks. One step may walk a whole table.
+static const unsigned STEPS_PER_LOOK = 32;
 // Functions of scripts that are kept; a program that writes its values into the text makes a new one each time.
 static const int FUNCTIONS_MAX = 1000;
 
 // Buffers that one long value has made longer than this are given back.
 static const size_t BUFFER_BYTES_KEPT = 1 << 20;
 
+static void look(lua_State *lua, lua_Debug *record);
+
+// Lua 5.1 cannot collect garbage in the middle of an allocation. So a script may overdraw its memory, by up to the same
+// amount again, until the next instruction; the hook then collects, and ends the script if that was not enough.
 static int may_grow(tribe_lua *state, size_t growth) {
-    if (growth > state->bytes_max - state->bytes_used) return 0;
+    if (growth > state->bytes_max || state->bytes_used + growth > 2 * state->bytes_max) return 0;
     if (!state->is_running) return 1;
+    if (state->bytes_used + growth > state->bytes_max && !state->is_overdrawn) {
+        state->is_overdrawn = 1;
+        lua_sethook(state->lua, look, LUA_MASKCOUNT, 1);
+    }
     state->bytes_since_look += growth;
     if (state->bytes_since_look >= BYTES_PER_LOOK && !state->is_interrupted) {
         state->bytes_since_look = 0;
@@ -38,10 +48,18 @@ static void *allocate(void *context, void *old, size_t old_size, size_t size) {
     return new;
 }
 
+static void settle_overdraft(lua_State *lua, tribe_lua *state) {
+    lua_gc(lua, LUA_GCCOLLECT, 0);
+    state->is_overdrawn = 0;
+    lua_sethook(state->lua, look, LUA_MASKCOUNT, INSTRUCTIONS_PER_LOOK);
+    if (state->bytes_used > state->bytes_max) state->is_interrupted = state->is_beyond_limit = 1;
+}
+
 // Once a script has to end, every further instruction raises the error again: `pcall` would catch a single one.
 static void look(lua_State *lua, lua_Debug *record) {
     (void)record;
     tribe_lua *state = state_of(lua);
+    if (state->is_overdrawn && !state->is_interrupted) settle_overdraft(lua, state);
     if (!state->is_interrupted && !state->host.interrupt(state->host.context)) return;
     state->is_interrupted = 1;
     lua_sethook(lua, look, LUA_MASKCOUNT, 1);
@@ -49,6 +67,10 @@ static void look(lua_State *lua, lua_Debug *record) {
 }
 
 void look_between(lua_State *lua) { look(lua, NULL); }
+
+void look_sometimes(lua_State *lua) {
+    if (++state_of(lua)->looks_asked % STEPS_PER_LOOK == 0) look(lua, NULL);
+}
 
 // MARK: - Within lua_pcall
 
@@ -200,6 +222,12 @@ static int prepare(lua_State *lua) {
     lua_setglobal(lua, "redis");
     push_json(lua);
     lua_setglobal(lua, "cjson");
+    push_msgpack(lua);
+    lua_setglobal(lua, "cmsgpack");
+    push_bit(lua);
+    lua_setglobal(lua, "bit");
+    push_struct(lua);
+    lua_setglobal(lua, "struct");
     close_sandbox(lua);
     lua_newtable(lua);
     lua_rawseti(lua, LUA_REGISTRYINDEX, FUNCTIONS);
@@ -271,7 +299,7 @@ static tribe_lua_outcome start(tribe_lua *state, tribe_lua_word name, tribe_lua_
     state->name = name;
     state->text = text;
     state->output.count = 0;
-    state->is_interrupted = state->is_out_of_memory = 0;
+    state->is_interrupted = state->is_out_of_memory = state->is_overdrawn = state->is_beyond_limit = 0;
     state->protocol = 2;
     state->bytes_since_look = state->value_count = 0;
     if (!state->input.is_short) {
@@ -289,7 +317,7 @@ static tribe_lua_outcome start(tribe_lua *state, tribe_lua_word name, tribe_lua_
     shrink(&state->scratch);
     // Also for the next script: what this one has left may take all the memory.
     if (state->bytes_used > state->bytes_max / 8) call_protected(state, COLLECT);
-    if (state->is_interrupted) return TRIBE_LUA_INTERRUPTED;
+    if (state->is_interrupted) return state->is_beyond_limit ? TRIBE_LUA_OUT_OF_MEMORY : TRIBE_LUA_INTERRUPTED;
     return is_short ? TRIBE_LUA_OUT_OF_MEMORY : TRIBE_LUA_DONE;
 }
 

@@ -30,6 +30,19 @@ void buffer_append_byte(buffer *buffer, uint8_t byte) { buffer_append(buffer, &b
 
 void buffer_append_text(buffer *buffer, const char *text) { buffer_append(buffer, text, strlen(text)); }
 
+buffer *empty_scratch(lua_State *lua) {
+    buffer *scratch = &state_of(lua)->scratch;
+    scratch->count = 0;
+    scratch->is_short = 0;
+    return scratch;
+}
+
+void check_room(lua_State *lua, buffer *buffer) {
+    if (!buffer->is_short) return;
+    buffer->is_short = 0;
+    luaL_error(lua, "not enough memory");
+}
+
 // MARK: - To Lua
 
 static uint32_t read_count(const uint8_t *at) {

@@ -10,7 +10,7 @@ package protocol LuaHost: AnyObject {
     func log(level: Int, _ text: String)
 }
 
-/// Lua 5.1 for scripts of the Redis protocol: a sandbox with `redis` and `cjson`, in which one script runs at a time.
+/// Lua 5.1 for scripts of the Redis protocol: a sandbox with Redis' libraries, in which one script runs at a time.
 /// Used by one thread.
 @safe
 package final class LuaState {
