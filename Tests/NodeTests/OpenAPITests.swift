@@ -64,8 +64,8 @@ import Testing
 
     @Test func theUpstashFrontIsDescribedWithItsOwnErrors() throws {
         let routes: [Route<Void>] = [
-            Route(.post, "/", .runCommand, ()), Route(.post, "/pipeline", .runPipeline, ()),
-            Route(.post, "/multi-exec", .runTransaction, ()),
+            Route(.post, "/", .runCommand(.plain), ()), Route(.post, "/pipeline", .runPipeline(.plain), ()),
+            Route(.post, "/multi-exec", .runTransaction(.plain), ()),
         ]
         let bytes = try OpenAPIDocument(title: "Tribe", version: "1.2.3", routes: routes).bytes
         let root = try #require(JSONSerialization.jsonObject(with: Data(bytes)) as? [String: Any])

@@ -30,11 +30,14 @@ package final class RedisService: NodeService, @unchecked Sendable {
     package static let messages: [FrameType] = [.publish]
 
     /// Besides these the Upstash front has every path whose first segment is a command, and takes other methods too.
-    package static let routes: [APIRoute] = [
-        APIRoute(Route(.post, "/", .runCommand, .fallback)) { $0.live.upstashBodyMax },
-        APIRoute(Route(.post, "/pipeline", .runPipeline, .fallback)) { $0.live.upstashBodyMax },
-        APIRoute(Route(.post, "/multi-exec", .runTransaction, .fallback)) { $0.live.upstashBodyMax },
-    ]
+    package static let routes: [APIRoute] = UpstashBase.allCases.flatMap { base -> [APIRoute] in
+        let routes: [Route<RouteHandler>] = [
+            Route(.post, base == .plain ? "/" : base.rawValue, .runCommand(base), .fallback),
+            Route(.post, base.rawValue + "/pipeline", .runPipeline(base), .fallback),
+            Route(.post, base.rawValue + "/multi-exec", .runTransaction(base), .fallback),
+        ]
+        return routes.map { APIRoute($0, bodyMax: { $0.live.upstashBodyMax }) }
+    }
 
     package init(_ start: ServiceStart) {
         first = start.group.loops[0]

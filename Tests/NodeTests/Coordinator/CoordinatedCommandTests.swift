@@ -101,7 +101,7 @@ import Testing
             ["RENAME", keys[0], keys[1]], ["COPY", keys[0], keys[1]], ["MSETNX", keys[0], "1", keys[1], "2"],
             ["BITOP", "AND", keys[0], keys[1], keys[2]],
         ] {
-            #expect(try clients[0].ask(words) == "-CROSSSLOT Keys in request don't hash to the same slot")
+            #expect(try clients[0].ask(words).hasPrefix("-CROSSSLOT Keys in request don't hash to the same slot: "))
         }
         #expect(try clients[0].ask("MSETNX", "{m}1", "1", "{m}2", "2") == ":1")
         #expect(try clients[1].ask("RENAME", "{m}1", "{m}3") == "+OK")

@@ -1,4 +1,5 @@
 import ArgumentParser
+import Cluster
 import Reactor
 import Web
 
@@ -28,6 +29,7 @@ struct TokenNewCommand: ParsableCommand {
               tribe token new web --roles read,write
               tribe token new mailer --roles jobs --queues 'mail*'
               tribe token new shop --roles read,write --keys 'shop:*' --rate 100 --burst 200
+              tribe token new worker --roles read,write,scripts --database 8
             """)
 
     @Argument(help: "Name of the client: 1 to 64 of a-z, A-Z, 0-9, '.', '_' and '-'.")
@@ -47,6 +49,9 @@ struct TokenNewCommand: ParsableCommand {
 
     @Option(help: "Requests allowed at once after a pause. (default: twice the rate)")
     var burst: Int?
+
+    @Option(help: "The Redis database in which its connections and Upstash requests start. (default: 0)")
+    var database: Int64?
 
     @Flag(help: "Print JSON, for programs.")
     var json = false
@@ -73,10 +78,12 @@ struct TokenNewCommand: ParsableCommand {
             return role
         }
         guard burst == nil || rate != nil else { throw ValidationError("--burst needs --rate") }
+        let start = database.flatMap { DatabaseID(exactly: $0) }
+        guard database == nil || start != nil else { throw ValidationError("--database must be 0 to 15") }
         let limit = rate.map { rate in RateLimit(perSecond: rate, burst: burst ?? min(rate, RateLimit.max / 2) * 2) }
         return TokenEntry(
             name: name, digest: SHA256Digest(of: token.utf8.span), roles: names, keys: keys.map(Self.list),
-            queues: queues.map(Self.list), rate: limit)
+            queues: queues.map(Self.list), rate: limit, database: start)
     }
 
     private static func list(_ text: String) -> [String] { text.split(separator: ",").map(String.init) }
@@ -100,6 +107,7 @@ struct TokenNewCommand: ParsableCommand {
             if let queues = entry.queues {
                 writer.array("queues") { writer in for queue in queues { writer.string(queue) } }
             }
+            if let database = entry.database { writer.member("database", database.index) }
             if let rate = entry.rate {
                 writer.object("rate") { writer in
                     writer.member("perSecond", rate.perSecond)

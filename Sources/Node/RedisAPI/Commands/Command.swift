@@ -155,7 +155,7 @@ enum CommandHandler: Sendable {
 /// Commands about the connection they come on.
 enum ControlCommand: Sendable {
     case multi, exec, discard, watch
-    case subscribe, unsubscribe, psubscribe, punsubscribe
+    case subscribe, unsubscribe, psubscribe, punsubscribe, ssubscribe, sunsubscribe
     case hello, quit, reset, monitor, clientReply
 }
 

@@ -152,10 +152,10 @@ struct Requester: Sendable {
         database = client.database
     }
 
-    init(caller: Caller) {
+    init(caller: Caller, database: DatabaseID = .zero) {
         client = nil
         self.caller = caller
-        database = .zero
+        self.database = database
     }
 }
 

@@ -33,6 +33,18 @@ extension CommandTable {
             since: "2.0.0", complexity: "O(N), N patterns",
             "Unsubscribes from some or all patterns.", .control(.punsubscribe)),
         Command(
+            "spublish", arity: 3, [.pubsub, .loading, .stale, .fast, .mayReplicate], roles: .write,
+            reach: .channels(.one), .pubsub, since: "7.0.0", complexity: "O(N), N subscribers of the channel",
+            "Sends a message to a sharded channel.", .node(PubSubCommands.publish)),
+        Command(
+            "ssubscribe", arity: -2, [.pubsub, .noScript, .loading, .stale, .connection, .whileSubscribed],
+            roles: .read, reach: .channels(.all), .pubsub, since: "7.0.0", complexity: "O(N), N channels",
+            "Subscribes to sharded channels.", .control(.ssubscribe)),
+        Command(
+            "sunsubscribe", arity: -1, [.pubsub, .noScript, .loading, .stale, .connection, .whileSubscribed],
+            roles: .authenticated, .pubsub, since: "7.0.0", complexity: "O(N), N channels",
+            "Unsubscribes from some or all sharded channels.", .control(.sunsubscribe)),
+        Command(
             "pubsub", arity: -2, [], roles: .authenticated, .pubsub, since: "2.8.0",
             complexity: "Depends on subcommand.",
             "Inspects channels and subscribers.", subcommands: pubsubSubcommands, .container),
@@ -58,6 +70,14 @@ extension CommandTable {
             complexity: "O(N), N patterns", "Counts subscribed patterns.",
             .node(PubSubCommands.patternCount)),
         Command(
+            "pubsub|shardchannels", arity: -2, usage: "[<pattern>]", [.pubsub, .loading, .stale], roles: .read,
+            reach: .permitted, .pubsub, since: "7.0.0", complexity: "O(N), N active channels",
+            "Lists sharded channels with subscribers.", .node(PubSubCommands.channels)),
+        Command(
+            "pubsub|shardnumsub", arity: -2, usage: "[<channel> ...]", [.pubsub, .loading, .stale], roles: .read,
+            reach: .channels(.fromSecond), .pubsub, since: "7.0.0", complexity: "O(N), N requested channels",
+            "Counts each sharded channel's subscribers.", .node(PubSubCommands.subscriberCounts)),
+        Command(
             "pubsub|help", arity: 2, [.loading, .stale], roles: .authenticated, .pubsub, since: "6.2.0",
             "Lists the subcommands.", .local(CommandHelp.handler)),
     ]
@@ -71,7 +91,8 @@ enum PubSubCommands {
             return completion(.error(CommandError(.nameTooLong, limits)))
         }
         let message = PublishedMessage(
-            channel: arguments[1], payload: arguments[2], budget: context.node.redis.pubsub.backlog)
+            channel: arguments[1], payload: arguments[2], isSharded: arguments.has("spublish", at: 0),
+            budget: context.node.redis.pubsub.backlog)
         guard let message else { return completion(.error(.outOfMemory)) }
         PubSubHub.of(context.loop).publish(message) { receipt in
             switch receipt {
@@ -90,9 +111,9 @@ enum PubSubCommands {
         }
         let lengthMax = Subscriptions.Limits().channelLengthMax
         let pattern = arguments.count == 3 ? GlobPattern(arguments[2], textMax: lengthMax) : nil
-        let permitted = context.caller.patterns
+        let (permitted, isSharded) = (context.caller.patterns, arguments.has("shardchannels", at: 1))
         context.node.group.gather(on: context.loop) { loop in
-            PubSubHub.of(loop).channelNames.filter { name in
+            PubSubHub.of(loop).channelNames(isSharded: isSharded).filter { name in
                 (permitted?.contain(name.span) ?? true) && (pattern?.matches(name.span) ?? true)
             }
         } completion: { names in
@@ -103,8 +124,9 @@ enum PubSubCommands {
     static let subscriberCounts: NodeHandler = { context, list, completion in
         let arguments = list.arguments
         let channels = (2..<arguments.count).map { arguments.bytes($0) }
+        let isSharded = arguments.has("shardnumsub", at: 1)
         context.node.group.gather(on: context.loop) { loop in
-            channels.map { PubSubHub.of(loop).subscriberCount(of: $0) }
+            channels.map { PubSubHub.of(loop).subscriberCount(of: $0, isSharded: isSharded) }
         } completion: { counts in
             var items: [Reply] = []
             for (index, channel) in channels.enumerated() {

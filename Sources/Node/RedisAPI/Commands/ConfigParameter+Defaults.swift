@@ -35,7 +35,6 @@ extension ConfigParameter {
         bgsave_cpulist
         bind-source-addr
         bio_cpulist
-        busy-reply-threshold 5000
         cluster-allow-pubsubshard-when-down yes
         cluster-allow-reads-when-down no
         cluster-allow-replica-migration yes
@@ -88,7 +87,6 @@ extension ConfigParameter {
         list-max-ziplist-size -2
         logfile
         loglevel notice
-        lua-time-limit 5000
         masterauth
         masteruser
         maxmemory-clients 0

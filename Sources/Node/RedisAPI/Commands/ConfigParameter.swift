@@ -45,7 +45,14 @@ struct ConfigParameter: Sendable {
         return all.first { $0.name == name }
     }
 
-    static let all: [ConfigParameter] = settable + fixed + defaults
+    static let all: [ConfigParameter] = settable + scriptTime + fixed + defaults
+
+    /// Two names for one limit.
+    private static let scriptTime = ["lua-time-limit", "busy-reply-threshold"].map { name in
+        ConfigParameter(
+            name, .integer({ _ in 0...Int64.max }, { $0.redis.scripts.milliseconds = $1 }),
+            { "\($0.redis.scripts.milliseconds)" })
+    }
 
     private static let settable: [ConfigParameter] = [
         ConfigParameter(

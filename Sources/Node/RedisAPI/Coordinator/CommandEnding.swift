@@ -6,7 +6,8 @@ import Replication
 /// What clients of commands are told of a request that nobody did, in the words that clients of Redis clusters know:
 /// those that `CLUSTERDOWN` and `TRYAGAIN` have tried again are requests that were not done.
 extension CommandError {
-    static let crossSlot = CommandError("CROSSSLOT Keys in request don't hash to the same slot")
+    static let crossSlot = CommandError(
+        "CROSSSLOT Keys in request don't hash to the same slot: give them the same {hash tag}, or \(groupAdvice)")
     static let noPrimary = CommandError("CLUSTERDOWN No node could answer for this key in time. Nothing was done")
     static let stoodStill = CommandError("CLUSTERDOWN This node was stalled. Nothing was done")
     static let outside = CommandError(

@@ -129,5 +129,6 @@ extension Command {
 
 extension CommandError {
     static let watchedApart = CommandError(
-        "CROSSSLOT After WATCH all keys of a transaction must share a slot: give them the same {hash tag}")
+        "CROSSSLOT After WATCH all keys of a transaction must share a slot: give them the same {hash tag}, or "
+            + groupAdvice)
 }

@@ -46,6 +46,7 @@ final class PubSubHub: @unchecked Sendable {
 struct PubSubStatistics: Sendable {
     var channels = 0
     var patterns = 0
+    var shardChannels = 0
     var messages = 0
     var dropped = 0
     var subscribers = 0
@@ -79,7 +80,7 @@ extension PubSubHub {
         guard subscriptions.unsubscribe(id, from: name, as: kind) else { return }
         node.cache.account.release(Subscriptions.cost(of: name))
         redis.pubsub.addSubscriptions(-1, loop: loop.index)
-        if count(of: id) == 0 { subscribers[id] = nil }
+        if count(of: id) + count(of: id, .shardChannel) == 0 { subscribers[id] = nil }
         updateStatistics()
     }
 
@@ -102,6 +103,7 @@ extension PubSubHub {
     func updateStatistics() {
         statistics.channels = subscriptions.channelCount
         statistics.patterns = subscriptions.patternCount
+        statistics.shardChannels = subscriptions.shardChannelCount
         statistics.subscribers = subscribers.count
         statistics.monitors = monitors.count
     }
@@ -110,9 +112,15 @@ extension PubSubHub {
 // MARK: - Questions about this loop
 
 extension PubSubHub {
-    var channelNames: [[UInt8]] { subscriptions.channelNames }
+    func channelNames(isSharded: Bool) -> [[UInt8]] {
+        isSharded ? subscriptions.shardChannelNames : subscriptions.channelNames
+    }
+
     var patternNames: [[UInt8]] { subscriptions.patternNames }
-    func subscriberCount(of channel: [UInt8]) -> Int { subscriptions.subscriberCount(of: channel) }
+
+    func subscriberCount(of channel: [UInt8], isSharded: Bool) -> Int {
+        subscriptions.subscriberCount(of: channel, isSharded: isSharded)
+    }
 }
 
 // MARK: - Publishing
@@ -171,7 +179,7 @@ extension PubSubHub {
     private func deliver(_ message: PublishedMessage) -> Receipt {
         do throws(Subscriptions.Fault) {
             var count = 0
-            for audience in try subscriptions.audiences(of: message.channel) {
+            for audience in try subscriptions.audiences(of: message.channel, isSharded: message.isSharded) {
                 for id in audience.subscribers {
                     // One who has ended since gets nothing, and counts as one who had not yet.
                     subscribers[id]?.deliver(message, pattern: audience.pattern)

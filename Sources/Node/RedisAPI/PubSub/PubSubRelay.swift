@@ -65,10 +65,16 @@ final class PubSubRelay: @unchecked Sendable {
 
 /// Published messages as they go from node to node: a number that rises with each frame of a sender, then for each
 /// message the lengths of channel and payload, and both.
+///
+/// A sharded message has the highest bit set in the length of its channel. Versions without sharded channels discard
+/// such a frame as malformed, instead of giving the message to the wrong subscribers. So the two kinds of message never
+/// share a frame.
 struct PublishedFrame {
     let number: UInt64
     private var writer: WireWriter
+    private var isSharded = false
     private static let headerSize = 8
+    private static let shardedBit: UInt32 = 1 << 31
 
     /// More than one message in a frame only up to here: such a frame leaves in one piece.
     private static let gatheredMax = 60 << 10
@@ -87,11 +93,12 @@ struct PublishedFrame {
     static func size(of message: PublishedMessage) -> Int { 8 + message.channel.count + message.payloadCount }
 
     func hasRoom(for message: PublishedMessage) -> Bool {
-        isEmpty || writer.bytes.count + Self.size(of: message) <= Self.gatheredMax
+        isEmpty || message.isSharded == isSharded && writer.bytes.count + Self.size(of: message) <= Self.gatheredMax
     }
 
     mutating func append(_ message: PublishedMessage) {
-        writer.append(UInt32(message.channel.count))
+        isSharded = message.isSharded
+        writer.append(UInt32(message.channel.count) | (isSharded ? Self.shardedBit : 0))
         writer.append(UInt32(message.payloadCount))
         writer.append(raw: message.channel)
         switch message.payload {
@@ -108,13 +115,13 @@ struct PublishedFrame {
         let number = try reader.number(UInt64.self)
         var messages: [PublishedMessage] = []
         while reader.remaining > 0 {
-            let channelCount = Int(try reader.number(UInt32.self))
+            let head = try reader.number(UInt32.self)
             let payloadCount = Int(try reader.number(UInt32.self))
-            let channel = try reader.raw(channelCount)
+            let channel = try reader.raw(Int(head & ~shardedBit))
             let payload = try reader.span(payloadCount)
-            if let message = PublishedMessage(channel: channel.span, payload: payload, budget: budget) {
-                messages.append(message)
-            }
+            let message = PublishedMessage(
+                channel: channel.span, payload: payload, isSharded: head & shardedBit != 0, budget: budget)
+            if let message { messages.append(message) }
         }
         return (number, messages)
     }

@@ -10,12 +10,15 @@ struct PublishedMessage: Sendable {
 
     let channel: [UInt8]
     let payload: Payload
+    /// SPUBLISH sent it, so only SSUBSCRIBE receives it.
+    let isSharded: Bool
 
     /// Payloads from so many bytes on are shared: below that, copying costs less than another piece of a write.
     static let sharedMin = 16 << 10
 
     /// Nil: there is no room for the payload.
-    init?(channel: Span<UInt8>, payload: Span<UInt8>, budget: any MemoryBudget) {
+    init?(channel: Span<UInt8>, payload: Span<UInt8>, isSharded: Bool = false, budget: any MemoryBudget) {
+        self.isSharded = isSharded
         self.channel = [UInt8](span: channel)
         if payload.count < Self.sharedMin {
             self.payload = .bytes([UInt8](span: payload))

@@ -25,6 +25,8 @@ final class ClientSession: @unchecked Sendable {
     /// READONLY: any copy that this node has will do.
     var readsCopies = false
     var database = DatabaseID.zero
+    /// The client has chosen `database` itself, so logging in does not change it.
+    var hasSelected = false
     /// Why its last SELECT was refused. Clients that do not look at the answer believe to be in another database, and
     /// what they do is not meant for this one: nothing is done for them until a SELECT succeeds.
     var databaseFault: CommandError?
@@ -34,6 +36,7 @@ final class ClientSession: @unchecked Sendable {
     /// Channels and patterns that it has subscribed.
     var channelCount = 0
     var patternCount = 0
+    var shardChannelCount = 0
     /// It is shown every command (MONITOR).
     var isMonitor = false
 
@@ -41,7 +44,7 @@ final class ClientSession: @unchecked Sendable {
     var nextDatabase: DatabaseID { transaction?.database ?? database }
 
     /// In RESP2, where a message looks like a reply, one who has subscribed may do little else.
-    var isConfinedToSubscriptions: Bool { version == .two && channelCount + patternCount > 0 }
+    var isConfinedToSubscriptions: Bool { version == .two && isSubscriber }
 
     enum ReplyMode: Sendable {
         case on, off
@@ -84,6 +87,7 @@ final class ClientSession: @unchecked Sendable {
         leavesNoTrace = false
         readsCopies = false
         database = .zero
+        hasSelected = false
         databaseFault = nil
     }
 }

@@ -43,6 +43,8 @@ extension RESPConnection {
         switch login {
         case .token(let token):
             session.caller = .token(token)
+            if !session.hasSelected { session.database = token.database }
+            updatePlainness()
             updateGrant()
         case .wrong:
             throw .wrongPassword
@@ -88,7 +90,7 @@ extension RESPConnection {
         if session.isMonitor, isForbidden([Array("monitor".utf8)]) { return true }
         guard session.isSubscriber else { return false }
         let hub = PubSubHub.of(connection.loop)
-        let channels = hub.names(of: subscriberID, .channel)
+        let channels = hub.names(of: subscriberID, .channel) + hub.names(of: subscriberID, .shardChannel)
         let patterns = hub.names(of: subscriberID, .pattern)
         if !channels.isEmpty, isForbidden([Array("subscribe".utf8)] + channels) { return true }
         return !patterns.isEmpty && isForbidden([Array("psubscribe".utf8)] + patterns)

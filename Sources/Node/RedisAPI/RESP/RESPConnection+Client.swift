@@ -76,6 +76,7 @@ extension RESPConnection {
                 session.transaction?.database = database
             }
             session.databaseFault = nil
+            session.hasSelected = true
         } catch {
             session.databaseFault = error
             throw error

@@ -37,9 +37,11 @@ extension RESPConnection {
             break
         }
         latestRow = row
+        // A script is shown before the commands that it calls.
+        if command.isScript, !hasOrder { showToMonitors(command, arguments) }
         guard start(begin(command, row), arguments) else { return false }
         server.count(row)
-        if server.executor.redis.pubsub.hasMonitors { showToMonitors(command, arguments) }
+        if server.executor.redis.pubsub.hasMonitors, !command.isScript { showToMonitors(command, arguments) }
         return true
     }
 

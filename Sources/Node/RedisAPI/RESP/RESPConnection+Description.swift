@@ -3,7 +3,7 @@ import Reactor
 import Web
 
 extension ClientSession {
-    var isSubscriber: Bool { channelCount + patternCount > 0 }
+    var isSubscriber: Bool { channelCount + patternCount + shardChannelCount > 0 }
 }
 
 extension RESPConnection {
@@ -21,7 +21,8 @@ extension RESPConnection {
             ("age", "\((loop.now - min(loop.now, session.connectedAt)) / 1_000)"),
             ("idle", "\((loop.monotonicNow - session.latestAt) / 1_000)"), ("flags", flagsText),
             ("db", "\(session.database.number)"),
-            ("sub", "\(session.channelCount)"), ("psub", "\(session.patternCount)"), ("ssub", "0"), ("multi", queued),
+            ("sub", "\(session.channelCount)"), ("psub", "\(session.patternCount)"),
+            ("ssub", "\(session.shardChannelCount)"), ("multi", queued),
             ("qbuf", "\(inputCount)"), ("qbuf-free", "0"), ("argv-mem", "0"),
             ("multi-mem", "\(session.transaction?.byteCount ?? 0)"), ("rbs", "0"), ("rbp", "0"), ("obl", "\(backlog)"),
             ("oll", "0"), ("omem", "\(backlog)"), ("tot-mem", "\(inputCount + backlog)"),

@@ -20,7 +20,7 @@ extension RESPConnection: Subscriber {
                 writer.bulk(pattern.span)
             } else {
                 writer.push(3)
-                writer.bulk("message")
+                writer.bulk(message.isSharded ? "smessage" as StaticString : "message")
             }
             writer.bulk(message.channel.span)
             switch message.payload {
@@ -41,7 +41,7 @@ extension RESPConnection: Subscriber {
         for index in 1..<arguments.count {
             let name = arguments.bytes(index)
             try hub.subscribe(self, to: name, as: kind)
-            confirm(kind == .channel ? "subscribe" : "psubscribe", name)
+            confirm(kind.words.subscribe, name, kind)
         }
     }
 
@@ -51,19 +51,20 @@ extension RESPConnection: Subscriber {
         let names =
             arguments.count > 1
             ? (1..<arguments.count).map { arguments.bytes($0) } : hub.names(of: subscriberID, kind)
-        let word: StaticString = kind == .channel ? "unsubscribe" : "punsubscribe"
+        let word = kind.words.unsubscribe
         for name in names {
             hub.unsubscribe(subscriberID, from: name, as: kind)
-            confirm(word, name)
+            confirm(word, name, kind)
         }
-        if names.isEmpty { confirm(word, nil) }
+        if names.isEmpty { confirm(word, nil, kind) }
     }
 
     /// One message for each name, as Redis sends them: there is no reply beside.
-    private func confirm(_ word: StaticString, _ name: [UInt8]?) {
+    private func confirm(_ word: StaticString, _ name: [UInt8]?, _ kind: Subscriptions.Kind) {
         session.channelCount = hub.count(of: subscriberID, .channel)
         session.patternCount = hub.count(of: subscriberID, .pattern)
-        let count = session.channelCount + session.patternCount
+        session.shardChannelCount = hub.count(of: subscriberID, .shardChannel)
+        let count = kind == .shardChannel ? session.shardChannelCount : session.channelCount + session.patternCount
         pushInTurn { writer in
             writer.push(3)
             writer.bulk(word)
@@ -84,6 +85,7 @@ extension RESPConnection: Subscriber {
         hub.leave(subscriberID)
         session.channelCount = 0
         session.patternCount = 0
+        session.shardChannelCount = 0
         stopMonitoring()
     }
 
@@ -101,6 +103,17 @@ extension RESPConnection: Subscriber {
             return CommandError("ERR Replica can't interact with the keyspace")
         }
         return nil
+    }
+}
+
+extension Subscriptions.Kind {
+    /// The words that confirm a change of subscriptions.
+    fileprivate var words: (subscribe: StaticString, unsubscribe: StaticString) {
+        switch self {
+        case .channel: ("subscribe", "unsubscribe")
+        case .pattern: ("psubscribe", "punsubscribe")
+        case .shardChannel: ("ssubscribe", "sunsubscribe")
+        }
     }
 }
 

@@ -57,6 +57,8 @@ extension RESPConnection {
             case .psubscribe: try subscribe(arguments, as: .pattern)
             case .unsubscribe: try unsubscribe(arguments, from: .channel)
             case .punsubscribe: try unsubscribe(arguments, from: .pattern)
+            case .ssubscribe: try subscribe(arguments, as: .shardChannel)
+            case .sunsubscribe: try unsubscribe(arguments, from: .shardChannel)
             case .monitor: try monitor()
             case .hello: try hello(arguments)
             case .reset: reset()

@@ -5,6 +5,18 @@ import Synchronization
 final class ScriptControl: Sendable {
     private let running = Atomic<Int>(0)
     private let kills = Atomic<Int>(0)
+    private let limit = Atomic<Int64>(ScriptControl.millisecondsMax)
+
+    /// A node that is silent for longer is taken for dead.
+    static let millisecondsMax: Int64 = 2_000
+
+    /// The time that a script may take: `lua-time-limit`. Zero is no limit in Redis, and the highest one here.
+    var milliseconds: Int64 {
+        get { limit.load(ordering: .relaxed) }
+        set {
+            limit.store(newValue == 0 ? Self.millisecondsMax : min(newValue, Self.millisecondsMax), ordering: .relaxed)
+        }
+    }
 
     /// A script takes long. Returns what `isKilled` asks for.
     func begin() -> Int {

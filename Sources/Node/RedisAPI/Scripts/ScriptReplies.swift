@@ -50,25 +50,28 @@ extension CommandError {
     static let unknownToScripts = CommandError("ERR Unknown Redis command called from script")
     static let wrongCountInScript = CommandError("ERR Wrong number of args calling Redis command from script")
     static let notInScripts = CommandError("ERR This Redis command is not allowed from script")
+    static let selectInScript = CommandError("ERR a script cannot leave its database")
     static let writeInReadOnlyScript = CommandError("ERR Write commands are not allowed from read-only scripts.")
     static let scriptMayWrite = CommandError("ERR Can not execute a script with write flag using *_ro command.")
     static let keyNotDeclared = CommandError(
         "ERR Script attempted to access a key that is not among its KEYS: declare it, give it the {hash tag} of a "
-            + "declared key, or use one of the databases 8 to 15")
+            + "declared key, or \(groupAdvice)")
     static let scriptCrossSlot = CommandError(
-        "CROSSSLOT Keys of a script don't hash to the same slot: give them the same {hash tag}, or use one of "
-            + "the databases 8 to 15")
-    static let searchInScript = CommandError("ERR scripts can call KEYS and SCAN only in the databases 8 to 15")
+        "CROSSSLOT Keys of a script don't hash to the same slot: give them the same {hash tag}, or \(groupAdvice)")
+    static let searchInScript = CommandError(
+        "ERR Script attempted to look at all keys, which are spread over the cluster: \(groupAdvice)")
     static let scriptHoldsTooMuch = CommandError(
         "ERR a script can overwrite and publish at most \(ScriptRun.heldBytesMax >> 20) MiB")
     static let scriptKilled = CommandError(
         "ERR Script killed by user with SCRIPT KILL... What it had written was undone")
-    static let scriptTooLong = CommandError(
-        "ERR the script ran for more than \(ScriptRunner.timeMax / 1_000_000_000) s and was ended. What it had written "
-            + "was undone")
     static let scriptTooLarge = CommandError(
         "ERR the script needed more than \(ScriptRunner.bytesMax >> 20) MiB of memory and was ended. What it had "
             + "written was undone")
     static let tooManyScripts = CommandError(
         "ERR the loaded scripts take more than \(ScriptTexts.loadedBytesMax >> 20) MiB: use SCRIPT FLUSH")
+
+    static func scriptTooLong(_ milliseconds: Int64) -> CommandError {
+        let limit = milliseconds % 1_000 == 0 ? "\(milliseconds / 1_000) s" : "\(milliseconds) ms"
+        return CommandError("ERR the script ran for more than \(limit) and was ended. What it had written was undone")
+    }
 }

@@ -23,6 +23,7 @@ final class ScriptRun {
     private var messages: [ArgumentList] = []
     /// Of `replaced` and `messages`.
     private var heldBytes = 0
+    private var trace = ScriptTrace(rows: CommandTable.shared.rows.count)
 
     static let heldBytesMax = 64 << 20
     /// Bytes of bookkeeping for one replaced entry or message.
@@ -57,6 +58,7 @@ final class ScriptRun {
     }
 
     func end() {
+        trace.report(to: LoopRedis.of(executor.loop), in: scope.database)
         if !messages.isEmpty {
             let (messages, context) = (messages, context)
             context.loop.execute { for message in messages { PubSubCommands.publish(context, message) { _ in } } }
@@ -68,12 +70,24 @@ final class ScriptRun {
     }
 
     func reply(to words: Arguments) throws(CommandError) -> Reply {
-        let command = try Self.command(words)
+        let (command, row) = try Self.command(words)
         guard !command.flags.contains(.noScript) else { throw .notInScripts }
         guard scope.roles.satisfy(command.roles) else { throw .noPermission(toRun: command) }
         guard !scope.isReadOnly || command.flags.isDisjoint(with: [.write, .mayReplicate]) else {
             throw .writeInReadOnlyScript
         }
+        if trace.isFull { trace.report(to: LoopRedis.of(executor.loop), in: scope.database) }
+        trace.count(row)
+        if executor.redis.pubsub.hasMonitors { trace.show(command, words) }
+        do throws(CommandError) {
+            return try reply(to: command, words)
+        } catch {
+            trace.countFailure(error, of: row)
+            throw error
+        }
+    }
+
+    private func reply(to command: Command, _ words: Arguments) throws(CommandError) -> Reply {
         switch command.handler {
         case .keyed, .get, .set:
             guard command.target(of: words) ?? scope.database == scope.database else { throw .notInScripts }
@@ -82,15 +96,18 @@ final class ScriptRun {
             let bound = command.words(words, in: scope.database)
             return try run(command, bound.arguments)
         case .local(let handler) where Self.localNames.contains(command.name): return try handler(context, words)
-        case .node where command.name == "publish":
+        case .local where command.name == "select":
+            guard try words.database(1) == scope.database else { throw .selectInScript }
+            return .ok
+        case .node where command.name == "publish" || command.name == "spublish":
             guard !scope.isConfined else { throw .noPermissionForChannel }
             try hold(words.byteCount)
             messages.append(ArgumentList(words))
             return .integer(0)
-        case .node where command.name == "keys" || command.name == "scan":
+        case .node where ScriptSearch.names.contains(command.name):
             guard mayUseUndeclared, hasWholeDatabase else { throw .searchInScript }
             let search = ScriptSearch(shard: executor.shard, database: scope.database, host: executor.scripts)
-            return try command.name == "keys" ? search.keys(words) : search.scan(words)
+            return try search.reply(to: command, words)
         case .local, .node, .control, .container: throw .notInScripts
         }
     }
@@ -99,10 +116,13 @@ final class ScriptRun {
 
     private var hasWholeDatabase: Bool { scope.database.isGroup || executor.isAlone && executor.coordinator == nil }
 
-    private static func command(_ words: Arguments) throws(CommandError) -> Command {
-        guard let found = CommandTable.shared.command(named: words[0]) else { throw .unknownToScripts }
+    private static func command(_ words: Arguments) throws(CommandError) -> (command: Command, row: Int) {
+        let table = CommandTable.shared
+        guard let place = table.place(of: words[0]) else { throw .unknownToScripts }
+        let found = table.commands[place]
         do throws(CommandError) {
-            return try CommandTable.resolve(found, words)
+            let command = try CommandTable.resolve(found, words)
+            return (command, command === found ? place : table.row(of: command))
         } catch {
             throw error.text.hasPrefix("ERR unknown subcommand") ? CommandError.unknownToScripts : .wrongCountInScript
         }

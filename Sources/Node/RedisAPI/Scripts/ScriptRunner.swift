@@ -10,8 +10,9 @@ import RedisCommands
 /// A script runs in place, like one command, wherever its keys are. `ScriptRun` decides what it may touch. What it
 /// changes is replicated as if commands had changed it; other nodes never run it.
 ///
-/// While it runs the loop does nothing else. So it has two seconds: a node that says nothing for longer is taken for
-/// dead. When it is ended from outside, the entries that it has changed get back what they held before its first write.
+/// While it runs the loop does nothing else. So it has at most two seconds: a node that says nothing for longer is
+/// taken for dead. When it is ended from outside, the entries that it has changed get back what they held before its
+/// first write.
 final class ScriptRunner {
     private let node: NodeContext
     private let loop: EventLoop
@@ -28,8 +29,6 @@ final class ScriptRunner {
     private var isOverdue = false
     private let logger = Logger(label: "tribe")
 
-    /// Nanoseconds.
-    static let timeMax: UInt64 = 2_000_000_000
     /// Of all that scripts have in memory on one loop.
     static let bytesMax = 64 << 20
 
@@ -89,7 +88,7 @@ extension ScriptRunner {
             return value
         case .interrupted:
             lua = nil
-            throw isKilled ? CommandError.scriptKilled : .scriptTooLong
+            throw isKilled ? CommandError.scriptKilled : .scriptTooLong(node.redis.scripts.milliseconds)
         case .outOfMemory:
             lua = nil
             throw .scriptTooLarge
@@ -119,8 +118,9 @@ extension ScriptRunner: LuaHost {
             self.watch = (EventLoop.nanoseconds, node.redis.scripts.begin())
             return false
         }
-        isKilled = node.redis.scripts.isKilled(since: watch.kills)
-        isOverdue = isKilled || EventLoop.nanoseconds - watch.start > Self.timeMax
+        let control = node.redis.scripts
+        isKilled = control.isKilled(since: watch.kills)
+        isOverdue = isKilled || EventLoop.nanoseconds - watch.start > UInt64(control.milliseconds) * 1_000_000
         return isOverdue
     }
 

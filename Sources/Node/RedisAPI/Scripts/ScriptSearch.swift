@@ -4,16 +4,26 @@ import Cluster
 import Reactor
 import RedisCommands
 
-/// KEYS and SCAN for a script whose loop holds the whole database. Unlike `KeySearch`, it never yields the loop.
+/// Commands about all keys, for a script that reaches the whole database. Unlike `KeySearch`, it never yields the loop.
 struct ScriptSearch {
     let shard: CacheShard
     let database: DatabaseID
-    /// Says when the script's time is up.
+    /// Says when the script's time is up. The runner then replaces whatever error the search has thrown.
     let host: any LuaHost
 
+    static let names: Set<String> = ["keys", "scan", "dbsize"]
     private static let stepVisits = 4_096
 
-    func keys(_ words: Arguments) throws(CommandError) -> Reply {
+    func reply(to command: Command, _ words: Arguments) throws(CommandError) -> Reply {
+        switch command.name {
+        case "keys": try keys(words)
+        case "scan": try scan(words)
+        case "dbsize": .integer(shard.assumeIsolated { [database] in $0.entries(of: database) })
+        default: preconditionFailure("'\(command.name)' is not a search")
+        }
+    }
+
+    private func keys(_ words: Arguments) throws(CommandError) -> Reply {
         var filter = KeyFilter()
         filter.setPattern(words[1])
         let found = try search(filter, from: .start, count: .max)
@@ -21,7 +31,7 @@ struct ScriptSearch {
         return .array(found.names)
     }
 
-    func scan(_ words: Arguments) throws(CommandError) -> Reply {
+    private func scan(_ words: Arguments) throws(CommandError) -> Reply {
         let request = try ScanRequest(words, loops: 1)
         let found = try search(request.filter, from: request.position.cursor, count: request.count)
         let cursor = found.next.map { KeyspacePosition(loop: 0, cursor: $0).scanCursor } ?? 0
@@ -34,7 +44,7 @@ struct ScriptSearch {
         var names: [Reply] = []
         var (next, shown, bytes) = (Optional(start), 0, 0)
         while let cursor = next, shown < count, bytes < KeyspaceCommands.keysBytesMax {
-            guard !host.mustEnd else { throw .scriptTooLong }
+            guard !host.mustEnd else { throw .scriptKilled }
             let limits = ScanLimits(entries: min(count - shown, WalkWork.entriesMax), visits: Self.stepVisits)
             let step = shard.assumeIsolated { [database] in
                 KeyspaceWalk.scan($0, database, filter, from: cursor, limits)
@@ -55,7 +65,6 @@ struct ScriptSearch {
             var work = KeyspaceWalk.compareMax
             if let isMatch = filter.matches(name.span, &attempt, work: &work) { return isMatch }
         }
-        throw .scriptTooLong
+        throw .scriptKilled
     }
-
 }

@@ -1,46 +1,67 @@
+import Cluster
 import RedisCommands
 import Web
 
 // The fixed paths of the Upstash front, as `/openapi.json` describes them.
 
+/// The two forms of a base URL.
+enum UpstashBase: String, CaseIterable {
+    case plain = ""
+    case database = "/db/{database}"
+
+    fileprivate var idSuffix: String { self == .plain ? "" : "InDatabase" }
+    fileprivate var summarySuffix: String { self == .plain ? "" : ", in a database" }
+
+    fileprivate var parameters: [Operation.Parameter] {
+        let detail = "The database to use instead of the token's. In 8 to 15 a command or script may use any keys."
+        return self == .plain ? [] : [.path("database", .integerWithin(0...DatabaseID.count - 1), detail)]
+    }
+}
+
 extension Operation {
-    static let runCommand = Operation(
-        "runCommand", "Run a Redis command",
-        detail: """
-            A command as a JSON array: ["SET","key","value"]. It can also be written as a path, /set/key/value; a body \
-            then comes after the words of the path and before those of the query.
-            """,
-        tag: .commands, role: .authenticated, parameters: formats,
-        body: .json(words, "A command and its arguments. Numbers are passed on exactly as written."),
-        answers: [Answer(200, "What it answered.", [.json(result), raw], headers: [syncToken])] + errors,
-        hasProblems: false)
+    static func runCommand(_ base: UpstashBase) -> Operation {
+        Operation(
+            "runCommand" + base.idSuffix, "Run a Redis command" + base.summarySuffix,
+            detail: """
+                A command as a JSON array: ["SET","key","value"]. It can also be written as a path, /set/key/value; a \
+                body then comes after the words of the path and before those of the query.
+                """,
+            tag: .commands, role: .authenticated, parameters: base.parameters + formats,
+            body: .json(words, "A command and its arguments. Numbers are passed on exactly as written."),
+            answers: [Answer(200, "What it answered.", [.json(result), raw], headers: [syncToken])] + errors,
+            hasProblems: false)
+    }
 
-    static let runPipeline = Operation(
-        "runPipeline", "Run several Redis commands in order",
-        detail: """
-            This is not a transaction: other clients can change keys in between, and a failed command does not stop \
-            the rest.
-            """,
-        tag: .commands, role: .authenticated, parameters: formats,
-        body: .json(.array(words), "Commands with their arguments."),
-        answers: [
-            Answer(
-                200, "The replies, in order.", [.json(.array(.oneOf([result, fault]))), raw],
-                headers: [syncToken])
-        ] + errors,
-        hasProblems: false)
+    static func runPipeline(_ base: UpstashBase) -> Operation {
+        Operation(
+            "runPipeline" + base.idSuffix, "Run several Redis commands in order" + base.summarySuffix,
+            detail: """
+                This is not a transaction: other clients can change keys in between, and a failed command does not \
+                stop the rest.
+                """,
+            tag: .commands, role: .authenticated, parameters: base.parameters + formats,
+            body: .json(.array(words), "Commands with their arguments."),
+            answers: [
+                Answer(
+                    200, "The replies, in order.", [.json(.array(.oneOf([result, fault]))), raw],
+                    headers: [syncToken])
+            ] + errors,
+            hasProblems: false)
+    }
 
-    static let runTransaction = Operation(
-        "runTransaction", "Run Redis commands as a transaction",
-        detail: "Either every command is accepted or none is. The answer is always JSON.",
-        tag: .commands, role: .authenticated, parameters: [formats[0], formats[2]],
-        body: .json(.array(words), "Commands with their arguments."),
-        answers: [
-            Answer(
-                200, "The replies, in order.", [.json(.array(.oneOf([result, fault])))],
-                headers: [syncToken])
-        ] + errors,
-        hasProblems: false)
+    static func runTransaction(_ base: UpstashBase) -> Operation {
+        Operation(
+            "runTransaction" + base.idSuffix, "Run Redis commands as a transaction" + base.summarySuffix,
+            detail: "Either every command is accepted or none is. The answer is always JSON.",
+            tag: .commands, role: .authenticated, parameters: base.parameters + [formats[0], formats[2]],
+            body: .json(.array(words), "Commands with their arguments."),
+            answers: [
+                Answer(
+                    200, "The replies, in order.", [.json(.array(.oneOf([result, fault])))],
+                    headers: [syncToken])
+            ] + errors,
+            hasProblems: false)
+    }
 
     private static let words = Schema.array(.oneOf([.string, .number, .boolean]))
     private static let result = Schema.object([

@@ -17,21 +17,23 @@ extension UpstashFront {
 
     /// Runs a command if this loop can do so at once. `isBehindWrites`: those of its request that are under way may
     /// change what it is about.
-    func step(_ arguments: Arguments, _ exchange: HTTPExchange, isBehindWrites: Bool = false) -> Step {
+    func step(_ arguments: Arguments, _ exchange: HTTPExchange, in database: DatabaseID, isBehindWrites: Bool = false)
+        -> Step
+    {
         do throws(CommandError) {
-            let command = try resolve(arguments)
+            let command = try resolve(arguments, in: database)
             let caller = caller(of: exchange)
             if let refusal = caller.refusal(of: command, arguments) { return .reply(.error(refusal)) }
-            show(command, arguments, exchange)
+            show(command, arguments, exchange, in: database)
             switch command.handler {
             case .local(let handler):
-                let reply = try handler(executor.context(Requester(caller: caller)), arguments)
+                let reply = try handler(executor.context(Requester(caller: caller, database: database)), arguments)
                 noteDone(command)
                 return .reply(reply)
             case .keyed, .get, .set:
                 let keys = command.keys.places(in: arguments)
                 let place = try executor.place(of: keys, in: arguments)
-                guard !command.needsBinding(in: .zero, caller) else { return .later(command) }
+                guard !command.needsBinding(in: database, caller) else { return .later(command) }
                 guard !isBehindWrites, place == .loop(executor.loop.index), !isReserved(keys, arguments),
                     executor.mayRunHere(command, keys, arguments)
                 else { return .later(command) }
@@ -51,10 +53,10 @@ extension UpstashFront {
     }
 
     /// Shows a command to those who monitor.
-    func show(_ command: Command, _ arguments: Arguments, _ exchange: HTTPExchange) {
+    func show(_ command: Command, _ arguments: Arguments, _ exchange: HTTPExchange, in database: DatabaseID) {
         guard executor.redis.pubsub.hasMonitors else { return }
         let address = exchange.peerAddress?.description ?? ""
-        PubSubHub.of(executor.loop).showToMonitors(command, arguments, from: address)
+        PubSubHub.of(executor.loop).showToMonitors(command, arguments, from: address, in: database)
     }
 
     private func isReserved(_ keys: KeyPlaces, _ arguments: Arguments) -> Bool {
@@ -72,7 +74,7 @@ extension UpstashFront {
     }
 
     /// The command that `arguments` call, if it can be had here and takes so many words.
-    func resolve(_ arguments: Arguments) throws(CommandError) -> Command {
+    func resolve(_ arguments: Arguments, in database: DatabaseID) throws(CommandError) -> Command {
         guard arguments.count > 0 else { throw .emptyCommand }
         guard let place = executor.table.place(of: arguments[0]), isOffered[place] else {
             throw .notAvailable(arguments[0])
@@ -83,8 +85,8 @@ extension UpstashFront {
         if arguments.byteCount > wordMax, (0..<arguments.count).contains(where: { arguments[$0].count > wordMax }) {
             throw .stringTooLong
         }
-        guard command.target(of: arguments) ?? .zero == .zero else { throw .noSuchDatabase }
-        if let refusal = executor.refusal(of: command, arguments, in: .zero) { throw refusal }
+        guard command.target(of: arguments) ?? database == database else { throw .noSuchDatabase }
+        if let refusal = executor.refusal(of: command, arguments, in: database) { throw refusal }
         return command
     }
 

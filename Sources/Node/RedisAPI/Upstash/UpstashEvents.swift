@@ -163,7 +163,8 @@ extension UpstashFront {
         case .subscribe: try subscribe(exchange, command, "subscribe", .channel)
         case .psubscribe: try subscribe(exchange, command, "psubscribe", .pattern)
         case .monitor: try monitor(exchange, command)
-        case .multi, .exec, .discard, .watch, .unsubscribe, .punsubscribe, .hello, .quit, .reset,
+        case .multi, .exec, .discard, .watch, .unsubscribe, .punsubscribe, .ssubscribe, .sunsubscribe, .hello, .quit,
+            .reset,
             .clientReply:
             return false
         }
@@ -225,7 +226,7 @@ extension UpstashFront {
     /// A stream for who asks for it, if he may. The words of the path are then those of the reader.
     private func makeEvents(_ exchange: HTTPExchange, _ command: Command) throws(CommandError) -> UpstashEvents {
         let head = exchange.head
-        try reader.readSegments(head.path)
+        try reader.readSegments(head.commandPath)
         let (words, caller) = (reader.words, caller(of: exchange))
         if let refusal = caller.refusal(of: command, words.arguments) { throw refusal }
         return UpstashEvents(front: self, command, words, caller)

@@ -1,4 +1,5 @@
 import CacheEngine
+import Cluster
 import Host
 import Reactor
 import RedisCommands
@@ -90,6 +91,12 @@ extension UpstashFront {
 
     /// The form of a request by a path that no other route has; nil: it is not this front's.
     private func form(ofPath path: Span<UInt8>) -> UpstashForm? {
+        let start = UpstashPath.prefixCount(of: path)
+        guard start > 0 else { return form(ofCommandPath: path) }
+        return path.count <= start + 1 ? .command : form(ofCommandPath: path.extracting(start..<path.count)) ?? .path
+    }
+
+    private func form(ofCommandPath path: Span<UInt8>) -> UpstashForm? {
         guard path.count > 1, path[0] == UInt8(ascii: "/") else { return nil }
         let end = path.firstIndex(of: UInt8(ascii: "/"), from: 1)
         let first = path.extracting(1..<(end ?? path.count))
@@ -135,60 +142,55 @@ extension UpstashFront {
     }
 }
 
-extension HTTPRequestHead {
-    /// What stands between the first slash of the path and the next, or the end.
-    var firstSegment: Span<UInt8> {
-        @_lifetime(borrow self)
-        get {
-            let path = path
-            let end = path.firstIndex(of: UInt8(ascii: "/"), from: 1) ?? path.count
-            return path.extracting(min(1, path.count)..<end)
-        }
-    }
-}
-
 // MARK: - Requests
 
 extension UpstashFront {
     func respond(to exchange: HTTPExchange, body: Span<UInt8>) {
         do throws(CommandError) {
             let format = try UpstashFormat(exchange.head)
+            let database = try database(of: exchange)
             switch form(of: exchange.head) {
             case .command:
                 try reader.readCommand(body)
-                run(exchange, format)
+                run(exchange, format, in: database)
             case .path:
                 if try openEvents(exchange) { return }
                 let head = exchange.head
-                try reader.readPath(head.path, query: head.query, body: body, blob: exchange.body)
-                run(exchange, format)
+                try reader.readPath(head.commandPath, query: head.query, body: body, blob: exchange.body)
+                run(exchange, format, in: database)
             case .pipeline:
                 let batch = try reader.readBatch(body)
-                UpstashPipeline(batch, exchange, format, front: self).goOn()
+                UpstashPipeline(batch, exchange, format, in: database, front: self).goOn()
             case .transaction:
-                runTransaction(try reader.readBatch(body), exchange, format)
+                runTransaction(try reader.readBatch(body), exchange, format, in: database)
             }
         } catch {
             answerError(exchange, error)
         }
     }
 
+    /// The database that the URL names, or else the caller's token.
+    private func database(of exchange: HTTPExchange) throws(CommandError) -> DatabaseID {
+        let head = exchange.head
+        return try UpstashPath.database(in: head.path) ?? caller(of: exchange).database
+    }
+
     /// Runs the command whose words were read.
-    private func run(_ exchange: HTTPExchange, _ format: UpstashFormat) {
+    private func run(_ exchange: HTTPExchange, _ format: UpstashFormat, in database: DatabaseID) {
         let list = reader.words
         let arguments = list.arguments
-        if arguments.count == 2, let place = executor.table.place(of: arguments[0]),
+        if arguments.count == 2, database == .zero, let place = executor.table.place(of: arguments[0]),
             executor.table.plans[place].kind == .get, format != .resp2, !executor.redis.pubsub.hasMonitors,
             isHere(arguments[1]),
             access.isUnguarded || caller(of: exchange).refusal(of: executor.table.commands[place], arguments) == nil
         {
             return answerValue(of: arguments[1], exchange, format)
         }
-        switch step(arguments, exchange) {
+        switch step(arguments, exchange, in: database) {
         case .reply(let reply):
             answer(exchange, reply, format)
         case .later(let command):
-            executor.run(command, list, Requester(caller: caller(of: exchange))) { [self] reply in
+            executor.run(command, list, Requester(caller: caller(of: exchange), database: database)) { [self] reply in
                 noteDone(command)
                 answer(exchange, reply, format)
             }
@@ -196,28 +198,30 @@ extension UpstashFront {
     }
 
     /// Runs all of `batch` as one.
-    private func runTransaction(_ batch: ArgumentBatch, _ exchange: HTTPExchange, _ format: UpstashFormat) {
+    private func runTransaction(
+        _ batch: ArgumentBatch, _ exchange: HTTPExchange, _ format: UpstashFormat, in database: DatabaseID
+    ) {
         let caller = caller(of: exchange)
         var commands: [QueuedCommand] = []
         commands.reserveCapacity(batch.count)
         for index in 0..<batch.count {
             do throws(CommandError) {
                 let arguments = batch[index]
-                let command = try resolve(arguments)
+                let command = try resolve(arguments, in: database)
                 if let refusal = caller.refusal(of: command, arguments) { throw refusal }
                 if index > 0, let refusal = charge(exchange) { throw refusal }
                 _ = try executor.place(of: command.keys.places(in: arguments), in: arguments)
-                commands.append(QueuedCommand(command: command, list: ArgumentList(arguments)))
+                commands.append(QueuedCommand(command: command, list: ArgumentList(arguments), database: database))
             } catch {
                 return answerError(exchange, error.isRefusalOfAccess ? error : .aborted(because: error))
             }
         }
         let queued = commands
-        let requester = Requester(caller: caller)
+        let requester = Requester(caller: caller, database: database)
         executor.transact(queued, [], requester) { [self] outcome, _ in
             switch outcome {
             case .done(let replies, _):
-                for queued in queued { show(queued.command, queued.list.arguments, exchange) }
+                for queued in queued { show(queued.command, queued.list.arguments, exchange, in: database) }
                 if let write = queued.first(where: { $0.command.mayWrite }) { noteDone(write.command) }
                 // A transaction is answered in JSON, whatever was asked: so say Upstash's documents.
                 answer(exchange, list: replies, format == .resp2 ? .text : format)

@@ -1,3 +1,4 @@
+import Cluster
 import Reactor
 import RedisCommands
 
@@ -16,6 +17,7 @@ final class UpstashPipeline: @unchecked Sendable {
     private let batch: ArgumentBatch
     private let exchange: HTTPExchange
     private let format: UpstashFormat
+    private let database: DatabaseID
     private let front: UpstashFront
     /// Of the commands that were begun; nil: it is under way.
     private var replies: [Reply?] = []
@@ -29,10 +31,14 @@ final class UpstashPipeline: @unchecked Sendable {
     /// The next step is taken when a reply comes.
     private var isWaiting = false
 
-    init(_ batch: ArgumentBatch, _ exchange: HTTPExchange, _ format: UpstashFormat, front: UpstashFront) {
+    init(
+        _ batch: ArgumentBatch, _ exchange: HTTPExchange, _ format: UpstashFormat, in database: DatabaseID,
+        front: UpstashFront
+    ) {
         self.batch = batch
         self.exchange = exchange
         self.format = format
+        self.database = database
         self.front = front
         replies.reserveCapacity(batch.count)
     }
@@ -72,7 +78,7 @@ final class UpstashPipeline: @unchecked Sendable {
         // What would not fit into the answer is not run.
         guard weight <= front.answerMax else { return keep(.error(.answerTooLarge)) }
         if !replies.isEmpty, let refusal = front.charge(exchange) { return keep(.error(refusal)) }
-        switch front.step(arguments, exchange, isBehindWrites: hasWritesUnderWay) {
+        switch front.step(arguments, exchange, in: database, isBehindWrites: hasWritesUnderWay) {
         case .reply(let reply): keep(reply)
         case .later(let command): run(command, ArgumentList(arguments), isJoining: isJoining)
         }
@@ -86,16 +92,18 @@ final class UpstashPipeline: @unchecked Sendable {
             front.noteDone(command)
             received(reply, number)
         }
+        let requester = Requester(caller: front.caller(of: exchange), database: database)
         guard isJoining else {
             isBarred = true
-            return front.executor.run(
-                command, list, Requester(caller: front.caller(of: exchange)), completion: completion)
+            return front.executor.run(command, list, requester, completion: completion)
         }
         let isRead = command.flags.contains(.readonly)
         // A copy might show a key as it stood before a write that is under way.
         let mayAskCopy = isRead && !hasWritesUnderWay
         if !isRead { hasWritesUnderWay = true }
-        front.executor.runAtPrimaries(command, list, isRead: mayAskCopy, completion: completion)
+        let bound = front.executor.bind(
+            QueuedCommand(command: command, list: list, database: database), requester.caller)
+        front.executor.runAtPrimaries(bound.command, bound.list, isRead: mayAskCopy, completion: completion)
     }
 
     private func received(_ reply: Reply, _ number: Int) {

@@ -1,3 +1,4 @@
+package import Cluster
 package import Reactor
 import Synchronization
 
@@ -11,6 +12,8 @@ package final class Token: Sendable {
     package let keys: NamePatterns?
     package let queues: NamePatterns?
     package let limiter: RateLimiter?
+    /// Where its Redis connections and Upstash requests start. It may still choose another one.
+    package let database: DatabaseID
     /// What the entry says, for comparing it with another.
     private let entry: TokenEntry
     private let revoked = Atomic<Bool>(false)
@@ -23,6 +26,7 @@ package final class Token: Sendable {
         roles = entry.roles.reduce(into: [.open, .authenticated]) { $0.insert($1.role) }
         keys = entry.keys.map { NamePatterns($0) }
         queues = entry.queues.map { NamePatterns($0) }
+        database = entry.database ?? .zero
         if let former, former.limiter?.limit == entry.rate {
             limiter = former.limiter
         } else {
@@ -57,10 +61,11 @@ package struct TokenEntry: Equatable, Sendable {
     package var keys: [String]?
     package var queues: [String]?
     package var rate: RateLimit?
+    package var database: DatabaseID?
 
     package init(
         name: String, digest: SHA256Digest, roles: [RoleName], keys: [String]? = nil, queues: [String]? = nil,
-        rate: RateLimit? = nil
+        rate: RateLimit? = nil, database: DatabaseID? = nil
     ) {
         self.name = name
         self.digest = digest
@@ -68,10 +73,12 @@ package struct TokenEntry: Equatable, Sendable {
         self.keys = keys
         self.queues = queues
         self.rate = rate
+        self.database = database
     }
 
     package static func == (left: TokenEntry, right: TokenEntry) -> Bool {
         left.name == right.name && left.digest.bytes == right.digest.bytes && left.roles == right.roles
             && left.keys == right.keys && left.queues == right.queues && left.rate == right.rate
+            && left.database == right.database
     }
 }

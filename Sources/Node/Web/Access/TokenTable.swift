@@ -1,3 +1,4 @@
+import Cluster
 package import Reactor
 
 /// All tokens that are valid now. It never changes: another file is another table.
@@ -94,9 +95,12 @@ private enum TokenShapes {
         let keys = fields.optional("keys", patterns)
         let queues = fields.optional("queues", patterns)
         let rate = fields.optional("rate", rate)
+        let database = fields.optional("database", .integer(in: 0...DatabaseID.count - 1)) as Int?
         if roles?.isEmpty ?? false { fields.fault("roles", "a token needs at least one role") }
         guard let name, let digest, let roles else { return nil }
-        return TokenEntry(name: name, digest: digest, roles: roles, keys: keys, queues: queues, rate: rate)
+        return TokenEntry(
+            name: name, digest: digest, roles: roles, keys: keys, queues: queues, rate: rate,
+            database: database.flatMap { DatabaseID(exactly: Int64($0)) })
     }
 
     private static let name = JSONShape<String>.text("a name of 1 to 64 of a-z, A-Z, 0-9, '.', '_' and '-'") { text in

@@ -34,6 +34,8 @@ package struct Subscriptions: Sendable {
 
     package enum Kind: Sendable, CaseIterable {
         case channel, pattern
+        /// A channel of SSUBSCRIBE. These have names of their own, and no pattern matches them.
+        case shardChannel
     }
 
     package enum Fault: Error, Equatable, Sendable {
@@ -60,12 +62,14 @@ package struct Subscriptions: Sendable {
     private struct Holdings {
         var channels = OrderedTable<[UInt8], Void>()
         var patterns = OrderedTable<[UInt8], Void>()
+        var shardChannels = OrderedTable<[UInt8], Void>()
 
-        var isEmpty: Bool { channels.isEmpty && patterns.isEmpty }
+        var isEmpty: Bool { channels.isEmpty && patterns.isEmpty && shardChannels.isEmpty }
     }
 
     package let limits: Limits
     private var channels = OrderedTable<[UInt8], Subscribers>()
+    private var shardChannels = OrderedTable<[UInt8], Subscribers>()
     private var patterns = OrderedTable<[UInt8], Pattern>()
     private var holdings: [SubscriberID: Holdings] = [:]
     private var patternBytes = 0
@@ -94,6 +98,9 @@ extension Subscriptions {
         case .channel:
             _ = channels.update(name, or: Subscribers()) { $0.insert(id) }
             _ = holdings[id, default: Holdings()].channels.insert(name)
+        case .shardChannel:
+            _ = shardChannels.update(name, or: Subscribers()) { $0.insert(id) }
+            _ = holdings[id, default: Holdings()].shardChannels.insert(name)
         case .pattern:
             try addPattern(name, id)
             _ = holdings[id, default: Holdings()].patterns.insert(name)
@@ -104,7 +111,7 @@ extension Subscriptions {
 
     private func lengthMax(_ kind: Kind) -> Int {
         switch kind {
-        case .channel: limits.channelLengthMax
+        case .channel, .shardChannel: limits.channelLengthMax
         case .pattern: limits.patternLengthMax
         }
     }
@@ -126,11 +133,10 @@ extension Subscriptions {
         switch kind {
         case .channel:
             holdings[id]?.channels.remove(name)
-            let left = channels.update(name) { subscribers in
-                subscribers.remove(id)
-                return subscribers.count
-            }
-            if left == 0 { channels.remove(name) }
+            Self.remove(id, from: name, in: &channels)
+        case .shardChannel:
+            holdings[id]?.shardChannels.remove(name)
+            Self.remove(id, from: name, in: &shardChannels)
         case .pattern:
             holdings[id]?.patterns.remove(name)
             let left = patterns.update(name) { pattern in
@@ -147,10 +153,21 @@ extension Subscriptions {
         return true
     }
 
+    private static func remove(
+        _ id: SubscriberID, from name: [UInt8], in table: inout OrderedTable<[UInt8], Subscribers>
+    ) {
+        let left = table.update(name) { subscribers in
+            subscribers.remove(id)
+            return subscribers.count
+        }
+        if left == 0 { table.remove(name) }
+    }
+
     private func contains(_ id: SubscriberID, _ name: [UInt8], _ kind: Kind) -> Bool {
         switch kind {
         case .channel: holdings[id]?.channels.contains(name) ?? false
         case .pattern: holdings[id]?.patterns.contains(name) ?? false
+        case .shardChannel: holdings[id]?.shardChannels.contains(name) ?? false
         }
     }
 }
@@ -163,6 +180,7 @@ extension Subscriptions {
         switch kind {
         case .channel: holdings[id]?.channels.keys ?? []
         case .pattern: holdings[id]?.patterns.keys ?? []
+        case .shardChannel: holdings[id]?.shardChannels.keys ?? []
         }
     }
 
@@ -171,11 +189,13 @@ extension Subscriptions {
         switch kind {
         case .channel: holdings[id]?.channels.count ?? 0
         case .pattern: holdings[id]?.patterns.count ?? 0
+        case .shardChannel: holdings[id]?.shardChannels.count ?? 0
         }
     }
 
     /// Who gets a message to `channel`. Whoever subscribed it in several ways gets it as often.
-    package func audiences(of channel: [UInt8]) throws(Fault) -> [Audience] {
+    package func audiences(of channel: [UInt8], isSharded: Bool = false) throws(Fault) -> [Audience] {
+        if isSharded { return shardChannels[channel].map { [Audience(pattern: nil, subscribers: $0.keys)] } ?? [] }
         var found: [Audience] = []
         if let subscribers = channels[channel] {
             found.append(Audience(pattern: nil, subscribers: subscribers.keys))
@@ -195,7 +215,11 @@ extension Subscriptions {
 
     /// Channels that somebody subscribed by name.
     package var channelNames: [[UInt8]] { channels.keys }
+    package var shardChannelNames: [[UInt8]] { shardChannels.keys }
+    package var shardChannelCount: Int { shardChannels.count }
 
     /// How many subscribed `channel` by name.
-    package func subscriberCount(of channel: [UInt8]) -> Int { channels[channel]?.count ?? 0 }
+    package func subscriberCount(of channel: [UInt8], isSharded: Bool = false) -> Int {
+        (isSharded ? shardChannels : channels)[channel]?.count ?? 0
+    }
 }
