@@ -1,0 +1,49 @@
+"""BullMQ: a job, a delay, a priority, a retry and a flow, each awaited through the queue's stream of events."""
+import asyncio
+import json
+import os
+import sys
+
+from bullmq import FlowProducer, Job, Queue, QueueEvents, Worker
+
+OPTIONS = {"connection": os.environ["REDIS_URL"]}
+
+
+async def process(job, _token):
+    if job.name == "fail-once":
+        if job.attemptsMade == 0:
+            raise RuntimeError("the first attempt fails")
+        return job.attemptsMade + 1
+    if job.name == "total":
+        return sum((await job.getChildrenValues()).values())
+    return sum(job.data)
+
+
+async def work():
+    worker = Worker("sums", process, OPTIONS | {"concurrency": 4})
+    worker.on("error", lambda *error: print(*error, file=sys.stderr))
+    await asyncio.Event().wait()
+
+
+async def produce():
+    queue, flows, completed = Queue("sums", OPTIONS), FlowProducer(OPTIONS), asyncio.Queue()
+    events = QueueEvents("sums", OPTIONS | {"lastEventId": "0-0"})
+    events.on("completed", lambda event, *_: completed.put_nowait(event["jobId"]))
+    children = [{"name": "add", "queueName": "sums", "data": [number, number]} for number in range(10)]
+    jobs = {
+        "sum": await queue.add("add", [2, 3]),
+        "delayed": await queue.add("add", [3, 4], {"delay": 100}),
+        "urgent": await queue.add("add", [4, 5], {"priority": 1}),
+        "attempts": await queue.add("fail-once", [], {"attempts": 2, "backoff": 50}),
+        "flow": (await flows.add({"name": "total", "queueName": "sums", "data": [], "children": children}))["job"],
+    }
+    waiting = {job.id for job in jobs.values()}
+    while waiting:
+        waiting.discard(await asyncio.wait_for(completed.get(), 30))
+    values = {name: (await Job.fromId(queue, job.id)).returnvalue for name, job in jobs.items()}
+    print(json.dumps(values | await queue.getJobCounts("completed", "failed")))
+    for part in (events, flows, queue):
+        await part.close()
+
+
+asyncio.run(work() if sys.argv[1:] == ["worker"] else produce())

@@ -1,0 +1,35 @@
+"""Celery with Redis as its broker and result store: a task, a retry, a chain, a chord and a broadcast."""
+import json
+import os
+
+from celery import Celery, chord
+
+app = Celery("with_celery", broker=os.environ["REDIS_URL"], backend=os.environ["REDIS_URL"])
+
+
+@app.task
+def add(left, right):
+    return left + right
+
+
+@app.task
+def total(numbers):
+    return sum(numbers)
+
+
+@app.task(bind=True)
+def fail_once(task):
+    if task.request.retries == 0:
+        raise task.retry(countdown=0.1)
+    return task.request.retries + 1
+
+
+if __name__ == "__main__":
+    results = {
+        "sum": add.delay(2, 3),
+        "attempts": fail_once.delay(),
+        "chain": (add.s(1, 1) | add.s(10)).delay(),
+        "chord": chord(add.s(number, number) for number in range(10))(total.s()),
+    }
+    values = {name: result.get(timeout=30) for name, result in results.items()}
+    print(json.dumps(values | {"workers": len(app.control.ping(timeout=10, limit=1))}))

@@ -1,0 +1,157 @@
+"""Job queues and other libraries, unmodified and with their real workers.
+
+Each program in libraries/ defines jobs for a worker. Run by itself, it enqueues them and prints their results as JSON.
+"""
+import json
+import os
+import subprocess
+import sys
+from dataclasses import dataclass
+from pathlib import Path
+
+import pytest
+import upstash_redis
+from cluster import Cluster
+from resp_client import OK, RESPConnection
+from servers import REPOSITORY, Server
+from upstash_ratelimit import FixedWindow, Ratelimit, SlidingWindow, TokenBucket
+
+pytestmark = pytest.mark.full
+
+PROGRAMS = Path(__file__).with_name("libraries")
+PYTHON = sys.executable
+
+
+@dataclass
+class Library:
+    program: str
+    worker: str
+    results: dict
+
+
+LIBRARIES = {
+    "celery": Library(
+        "with_celery.py", "-m celery --app with_celery worker --concurrency 2",
+        {"sum": 5, "attempts": 2, "chain": 12, "chord": 90, "workers": 1}),
+    "rq": Library(
+        "with_rq.py", "-m rq.cli worker --with-scheduler",
+        {"sum": 5, "dependent": 10, "attempts": 2, "failed": 1, "workers": 1}),
+    "dramatiq": Library(
+        "with_dramatiq.py", "-m dramatiq with_dramatiq --processes 1",
+        {"sum": 5, "delayed": 7, "attempts": 2, "pipeline": 12, "group": 90}),
+    "bullmq": Library(
+        "with_bullmq.py", "with_bullmq.py worker",
+        {"sum": 5, "delayed": 7, "urgent": 9, "attempts": 2, "flow": 90, "completed": 15, "failed": 0}),
+    "channels": Library(
+        "with_channels.py", "-m django runworker sums --settings with_channels", {"sum": 5, "group": [7, 7, 7]}),
+    "huey": Library(
+        "with_huey.py", "-m huey.bin.huey_consumer with_huey.huey",
+        {"sum": 5, "urgent": 9, "attempts": 2, "pipeline": [2, 12]}),
+    "arq": Library("with_arq.py", "-m arq with_arq.Settings", {"sum": 5, "delayed": 7, "attempts": 2, "again": None}),
+    "sidekiq": Library(
+        "with_sidekiq.rb", f"/usr/bin/sidekiq --require {PROGRAMS}/with_sidekiq.rb --queue urgent --queue default",
+        {"sum": 5, "urgent": 9, "delayed": 7, "attempts": 2, "dead": 1, "workers": 1, "enqueued": 0}),
+}
+
+
+class Worker(Server):
+    name = "worker"
+
+    def __init__(self, library: Library, url: str):
+        super().__init__()
+        self.library = library
+        self.url = url
+        self.interpreter = "ruby" if library.program.endswith(".rb") else PYTHON
+
+    def command(self) -> list[str]:
+        return ["env", "--chdir", str(PROGRAMS), self.interpreter, *self.library.worker.split()]
+
+    def environment(self) -> dict[str, str]:
+        return os.environ | {"REDIS_URL": self.url, "RQ_REDIS_URL": self.url, "PYTHONDONTWRITEBYTECODE": "1",
+                             "PYTHONPATH": f"{PROGRAMS}:{REPOSITORY}/scripts/lib"}
+
+    def is_ready(self) -> bool:
+        """Jobs wait in their queue until it is."""
+        return True
+
+
+class DefaultCluster(Cluster):
+    """Its settings name the nodes and nothing else."""
+
+    def members(self, nodes=None) -> dict:
+        return {name: value for name, value in super().members(nodes).items() if name not in ("loops", "cache")}
+
+
+def running(cluster: Cluster):
+    try:
+        yield cluster.start()
+        for node in cluster.nodes:
+            assert node.process.poll() is None, node.output()[-5_000:]
+            assert not [line for line in node.log() if line["level"] in ("error", "critical")], node.id
+    finally:
+        cluster.end()
+
+
+@pytest.fixture(scope="module")
+def one_node():
+    yield from running(DefaultCluster(1))
+
+
+@pytest.fixture(scope="module")
+def three_nodes():
+    yield from running(DefaultCluster(3))
+
+
+def check(library: Library, cluster: Cluster, path: str):
+    """The worker and the program that enqueues use different nodes, if there are several."""
+    first, last = cluster.nodes[0].resp_port, cluster.nodes[-1].resp_port
+    with RESPConnection(first) as connection:
+        assert connection.call("FLUSHALL") == OK
+    worker = Worker(library, f"redis://127.0.0.1:{last}{path}").start()
+    try:
+        result = subprocess.run(
+            [worker.interpreter, PROGRAMS / library.program], capture_output=True, text=True, timeout=90, check=False,
+            env=worker.environment() | {"REDIS_URL": f"redis://127.0.0.1:{first}{path}"})
+        output = f"{result.stderr[-4_000:]}\nThe worker:\n{worker.output()[-4_000:]}"
+        assert result.returncode == 0, output
+        assert json.loads(result.stdout) == library.results, output
+        assert worker.process.poll() is None, output
+        # Workers log the errors of their housekeeping and carry on.
+        for error in ("ResponseError", "CommandError", "CROSSSLOT"):
+            assert error not in worker.output(), output
+    finally:
+        worker.kill()
+        worker.discard()
+
+
+@pytest.mark.parametrize("name", LIBRARIES)
+def test_a_library_works_on_one_node_with_default_settings(one_node, name):
+    check(LIBRARIES[name], one_node, "")
+
+
+@pytest.mark.parametrize("name", LIBRARIES)
+def test_a_library_works_on_three_nodes_in_database_8(three_nodes, name):
+    check(LIBRARIES[name], three_nodes, "/8")
+
+
+@pytest.mark.parametrize("name", ["sidekiq", "huey"])
+def test_a_library_that_uses_its_keys_one_by_one_works_on_three_nodes_in_database_0(three_nodes, name):
+    check(LIBRARIES[name], three_nodes, "/0")
+
+
+@pytest.mark.parametrize("limiter", [FixedWindow(3, 1_000, "d"), SlidingWindow(3, 1_000, "d"),
+                                     TokenBucket(3, 1, 1_000, "d")], ids=lambda limiter: type(limiter).__name__)
+@pytest.mark.parametrize(("nodes", "path"), [("one_node", ""), ("three_nodes", "/db/8")])
+def test_every_limiter_of_upstash_ratelimit_limits(request, nodes, path, limiter, key):
+    clients = [upstash_redis.Redis(url=node.url + path, token="any", rest_retries=0)
+               for node in request.getfixturevalue(nodes).nodes]
+    limits = [Ratelimit(client, limiter, prefix=key) for client in clients]
+    # With several users, the keys of one of them are sure to fall on different loops and nodes.
+    for user in map(str, range(8)):
+        answers = [limits[turn % len(limits)].limit(user) for turn in range(4)]
+        assert [(answer.allowed, answer.remaining) for answer in answers] == [
+            (True, 2), (True, 1), (True, 0), (False, 0)]
+        assert limits[0].get_remaining(user) == 0
+    assert limits[-1].get_remaining("another") == 3
+    for client in clients:
+        client.close()
