@@ -32,7 +32,7 @@ package struct ClientOptions: ParsableArguments {
     }
 
     /// An empty one is as good as none.
-    private static func variable(_ name: String) -> String? {
+    static func variable(_ name: String) -> String? {
         HostProcess.environment(name).flatMap { $0.isEmpty ? nil : $0 }
     }
 

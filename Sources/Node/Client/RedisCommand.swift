@@ -52,22 +52,7 @@ package struct RedisCommand: ParsableCommand {
     }
 }
 
-/// A RESP2 reply that has been read.
-indirect enum RedisReply: Equatable {
-    case status(String)
-    case error(String)
-    case integer(Int64)
-    case bytes([UInt8])
-    case null
-    case array([RedisReply])
-
-    /// Nil: `bytes` are not just one whole reply.
-    init?(_ bytes: [UInt8]) {
-        var reader = Reader(bytes: bytes[...])
-        guard let reply = reader.reply(depth: 0), reader.bytes.isEmpty else { return nil }
-        self = reply
-    }
-
+extension RedisReply {
     /// As redis-cli prints it when nobody looks: each string on a line of its own, as it is.
     var bare: [UInt8] {
         switch self {
@@ -101,7 +86,7 @@ indirect enum RedisReply: Equatable {
         }
     }
 
-    private static func quoted(_ bytes: [UInt8]) -> String {
+    static func quoted(_ bytes: [UInt8]) -> String {
         var text = "\""
         for byte in bytes {
             switch byte {
@@ -116,49 +101,5 @@ indirect enum RedisReply: Equatable {
             }
         }
         return text + "\""
-    }
-
-    private struct Reader {
-        var bytes: ArraySlice<UInt8>
-        /// Arrays within arrays.
-        static let depthMax = 64
-
-        mutating func reply(depth: Int) -> RedisReply? {
-            guard let line = line(), let kind = line.first, depth < Self.depthMax else { return nil }
-            let text = String(decoding: line.dropFirst(), as: UTF8.self)
-            switch kind {
-            case UInt8(ascii: "+"): return .status(text)
-            case UInt8(ascii: "-"): return .error(text)
-            case UInt8(ascii: ":"): return Int64(text).map { .integer($0) }
-            case UInt8(ascii: "$"): return Int(text).flatMap { block($0) }
-            case UInt8(ascii: "*"): return Int(text).flatMap { items($0, depth: depth) }
-            default: return nil
-            }
-        }
-
-        private mutating func line() -> ArraySlice<UInt8>? {
-            guard let end = bytes.firstIndex(of: UInt8(ascii: "\r")), end + 1 < bytes.endIndex,
-                bytes[end + 1] == UInt8(ascii: "\n")
-            else { return nil }
-            defer { bytes = bytes[(end + 2)...] }
-            return bytes[..<end]
-        }
-
-        private mutating func block(_ count: Int) -> RedisReply? {
-            guard count >= 0 else { return .null }
-            guard bytes.count - 2 >= count else { return nil }
-            defer { bytes = bytes.dropFirst(count + 2) }
-            return .bytes(Array(bytes.prefix(count)))
-        }
-
-        private mutating func items(_ count: Int, depth: Int) -> RedisReply? {
-            guard count >= 0 else { return .null }
-            var items: [RedisReply] = []
-            for _ in 0..<count {
-                guard let item = reply(depth: depth + 1) else { return nil }
-                items.append(item)
-            }
-            return .array(items)
-        }
     }
 }

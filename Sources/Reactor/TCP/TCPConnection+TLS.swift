@@ -4,11 +4,13 @@ extension TCPConnection {
     /// Speaks TLS from here on. Before the first byte has been read. `protocol`: what is spoken within, if ALPN has a
     /// name for it. `time`: milliseconds that the handshake may take. `secret`: which of its secrets a client of peers
     /// offers, 0 being the newest. What is written before the handshake is done leaves after it.
+    /// `serverName`: the name that a client expects in the server's certificate.
     package func secure(
-        _ context: TLSContext, protocol: TLSApplicationProtocol? = nil, time: UInt64, secret: Int = 0
+        _ context: TLSContext, protocol: TLSApplicationProtocol? = nil, time: UInt64, secret: Int = 0,
+        serverName: String? = nil
     ) {
         precondition(layer == nil, "TLS within TLS")
-        let engine = TLSEngine(context, applicationProtocol: `protocol`, secret: secret)
+        let engine = TLSEngine(context, applicationProtocol: `protocol`, serverName: serverName, secret: secret)
         let layer = TLSLayer(engine: engine, loop: loop, deadline: loop.monotonicNow + time)
         self.layer = layer
         guard context.role == .client else { return }

@@ -20,6 +20,7 @@ struct TribeCommand: ParsableCommand {
               tribe jobs enqueue send_email      enqueue a job
               tribe worker --exec ./send-mail    run a command for each job
               tribe redis INCR visits            run any Redis command
+              tribe import redis://old:6379      copy a running Redis into the cluster
               tribe breakers                     list circuit breakers
               tribe backup shop.backup           save all jobs and run-time settings in one file
               tribe doctor                       check this machine
@@ -31,7 +32,7 @@ struct TribeCommand: ParsableCommand {
             DevCommand.self, DemoCommand.self, StartCommand.self, StatusCommand.self, TopCommand.self,
             MetricsCommand.self, PartitionsCommand.self, CacheCommand.self, BreakersCommand.self, AlertsCommand.self,
             JobsCommand.self, QueuesCommand.self, SchedulesCommand.self, WorkerCommand.self,
-            RedisCommand.self,
+            RedisCommand.self, ImportCommand.self,
             ConfigCommand.self, ReloadCommand.self, DrainCommand.self, UndrainCommand.self, BackupCommand.self,
             RestoreCommand.self, TokenCommand.self,
             DoctorCommand.self, HealthCommand.self, VersionCommand.self,

@@ -1,0 +1,90 @@
+package import ArgumentParser
+import Reactor
+
+/// `tribe import`: copies one database of a running Redis or Valkey into a cluster.
+package struct ImportCommand: ParsableCommand {
+    package static let configuration = CommandConfiguration(
+        commandName: "import",
+        abstract: "Copy a database of a running Redis or Valkey into the cluster.",
+        usage: "tribe import <source> [<options>]",
+        discussion: """
+            Copies all types with their times to live, then compares both sides. Exits with 1 and names the keys if \
+            any are missing or differ, as those do that change meanwhile. Keys of the same name are replaced and \
+            others stay, so it can be run again. The source's password may be in REDISCLI_AUTH instead of the URL.
+
+            EXAMPLES
+              tribe import redis://old:6379
+              tribe import redis://old:6379/1 --database 8 --url http://10.0.0.1:8080
+              tribe import rediss://default:password@example.upstash.io:6379
+            """)
+
+    /// An array, because ArgumentParser's error for a second argument would print it, password included.
+    @Argument(help: "The URL of the Redis, with the number of its database at the end unless that is 0.")
+    var source: [String] = []
+
+    @Option(help: ArgumentHelp("The database to copy into. (default: the same number)", valueName: "n"))
+    var database: Int?
+
+    @Option(
+        help: ArgumentHelp(
+            "The cluster's Redis port as a URL. (default: the port that the node names)", valueName: "url")
+    )
+    var to: String?
+
+    @Option(help: ArgumentHelp("Certificates to trust for the source. (default: the system's)", valueName: "file"))
+    var sourceCa: String?
+
+    @OptionGroup var options: ClientOptions
+
+    /// Milliseconds. A cluster may hold a write back for seconds while it fails over.
+    private static let timeoutDefault = 30_000
+
+    package init() {}
+
+    package func validate() throws {
+        guard source.count == 1 else { throw ValidationError("name one source, such as redis://old:6379") }
+        if let database, !(0...15).contains(database) { throw ValidationError("--database: a number from 0 to 15") }
+    }
+
+    package func run() throws {
+        try reportingFailures {
+            let node = try options.client()
+            var from = try RedisURL(source[0], name: "the source")
+            from.password = from.password ?? ClientOptions.variable("REDISCLI_AUTH")?.word
+            from.database = from.database ?? 0
+            var into = try to.map { try RedisURL($0, name: "--to") } ?? Self.redisPort(of: node)
+            into.password = into.password ?? node.token?.word
+            if let database, let named = into.database, database != named {
+                throw CommandFailure(kind: .usage, message: "--to and --database name different databases")
+            }
+            into.database = database ?? into.database ?? from.database
+
+            HostProcess.ignoreBrokenPipes()
+            let loop = try EventLoop(index: 0)
+            defer { loop.stopAndJoin() }
+            let timeout = options.timeout == nil ? Self.timeoutDefault : node.timeout
+            let report = try ImportRun(
+                from: ImportServer("the source", from, trusted: sourceCa, loop: loop, timeout: timeout),
+                to: ImportServer("the target", into, trusted: node.certificatesFile, loop: loop, timeout: timeout)
+            ).run()
+            report.print(asJSON: options.json)
+            guard report.differentCount == 0 else { throw ExitCode(CommandFailure.Kind.negative.rawValue) }
+        }
+    }
+
+    /// Asks a node for its Redis port. The HTTP port would not do for the copy, since JSON cannot carry all bytes.
+    private static func redisPort(of node: NodeClient) throws -> RedisURL {
+        let response = try node.request(
+            "POST", "/", headers: [("Content-Type", "application/json"), ("Upstash-Response-Format", "resp2")],
+            body: #"["INFO","server"]"#.word)
+        let base = try node.addresses.choose { _ throws(CommandFailure) in true }
+        let parts = base.split(separator: "/")
+        guard let port = RedisReply(response.body)?.informationFields["tcp_port"].flatMap({ UInt16($0) }), port > 0,
+            parts.count > 1
+        else { throw CommandFailure(kind: .usage, message: "the node names no Redis port: pass one with --to") }
+        let host = parts[1].split(separator: "@").last ?? ""
+        var url = try RedisURL((parts[0].lowercased() == "https:" ? "rediss://" : "redis://") + host, name: "--url")
+        url.port = port
+        return url
+    }
+}

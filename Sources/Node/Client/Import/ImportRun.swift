@@ -1,0 +1,180 @@
+import Reactor
+
+/// Copies one database, and then compares the copy with its source.
+///
+/// It uses ordinary commands, because hosted services forbid SYNC and the format of DUMP changes with every version.
+/// The source is only read. Each key replaces the one of the same name, so a second run repairs an interrupted one.
+final class ImportRun {
+    private let source: ImportServer
+    private let target: ImportServer
+    private let progress = ProgressLine()
+    private var report: ImportReport
+    /// Why keys were not copied. The comparison decides which keys are reported, and looks their reasons up here.
+    private var reasons: [[UInt8]: String] = [:]
+    /// The target hangs up on a longer argument.
+    private var wordBytesMax = RESPLimits().bulkMax
+    private var pass = (verb: "", done: 0, total: 0, bytes: 0)
+
+    private static let keysPerScan = 500
+    /// Milliseconds by which two deadlines may differ: a time to live is in transit for a while.
+    private static let deadlineTolerance = 5_000
+    private static let barWidth = 24
+
+    init(from source: ImportServer, to target: ImportServer) {
+        (self.source, self.target) = (source, target)
+        report = ImportReport(source: source.url.description, target: target.url.description)
+    }
+
+    func run() throws(CommandFailure) -> ImportReport {
+        defer { progress.end() }
+        try refuseSameServer()
+        let limit = try target.ask(words("CONFIG GET", "proto-max-bulk-len"))["proto-max-bulk-len"]?.text
+        wordBytesMax = limit.flatMap { Int($0) } ?? wordBytesMax
+        try forEachBatch("copying", copy)
+        try forEachBatch("comparing", compare)
+        report.noteOmissions(source: try source.information(), database: source.database)
+        report.targetKeyCount = try target.keyCount()
+        return report
+    }
+
+    /// Copying a key onto itself would delete it. Addresses prove nothing, since a server has many and a cluster has
+    /// several nodes, so this writes a key to the target and looks for it in the source.
+    private func refuseSameServer() throws(CommandFailure) {
+        _ = try source.keyCount()
+        let marker = "tribe-import:\(UInt64.random(in: 0 ... .max))"
+        _ = try target.require(words("SET", marker, "", "PX", 600_000))
+        let switches = source.database != target.database
+        let isSelected = switches ? try source.ask(words("SELECT", target.database)).errorText == nil : true
+        let isSame = isSelected ? try source.require(words("EXISTS", marker)).number == 1 : false
+        // A server that has only database 0 may refuse SELECT altogether.
+        if switches, try source.ask(words("SELECT", source.database)).errorText != nil, isSelected {
+            throw CommandFailure(kind: .negative, message: "the source \(source.url) refused SELECT")
+        }
+        _ = try target.require(words("DEL", marker))
+        if isSame { throw CommandFailure(kind: .usage, message: "the source and the target are the same server") }
+    }
+
+    private func forEachBatch(
+        _ verb: String, _ body: ([KeyDescription]) throws(CommandFailure) -> Void
+    ) throws(CommandFailure) {
+        pass = (verb, 0, try source.keyCount(), 0)
+        var cursor: [UInt8]? = "0".word
+        while let position = cursor {
+            guard let page = try source.require(words("SCAN", position, "COUNT", Self.keysPerScan)).scanResult else {
+                throw CommandFailure(kind: .negative, message: "the source's reply to SCAN was unexpected")
+            }
+            cursor = page.cursor
+            // SCAN may repeat a key, and two walks of one list would both push to it.
+            for batch in KeyDescription.batches(try KeyDescription.of(Array(Set(page.found)), on: source)) {
+                try body(batch)
+                pass.done += batch.count
+            }
+        }
+    }
+
+    /// Reads the next page of every walk that has not ended. Returns their writes by index, or nil if all have ended.
+    private func advance(
+        _ walks: inout [KeyWalk], on server: ImportServer
+    ) throws(CommandFailure) -> [(index: Int, writes: [Words])]? {
+        let reads = walks.indices.compactMap { index in walks[index].nextRead.map { (index: index, command: $0) } }
+        guard !reads.isEmpty else { return nil }
+        let replies = try server.send(reads.map(\.command))
+        let now = HostProcess.monotonicMilliseconds
+        progress.show(progressText)
+        return zip(reads, replies).map { read, reply in (read.index, walks[read.index].take(reply, now: now)) }
+    }
+
+    private var progressText: String {
+        let filled = min(Self.barWidth, Self.barWidth * pass.done / max(1, pass.total))
+        let bar = String(repeating: "#", count: filled) + String(repeating: "-", count: Self.barWidth - filled)
+        let bytes = pass.bytes > 0 ? ", \(ByteText.rounded(pass.bytes))" : ""
+        return "\(pass.verb) [\(bar)] \(pass.done) of \(pass.total) keys\(bytes)"
+    }
+}
+
+// MARK: - Copying
+
+extension ImportRun {
+    private func copy(_ batch: [KeyDescription]) throws(CommandFailure) {
+        var walks = batch.compactMap(\.walk)
+        var started: Set<Int> = []
+        while let pages = try advance(&walks, on: source) {
+            var writes: [(index: Int, command: Words)] = []
+            for (index, page) in pages where walks[index].failure == nil {
+                guard page.allSatisfy({ $0.allSatisfy { $0.count <= wordBytesMax } }) else {
+                    walks[index].fail("it has a value of over \(ByteText.rounded(wordBytesMax)) (cache.valueMax)")
+                    continue
+                }
+                if walks[index].kind != .string, started.insert(index).inserted {
+                    writes.append((index, words("DEL", walks[index].key)))
+                }
+                writes += page.map { (index, $0) }
+            }
+            try write(writes, of: &walks)
+        }
+        for walk in walks { if let failure = walk.failure { remember(failure, for: walk.key) } }
+        // An application would take half a list for a whole one.
+        _ = try target.send(started.filter { walks[$0].failure != nil }.map { words("DEL", walks[$0].key) })
+    }
+
+    private func write(_ writes: [(index: Int, command: Words)], of walks: inout [KeyWalk]) throws(CommandFailure) {
+        for ((index, command), reply) in zip(writes, try target.send(writes.map(\.command))) {
+            pass.bytes += command.reduce(0) { $0 + $1.count }
+            if let error = reply.errorText {
+                walks[index].fail("the target refused it: \(error)")
+            } else if reply == .array([]) {
+                // Only XCLAIM answers so.
+                remember("copied without the pending entries whose messages were deleted", for: walks[index].key)
+            }
+        }
+    }
+
+    private func remember(_ reason: String, for key: [UInt8]) {
+        if reasons.count < ImportReport.namedMax { reasons[key] = reason }
+    }
+}
+
+// MARK: - Comparing
+
+extension ImportRun {
+    private func compare(_ batch: [KeyDescription]) throws(CommandFailure) {
+        let copies = try KeyDescription.of(batch.map(\.key), on: target)
+        var alike: [KeyDescription] = []
+        for (original, copy) in zip(batch, copies) {
+            if let reason = difference(original, copy) { differs(original, reason) } else { alike.append(original) }
+        }
+        var (ours, theirs) = (alike.compactMap(\.walk), alike.compactMap(\.walk))
+        while try advance(&ours, on: source) != nil { _ = try advance(&theirs, on: target) }
+        while try advance(&theirs, on: target) != nil {}
+        for (index, original) in alike.enumerated() {
+            if let failure = ours[index].failure ?? theirs[index].failure {
+                differs(original, failure)
+            } else if ours[index].digest != theirs[index].digest {
+                differs(original, "its contents differ")
+            } else {
+                report.equalCounts[ours[index].kind, default: 0] += 1
+            }
+        }
+    }
+
+    private func difference(_ original: KeyDescription, _ copy: KeyDescription) -> String? {
+        if let error = original.type.errorText { return "reading it failed: \(error)" }
+        guard original.kind != nil else { return "Tribe has no type \(original.type.text ?? "like it")" }
+        if let error = copy.type.errorText { return "the target refused it: \(error)" }
+        guard !copy.isAbsent else { return "it is missing in the target" }
+        guard original.kind == copy.kind else { return "its type differs" }
+        switch (original.deadline, copy.deadline) {
+        case (nil, nil): return nil
+        case (let ours?, let theirs?) where abs(ours - theirs) <= Self.deadlineTolerance: return nil
+        default: return "its time to live differs"
+        }
+    }
+
+    private func differs(_ original: KeyDescription, _ reason: String) {
+        // It has expired on one side, and is about to on the other.
+        if let deadline = original.deadline, deadline < HostProcess.monotonicMilliseconds + Self.deadlineTolerance {
+            return
+        }
+        report.addDifference(original.key, reasons[original.key] ?? reason)
+    }
+}

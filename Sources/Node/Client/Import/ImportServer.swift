@@ -1,0 +1,108 @@
+import Reactor
+
+/// The words of one Redis command.
+typealias Words = [[UInt8]]
+
+/// A command from words of text and of bytes.
+func words(_ name: String, _ rest: any RedisWord...) -> Words {
+    name.utf8.split(separator: UInt8(ascii: " ")).map { Array($0) } + rest.map(\.word)
+}
+
+protocol RedisWord { var word: [UInt8] { get } }
+extension String: RedisWord { var word: [UInt8] { Array(utf8) } }
+extension Int: RedisWord { var word: [UInt8] { Array(String(self).utf8) } }
+extension [UInt8]: RedisWord { var word: [UInt8] { self } }
+
+/// The source or the target of an import: a connection that has logged in and selected its database.
+struct ImportServer {
+    /// "the source" or "the target".
+    let role: String
+    let url: RedisURL
+    private let client: RedisClient
+
+    var database: Int { url.database ?? 0 }
+
+    /// `trusted`: a PEM file to use instead of the system's certificates. `timeout` is in milliseconds.
+    init(_ role: String, _ url: RedisURL, trusted: String?, loop: EventLoop, timeout: Int) throws(CommandFailure) {
+        (self.role, self.url) = (role, url)
+        do {
+            client = try RedisClient(
+                loop: loop, address: SocketAddress(resolving: url.address),
+                tls: url.usesTLS ? TLSContext.client(trusting: trusted, minVersion: .tls12) : nil, name: url.host,
+                silenceMax: UInt64(timeout))
+        } catch {
+            throw CommandFailure(kind: error is TLSFault ? .usage : .unreachable, message: "\(role) \(url): \(error)")
+        }
+        // PING finds a wrong port or scheme before the password is sent to it.
+        _ = try ask(words("PING"))
+        if let password = url.password { try logIn(password) }
+        if database != 0 { _ = try require(words("SELECT", database)) }
+    }
+
+    /// Quotes neither the reply nor a fault, since an error about an unknown command repeats the arguments.
+    private func logIn(_ password: [UInt8]) throws(CommandFailure) {
+        let command = words("AUTH") + (url.user.map { [$0] } ?? []) + [password]
+        guard (try? client.send([command])) != [.status("OK")] else { return }
+        throw CommandFailure(kind: .forbidden, message: "\(role) \(url) did not accept the password")
+    }
+
+    func send(_ commands: [Words]) throws(CommandFailure) -> [RedisReply] {
+        do {
+            return try client.send(commands)
+        } catch {
+            throw CommandFailure(kind: .unreachable, message: Terminal.plain("\(role) \(url): \(error)"))
+        }
+    }
+
+    func ask(_ command: Words) throws(CommandFailure) -> RedisReply { try send([command])[0] }
+
+    /// The reply to a command without which the import cannot go on.
+    func require(_ command: Words) throws(CommandFailure) -> RedisReply {
+        let reply = try ask(command)
+        guard let error = reply.errorText else { return reply }
+        let name = String(decoding: command[0], as: UTF8.self)
+        throw CommandFailure(
+            kind: error.hasPrefix("NOAUTH") || error.hasPrefix("NOPERM") ? .forbidden : .negative,
+            message: Terminal.plain("\(role) \(url) refused \(name): \(error)"))
+    }
+
+    func keyCount() throws(CommandFailure) -> Int { try require(words("DBSIZE")).number ?? 0 }
+
+    /// The fields of INFO, or none if the server withholds them.
+    func information() throws(CommandFailure) -> [String: String] { try ask(words("INFO")).informationFields }
+}
+
+extension RedisReply {
+    var errorText: String? { if case .error(let text) = self { text } else { nil } }
+    var number: Int? { if case .integer(let number) = self { Int(number) } else { nil } }
+    var items: [RedisReply]? { if case .array(let items) = self { items } else { nil } }
+
+    var word: [UInt8]? {
+        switch self {
+        case .bytes(let bytes): bytes
+        case .status(let text): text.word
+        case .integer(let number): Int(number).word
+        case .error, .null, .array: nil
+        }
+    }
+
+    var text: String? { word.map { String(decoding: $0, as: UTF8.self) } }
+
+    /// Nil unless this is an array of strings and numbers.
+    var allWords: Words? {
+        guard let items else { return nil }
+        let words = items.compactMap(\.word)
+        return words.count == items.count ? words : nil
+    }
+
+    /// The value behind `name` in an array of names and values.
+    subscript(name: String) -> RedisReply? {
+        guard let items else { return nil }
+        return stride(from: 0, to: items.count - 1, by: 2).first { items[$0].text == name }.map { items[$0 + 1] }
+    }
+
+    var informationFields: [String: String] {
+        let lines = (text ?? "").split(whereSeparator: \.isNewline).map { $0.split(separator: ":", maxSplits: 1) }
+        return Dictionary(lines.filter { $0.count == 2 }.map { (String($0[0]), String($0[1])) }) { first, _ in first }
+    }
+}

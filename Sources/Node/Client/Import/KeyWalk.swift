@@ -1,0 +1,149 @@
+import Reactor
+
+/// Reads one key page by page, and turns each page into the commands that rebuild it elsewhere.
+///
+/// A walk does no I/O, so the walks of many keys can share a pipeline. It also sums up a digest of the contents that
+/// does not depend on the size or order of the pages. The comparison walks a key on both servers and compares digests.
+struct KeyWalk {
+    enum Kind: String, CaseIterable {
+        case string, list, set, hash, stream
+        case sortedSet = "zset"
+    }
+
+    enum Step {
+        case value
+        /// The elements of a list or sorted set from this position on.
+        case range(Int)
+        case scan(cursor: [UInt8])
+        case entries(from: String)
+        case counters
+        case groups
+        case consumers(group: [UInt8])
+        case pending(group: [UInt8], from: String)
+    }
+
+    let key: [UInt8]
+    let kind: Kind
+    /// When the key expires, in this process's monotonic milliseconds.
+    let deadline: Int?
+    /// The reads that are left, the next one last.
+    var steps: [Step]
+    /// The number of elements to ask for next.
+    private(set) var pageCount: Int
+    private(set) var digest: UInt64 = 0
+    /// Why the walk ended early.
+    private(set) var failure: String?
+
+    private static let pageCountMax = 1_000
+    /// Pages aim at this size, judging by the elements of the page before.
+    private static let pageBytes = 1 << 20
+
+    /// `bytes`: the size of the whole key, if the server knows it.
+    init(key: [UInt8], kind: Kind, deadline: Int?, bytes: Int?) {
+        (self.key, self.kind, self.deadline) = (key, kind, deadline)
+        pageCount = (bytes ?? .max) <= Self.pageBytes ? Self.pageCountMax : 8
+        steps =
+            switch kind {
+            case .string: [.value]
+            case .list, .sortedSet: [.range(0)]
+            case .set, .hash: [.scan(cursor: "0".word)]
+            case .stream: [.groups, .counters, .entries(from: "-")]
+            }
+    }
+
+    /// Nil once the walk has ended.
+    var nextRead: Words? {
+        switch steps.last {
+        case nil: nil
+        case .value: words("GET", key)
+        case .range(let start) where kind == .list: words("LRANGE", key, start, start + pageCount - 1)
+        case .range(let start): words("ZRANGE", key, start, start + pageCount - 1, "WITHSCORES")
+        case .scan(let cursor): words(kind == .set ? "SSCAN" : "HSCAN", key, cursor, "COUNT", pageCount)
+        case .entries(let start): words("XRANGE", key, start, "+", "COUNT", pageCount)
+        case .counters: words("XINFO STREAM", key)
+        case .groups: words("XINFO GROUPS", key)
+        case .consumers(let group): words("XINFO CONSUMERS", key, group)
+        case .pending(let group, let start): words("XPENDING", key, group, start, "+", pageCount)
+        }
+    }
+
+    /// Takes the reply to `nextRead`, and returns the commands that write this page. `now` is the clock of `deadline`.
+    mutating func take(_ reply: RedisReply, now: Int) -> [Words] {
+        let step = steps.removeLast()
+        guard let writes = page(of: step, reply) else {
+            fail("reading it failed: \(reply.errorText ?? "the reply was unexpected")")
+            return []
+        }
+        let bytes = writes.reduce(0) { $0 + $1.reduce(0) { $0 + $1.count } }
+        pageCount = max(1, min(Self.pageCountMax, pageCount * Self.pageBytes / max(1, bytes)))
+        guard steps.isEmpty, let deadline else { return writes }
+        let left = max(1, deadline - now)
+        if kind == .string, reply != .null { return [writes[0] + words("PX", left)] }
+        return writes + [words("PEXPIRE", key, left)]
+    }
+
+    mutating func fail(_ reason: String) {
+        failure = failure ?? reason
+        steps = []
+    }
+
+    /// Adds one element to the digest. `salt` tells positions and sections apart.
+    mutating func note(_ parts: Words, salt: Int = 0) {
+        digest &+= parts.reduce(UInt64(truncatingIfNeeded: salt)) { XXH3.hash($1.span, seed: $0) }
+    }
+
+    private mutating func page(of step: Step, _ reply: RedisReply) -> [Words]? {
+        switch step {
+        case .value: value(reply)
+        case .range(let start): kind == .list ? listPage(reply, at: start) : sortedSetPage(reply, at: start)
+        case .scan: scanPage(reply)
+        case .entries: entries(reply)
+        case .counters: counters(reply)
+        case .groups: groups(reply)
+        case .consumers(let group): consumers(reply, of: group)
+        case .pending(let group, _): pending(reply, of: group)
+        }
+    }
+
+    private mutating func value(_ reply: RedisReply) -> [Words]? {
+        guard let value = reply.word else { return reply == .null ? [words("DEL", key)] : nil }
+        note([value], salt: 1)
+        return [words("SET", key, value)]
+    }
+
+    private mutating func listPage(_ reply: RedisReply, at start: Int) -> [Words]? {
+        guard let elements = reply.allWords else { return nil }
+        for (offset, element) in elements.enumerated() { note([element], salt: start + offset) }
+        if elements.count == pageCount { steps.append(.range(start + pageCount)) }
+        return elements.isEmpty ? [] : [words("RPUSH", key) + elements]
+    }
+
+    private mutating func sortedSetPage(_ reply: RedisReply, at start: Int) -> [Words]? {
+        guard let pairs = reply.allWords, pairs.count.isMultiple(of: 2) else { return nil }
+        var write = words("ZADD", key)
+        for index in stride(from: 0, to: pairs.count, by: 2) {
+            // Versions of Redis spell the same score differently, and some turn -0 into 0.
+            guard let score = Double(String(decoding: pairs[index + 1], as: UTF8.self)) else { return nil }
+            note([pairs[index]], salt: Int(truncatingIfNeeded: (score + 0).bitPattern))
+            write += [pairs[index + 1], pairs[index]]
+        }
+        if pairs.count == 2 * pageCount { steps.append(.range(start + pageCount)) }
+        return pairs.isEmpty ? [] : [write]
+    }
+
+    private mutating func scanPage(_ reply: RedisReply) -> [Words]? {
+        let width = kind == .hash ? 2 : 1
+        guard let (cursor, found) = reply.scanResult, found.count.isMultiple(of: width) else { return nil }
+        for index in stride(from: 0, to: found.count, by: width) { note(Array(found[index..<index + width])) }
+        if let cursor { steps.append(.scan(cursor: cursor)) }
+        return found.isEmpty ? [] : [words(kind == .hash ? "HSET" : "SADD", key) + found]
+    }
+}
+
+extension RedisReply {
+    /// The reply to SCAN and its relatives. The cursor is nil after the last page.
+    var scanResult: (cursor: [UInt8]?, found: Words)? {
+        guard let items, items.count == 2, let cursor = items[0].word, let found = items[1].allWords else { return nil }
+        return (cursor == "0".word ? nil : cursor, found)
+    }
+}

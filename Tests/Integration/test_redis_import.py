@@ -1,0 +1,239 @@
+"""`tribe import`, from real Redis servers. The tests read both sides themselves instead of trusting its comparison."""
+import json
+import os
+import pty
+import socket
+import subprocess
+
+import pytest
+import tokens
+from certificates import Certificate
+from cluster import tribe
+from resp_client import OK, Error, RESPConnection
+from servers import TRIBE, Redis, free_port
+
+BINARY = bytes(range(256))
+PASSWORD = "p@ss:word/of the source"
+ENCODED_PASSWORD = "p%40ss%3Aword%2Fof%20the%20source"
+
+
+@pytest.fixture
+def source():
+    with Redis() as server:
+        yield server
+
+
+def url(server, path: str = "") -> str:
+    return f"redis://127.0.0.1:{server.resp_port}{path}"
+
+
+def run_import(source_url: str, node, *options: str, **environment: str) -> subprocess.CompletedProcess:
+    return tribe("import", source_url, *options, **{"TRIBE_URL": f"http://127.0.0.1:{node.port}"} | environment)
+
+
+def run(server, *commands, database: int = 0) -> list:
+    with RESPConnection(server.resp_port) as connection:
+        assert connection.call("SELECT", database) == OK
+        replies = connection.pipeline(commands)
+    assert not [reply for reply in replies if isinstance(reply, Error)]
+    return replies
+
+
+def pairs(words: list) -> dict:
+    return dict(zip(words[::2], words[1::2], strict=True))
+
+
+def stream_contents(call, key: bytes) -> dict:
+    counters = pairs(call("XINFO", "STREAM", key))
+    groups = [pairs(group) for group in call("XINFO", "GROUPS", key)]
+    for group in groups:
+        name = group[b"name"]
+        group[b"consumers"] = [pairs(consumer)[b"name"] for consumer in call("XINFO", "CONSUMERS", key, name)]
+        group[b"pending"] = [(entry, consumer, idle >= 60_000, deliveries)
+                             for entry, consumer, idle, deliveries in call("XPENDING", key, name, "-", "+", 10_000)]
+    return {"entries": call("XRANGE", key, "-", "+"), "groups": groups,
+            "counters": [counters[name] for name in (b"last-generated-id", b"entries-added", b"max-deleted-entry-id")]}
+
+
+def contents(server, database: int = 0) -> dict:
+    with RESPConnection(server.resp_port) as connection:
+        call = connection.call
+        readers = {
+            b"string": lambda key: call("GET", key),
+            b"list": lambda key: call("LRANGE", key, 0, -1),
+            b"set": lambda key: set(call("SMEMBERS", key)),
+            b"hash": lambda key: pairs(call("HGETALL", key)),
+            b"zset": lambda key: [(member, float(score))
+                                  for member, score in pairs(call("ZRANGE", key, 0, -1, "WITHSCORES")).items()],
+            b"stream": lambda key: stream_contents(call, key),
+        }
+        assert call("SELECT", database) == OK
+        return {key: readers[call("TYPE", key).text](key) for key in call("KEYS", "*")}
+
+
+def fill(source, database: int = 0):
+    """Every type, small and with several pages."""
+    many = range(2_100)
+    run(source, ["SET", BINARY, BINARY], ["SET", "", ""], ["SET", "large", BINARY * 8_000],
+        ["MSET", *[word for number in range(600) for word in (f"key:{number}", number)]],
+        ["RPUSH", "list", "b", "a", "b", "", BINARY], ["RPUSH", "long list", *many],
+        ["RPUSH", "wide list", *[BINARY * 400] * 20],
+        ["SADD", "set", 1, 2, 3], ["SADD", "large set", *[f"m{number}" for number in many]],
+        ["HSET", "hash", BINARY, "", "b", BINARY], ["HSET", "large hash", *range(4_200)],
+        ["ZADD", "zset", "-inf", "low", 0.1, "tenth", 1e300, "high", "inf", "top"],
+        ["ZADD", "large zset", *[word for number in many for word in (number // 7, f"m{number}")]],
+        ["PFADD", "visitors", *range(500)], ["GEOADD", "places", 13.361389, 38.115556, "Palermo"], database=database)
+
+
+@pytest.mark.parametrize(("nodes", "database"), [(1, 0), (3, 8)])
+def test_all_types_arrive_in_the_chosen_database(source, start_cluster, nodes, database):
+    cluster = start_cluster(nodes, settings={"cache": {"memory": "128MiB"}})
+    fill(source, database=3)
+    run(source, ["SET", "elsewhere", 1])
+    result = run_import(url(source, "/3"), cluster["n1"], "--database", str(database))
+    assert result.returncode == 0, result
+    assert "614 (604 string, 3 list, 2 set, 2 hash, 3 zset)" in result.stdout
+    assert "Other databases of the source have keys too: 0." in result.stdout
+    assert contents(cluster.nodes[-1], database) == contents(source, 3)
+    assert run(cluster["n1"], ["PFCOUNT", "visitors"], database=database) == run(
+        source, ["PFCOUNT", "visitors"], database=3)
+
+
+def test_streams_keep_their_ids_groups_and_pending_entries(source, start_node):
+    node = start_node()
+    run(source, *[["XADD", "events", f"7-{number}", "n", number, BINARY, ""] for number in range(1_100)],
+        ["XDEL", "events", "7-1099"], ["XGROUP", "CREATE", "events", "mail", 0],
+        ["XGROUP", "CREATE", "events", "late", "$"], ["XGROUP", "CREATECONSUMER", "events", "mail", "idle"],
+        ["XREADGROUP", "GROUP", "mail", "ada", "COUNT", 1_050, "STREAMS", "events", ">"],
+        ["XACK", "events", "mail", "7-0"],
+        ["XCLAIM", "events", "mail", "bob", 0, "7-5", "IDLE", 90_000, "RETRYCOUNT", 4],
+        ["XGROUP", "CREATE", "new", "waiting", "$", "MKSTREAM"], ["XADD", "trimmed", "MAXLEN", 0, "9-9", "a", 1])
+    result = run_import(url(source), node)
+    assert result.returncode == 0, result
+    assert contents(node) == contents(source)
+
+
+def test_times_to_live_are_kept_and_a_second_run_replaces_what_has_changed(source, start_node):
+    node = start_node()
+    run(node, ["SET", "only here", 1], ["SET", "list", "another type"])
+    run(source, ["SET", "string", 1, "EX", 1_000], ["RPUSH", "list", 1, 2], ["EXPIRE", "list", 2_000],
+        ["HSET", "hash", "a", 1, "b", 2], ["EXPIRE", "hash", 3_000])
+    assert run_import(url(source), node).returncode == 0
+    lives = run(node, ["TTL", "string"], ["TTL", "list"], ["TTL", "hash"])
+    assert lives == pytest.approx([1_000, 2_000, 3_000], abs=20)
+    run(source, ["PERSIST", "hash"], ["HDEL", "hash", "a"], ["RPUSH", "list", 3])
+    result = run_import(url(source), node, "--json")
+    assert json.loads(result.stdout) == {
+        "source": url(source, "/0"), "target": url(node, "/0"), "equal": 3, "different": 0, "keysInTarget": 4,
+        "differences": [], "notes": []}
+    assert contents(node) == contents(source) | {b"only here": b"1"}
+    assert run(node, ["TTL", "hash"]) == [-1]
+
+
+def test_it_names_what_it_could_not_copy_and_leaves_no_half_key(source, start_node):
+    node = start_node(settings={"TRIBE_CACHE_VALUEMAX": "1MiB"})
+    large = b"x" * (2 << 20)
+    run(source, ["SET", "fine", 1], ["SET", b"large\x1b", large], ["RPUSH", "list", *range(1_500), large],
+        ["SET", "k" * 40_000, 1], ["XADD", "stream", "1-1", "a", 1], ["XGROUP", "CREATE", "stream", "group", 0],
+        ["XREADGROUP", "GROUP", "group", "ada", "STREAMS", "stream", ">"], ["XDEL", "stream", "1-1"],
+        ["FUNCTION", "LOAD", "#!lua name=library\nredis.register_function('one', function() return 1 end)"])
+    result = run_import(url(source), node)
+    assert result.returncode == 1, result
+    for line in ['"large\\x1b": it has a value of over 1.0MiB', '"list": it has a value of over 1.0MiB',
+                 'kkk"…: the target refused it', '"stream": copied without the pending entries', "has functions"]:
+        assert line in result.stdout
+    assert contents(node).keys() == {b"fine", b"stream"}
+
+
+def test_the_comparison_finds_keys_that_differ(source):
+    """This target's DEL deletes nothing, so that the copies mix with older keys."""
+    with Redis() as target:
+        run(source, ["RPUSH", "list", "a"], ["SADD", "set", "a"], ["HSET", "hash", "a", 1], ["ZADD", "zset", 1, "a"],
+            ["SADD", "mortal", "a"], ["SADD", "equal", "a"])
+        run(target, ["RPUSH", "list", "a"], ["SADD", "set", "b"], ["HSET", "hash", "b", 1], ["ZADD", "zset", 1, "b"],
+            ["SADD", "mortal", "a"], ["EXPIRE", "mortal", 1_000], ["SAVE"])
+        target.stop()
+        command = [*target.command(), "--rename-command", "DEL", "", "--rename-command", "TOUCH", "DEL"]
+        target.command = lambda: command
+        target.start()
+        result = tribe("import", url(source), "--to", url(target), "--json")
+    report = json.loads(result.stdout)
+    assert (result.returncode, report["equal"]) == (1, 1)
+    assert {difference["key"]: difference["reason"] for difference in report["differences"]} == {
+        '"mortal"': "its time to live differs",
+        **{f'"{key}"': "its contents differ" for key in ("list", "set", "hash", "zset")}}
+
+
+def test_it_refuses_to_import_a_cluster_into_itself(start_cluster):
+    cluster = start_cluster(3)
+    run(cluster["n1"], ["SET", "key", "value"])
+    for source_url, options in [(url(cluster["n1"]), []), (url(cluster["n2"]), ["--database", "8"])]:
+        result = run_import(source_url, cluster["n1"], *options)
+        assert (result.returncode, result.stderr) == (2, "tribe: the source and the target are the same server\n")
+    assert (contents(cluster["n3"]), contents(cluster["n3"], 8)) == ({b"key": b"value"}, {})
+
+
+def test_both_sides_may_have_tls_and_passwords_which_are_never_printed(start_node, tmp_path):
+    certificate, port = Certificate(tmp_path), free_port()
+    node = start_node(tls=certificate,
+                      tokens=tokens.write(tmp_path / "tokens.json", [tokens.entry("mover", ["read", "write"])]))
+    options = {"tls-port": str(port), "tls-cert-file": str(certificate.certificate), "requirepass": PASSWORD,
+               "tls-key-file": str(certificate.key), "tls-auth-clients": "no", "bind": "127.0.0.2"}
+
+    def attempt(source_url: str, *words: str, **environment: str) -> tuple[int, str]:
+        result = tribe("import", source_url, *words, **{
+            "TRIBE_URL": f"https://127.0.0.1:{node.port}", "TRIBE_TOKEN": tokens.text("mover"),
+            "TRIBE_CA_FILE": str(certificate.authority)} | environment)
+        for secret in (PASSWORD, ENCODED_PASSWORD, "mistaken", tokens.MARKER):
+            assert secret not in result.stdout + result.stderr
+        return result.returncode, result.stderr
+
+    class TwoAddresses(Redis):
+        def command(self) -> list[str]:
+            return [*super().command(), "127.0.0.1"]
+
+    with TwoAddresses(options=options) as source, RESPConnection(source.port) as connection:
+        assert connection.pipeline([["AUTH", PASSWORD], ["SET", "key", BINARY * 4_000]]) == [OK, OK]
+        trust = ("--source-ca", str(certificate.authority))
+        secure = f"rediss://default:{ENCODED_PASSWORD}@127.0.0.1:{port}"
+        assert attempt(secure, *trust) == (0, "")
+        assert attempt(f"rediss://127.0.0.1:{port}", *trust, REDISCLI_AUTH=PASSWORD) == (0, "")
+        for arguments, code, message in [
+            ([secure], 3, "certificate verify failed"),
+            ([secure.replace("127.0.0.1", "127.0.0.2"), *trust], 3, "mismatch"),
+            ([f"rediss://:mistaken@127.0.0.1:{port}", *trust], 4, "did not accept the password"),
+            ([url(source)], 4, "NOAUTH"),
+            ([f"redis://:mistaken@127.0.0.1:{port}"], 3, "closed"),
+            (["redis://:mistaken"], 2, "not a URL"),
+            ([f"{secure}/first"], 2, "not a URL"),
+            ([secure, secure], 2, "name one source"),
+        ]:
+            outcome = attempt(*arguments)
+            assert outcome[0] == code and message in outcome[1], outcome
+    with RESPConnection(node.resp_port, tls=certificate.client()) as connection:
+        assert connection.pipeline([["AUTH", tokens.text("mover")], ["GET", "key"]]) == [OK, BINARY * 4_000]
+
+
+def test_a_source_that_is_silent_or_no_redis_ends_the_import(start_node):
+    node = start_node()
+    with socket.create_server(("127.0.0.1", 0)) as silent:
+        result = run_import(f"redis://127.0.0.1:{silent.getsockname()[1]}", node, "--timeout", "500ms")
+    assert result.returncode == 3 and "no answer within 500 ms" in result.stderr, result
+    result = run_import(f"redis://127.0.0.1:{node.port}", node)
+    assert result.returncode == 3 and "not in the Redis protocol" in result.stderr, result
+
+
+def test_a_terminal_shows_a_progress_bar(source, start_node):
+    node = start_node()
+    run(source, ["SET", "key", 1])
+    # The bar appears once an import has taken a while.
+    assert run(node, ["CLIENT", "PAUSE", 1_000, "WRITE"]) == [OK]
+    screen, terminal = pty.openpty()
+    try:
+        subprocess.run([TRIBE, "import", url(source), "--to", url(node)], stdout=subprocess.DEVNULL, stderr=terminal,
+                       timeout=60, check=True)
+        shown = os.read(screen, 4_096)
+    finally:
+        os.close(screen)
+        os.close(terminal)
+    assert shown.startswith(b"\rcopying [" + b"-" * 24 + b"] 0 of 1 keys") and shown.endswith(b"\r\x1b[K")
