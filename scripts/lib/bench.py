@@ -15,6 +15,7 @@ import bench_resp
 import bench_services
 import bench_snapshot
 import bench_tls
+import bench_types
 import bench_upstash
 import report
 from servers import raise_descriptor_limit
@@ -22,7 +23,7 @@ from servers import raise_descriptor_limit
 BENCHES = {"http": bench_http, "resp": bench_resp, "upstash": bench_upstash, "memory": bench_memory,
            "connections": bench_connections, "tls": bench_tls, "cluster": bench_cluster, "jobs": bench_jobs,
            "snapshot": bench_snapshot, "page": bench_page, "services": bench_services,
-           "forwarding": bench_forwarding, "count": bench_count, "push": bench_push}
+           "forwarding": bench_forwarding, "count": bench_count, "push": bench_push, "types": bench_types}
 
 
 def parse_arguments() -> argparse.Namespace:

@@ -10,6 +10,7 @@ import soak_membership
 import soak_outage
 import soak_slow
 import soak_strangers
+import soak_structures
 import soak_subscribers
 import soak_torn
 import soak_tsan
@@ -18,7 +19,7 @@ from servers import raise_descriptor_limit
 SOAKS = {
     "slow": soak_slow, "fuzz": soak_fuzz, "tsan": soak_tsan, "differential": soak_differential, "torn": soak_torn,
     "subscribers": soak_subscribers, "membership": soak_membership, "strangers": soak_strangers, "backup": soak_backup,
-    "outage": soak_outage}
+    "outage": soak_outage, "structures": soak_structures}
 
 
 def parse_arguments() -> argparse.Namespace:

@@ -8,5 +8,5 @@
     view.py         where the partitions are, as nodes tell it
     results.py      checks, what they came to, and what could not be shown
     stage.py        nodes on this machine, or in network namespaces, that a scenario plays on
-    kills.py, pauses.py, links.py, restarts.py, growth.py, clocks.py, jobs.py     the scenarios
+    kills.py, pauses.py, links.py, restarts.py, growth.py, clocks.py, jobs.py, structures.py     the scenarios
 """

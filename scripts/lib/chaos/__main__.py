@@ -31,6 +31,7 @@ SCENARIOS = {
     "jobs": "jobs.run",
     "job-failover": "job_failover.run",
     "push": "push.run",
+    "structures": "structures.run",
 }
 
 
