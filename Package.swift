@@ -93,7 +93,8 @@ let package = Package(
 
         module("Cluster", "Cluster", ["Reactor", deque, heap]),
         module("Cluster", "Raft", ["Cluster"]),
-        module("Cluster", "Replication", ["Cluster"]),
+        module("Cluster", "Structures", ["Cluster"]),
+        module("Cluster", "Replication", ["Structures"]),
 
         module("Services", "CacheEngine", ["Replication"]),
         module("Services", "JobEngine", ["Raft"]),
@@ -124,6 +125,7 @@ let package = Package(
 
         tests(of: "Reactor"),
         tests(of: "Cluster", exclude: ["Vectors"]),
+        tests(of: "Structures"),
         tests(of: "Raft", with: ["Simulator"]),
         tests(of: "Replication", with: ["Simulator"]),
         tests(of: "Simulator"),

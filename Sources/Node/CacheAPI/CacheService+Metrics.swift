@@ -22,6 +22,7 @@ extension CacheService {
         for (use, bytes) in [
             ("pages", sum { $0.use.pages }), ("indexes", sum { $0.use.indexes }), ("digests", sum { $0.use.digests }),
             ("ghosts", sum { $0.use.ghosts }), ("marks", sum { $0.use.marks }), ("blobs", sum { $0.use.blobs }),
+            ("trees", sum { $0.use.trees }),
             ("tags", sum { $0.tagBytes }), ("leases", sum { $0.leaseBytes }),
         ] {
             uses.add(bytes, ("use", use))

@@ -182,6 +182,7 @@ extension BatchOperation {
     ) {
         let now = shard.now
         let isHit = shard.withEntry(key.span) { entry in
+            guard !entry.isStructure else { return Self.write(Problem(CacheFault.wrongKind), to: &writer, requestID) }
             if let refusal = allowance.take(Base64.encodedCount(entry.valueLength)) {
                 return Self.write(Problem(refusal), to: &writer, requestID)
             }

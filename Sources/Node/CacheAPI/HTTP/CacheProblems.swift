@@ -17,6 +17,8 @@ extension Problem {
             self.init(.outOfMemory, "The cache is full and could not make room for this entry.")
         case .notAnInteger:
             self.init(.notAnInteger, "The value is not the decimal text of a 64-bit integer.")
+        case .wrongKind:
+            self.init(.wrongType, "The key holds a hash, list, set, sorted set or stream. Use Redis commands for it.")
         case .overflow:
             self.init(.integerOverflow, "The result does not fit into 64 bits. The value was not changed.")
         }

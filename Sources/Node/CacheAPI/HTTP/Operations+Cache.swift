@@ -70,7 +70,7 @@ extension Operation {
             Answer(304, "The caller has this version.", headers: [etag, cacheControl, cacheStatus]),
             Answer(404, "A miss.", headers: [cacheControl, cacheStatus, lease]),
         ],
-        problems: [.invalidKey, .notFound, .preconditionFailed])
+        problems: [.invalidKey, .notFound, .preconditionFailed, .wrongType])
 
     static let deleteCacheEntry = Operation(
         "deleteCacheEntry", "Delete a key",
@@ -95,7 +95,7 @@ extension Operation {
                 .optional("stale", .component(.duration), "How long to keep the expired value for refreshes."),
             ]), "The new time to live."),
         answers: [Answer(204, "Set.", headers: [copies])],
-        problems: [.invalidKey, .notFound, .preconditionFailed])
+        problems: [.invalidKey, .notFound, .preconditionFailed, .wrongType])
 
     static let incrementCacheEntry = Operation(
         "incrementCacheEntry", "Add to an integer",
@@ -109,7 +109,7 @@ extension Operation {
             .object(OpenAPIComponent.incrementMembers), "How much, and how long a new counter lives.",
             isRequired: false),
         answers: [Answer(200, "The sum.", [.json(.component(.counter))], headers: [copies, partial])],
-        problems: [.invalidKey, .preconditionFailed, .notAnInteger, .integerOverflow, .outOfMemory])
+        problems: [.invalidKey, .preconditionFailed, .notAnInteger, .integerOverflow, .wrongType, .outOfMemory])
 
     static let giveUpCacheRefresh = Operation(
         "giveUpCacheRefresh", "Give up a refresh lease",

@@ -13,6 +13,7 @@ struct ServedEntry: ~Escapable {
     let value: Span<UInt8>
     /// Holds a long value, which is then sent without a copy.
     let blob: Blob?
+    let isStructure: Bool
 
     @_lifetime(borrow entry)
     @inline(__always)
@@ -24,6 +25,7 @@ struct ServedEntry: ~Escapable {
         contentEncoding = entry.contentEncoding
         value = entry.value
         blob = entry.blob
+        isStructure = entry.isStructure
     }
 
     /// Reads `found`, after its flag.
@@ -32,6 +34,7 @@ struct ServedEntry: ~Escapable {
         version = Version(time: try reader.number(), node: try reader.number())
         expiresAt = try reader.number()
         now = try reader.number()
+        isStructure = version == .zero
         guard expiresAt <= Deadlines.latest, now <= Deadlines.latest else { throw .invalid }
         let lengths = (Int(try reader.number(UInt8.self)), Int(try reader.number(UInt8.self)))
         contentType = try reader.span(lengths.0)
@@ -40,8 +43,9 @@ struct ServedEntry: ~Escapable {
         blob = nil
     }
 
-    /// The outcome of a forwarded GET that found this entry.
+    /// The outcome of a forwarded GET that found this entry. A structure is sent with the version zero.
     var found: [UInt8] {
+        let version = isStructure ? .zero : version
         var writer = WireWriter(capacity: 32 + contentType.count + contentEncoding.count + value.count)
         writer.appendNumbers {
             $0.append(true)

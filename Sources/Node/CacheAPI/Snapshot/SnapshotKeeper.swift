@@ -77,7 +77,8 @@ final class SnapshotKeeper: @unchecked Sendable {
     private func write(isLast: Bool, completion: @escaping () -> Void) {
         let began = EventLoop.nanoseconds
         let header = SnapshotHeader(
-            seed: node.settings.placementSeed, boot: node.identity.boot, time: loop.now, isLast: isLast)
+            seed: node.settings.placementSeed, boot: node.identity.boot, time: loop.now, isLast: isLast,
+            hasStructures: node.cache.account.hasHeldStructures)
         let group = node.group
         run = SnapshotRun(path, header, of: node.cache, on: loop) { partition in
             LoopCache.of(group.loops[Int(partition.rawValue) % group.loops.count]).replicas?.standing(of: partition)

@@ -2,6 +2,7 @@ import CacheEngine
 import Cluster
 package import Host
 package import Reactor
+import Replication
 import Settings
 package import Web
 
@@ -10,17 +11,39 @@ package import Web
 package final class CacheBackup: BackupSource {
     private let node: NodeContext
     private var position: (partition: Int, hash: UInt32) = (0, 0)
+    /// Long structures that the last step has named, to be read in parts, the last one first.
+    private var trees: [(partition: PartitionID, key: [UInt8])] = []
+    private var treePosition = 0
+    private var restartsLeft = 16
+    private let ticket = UInt64.random(in: 0 ... .max)
 
     package init(_ node: NodeContext) { self.node = node }
 
     package func next(completion: @escaping (Result<BackupBlock?, Problem>) -> Void) {
+        if let (partition, key) = trees.last { return readPart(of: key, in: partition, completion: completion) }
         guard position.partition < PartitionID.count else { return completion(.success(nil)) }
         let partition = PartitionID(rawValue: UInt16(position.partition))
         node.ask([WalkWork(partition: partition, task: .export(from: position.hash))]) { [self] result in
             guard case .success(let answers) = result else { return completion(result.map { _ in nil }) }
             let (entries, next) = (answers[0].entries, answers[0].next)
+            trees = answers[0].rows.map { (partition, $0.key) }
             position = next.map { (position.partition, $0) } ?? (position.partition + 1, 0)
             if entries.isEmpty { self.next(completion: completion) } else { completion(.success(.cache(entries))) }
+        }
+    }
+
+    /// After a failover the structure is read again from its first part, which makes a restore start it over too.
+    private func readPart(
+        of key: [UInt8], in partition: PartitionID, completion: @escaping (Result<BackupBlock?, Problem>) -> Void
+    ) {
+        let work = WalkWork(partition: partition, task: .exportPart(key: key, ticket: ticket, from: treePosition))
+        node.ask([work]) { [self] result in
+            guard case .success(let answers) = result else { return completion(result.map { _ in nil }) }
+            treePosition = answers[0].count
+            if answers[0].isCut { restartsLeft -= 1 } else if treePosition == 0 { trees.removeLast() }
+            guard restartsLeft >= 0 else { return completion(.failure(Problem(.unanswered(mayStand: false)))) }
+            let entries = answers[0].entries
+            if entries.isEmpty { next(completion: completion) } else { completion(.success(.cache(entries))) }
         }
     }
 }
@@ -41,11 +64,11 @@ package final class CacheRestore: RestoreSink {
         guard case .cache(let entries) = block else { return completion(nil) }
         var shares: [PartitionID: [[UInt8]]] = [:]
         for entry in entries {
-            guard let (partition, hasTags) = node.cache.shards[0].place(ofEntry: entry), keepsTagged || !hasTags
-            else { continue }
-            shares[partition, default: []].append(entry)
+            let place = node.cache.shards[0].place(ofEntry: entry)
+            if place?.isLaterPart != true { seen += 1 }
+            guard let place, keepsTagged || !place.hasTags else { continue }
+            shares[place.partition, default: []].append(entry)
         }
-        seen += entries.count
         node.ask(shares.map { WalkWork(partition: $0.key, task: .load($0.value)) }) { [self] result in
             switch result {
             case .success(let answers):

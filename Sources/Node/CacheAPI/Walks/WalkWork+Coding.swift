@@ -17,6 +17,7 @@ extension WalkWork {
         case database = 6
         case export = 7
         case load = 8
+        case exportPart = 9
     }
 
     package var forwarded: ForwardedWork {
@@ -42,6 +43,11 @@ extension WalkWork {
         case .export(let hash):
             writer.append(Tag.export.rawValue)
             writer.append(hash)
+        case .exportPart(let key, let ticket, let start):
+            writer.append(Tag.exportPart.rawValue)
+            writer.append(key: key)
+            writer.append(ticket)
+            writer.append(UInt64(start))
         case .load(let entries):
             writer.append(Tag.load.rawValue)
             writer.append(list: entries) { $0.append(data: $1) }
@@ -74,6 +80,9 @@ extension WalkWork {
         case .clear: return .clear
         case .flush: return .flush
         case .export: return .export(from: try reader.number())
+        case .exportPart:
+            let (key, ticket) = (try reader.key(), try reader.number(UInt64.self))
+            return .exportPart(key: key, ticket: ticket, from: Int(clamping: try reader.number(UInt64.self)))
         case .load: return .load(try reader.entries())
         case .database: throw .invalid
         }

@@ -18,8 +18,10 @@ package struct WalkWork: CoordinatedWork {
         case clear
         /// Everything in the database.
         case flush
-        /// Whole entries of all databases from that hash on, for a backup.
+        /// Whole entries of all databases from that hash on, for a backup. Long structures are only named, as rows.
         case export(from: UInt32)
+        /// A part of a long structure. The answer's count is the start of the next part, or zero.
+        case exportPart(key: [UInt8], ticket: UInt64, from: Int)
         /// Entries of a backup. The answer counts those that are there afterwards.
         case load([[UInt8]])
     }
@@ -46,7 +48,7 @@ package struct WalkWork: CoordinatedWork {
 
     package var isChange: Bool {
         switch task {
-        case .show, .count, .draw, .export: false
+        case .show, .count, .draw, .export, .exportPart: false
         case .remove, .clear, .flush, .load: true
         }
     }
@@ -54,14 +56,16 @@ package struct WalkWork: CoordinatedWork {
     package var byteCount: Int {
         switch task {
         case .show(let filter, _, _): filter.byteCount
-        case .remove(let prefix, _): prefix.count
+        case .remove(let prefix, _), .exportPart(let prefix, _, _): prefix.count
         case .load(let entries): entries.reduce(8) { $0 + 4 + $1.count }
         case .count, .draw, .clear, .flush, .export: 8
         }
     }
 
-    /// It names none.
-    package func allKeys(satisfy isMet: (Span<UInt8>) -> Bool) -> Bool { true }
+    package func allKeys(satisfy isMet: (Span<UInt8>) -> Bool) -> Bool {
+        guard case .exportPart(let key, _, _) = task else { return true }
+        return isMet(key.span)
+    }
 
     package func run(on shard: isolated CacheShard, _ node: NodeContext) -> [UInt8] {
         answer(of: shard).bytes
@@ -85,19 +89,30 @@ package struct WalkWork: CoordinatedWork {
         case .clear: return WalkAnswer(count: shard.clear(partition))
         case .flush: return WalkAnswer(count: shard.clear(partition, of: database))
         case .export(let hash): return export(from: hash, of: shard)
+        case .exportPart(let key, let ticket, let start):
+            switch shard.export(key.span, ticket: ticket, from: start, bytesMax: Self.exportBytes) {
+            case .part(let bytes, let next): return WalkAnswer(count: next ?? 0, entries: [bytes])
+            case .absent: return WalkAnswer()
+            case .lost: return WalkAnswer(isCut: true)
+            }
         case .load(let entries): return WalkAnswer(count: entries.count { shard.load($0, into: partition) })
         }
     }
 
     private func export(from hash: UInt32, of shard: isolated CacheShard) -> WalkAnswer {
-        var (entries, bytes): ([[UInt8]], Int) = ([], 0)
+        var (entries, rows, bytes): ([[UInt8]], [WalkRow], Int) = ([], [], 0)
         let limits = ScanLimits(entries: Self.entriesMax, visits: Self.visits)
-        let next = shard.walk(partition, from: hash, limits: limits) { entry, _ in
-            entries.append(entry.encoded)
-            bytes += entries[entries.count - 1].count
+        let next = shard.walk(partition, from: hash, limits: limits) { entry, hash in
+            if entry.inParts == nil {
+                entries.append(entry.encoded)
+                bytes += entries[entries.count - 1].count
+            } else {
+                rows.append(WalkRow(key: [UInt8](span: entry.key), hash: hash, isDecided: true))
+                bytes += entry.key.count
+            }
             return bytes < Self.exportBytes
         }
-        return WalkAnswer(next: next, entries: entries)
+        return WalkAnswer(rows: rows, next: next, entries: entries)
     }
 
     private static func show(

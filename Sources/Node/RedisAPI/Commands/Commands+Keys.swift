@@ -127,13 +127,17 @@ extension ValueKind {
     var typeName: StaticString {
         switch self {
         case .bytes: "string"
+        case .list: "list"
+        case .set: "set"
+        case .sortedSet: "zset"
+        case .hash: "hash"
+        case .stream: "stream"
         }
     }
 
     /// The kind of this name, in any case.
     init?(typeName word: Int, of arguments: Arguments) {
-        let kind = ValueKind.bytes
-        guard arguments.has(kind.typeName, at: word) else { return nil }
+        guard let kind = Self.allCases.first(where: { arguments.has($0.typeName, at: word) }) else { return nil }
         self = kind
     }
 }

@@ -326,8 +326,8 @@ extension ShardKeyspace {
         case .remove: _ = remove(key.span)
         case .store(let entry):
             guard (try? store(key.span, entry)) == nil else { return }
-            // Groups never lose an entry, and their limit was checked before.
-            restore(key.span, DatabaseID(of: key.span).isGroup ? entry : nil)
+            // Kept entries are never lost, and their limit was checked before.
+            restore(key.span, entry.isKept(under: key.span) ? entry : nil)
         }
     }
 }

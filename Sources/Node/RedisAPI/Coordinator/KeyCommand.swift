@@ -65,7 +65,9 @@ final class KeyCommand: Work {
         let arguments = list.arguments
         var outcome: [UInt8] = []
         if client == nil, pool.table.plans[place].kind == .get {
-            let isHit = pool.keyspace.show(arguments[1]) { outcome = ReplyCodec.encode(bulk: $0.value) }
+            let isHit = pool.keyspace.show(arguments[1]) {
+                outcome = $0.isStructure ? ReplyCodec.encode(.error(.wrongType)) : ReplyCodec.encode(bulk: $0.value)
+            }
             if !isHit { outcome = ReplyCodec.encode(.null) }
         } else {
             let handler = pool.table.keyedHandlers[place]

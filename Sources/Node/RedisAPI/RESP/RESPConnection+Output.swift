@@ -63,6 +63,7 @@ extension RESPConnection {
 extension RESPWriter {
     /// The value of an entry.
     func write(_ entry: borrowing CacheEntry) {
+        guard !entry.isStructure else { return error(CommandError.wrongType.text) }
         if let blob = entry.blob { bulk(blob) } else { bulk(entry.value) }
     }
 }

@@ -88,7 +88,7 @@ extension InfoPage {
         let account = node.cache.account
         let (used, resident) = (account.used, HostProcess.residentBytes)
         let peak = max(used, readings.map(\.usedPeak).max() ?? 0)
-        let dataset = sum { $0.cache.use.pages + $0.cache.use.blobs }
+        let dataset = sum { $0.cache.use.pages + $0.cache.use.blobs + $0.cache.use.trees }
         let startup = sum { $0.cache.use.fixed }
         return [
             ("used_memory", "\(used)"), ("used_memory_human", NumberText.bytes(used)),

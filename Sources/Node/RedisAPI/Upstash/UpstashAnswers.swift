@@ -41,6 +41,7 @@ extension UpstashFront {
     /// Answers GET: in base64, which most clients ask for, straight from the table into the output.
     func answerValue(of key: Span<UInt8>, _ exchange: HTTPExchange, _ format: UpstashFormat) {
         let isHit = executor.keyspace.show(key) { entry in
+            guard !entry.isStructure else { return answerError(exchange, .wrongType) }
             let value = entry.value
             guard format == .base64, value.count <= UpstashLimits.uncharged else {
                 return answerJSON(exchange) { writer in

@@ -58,6 +58,7 @@ package struct CommandError: Error, Equatable, Sendable {
         switch fault {
         case .notAnInteger: self = .notAnInteger
         case .overflow: self = .overflow
+        case .wrongKind: self = .wrongType
         case .full: self = .outOfMemory
         case .tooLarge: self = CommandError("OOM the entry alone is larger than the memory for the cache")
         case .noAddressSpace: preconditionFailure("only a start asks for addresses")

@@ -63,6 +63,7 @@ extension Reply {
         switch value {
         case .bytes(let bytes): self = .bytes(bytes)
         case .blob(let blob): self = .blob(blob)
+        case .tree: self = .error(.wrongType)
         }
     }
 
@@ -73,6 +74,7 @@ extension Reply {
         case .bytes(let bytes): self = .bytes(bytes.span.extracting(places))
         case .blob(let blob) where places.count == blob.count: self = .blob(blob)
         case .blob(let blob): self = .slice(blob, Range(places))
+        case .tree: self = .error(.wrongType)
         }
     }
 

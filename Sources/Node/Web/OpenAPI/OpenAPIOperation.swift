@@ -121,7 +121,8 @@ extension OpenAPIOperation {
         case .invalidParameter: operation.parameters.contains { $0.place != .path }
         case .tlsRequired, .invalidKey, .badCursor, .notFound, .noSuchRoute, .methodNotAllowed, .conflict,
             .refreshStale,
-            .notAnInteger, .integerOverflow, .answerTooLarge, .leaseLost, .jobCancelled, .idempotencyKeyInFlight,
+            .notAnInteger, .integerOverflow, .wrongType, .answerTooLarge, .leaseLost, .jobCancelled,
+            .idempotencyKeyInFlight,
             .preconditionFailed,
             .idempotencyKeyReused,
             .noSettingsFile, .settingsRejected, .outOfMemory, .notEnoughCopies, .noQuorum, .upgradePending,

@@ -19,6 +19,7 @@ package enum ProblemCode: String, CaseIterable, Sendable {
     case refreshStale = "refresh_stale"
     case notAnInteger = "not_an_integer"
     case integerOverflow = "integer_overflow"
+    case wrongType = "wrong_type"
     case leaseLost = "lease_lost"
     case jobCancelled = "job_cancelled"
     case idempotencyKeyInFlight = "idempotency_key_in_flight"
@@ -248,6 +249,10 @@ extension ProblemEntry {
             .notAnInteger, 409, "Not an integer",
             meaning: "The stored value is not a 64-bit integer, so it cannot be incremented. It was not changed.",
             remedy: "Increment another key, or replace the value first."),
+        ProblemEntry(
+            .wrongType, 409, "Wrong type",
+            meaning: "The key holds a data structure, and this route works on plain values. Nothing was changed.",
+            remedy: "Use Redis commands for this key, or replace or delete it."),
         ProblemEntry(
             .integerOverflow, 409, "Integer overflow",
             meaning: "The result would not fit into 64 bits. The value was not changed.",

@@ -56,4 +56,6 @@ package enum CacheFault: Error, Equatable, Sendable {
     /// The value to be incremented is not the decimal text of a 64-bit integer.
     case notAnInteger
     case overflow
+    /// The key holds a value of another type.
+    case wrongKind
 }

@@ -1,5 +1,6 @@
 package import Cluster
 package import Reactor
+package import Structures
 
 /// An entry as it stands in the table, to be looked at before the table changes again.
 package struct CacheEntry: ~Escapable {
@@ -40,7 +41,20 @@ package struct CacheEntry: ~Escapable {
         get { unsafe _overrideLifetime(record.tags, copying: self) }
     }
 
-    package var valueLength: Int { record.valueLength }
+    package var valueLength: Int { record.flags.hasTree ? record.tree.elements.byteCount : record.valueLength }
+
+    package var isStructure: Bool { record.flags.kind != ValueKind.bytes.rawValue }
+
+    /// Nil for a string.
+    package var structure: Elements? {
+        guard isStructure else { return nil }
+        return record.flags.hasTree ? record.tree.elements : Elements(flat: record.value)
+    }
+
+    var hasTree: Bool { record.flags.hasTree }
+
+    /// The entry, if it is a structure that is too long to be saved in one piece.
+    package var inParts: TreeEntry? { hasTree && valueLength > TreeEntry.partBytes ? TreeEntry(record) : nil }
 
     /// The value, in the record or out of it.
     package var value: Span<UInt8> {
@@ -64,9 +78,10 @@ package struct CacheEntry: ~Escapable {
 
     /// What is known of it without its value.
     var facts: EntryFacts {
-        EntryFacts(
+        let bytes = hasTree ? record.tree.elements.footprint : record.valueLength
+        return EntryFacts(
             kind: kind, length: valueLength, deadlines: deadlines, version: version, frequency: frequency,
-            footprint: Self.footprint(prefixBytes: record.keyOffset + record.keyLength, valueLength: valueLength))
+            footprint: Self.footprint(prefixBytes: record.keyOffset + record.keyLength, valueLength: bytes))
     }
 
     /// `prefixBytes`: of the record up to its value.

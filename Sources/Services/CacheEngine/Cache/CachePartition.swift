@@ -12,6 +12,8 @@ struct CachePartition: ~Copyable {
     var latestGone: UInt64 = 0
     /// Marks of entries that ended, which are in the digest too: only a replicated table has any.
     var marks = 0
+    /// Entries that are never evicted.
+    var kept = 0
     /// Entries by database, except that the first number is the sum of the others. Empty while only database 0 is used.
     private var tallies: [Int32] = []
 

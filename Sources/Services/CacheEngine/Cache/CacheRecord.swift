@@ -1,6 +1,7 @@
 import Cluster
 import Glibc
 import Reactor
+import Structures
 
 /// A record in its block: header, extras if there are any, key, value.
 ///
@@ -14,7 +15,7 @@ import Reactor
 ///     32 extras: stale deadline u64, tag count u8, content type length u8, encoding length u8, 5 bytes unused, tags
 ///        (u64 each), content type, content encoding
 ///     .. key
-///     .. value, or the reference to its blob (8 bytes, unaligned)
+///     .. value, or the reference to its blob or tree (8 bytes, unaligned)
 ///
 /// This type is an address, good until the block is freed or moved; only CacheTable and CacheArena make and keep one.
 @safe
@@ -179,7 +180,7 @@ struct CacheRecord {
         write(key, at: keyOffset)
     }
 
-    /// The value, wherever it is.
+    /// The value, wherever it is. Empty for a tree.
     var value: Span<UInt8> {
         @_lifetime(borrow self)
         get {
@@ -196,15 +197,30 @@ struct CacheRecord {
     /// The value as it is put again in another record.
     var storedValue: CacheValue {
         @_lifetime(borrow self)
-        get { unsafe flags.hasBlob ? .blob(blob.takeUnretainedValue()) : .bytes(value) }
+        get {
+            if flags.hasTree { return .tree(StoredTree(tree.elements)) }
+            return unsafe flags.hasBlob ? .blob(blob.takeUnretainedValue()) : .bytes(value)
+        }
     }
 
     /// The reference that the record holds.
-    var blob: Unmanaged<Blob> {
+    var blob: Unmanaged<Blob> { unsafe Unmanaged.fromOpaque(reference) }
+
+    private var reference: UnsafeRawPointer {
         let bits = unsafe base.loadUnaligned(fromByteOffset: keyOffset + keyLength, as: Int.self)
-        guard let pointer = unsafe UnsafeRawPointer(bitPattern: bits) else { preconditionFailure("no blob") }
-        return unsafe Unmanaged.fromOpaque(pointer)
+        guard let pointer = unsafe UnsafeRawPointer(bitPattern: bits) else { preconditionFailure("no reference") }
+        return unsafe pointer
     }
+
+    var tree: StoredTree { unsafe Unmanaged<StoredTree>.fromOpaque(reference).takeUnretainedValue() }
+
+    /// Takes a reference to the tree; `releaseTree` lets it go.
+    func writeTree(_ tree: StoredTree) {
+        valueLength = 0
+        store(unsafe Int(bitPattern: Unmanaged.passRetained(tree).toOpaque()), keyOffset + keyLength)
+    }
+
+    func releaseTree() { unsafe Unmanaged<StoredTree>.fromOpaque(reference).release() }
 
     /// Takes a reference to the blob; `releaseBlob` lets it go.
     func writeBlob(_ blob: Blob) {

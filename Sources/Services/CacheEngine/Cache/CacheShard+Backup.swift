@@ -1,24 +1,79 @@
 package import Cluster
 import Reactor
+import Structures
 
-/// Entries out of a backup, as `CacheEntry.encoded` has them.
+/// Long structures on their way into or out of a backup, a part at a time.
+struct BackupTrees {
+    /// Held still for a reader, by its ticket.
+    var outgoing: [UInt64: TreeEntry] = [:]
+    var incoming: [PartitionID: TreeEntry] = [:]
+    /// Monotonic milliseconds.
+    var usedAt: UInt64 = 0
+
+    static let outgoingMax = 16
+    /// All are dropped after this many milliseconds without a part.
+    static let idleMax: UInt64 = 60_000
+}
+
+/// Entries of a backup, as `CacheEntry.encoded` and `TreeEntry.part` write them.
 extension CacheShard {
-    /// The partition that the entry belongs to in this cluster. Nil: the bytes are no entry.
-    package nonisolated func place(ofEntry entry: [UInt8]) -> (partition: PartitionID, hasTags: Bool)? {
-        guard let parts = try? EntryCodec.Parts(entry.span) else { return nil }
-        return (partition(of: parts.key), !parts.tags.isEmpty)
+    package enum ExportedPart {
+        case part([UInt8], next: Int?)
+        /// The key has no entry any more.
+        case absent
+        /// The structure is no longer held still: the reader has to start over.
+        case lost
     }
 
-    /// Stores it unless its key has a value, which would be newer. False: it has expired, or there is no room for it.
+    /// A part of the structure under `key`, as it was when the reader with this `ticket` asked for the first part.
+    package func export(_ key: Span<UInt8>, ticket: UInt64, from start: Int, bytesMax: Int) -> ExportedPart {
+        backupTrees.usedAt = loop.monotonicNow
+        if start == 0 {
+            var (tree, whole): (TreeEntry?, [UInt8]?)
+            _ = withEntry(key, isCounted: false) { entry in
+                tree = entry.inParts
+                if tree == nil { whole = entry.encoded }
+            }
+            guard let tree else { return whole.map { .part($0, next: nil) } ?? .absent }
+            if backupTrees.outgoing.count >= BackupTrees.outgoingMax { backupTrees.outgoing = [:] }
+            backupTrees.outgoing[ticket] = tree
+        }
+        guard let (bytes, next) = backupTrees.outgoing[ticket]?.part(from: start, bytesMax: bytesMax) else {
+            return .lost
+        }
+        if next == nil { backupTrees.outgoing[ticket] = nil }
+        return .part(bytes, next: next)
+    }
+
+    /// The partition that the entry belongs to in this cluster. Nil: the bytes are no entry.
+    package nonisolated func place(
+        ofEntry entry: [UInt8]
+    ) -> (partition: PartitionID, hasTags: Bool, isLaterPart: Bool)? {
+        guard let parts = try? EntryCodec.Parts(entry.span) else { return nil }
+        return (partition(of: parts.key), !parts.tags.isEmpty, parts.part?.start ?? 0 > 0)
+    }
+
+    /// Stores it unless its key has a value, which would be newer. False: it has expired, there is no room for it, or
+    /// more parts are to come.
     package func load(_ entry: [UInt8], into partition: PartitionID) -> Bool {
         guard let parts = try? EntryCodec.Parts(entry.span), self.partition(of: parts.key) == partition,
-            parts.value.count <= valueMax
+            parts.value.count <= valueMax || parts.kind != .bytes
         else { return false }
         let (deadlines, tags) = (parts.deadlines, parts.tags)
         guard deadlines.expiresAt == 0 || now < max(deadlines.expiresAt, deadlines.staleUntil) else { return false }
         let metadata = CacheMetadata(
             kind: parts.kind, deadlines: deadlines, contentType: parts.contentType,
             contentEncoding: parts.contentEncoding, tags: tags.span)
-        return (try? put(parts.key, .bytes(parts.value), metadata, condition: .ifAbsent)) != nil
+        guard parts.part != nil else {
+            return (try? put(parts.key, .bytes(parts.value), metadata, condition: .ifAbsent)) != nil
+        }
+        backupTrees.usedAt = loop.monotonicNow
+        var tree = backupTrees.incoming.removeValue(forKey: partition) ?? TreeEntry()
+        guard tree.add(part: entry.span), tree.footprint <= account.budget else { return false }
+        guard tree.isWhole else {
+            backupTrees.incoming[partition] = tree
+            return false
+        }
+        return (try? put(parts.key, .tree(StoredTree(tree.elements)), metadata, condition: .ifAbsent)) != nil
     }
 }

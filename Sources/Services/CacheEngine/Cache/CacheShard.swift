@@ -29,6 +29,7 @@ package actor CacheShard {
     /// Whose turn it is.
     var granted: [PartitionReservations.Ticket] = []
     var isGranting = false
+    var backupTrees = BackupTrees()
     var latestTicket: PartitionReservations.Ticket = 0
 
     /// Every so many milliseconds a shard expires, sheds and tidies a bounded piece; soon again when there was much to
@@ -165,7 +166,8 @@ extension CacheShard {
     }
 
     package func touch(_ key: Span<UInt8>, _ deadlines: Deadlines) throws(CacheFault) -> Bool {
-        try box.contents.touch(key, deadlines, now: loop.now)
+        guard box.contents.facts(of: key, now: loop.now)?.kind ?? .bytes == .bytes else { throw .wrongKind }
+        return try box.contents.touch(key, deadlines, now: loop.now)
     }
 
     package func increment(
@@ -228,6 +230,7 @@ extension CacheShard {
         let expired = box.contents.table.expireSome(now: loop.now, visits: Self.expiryVisits)
         let isUnfinished = box.contents.table.maintain(now: loop.now)
         settleUpkeep()
+        if loop.monotonicNow > backupTrees.usedAt + BackupTrees.idleMax { backupTrees = BackupTrees() }
         limitTags()
         let hasFolded = box.contents.tags.foldSome(Self.tagFolds)
         if hasFolded { settleCharge() }

@@ -14,30 +14,29 @@ extension CacheTable {
         let database = record.database
         databases[database.index].entries += change
         if record.expiresAt != 0 { databases[database.index].expiring += change }
+        if record.flags.isKept { partitions.change(place) { $0.kept += change } }
         if database != .zero { partitions.change(place) { $0.tally(database, change) } }
     }
 
-    // MARK: Groups
+    // MARK: Kept entries
 
     /// Entries that eviction may visit in the partition at `place`.
-    func evictableEntries(at place: Int) -> Int {
-        let all = partitions[place].index.count
-        guard let group = partitions.id(at: place).group else { return all }
-        return all - partitions[place].entries(of: group)
-    }
+    func evictableEntries(at place: Int) -> Int { partitions[place].index.count - partitions[place].kept }
 
-    /// How much more groups keep if the entry at `ref` (zero: none) is replaced by one of this shape.
+    /// How much more is kept if the entry at `ref` (zero: none) is replaced by one of this shape.
     func keptGrowth(_ shape: RecordShape, valueLength: Int, over ref: UInt32) -> Int {
-        shape.bytes + (shape.hasBlob ? valueLength : 0) - (ref == 0 ? 0 : footprint(ref))
+        let isInline = !shape.hasBlob && shape.bytes == shape.prefixBytes + valueLength
+        let old = ref != 0 && arena.record(ref).flags.isKept ? footprint(ref) : 0
+        return shape.bytes + (isInline ? 0 : valueLength) - old
     }
 
     mutating func checkRoomToKeep(_ growth: Int) throws(CacheFault) {
-        guard !hasReservedRoom, !account.hasRoomToKeep(growth) else { return }
+        guard !hasReservedRoom, !mayKeepMore, !account.hasRoomToKeep(growth) else { return }
         counts.refused += 1
         throw .full
     }
 
-    /// Reports to the account how much groups keep here.
+    /// Reports to the account how much is kept here.
     @inline(__always)
     mutating func settleKept() {
         guard queues.kept.bytes != keptReported else { return }

@@ -20,6 +20,7 @@ extension CacheTable {
             return offset + bytes.count
         }
         let record = arena.record(ref)
+        guard record.flags.kind == ValueKind.bytes.rawValue else { throw .wrongKind }
         let length = max(record.valueLength, offset + bytes.count)
         if record.canHold(length, blockBytes: arena.blockBytes(of: ref)) {
             book(key, ref, version, record.deadlines)
@@ -32,6 +33,7 @@ extension CacheTable {
             switch record.storedValue {
             case .bytes(let bytes): entry.value = .bytes([UInt8](span: bytes))
             case .blob(let blob): entry.value = .blob(blob)
+            case .tree: preconditionFailure("a string is not a tree")
             }
             try write(key, entry, from: offset, with: bytes, slack: slack, now: now, version: version)
         }

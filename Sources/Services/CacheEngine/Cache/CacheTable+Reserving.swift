@@ -26,7 +26,7 @@ struct RoomNeed {
 
     /// Of a blob that has to be made; one that arrived as such is charged already.
     static func blobBytes(_ shape: RecordShape, _ value: CacheValue) -> Int {
-        guard shape.hasBlob, case .bytes(let bytes) = value else { return 0 }
+        guard shape.hasBlob, case .bytes(let bytes) = value else { return value.isTree ? value.count : 0 }
         return bytes.count + Blob.overhead
     }
 }

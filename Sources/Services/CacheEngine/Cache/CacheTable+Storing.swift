@@ -1,5 +1,6 @@
 import Cluster
 import Reactor
+import Structures
 
 extension CacheTable {
     /// Stores an entry in place of the one at `ref`, or as a new one if that is zero.
@@ -7,14 +8,23 @@ extension CacheTable {
         _ key: borrowing CacheKey, _ value: CacheValue, _ metadata: CacheMetadata,
         over ref: UInt32, now: UInt64, version: Version
     ) throws(CacheFault) {
-        let shape = RecordShape(keyLength: key.bytes.count, valueLength: value.count, metadata: metadata)
+        if metadata.kind != .bytes { account.noteStructure() }
+        if metadata.kind != .bytes, case .bytes(let run) = value, run.count > StoredTree.flatMax {
+            var elements = Elements()
+            guard elements.append(run: run) else { throw .wrongKind }
+            return try write(key, elements, metadata, over: ref, now: now, version: version)
+        }
+        let shape = RecordShape(
+            keyLength: key.bytes.count, valueLength: value.count, isTree: value.isTree, metadata: metadata)
         let sizeClass = arena.classes.index(for: shape.bytes)
-        var blobBytes = 0
+        var blobBytes = value.isTree ? value.count : 0
         if shape.hasBlob, case .bytes(let bytes) = value {
             blobBytes = bytes.count + Blob.overhead
         }
         guard hasReservedRoom || fits(shape, value) else { throw .tooLarge }
-        if key.database.isGroup { try checkRoomToKeep(keptGrowth(shape, valueLength: value.count, over: ref)) }
+        if Self.isKept(metadata.kind.rawValue, expiresAt: metadata.deadlines.expiresAt, in: key.database) {
+            try checkRoomToKeep(keptGrowth(shape, valueLength: value.count, over: ref))
+        }
         var ref = ref
         let isInPlace = ref != 0 && arena.sizeClass(of: ref) == sizeClass
         if try makeRoom(for: isInPlace ? nil : sizeClass, blobBytes: blobBytes, now: now) {
@@ -40,19 +50,19 @@ extension CacheTable {
             arena.sizeClass(of: ref) == arena.classes.index(for: bytes)
         else { return false }
         book(key, ref, version, .none)
-        flags.kind = ValueKind.bytes.rawValue
         flags.contentType = 0
         record.flags = flags
         switch value {
         case .bytes(let bytes): record.writeValue(bytes)
         case .blob(let blob): record.writeValue(blob.span)
+        case .tree: preconditionFailure("a tree is not a plain value")
         }
         return true
     }
 
     /// Whether an entry of that shape can be had at all.
     func fits(_ shape: RecordShape, _ value: CacheValue) -> Bool {
-        value.count <= UInt32.max && shape.bytes + value.count <= account.budget
+        (value.count <= UInt32.max || value.isTree) && shape.bytes + value.count <= account.budget
     }
 
     /// Stores an entry with the metadata that it has, in a new block. It makes no room first, which might evict the
@@ -62,7 +72,8 @@ extension CacheTable {
     ) throws(CacheFault) {
         let record = arena.record(ref)
         let metadata = record.metadata.with(deadlines)
-        let shape = RecordShape(keyLength: key.bytes.count, valueLength: value.count, metadata: metadata)
+        let shape = RecordShape(
+            keyLength: key.bytes.count, valueLength: value.count, isTree: value.isTree, metadata: metadata)
         let sizeClass = arena.classes.index(for: shape.bytes)
         try exchange(key, ref, value, metadata, shape, sizeClass, version)
     }
@@ -74,7 +85,8 @@ extension CacheTable {
         guard let ref = arena.allocate(sizeClass) else { throw .full }
         settlePages()
         fill(ref, key, value, metadata, shape, version, flags: .live)
-        arena.record(ref).flags.isKept = key.database.isGroup
+        arena.record(ref).flags.isKept = Self.isKept(
+            metadata.kind.rawValue, expiresAt: metadata.deadlines.expiresAt, in: key.database)
         let keyHash = key.sharedHash
         let place = partitions.place(of: key.partition)
         let hash = key.indexHash
@@ -99,12 +111,10 @@ extension CacheTable {
         let record = arena.record(ref)
         let before = footprint(ref)
         book(key, ref, version, metadata.deadlines)
-        if record.flags.hasBlob {
-            holdBlobs(-record.blobBytes)
-            record.releaseBlob()
-        }
+        releaseValue(of: record)
         fill(ref, key, value, metadata, shape, version, flags: record.flags)
         queues.resize(ref, growth: footprint(ref) - before, arena)
+        settleKeeping(key, ref)
         settleKept()
     }
 
@@ -119,6 +129,7 @@ extension CacheTable {
         book(key, ref, version, metadata.deadlines)
         relocate(ref, to: new, key)
         queues.replace(ref, with: new, growth: footprint(new) - footprint(ref), arena)
+        settleKeeping(key, new)
         discard(ref)
     }
 
@@ -142,6 +153,7 @@ extension CacheTable {
         flags.kind = metadata.kind.rawValue
         flags.contentType = shape.typeCode
         flags.hasBlob = shape.hasBlob
+        flags.hasTree = value.isTree
         flags.hasExtras = shape.hasExtras
         record.flags = flags
         record.version = version
@@ -155,6 +167,7 @@ extension CacheTable {
         case .bytes(let bytes): record.writeValue(bytes)
         case .blob(let blob) where shape.hasBlob: record.writeBlob(blob)
         case .blob(let blob): record.writeValue(blob.span)
+        case .tree(let tree): adopt(tree, into: record)
         }
         if shape.hasBlob {
             holdBlobs(record.blobBytes)

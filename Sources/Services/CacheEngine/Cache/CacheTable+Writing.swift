@@ -37,6 +37,10 @@ extension CacheTable {
         let ref = find(key, now: now, tags: tags)
         guard ref != 0, !arena.record(ref).isExpired(now) else { return false }
         let record = arena.record(ref)
+        if record.flags.hasTree { openJournal(key, record) }
+        if !record.flags.isKept, Self.isKept(record.flags.kind, expiresAt: deadlines.expiresAt, in: key.database) {
+            try checkRoomToKeep(footprint(ref))
+        }
         guard record.flags.hasExtras || deadlines.staleUntil == 0 else {
             try rebuild(key, ref, record.storedValue, deadlines, version: version)
             return true
@@ -46,6 +50,7 @@ extension CacheTable {
             record.staleUntil = deadlines.staleUntil
         }
         record.countAccess()
+        settleKeeping(key, ref)
         return true
     }
 
@@ -81,9 +86,8 @@ extension CacheTable {
             return amount
         }
         let record = arena.record(ref)
-        guard record.flags.kind == ValueKind.bytes.rawValue, let number = DecimalText.parse(record.value) else {
-            throw .notAnInteger
-        }
+        guard record.flags.kind == ValueKind.bytes.rawValue else { throw .wrongKind }
+        guard let number = DecimalText.parse(record.value) else { throw .notAnInteger }
         let (sum, isOverflow) = number.addingReportingOverflow(amount)
         guard !isOverflow else { throw .overflow }
         let text = DecimalText(sum)

@@ -1,5 +1,6 @@
 package import Cluster
 package import Reactor
+import Structures
 
 /// The entries of one event loop.
 ///
@@ -17,6 +18,7 @@ package import Reactor
 ///     CacheTable+Sampling     a random entry
 ///     CacheTable+Writing      put, touch, remove, increment
 ///     CacheTable+Storing      how an entry gets into its block
+///     CacheTable+Structures   hashes, lists, sets, sorted sets and streams
 ///     CacheTable+Eviction     making room
 ///     CacheTable+Reserving    making room for several entries
 ///     CacheTable+Evacuation   moving records out of a page
@@ -78,6 +80,13 @@ package struct CacheTable: ~Copyable {
     var hotKeys = HotKeys()
     /// Room for what is stored now was made before; see `CacheTable+Reserving`.
     var hasReservedRoom = false
+    /// A script or transaction has changed a structure, so the rest of it may pass the limit on kept entries. Otherwise
+    /// a full queue could not be drained.
+    var mayKeepMore = false
+    /// Other nodes are told of changes, so trees record theirs.
+    var keepsJournals: Bool
+    /// The most that `use.trees` has been since memory was last given back.
+    var treeBytesPeak = 0
     package internal(set) var changes = ChangeLog()
     /// Refs collected from an index, before something is done to each.
     var collected: [UInt32] = []
@@ -101,19 +110,21 @@ package struct CacheTable: ~Copyable {
         arena = try CacheArena(reserving: settings.reservation)
         partitions = PartitionSet(loop: settings.loop, loopCount: settings.loopCount)
         isReplicated = settings.isReplicated
+        keepsJournals = isReplicated
         copies = PartitionCopies(count: isReplicated ? partitions.count : 0)
         use.fixed = partitions.bytes + copies.bytes
         account.charge(use.fixed)
     }
 
     deinit {
-        for queue in [queues.small, queues.main, queues.kept] where use.blobs > 0 {
+        for queue in [queues.small, queues.main, queues.kept] where use.blobs + use.trees > 0 {
             var ref = queue.oldest
             while ref != 0 {
                 let record = arena.record(ref)
                 if record.flags.hasBlob {
                     record.releaseBlob()
                 }
+                if record.flags.hasTree { record.releaseTree() }
                 ref = record.previous
             }
         }
@@ -241,14 +252,21 @@ package struct CacheTable: ~Copyable {
 
     /// Gives the memory of a record back that nothing refers to any more.
     mutating func discard(_ ref: UInt32) {
-        let record = arena.record(ref)
-        if record.flags.hasBlob {
-            holdBlobs(-record.blobBytes)
-            record.releaseBlob()
-        }
+        releaseValue(of: arena.record(ref))
         arena.free(ref)
         settlePages()
         settleKept()
+    }
+
+    @inline(__always)
+    mutating func releaseValue(of record: CacheRecord) {
+        if record.flags.hasBlob {
+            holdBlobs(-record.blobBytes)
+            record.releaseBlob()
+        } else if record.flags.hasTree {
+            holdTrees(-record.tree.elements.footprint)
+            record.releaseTree()
+        }
     }
 
     /// Changes a partition, and charges what its tables have grown by.
@@ -284,10 +302,11 @@ package struct CacheTable: ~Copyable {
         account.hold(bytes)
     }
 
-    /// What a record occupies, with its blob.
+    /// What a record occupies, with its blob or tree.
     @inline(__always)
     func footprint(_ ref: UInt32) -> Int {
         let record = arena.record(ref)
+        if record.flags.hasTree { return arena.blockBytes(of: ref) + record.tree.elements.footprint }
         return arena.blockBytes(of: ref) + (record.flags.hasBlob ? record.blobBytes : 0)
     }
 }

@@ -68,7 +68,7 @@ struct EvictionQueues {
 
     var small = RecordQueue()
     var main = RecordQueue()
-    /// Entries of groups, which are never evicted.
+    /// Entries that are never evicted: see `CacheTable.isKept`.
     var kept = RecordQueue()
 
     var count: Int { evictableCount + kept.count }

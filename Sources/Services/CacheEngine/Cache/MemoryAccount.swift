@@ -15,7 +15,7 @@ package final class MemoryAccount: MemoryBudget {
 
     /// What clients are still sending pushes entries out only up to this part of the budget.
     static let arrivingFraction = 4
-    /// Groups may keep this much of the budget, so that the rest can still work as a cache.
+    /// Groups and structures may keep this much of the budget, so that the rest can still work as a cache.
     private static let keptPercentMax = 75
     /// An arrival that was refused is made room for up to this multiple of what it has: the rest of what it expects is
     /// a claim, and no entry goes for that.
@@ -34,6 +34,7 @@ package final class MemoryAccount: MemoryBudget {
     private let wantedBytes = Atomic<Int>(0)
     private let wantedUntil = Atomic<UInt64>(0)
     private let valueBytesMax: Atomic<Int>
+    private let structuresSeen = Atomic(false)
 
     package init(budget: Int, shards: Int, valueMax: Int = 64 << 20) {
         precondition(budget >= 0 && shards > 0)
@@ -52,6 +53,13 @@ package final class MemoryAccount: MemoryBudget {
     package var valueMax: Int {
         get { valueBytesMax.load(ordering: .relaxed) }
         set { valueBytesMax.store(newValue, ordering: .relaxed) }
+    }
+
+    /// Whether any table has held a structure.
+    package var hasHeldStructures: Bool { structuresSeen.load(ordering: .relaxed) }
+
+    func noteStructure() {
+        if !hasHeldStructures { structuresSeen.store(true, ordering: .relaxed) }
     }
 
     package var used: Int { usedBytes.load(ordering: .relaxed) }
@@ -193,8 +201,10 @@ package struct MemoryUse: Equatable, Sendable {
     package internal(set) var marks = 0
     /// Values out of line.
     package internal(set) var blobs = 0
+    /// Long structures.
+    package internal(set) var trees = 0
     /// What a table costs when it is empty.
     package internal(set) var fixed = 0
 
-    package var total: Int { pages + indexes + digests + ghosts + marks + blobs + fixed }
+    package var total: Int { pages + indexes + digests + ghosts + marks + blobs + trees + fixed }
 }

@@ -39,15 +39,21 @@ struct RecordFlags: BitwiseCopyable {
         set { set(1 << 12, newValue) }
     }
 
-    /// It belongs to a group, so it is in the queue that eviction never visits.
+    /// It is in the queue that eviction never visits: see `CacheTable.isKept`.
     var isKept: Bool {
         get { rawValue & 1 << 13 != 0 }
         set { set(1 << 13, newValue) }
     }
 
-    /// There is more to it than header, key and value.
+    /// The value is a `StoredTree`, and the record holds the reference to it.
+    var hasTree: Bool {
+        get { rawValue & 1 << 14 != 0 }
+        set { set(1 << 14, newValue) }
+    }
+
+    /// There is more to it than header, key and a string.
     @inline(__always)
-    var isSpecial: Bool { rawValue & (1 << 11 | 1 << 12) != 0 }
+    var isSpecial: Bool { rawValue & (0xF | 1 << 11 | 1 << 12) != 0 }
 
     /// The block holds a record. Memory that no record was in yet reads as zero.
     var isLive: Bool { rawValue & 1 << 15 != 0 }

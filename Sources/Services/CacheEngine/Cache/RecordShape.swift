@@ -12,14 +12,14 @@ struct RecordShape {
     /// Of the block that is needed.
     let bytes: Int
 
-    init(keyLength: Int, valueLength: Int, metadata: CacheMetadata) {
+    init(keyLength: Int, valueLength: Int, isTree: Bool = false, metadata: CacheMetadata) {
         typeCode = ContentTypeCode.code(of: metadata.contentType)
         let typeBytes = typeCode == ContentTypeCode.stored ? metadata.contentType.count : 0
         let texts = typeBytes + metadata.contentEncoding.count
         hasExtras = texts > 0 || metadata.tags.count > 0 || metadata.deadlines.staleUntil > 0
         let extras = hasExtras ? CacheRecord.extrasBytesMin + metadata.tags.count * 8 + texts : 0
         prefixBytes = CacheRecord.headerBytes + extras + keyLength
-        hasBlob = prefixBytes + valueLength > Self.inlineMax
-        bytes = prefixBytes + (hasBlob ? CacheRecord.blobReferenceBytes : valueLength)
+        hasBlob = !isTree && prefixBytes + valueLength > Self.inlineMax
+        bytes = prefixBytes + (hasBlob || isTree ? CacheRecord.blobReferenceBytes : valueLength)
     }
 }

@@ -1,4 +1,5 @@
 import Cluster
+import Structures
 
 /// The contents of a shard, boxed so that code on its loop can read without entering the actor, which would cost a
 /// tenth of what a whole cache hit costs in this process.
@@ -108,6 +109,14 @@ struct ShardContents: ~Copyable {
         defer { table.settleChanges() }
         return try table.overwrite(
             table.key(key), from: offset, with: bytes, now: now, version: clock.stamp(now: now), tags: tags)
+    }
+
+    mutating func edit(
+        _ key: Span<UInt8>, _ kind: ValueKind, growth: Int, now: UInt64, _ body: (inout Elements) -> Void
+    ) throws(CacheFault) -> Bool {
+        defer { table.settleChanges() }
+        return try table.edit(
+            table.key(key), kind, growth: growth, now: now, version: clock.stamp(now: now), tags: tags, body)
     }
 
     mutating func remove(_ key: Span<UInt8>, condition: CacheCondition, now: UInt64) -> RemoveOutcome {

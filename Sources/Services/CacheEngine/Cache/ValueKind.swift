@@ -1,4 +1,9 @@
-/// What a stored value is. Hashes, lists, sets, sorted sets and streams have kinds of their own when they come.
-package enum ValueKind: UInt8, Sendable {
+/// The type of a stored value. All but `bytes` are *structures*, whose value is an `Elements`.
+package enum ValueKind: UInt8, CaseIterable, Sendable {
     case bytes = 0
+    case list = 1
+    case set = 2
+    case sortedSet = 3
+    case hash = 4
+    case stream = 5
 }

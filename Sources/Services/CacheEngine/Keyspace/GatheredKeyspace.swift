@@ -1,5 +1,6 @@
 import Cluster
 package import Reactor
+package import Structures
 
 /// Copies of the entries of a few keys that live on several loops, and what commands did to them. The keys' partitions
 /// are reserved meanwhile, so nothing else changes them; what was changed goes back to the loops at the end.
@@ -51,19 +52,23 @@ package final class GatheredKeyspace: Keyspace {
         for (key, slot) in slots {
             guard case .store(let entry) = slot.change else { continue }
             entry.withParts { value, metadata in
-                need.add(RecordShape(keyLength: key.count, valueLength: value.count, metadata: metadata), value)
+                let shape = RecordShape(
+                    keyLength: key.count, valueLength: value.count, isTree: value.isTree, metadata: metadata)
+                // An edited tree shares most of its memory with the one that it replaces.
+                need.add(shape, value.isTree ? .bytes(Span()) : value)
             }
         }
         return need.bytes(tables: tables)
     }
 
-    /// Roughly how many bytes the changes add to groups, which cannot evict to make room.
+    /// Roughly how many bytes the changes add to the entries that are never evicted.
     package var keptGrowth: Int { keptBytes - keptBytesAtStart }
 
     private var keptBytes: Int {
         var bytes = 0
-        for (key, slot) in slots where DatabaseID(of: key.span).isGroup {
-            if let entry = slot.entry { bytes += CacheRecord.headerBytes + key.count + entry.length }
+        for (key, slot) in slots {
+            guard let entry = slot.entry, entry.isKept(under: key.span) else { continue }
+            bytes += CacheRecord.headerBytes + key.count + entry.length
         }
         return bytes
     }
@@ -130,6 +135,7 @@ extension GatheredKeyspace {
             set(key, StoredEntry(.bytes([UInt8](span: bytes)), deadlines))
         case .blob(let blob):
             set(key, StoredEntry(.blob(blob), deadlines))
+        case .tree: preconditionFailure("a tree is not a plain value")
         }
         return old == nil ? .created : .replaced
     }
@@ -144,6 +150,7 @@ extension GatheredKeyspace {
             switch words.value(index + 1) {
             case .bytes(let value): set(words[index], StoredEntry(.bytes([UInt8](span: value)), .none))
             case .blob(let blob): set(words[index], StoredEntry(.blob(blob), .none))
+            case .tree: preconditionFailure("a word is not a tree")
             }
         }
     }
@@ -172,6 +179,7 @@ extension GatheredKeyspace {
 
     package func increment(_ key: Span<UInt8>, by amount: Int64) throws(CacheFault) -> Int64 {
         let old = entry(key)
+        guard old?.kind ?? .bytes == .bytes else { throw .wrongKind }
         var number: Int64? = 0
         old?.withBytes { number = DecimalText.parse($0) }
         guard let number else { throw .notAnInteger }
@@ -188,6 +196,7 @@ extension GatheredKeyspace {
         _ key: Span<UInt8>, from offset: Int, with bytes: Span<UInt8>
     ) throws(CacheFault) -> Int {
         var entry = entry(key) ?? StoredEntry(.bytes([]), .none)
+        guard entry.kind == .bytes else { throw .wrongKind }
         let length = entry.length
         let isArray = if case .bytes = entry.value { true } else { false }
         try charge(max(0, offset + bytes.count - length) + (isArray ? 0 : length))
@@ -202,6 +211,28 @@ extension GatheredKeyspace {
         set(key, entry)
         return value.count
     }
+
+    package func structure(_ key: Span<UInt8>, _ kind: ValueKind, isCounted: Bool) throws(CacheFault) -> Elements? {
+        guard let entry = lookUp(key, isCounted: isCounted) else { return nil }
+        guard entry.kind == kind else { throw .wrongKind }
+        return entry.structure
+    }
+
+    package func edit(
+        _ key: Span<UInt8>, _ kind: ValueKind, growth: Int, _ body: (inout Elements) -> Void
+    ) throws(CacheFault) {
+        let old = entry(key)
+        guard old?.kind ?? kind == kind else { throw .wrongKind }
+        if growth > 0 { try charge(growth) }
+        var elements = old?.structure ?? Elements()
+        let revision = elements.revision
+        body(&elements)
+        guard elements.revision != revision, old != nil || !elements.isEmpty else { return }
+        guard !elements.isEmpty else { return restore(key, nil) }
+        set(key, StoredEntry(elements, kind, deadlines: old?.deadlines ?? .none))
+    }
+
+    package var isInPlace: Bool { false }
 }
 
 extension StoredEntry {
@@ -212,6 +243,12 @@ extension StoredEntry {
         switch consume old {
         case .bytes(let bytes): return bytes
         case .blob(let blob): return [UInt8](span: blob.span)
+        case .tree: preconditionFailure("a string is not a tree")
         }
+    }
+
+    /// Whether it is never evicted.
+    package func isKept(under key: Span<UInt8>) -> Bool {
+        CacheTable.isKept(kind.rawValue, expiresAt: deadlines.expiresAt, in: DatabaseID(of: key))
     }
 }

@@ -1,5 +1,6 @@
 package import Cluster
 package import Reactor
+package import Structures
 
 /// The entries that a command may touch, by key: those of the loop it runs on (`ShardKeyspace`), or copies of a few
 /// that live on several loops (`GatheredKeyspace`). A command is written once against this and does not know which it
@@ -68,6 +69,18 @@ package protocol Keyspace: AnyObject {
     /// it has then. Absent counts as empty; what is there keeps its deadlines. The caller sees to it that the length is
     /// no more than `valueMax` allows.
     func overwrite(_ key: Span<UInt8>, from offset: Int, with bytes: Span<UInt8>) throws(CacheFault) -> Int
+
+    /// The structure under `key`, which counts as a use. Holding on to it makes the next edit copy a path of its tree.
+    func structure(_ key: Span<UInt8>, _ kind: ValueKind, isCounted: Bool) throws(CacheFault) -> Elements?
+
+    /// Has `body` change the structure under `key`. Absent counts as empty, an empty result removes the key, and
+    /// deadlines stay. Changes are not rolled back, so `body` validates first.
+    ///
+    /// - Parameter growth: about the bytes that `body` may add. With zero it runs even if memory is full.
+    func edit(_ key: Span<UInt8>, _ kind: ValueKind, growth: Int, _ body: (inout Elements) -> Void) throws(CacheFault)
+
+    /// Whether it reaches every key of its loop, rather than a few that were gathered.
+    var isInPlace: Bool { get }
 }
 
 extension Keyspace {
@@ -107,20 +120,33 @@ package struct StoredEntry: Sendable {
     package enum Value: Sendable {
         case bytes([UInt8])
         case blob(Blob)
+        /// A long structure.
+        indirect case tree(Elements)
 
         init(_ entry: borrowing CacheEntry) {
+            if entry.hasTree, let elements = entry.structure {
+                self = .tree(elements)
+                return
+            }
             self = entry.blob.map { .blob($0) } ?? .bytes([UInt8](span: entry.value))
+        }
+
+        init(_ elements: Elements) {
+            self = elements.byteCount > StoredTree.flatMax ? .tree(elements) : .bytes(elements.flat)
         }
 
         package var length: Int {
             switch self {
+            case .tree(let elements): elements.byteCount
             case .bytes(let bytes): bytes.count
             case .blob(let blob): blob.count
             }
         }
 
+        /// A tree shows no bytes.
         package func withBytes(_ body: (Span<UInt8>) -> Void) {
             switch self {
+            case .tree: body(Span())
             case .bytes(let bytes): body(bytes.span)
             case .blob(let blob): body(blob.span)
             }
@@ -157,7 +183,9 @@ package struct StoredEntry: Sendable {
     /// Reads what `encoded` returned.
     package init(decoding bytes: Span<UInt8>) throws(WireFault) {
         let parts = try EntryCodec.Parts(bytes)
-        value = .bytes([UInt8](span: parts.value))
+        var elements = Elements()
+        guard parts.part == nil, parts.kind == .bytes || elements.append(run: parts.value) else { throw .invalid }
+        value = parts.kind == .bytes ? .bytes([UInt8](span: parts.value)) : Value(elements)
         kind = parts.kind
         deadlines = parts.deadlines
         contentType = [UInt8](span: parts.contentType)
@@ -167,11 +195,16 @@ package struct StoredEntry: Sendable {
         frequency = 0
     }
 
-    /// A plain value.
-    init(_ value: Value, _ deadlines: Deadlines) {
+    /// A structure, which must not be empty.
+    package init(_ elements: Elements, _ kind: ValueKind, deadlines: Deadlines = .none) {
+        self.init(Value(elements), deadlines, kind: kind)
+    }
+
+    /// A value without tags or a content type.
+    init(_ value: Value, _ deadlines: Deadlines, kind: ValueKind = .bytes) {
         self.value = value
         self.deadlines = deadlines
-        kind = .bytes
+        self.kind = kind
         contentType = []
         contentEncoding = []
         tags = []
@@ -181,10 +214,20 @@ package struct StoredEntry: Sendable {
 
     package var length: Int { value.length }
 
+    /// Nil for a string.
+    package var structure: Elements? {
+        guard kind != .bytes else { return nil }
+        if case .tree(let elements) = value { return elements }
+        var elements = Elements()
+        withBytes { elements = Elements(flat: $0) }
+        return elements
+    }
+
     /// The value and its metadata, to be stored under a key on another node. Never empty.
     package var encoded: [UInt8] {
-        var bytes: [UInt8] = []
-        withBytes { value in
+        var (bytes, flat) = ([UInt8](), value)
+        if case .tree(let elements) = value { flat = .bytes(elements.flat) }
+        flat.withBytes { value in
             withParts { _, metadata in bytes = EntryCodec.encode(key: Span(), value, metadata) }
         }
         return bytes
@@ -202,6 +245,7 @@ package struct StoredEntry: Sendable {
         switch value {
         case .bytes(let bytes): try body(.bytes(bytes.span), metadata)
         case .blob(let blob): try body(.blob(blob), metadata)
+        case .tree(let elements): try body(.tree(StoredTree(elements)), metadata)
         }
     }
 

@@ -1,5 +1,6 @@
 import Cluster
 package import Reactor
+package import Structures
 
 /// The entries of one loop as commands see them: straight into the shard's table. Used on its loop only, which whoever
 /// takes it from the shard asserts.
@@ -71,6 +72,12 @@ package final class ShardKeyspace: Keyspace {
     package func copy(of key: Span<UInt8>, isCounted: Bool) -> StoredEntry? {
         var copy: StoredEntry?
         _ = box.contents.show(key, allowStale: false, isCounted: isCounted, now: loop.now) { copy = StoredEntry($0) }
+        // If the copy is stored again, under any key, other nodes need only what has changed since.
+        if case .tree(var elements)? = copy?.value, elements.journal == nil, let version = copy?.version {
+            let keyHash = box.contents.table.key(key).sharedHash
+            elements.journal = Journal(base: Journal.Base(keyHash: keyHash, version: version))
+            copy?.value = .tree(elements)
+        }
         return copy
     }
 
@@ -158,6 +165,24 @@ package final class ShardKeyspace: Keyspace {
         if box.hasLeases { shard.assumeIsolated { $0.endLease(of: key) } }
         return length
     }
+
+    package func structure(_ key: Span<UInt8>, _ kind: ValueKind, isCounted: Bool) throws(CacheFault) -> Elements? {
+        var found: Elements?
+        let isThere = box.contents.show(key, allowStale: false, isCounted: isCounted, now: loop.now) {
+            if $0.kind == kind { found = $0.structure }
+        }
+        guard found != nil || !isThere else { throw .wrongKind }
+        return found
+    }
+
+    package func edit(
+        _ key: Span<UInt8>, _ kind: ValueKind, growth: Int, _ body: (inout Elements) -> Void
+    ) throws(CacheFault) {
+        guard try box.contents.edit(key, kind, growth: growth, now: loop.now, body) else { return }
+        if box.hasLeases { shard.assumeIsolated { $0.endLease(of: key) } }
+    }
+
+    package var isInPlace: Bool { true }
 }
 
 extension CacheShard {

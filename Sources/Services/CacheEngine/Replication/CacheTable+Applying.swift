@@ -1,6 +1,7 @@
 import Cluster
 import Reactor
 import Replication
+import Structures
 
 /// What other nodes say of a partition, applied where it is newer than what is here (Cache rule 13). Nothing of it is
 /// in `changes`: who applies it knows.
@@ -37,9 +38,16 @@ extension CacheTable {
             overfull.insert(place)
             return false
         }
-        // It is the last thing that was logged.
-        changes.removeLast()
+        unlog(key, parts.kind)
         return true
+    }
+
+    /// The entry that was just written came from elsewhere, so no other node has to be told of it.
+    mutating func unlog(_ key: borrowing CacheKey, _ kind: ValueKind) {
+        changes.removeLast()
+        guard kind != .bytes else { return }
+        let record = arena.record(locate(key))
+        if record.flags.hasTree { record.tree.elements.journal = nil }
     }
 
     /// Of two values of one version the one with the higher hash is newer.

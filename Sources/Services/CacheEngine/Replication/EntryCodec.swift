@@ -1,8 +1,9 @@
 import Cluster
+import Structures
 
 /// An entry as it goes from copy to copy, and the only form of it: equal entries are equal bytes.
 ///
-///     u8   what there is: 1 deadline, 2 stale deadline, 4 content type, 8 content encoding, 16 tags
+///     u8   what there is: 1 deadline, 2 stale deadline, 4 content type, 8 content encoding, 16 tags, 32 part
 ///     u8   kind of the value (`ValueKind`)
 ///     u16  length of the key
 ///     u64  when it expires, milliseconds since 1970                1
@@ -10,7 +11,8 @@ import Cluster
 ///     u8 and the content type, 1 ... 255 bytes                     4
 ///     u8 and the content encoding, 1 ... 64 bytes                  8
 ///     u8 and the tag ids, u64 each, 1 ... 32                       16
-///     the key, and the value up to the end
+///     u64  position of the first element, u64 elements in all      32, only for a structure
+///     the key, and the value up to the end; a structure's value is an `ElementRun`
 ///
 /// Numbers are little-endian. Version and key hash stand beside it (`ReplicaEntry`).
 enum EntryCodec {
@@ -22,7 +24,14 @@ enum EntryCodec {
         static let contentType = Presence(rawValue: 4)
         static let contentEncoding = Presence(rawValue: 8)
         static let tags = Presence(rawValue: 16)
-        static let all: Presence = [.deadline, .staleDeadline, .contentType, .contentEncoding, .tags]
+        static let part = Presence(rawValue: 32)
+        static let all: Presence = [.deadline, .staleDeadline, .contentType, .contentEncoding, .tags, .part]
+    }
+
+    /// The entry has only some elements of its structure: see `TreeEntry`.
+    struct Part {
+        let start: Int
+        let total: Int
     }
 
     /// Bytes beside key and value, at most.
@@ -30,13 +39,15 @@ enum EntryCodec {
         20 + 1 + CacheMetadata.contentTypeMax + 1 + CacheMetadata.contentEncodingMax + 1 + 8 * CacheMetadata.tagsMax
 
     static func encode(_ record: CacheRecord) -> [UInt8] {
-        encode(key: record.key, record.value, record.metadata)
+        guard record.flags.hasTree else { return encode(key: record.key, record.value, record.metadata) }
+        let run = record.tree.elements.flat
+        return encode(key: record.key, run.span, record.metadata)
     }
 
     static func encode(
-        key: Span<UInt8>, _ value: Span<UInt8>, _ metadata: borrowing CacheMetadata
+        key: Span<UInt8>, _ value: Span<UInt8>, _ metadata: borrowing CacheMetadata, part: Part? = nil
     ) -> [UInt8] {
-        var presence: Presence = []
+        var presence: Presence = part == nil ? [] : .part
         if metadata.deadlines.expiresAt != 0 { presence.insert(.deadline) }
         if metadata.deadlines.staleUntil != 0 { presence.insert(.staleDeadline) }
         if metadata.contentType.count > 0 { presence.insert(.contentType) }
@@ -62,10 +73,16 @@ enum EntryCodec {
             writer.append(UInt8(metadata.tags.count))
             for index in metadata.tags.indices { writer.append(metadata.tags[index]) }
         }
+        if let part {
+            writer.append(UInt64(part.start))
+            writer.append(UInt64(part.total))
+        }
         writer.append(span: key)
         writer.append(span: value)
         return writer.bytes
     }
+
+    static func isPart(_ entry: Span<UInt8>) -> Bool { !entry.isEmpty && Presence(rawValue: entry[0]).contains(.part) }
 
     /// What stands in the bytes of an entry, where it stands.
     struct Parts: ~Escapable {
@@ -74,6 +91,7 @@ enum EntryCodec {
         let contentType: Span<UInt8>
         let contentEncoding: Span<UInt8>
         let tags: [UInt64]
+        let part: Part?
         let key: Span<UInt8>
         let value: Span<UInt8>
 
@@ -94,10 +112,17 @@ enum EntryCodec {
                 presence.contains(.contentEncoding)
                 ? try Self.text(&reader, max: CacheMetadata.contentEncodingMax) : Span()
             tags = presence.contains(.tags) ? try Self.tags(&reader) : []
+            part = presence.contains(.part) ? try Self.part(&reader, of: kind) : nil
             key = try reader.span(keyLength)
             guard CacheKey.fits(key) else { throw .tooLong }
             guard reader.remaining <= UInt32.max else { throw .tooLong }
             value = try reader.span(reader.remaining)
+        }
+
+        private static func part(_ reader: inout WireReader, of kind: ValueKind) throws(WireFault) -> Part {
+            let (start, total) = (try reader.number(UInt64.self), try reader.number(UInt64.self))
+            guard kind != .bytes, start < total, total < 1 << 48 else { throw .invalid }
+            return Part(start: Int(start), total: Int(total))
         }
 
         private static func deadlines(

@@ -1,13 +1,15 @@
 import Cluster
+import Structures
 
 /// What a snapshot takes out of a table.
 extension CacheTable {
     /// Writes entries of a partition from `cursor` on, until `bytesMax` is passed, and says where to go on; nil: that
     /// was all. What nobody would be shown is left out. Where other nodes may have an older value, what has expired is
-    /// not: see `restore`.
+    /// not: see `restore`. Long structures are added to `trees` instead.
     mutating func write<Tags: TagLookup & ~Copyable>(
-        _ id: PartitionID, from cursor: ScanCursor, to things: inout SnapshotThings, bytesMax: Int, visits: inout Int,
-        now: UInt64, tags: borrowing Tags
+        _ id: PartitionID, from cursor: ScanCursor, to things: inout SnapshotThings,
+        trees: inout [(version: Version, entry: TreeEntry)], bytesMax: Int, visits: inout Int, now: UInt64,
+        tags: borrowing Tags
     ) -> ScanCursor? {
         let next = step(
             from: cursor, .partitions(first: id, last: id), entriesMax: Self.snapshotEntries, visits: &visits)
@@ -23,7 +25,11 @@ extension CacheTable {
             }
             let isOnlyExpired = isReplicated && record.isGone(now)
             guard isOnlyExpired || isShown(record, allowStale: true, now: now, tags: tags) else { continue }
-            things.append(record.version, EntryCodec.encode(record))
+            if let tree = CacheEntry(record, isStale: false).inParts {
+                trees.append((record.version, tree))
+            } else {
+                things.append(record.version, EntryCodec.encode(record))
+            }
         }
         return next
     }
@@ -63,12 +69,18 @@ enum Restored {
     case ahead
     /// It is none that belongs here.
     case foreign
+    /// More parts of the structure are to come.
+    case unfinished
 }
 
 /// What a table takes from a snapshot, before it has served anybody. Nothing of it is in `changes`.
 extension CacheTable {
     /// Makes no room: what does not fit stays out. What has expired leaves a mark, so that no older value comes back.
-    mutating func restore(_ entry: Span<UInt8>, _ version: Version, at place: Int, now: UInt64) -> Restored {
+    ///
+    /// - Parameter elements: of all parts, if `entry` is the last part of a structure.
+    mutating func restore(
+        _ entry: Span<UInt8>, elements: Elements? = nil, _ version: Version, at place: Int, now: UInt64
+    ) -> Restored {
         guard version.milliseconds <= now + HybridClock.aheadMax else { return .ahead }
         guard let parts = try? EntryCodec.Parts(entry) else { return .foreign }
         let key = key(parts.key)
@@ -85,19 +97,22 @@ extension CacheTable {
         }
         let ref = locate(key)
         guard ref == 0 || arena.record(ref).version < version else { return .outdone }
-        guard !account.isShort(of: CacheArena.pageCost + entry.count) else { return .full }
+        guard !account.isShort(of: CacheArena.pageCost + (elements?.footprint ?? entry.count)) else { return .full }
         hasReservedRoom = true
         defer { hasReservedRoom = false }
         let metadata = CacheMetadata(
             kind: parts.kind, deadlines: deadlines, contentType: parts.contentType,
             contentEncoding: parts.contentEncoding, tags: parts.tags.span)
         do {
-            try write(key, .bytes(parts.value), metadata, over: ref, now: now, version: version)
+            if let elements {
+                try write(key, elements, metadata, over: ref, now: now, version: version)
+            } else {
+                try write(key, .bytes(parts.value), metadata, over: ref, now: now, version: version)
+            }
         } catch {
             return .full
         }
-        // It is the last thing that was logged.
-        changes.removeLast()
+        unlog(key, parts.kind)
         return .taken
     }
 

@@ -109,8 +109,8 @@ package struct SnapshotBlock: Hashable, Sendable {
 
 /// What a snapshot is of.
 package struct SnapshotHeader: Hashable, Sendable {
-    /// Raised when an earlier version could not read what a later one writes.
-    package static let format: UInt32 = 1
+    /// The latest format. Only a file that may hold structures has it, so that earlier releases can read all others.
+    package static let format: UInt32 = 2
 
     /// The cluster's: with another one the keys belong to other partitions.
     package let seed: PlacementSeed
@@ -121,7 +121,10 @@ package struct SnapshotHeader: Hashable, Sendable {
     /// Nothing changed on the node after it was begun.
     package let isLast: Bool
 
-    package init(seed: PlacementSeed, boot: BootID, time: UInt64, isLast: Bool) {
+    private let hasStructures: Bool
+
+    package init(seed: PlacementSeed, boot: BootID, time: UInt64, isLast: Bool, hasStructures: Bool = false) {
+        self.hasStructures = hasStructures
         self.seed = seed
         self.boot = boot
         self.time = time
@@ -130,7 +133,7 @@ package struct SnapshotHeader: Hashable, Sendable {
 
     package var block: SnapshotBlock {
         var writer = WireWriter()
-        writer.append(Self.format)
+        writer.append(hasStructures ? Self.format : 1)
         writer.append(seed.rawValue)
         writer.append(boot.rawValue)
         writer.append(time)
@@ -146,7 +149,8 @@ package struct SnapshotHeader: Hashable, Sendable {
     package init(_ block: SnapshotBlock) throws(Fault) {
         var reader = WireReader(block.contents.span)
         guard let format = try? reader.number(UInt32.self) else { throw .unreadable }
-        guard format == Self.format else { throw .ofLaterVersion }
+        guard (1...Self.format).contains(format) else { throw .ofLaterVersion }
+        hasStructures = format > 1
         do throws(WireFault) {
             seed = PlacementSeed(rawValue: try reader.number())
             boot = BootID(rawValue: try reader.number())

@@ -1,6 +1,7 @@
 package import Cluster
 import Reactor
 package import Replication
+import Structures
 
 /// What became of the contents of a snapshot.
 package struct SnapshotTally: Hashable, Sendable {
@@ -24,7 +25,7 @@ package struct SnapshotTally: Hashable, Sendable {
         case .expired: expired += 1
         case .full: unfitting += 1
         case .ahead: ahead += 1
-        case .outdone, .foreign: break
+        case .outdone, .foreign, .unfinished: break
         }
     }
 }
@@ -40,6 +41,8 @@ final class SnapshotIntake: @unchecked Sendable {
     private(set) var standings: [PartitionID: ReplicaStanding] = [:]
     /// Nothing more is tried once something did not fit.
     private var isFull = false
+    /// Structures whose last part has not come yet.
+    private var trees: [PartitionID: TreeEntry] = [:]
 
     init(_ shard: CacheShard, isOvertaken: Bool) {
         self.shard = shard
@@ -85,7 +88,7 @@ final class SnapshotIntake: @unchecked Sendable {
             switch outcome {
             case .taken: latest = max(latest, version.time)
             case .full: isFull = true
-            case .expired, .outdone, .ahead, .foreign: break
+            case .expired, .outdone, .ahead, .foreign, .unfinished: break
             }
             if block.kind == .entries { tally.count(outcome) }
         }
@@ -106,7 +109,18 @@ final class SnapshotIntake: @unchecked Sendable {
         let version = Version(time: try reader.number(), node: try reader.number())
         let entry = try reader.span(length)
         guard !isFull else { return (version, .full) }
-        return (version, shard.box.contents.table.restore(entry, version, at: place, now: now))
+        guard EntryCodec.isPart(entry) else {
+            return (version, shard.box.contents.table.restore(entry, version, at: place, now: now))
+        }
+        // A structure that has lost a part to damage is left out.
+        var tree = trees.removeValue(forKey: block.partition) ?? TreeEntry()
+        guard tree.add(part: entry) else { return (version, .foreign) }
+        guard !shard.account.isShort(of: tree.footprint) else { return (version, .full) }
+        guard tree.isWhole else {
+            trees[block.partition] = tree
+            return (version, .unfinished)
+        }
+        return (version, shard.box.contents.table.restore(entry, elements: tree.elements, version, at: place, now: now))
     }
 }
 

@@ -23,6 +23,9 @@ package struct SnapshotWalk: Sendable {
     private var stage: Stage
     /// What is to be the next block.
     private var things = SnapshotThings()
+    /// Long structures of this partition, held still until their parts are written, the last one first.
+    private var trees: [(version: Version, entry: TreeEntry)] = []
+    private var treePosition = 0
     package private(set) var isDone = false
 
     /// A block is closed when it has so much, and blocks are to be taken when they have.
@@ -57,6 +60,10 @@ package struct SnapshotWalk: Sendable {
             }
             visits -= 1
             let id = contents.table.partitions.id(at: place)
+            guard trees.isEmpty else {
+                writePart(of: id)
+                continue
+            }
             switch stage {
             case .tags(let first): stage = writeTags(contents.tags, from: first)
             case .standing:
@@ -68,7 +75,7 @@ package struct SnapshotWalk: Sendable {
                 stage = .entries(ScanCursor(partition: Int(id.rawValue), hash: 0))
             case .entries(let cursor):
                 let next = contents.table.write(
-                    id, from: cursor, to: &things, bytesMax: Self.stepBytes, visits: &visits, now: now,
+                    id, from: cursor, to: &things, trees: &trees, bytesMax: Self.stepBytes, visits: &visits, now: now,
                     tags: contents.tags)
                 stage = next.map { .entries($0) } ?? .marks(0)
                 close(.entries, id, isLast: next == nil)
@@ -79,6 +86,15 @@ package struct SnapshotWalk: Sendable {
                 if next == nil { place += 1 }
             }
         }
+    }
+
+    private mutating func writePart(of id: PartitionID) {
+        guard let (version, tree) = trees.last else { return }
+        let (bytes, next) = tree.part(from: treePosition, bytesMax: TreeEntry.partBytes)
+        things.append(version, bytes)
+        treePosition = next ?? 0
+        if next == nil { trees.removeLast() }
+        close(.entries, id, isLast: trees.isEmpty)
     }
 
     private mutating func writeTags(_ tags: TagStamps, from first: Int) -> Stage {

@@ -1,0 +1,283 @@
+import Reactor
+
+/// A subtree of `Elements`: a leaf with an `ElementRun`, or up to `childrenMax` subtrees of equal height. Only the root
+/// is ever empty.
+struct ElementNode: Sendable {
+    private(set) var count = 0
+    /// The length of all its runs.
+    private(set) var byteCount = 0
+    private(set) var footprint = 0
+    /// The first element's `ElementRun.prefix`, so that a search seldom has to visit a child to compare.
+    private var prefix: UInt64 = 0
+    private(set) var leaf: [UInt8] = []
+    private var children: [ElementNode] = []
+
+    private static let childrenMax = 32
+    /// A longer element has a leaf to itself.
+    private static let leafBytesMax = 4 << 10
+    /// Leaves are searched linearly, so they are split at this many elements, unless they are short anyway.
+    private static let leafCountMax = 64
+    private static let shortLeafBytes = 1 << 10
+    /// A leaf grows by an eighth, and at least by this. Doubling would waste a third of the memory.
+    static let slackMin = 96
+    /// An array's header, the allocator's, and the node's place in its parent.
+    private static let leafOverhead = 112
+
+    init() {}
+
+    init(leaf bytes: Span<UInt8>, count: Int, slack: Int = 0) {
+        leaf.reserveCapacity(bytes.count + slack)
+        leaf.append(span: bytes)
+        self.count = count
+        measureLeaf()
+    }
+
+    private init(children: [ElementNode]) {
+        self.children = children
+        measureChildren()
+    }
+
+    var isLeaf: Bool { children.isEmpty }
+
+    private mutating func measureLeaf() {
+        (byteCount, footprint) = (leaf.count, leaf.capacity + Self.leafOverhead)
+        let first = ElementRun.element(in: leaf.span, at: 0) ?? 0..<0
+        let prefix = ElementRun.prefix(of: leaf.span.extracting(first))
+        self.prefix = prefix
+    }
+
+    private mutating func measureChildren() {
+        (count, byteCount, footprint) = (0, 0, 0)
+        for place in children.indices { tally(place, 1) }
+        prefix = children[0].prefix
+    }
+
+    /// Adds a child's figures to this node's, or with a `sign` of -1 takes them off.
+    @inline(__always)
+    private mutating func tally(_ place: Int, _ sign: Int) {
+        count &+= sign &* children[place].count
+        byteCount &+= sign &* children[place].byteCount
+        footprint &+= sign &* children[place].footprint
+    }
+
+    /// The child that has the element at `index`, and the number of elements before that child. The end belongs to the
+    /// last child.
+    @inline(__always)
+    private func child(at index: Int) -> (place: Int, start: Int) {
+        let children = children.span
+        var (place, start) = (0, 0)
+        if index > count / 2 {
+            (place, start) = (children.count, count)
+            repeat {
+                place &-= 1
+                start &-= children[place].count
+            } while start > index
+        } else {
+            while index >= start &+ children[place].count {
+                start &+= children[place].count
+                place &+= 1
+            }
+        }
+        return (place, start)
+    }
+}
+
+// MARK: - Reading
+
+extension ElementNode {
+    func locate(_ index: Int) -> (leaf: [UInt8], range: Range<Int>) {
+        guard isLeaf else {
+            let (place, start) = child(at: index)
+            return children[place].locate(index - start)
+        }
+        return (leaf, ElementRun.element(in: leaf.span, at: ElementRun.skip(index, in: leaf.span))!)
+    }
+
+    /// False if `body` has stopped it. `range` is not empty.
+    func forEach(in range: Range<Int>, reversed: Bool, _ body: (Span<UInt8>) -> Bool) -> Bool {
+        guard !isLeaf else { return forEachInLeaf(range, reversed: reversed, body) }
+        var (place, start) = child(at: reversed ? range.upperBound - 1 : range.lowerBound)
+        while true {
+            let end = start + children[place].count
+            let part = max(range.lowerBound, start) - start..<min(range.upperBound, end) - start
+            guard children[place].forEach(in: part, reversed: reversed, body) else { return false }
+            if reversed ? start <= range.lowerBound : end >= range.upperBound { return true }
+            place += reversed ? -1 : 1
+            start = reversed ? start - children[place].count : end
+        }
+    }
+
+    private func forEachInLeaf(_ range: Range<Int>, reversed: Bool, _ body: (Span<UInt8>) -> Bool) -> Bool {
+        let bytes = leaf.span
+        var offset = ElementRun.skip(range.lowerBound, in: bytes)
+        var elements: [Range<Int>] = []
+        let isCollected = reversed && range.count > 1
+        if isCollected { elements.reserveCapacity(range.count) }
+        for _ in range {
+            let element = ElementRun.element(in: bytes, at: offset)!
+            offset = element.upperBound
+            if isCollected {
+                elements.append(element)
+            } else if !body(bytes.extracting(element)) {
+                return false
+            }
+        }
+        return elements.reversed().allSatisfy { body(bytes.extracting($0)) }
+    }
+
+    func firstIndex(notBelow probe: Span<UInt8>, prefix: UInt64) -> Int {
+        guard !isLeaf else { return firstIndexInLeaf(notBelow: probe, prefix: prefix) }
+        let children = children.span
+        // The last child that begins below the probe, or the first.
+        var (low, high) = (0, children.count)
+        while high - low > 1 {
+            let middle = (low + high) / 2
+            let first = children[middle].prefix
+            let isBelow = first == prefix ? children[middle].begins(below: probe) : first < prefix
+            if isBelow { low = middle } else { high = middle }
+        }
+        var start = 0
+        for place in 0..<low { start &+= children[place].count }
+        return start + children[low].firstIndex(notBelow: probe, prefix: prefix)
+    }
+
+    private func begins(below probe: Span<UInt8>) -> Bool {
+        guard isLeaf else { return children[0].begins(below: probe) }
+        let bytes = leaf.span
+        return ElementRun.isBelow(bytes.extracting(ElementRun.element(in: bytes, at: 0)!), probe)
+    }
+
+    private func firstIndexInLeaf(notBelow probe: Span<UInt8>, prefix: UInt64) -> Int {
+        let bytes = leaf.span
+        var (index, offset) = (0, 0)
+        while let range = ElementRun.element(in: bytes, at: offset) {
+            let element = bytes.extracting(range)
+            let first = ElementRun.prefix(of: element)
+            guard first == prefix ? ElementRun.isBelow(element, probe) : first < prefix else { break }
+            (index, offset) = (index &+ 1, range.upperBound)
+        }
+        return index
+    }
+}
+
+// MARK: - Changing
+
+extension ElementNode {
+    /// Inserts or replaces one element. The node may be overfull afterwards, which its parent mends.
+    mutating func put(_ element: Span<UInt8>, at index: Int, replaces: Bool) {
+        guard !isLeaf else { return putInLeaf(element, at: index, replaces: replaces) }
+        let (place, start) = child(at: index)
+
+        // A full leaf is left as it is by a push at either end, so the leaves of a list stay full.
+        if !replaces, index == 0 || index == count, children[place].isLeaf, !children[place].takes(element) {
+            var new = ElementNode()
+            new.putInLeaf(element, at: 0, replaces: false)
+            children.insert(new, at: index == 0 ? 0 : place + 1)
+            return measureChildren()
+        }
+        tally(place, -1)
+        children[place].put(element, at: index - start, replaces: replaces)
+        tally(place, 1)
+        if children[place].isOverfull {
+            children.replaceSubrange(place...place, with: children[place].pieces)
+            measureChildren()
+        } else if place == 0 {
+            prefix = children[0].prefix
+        }
+    }
+
+    private mutating func putInLeaf(_ element: Span<UInt8>, at index: Int, replaces: Bool) {
+        let start = index == count ? leaf.count : ElementRun.skip(index, in: leaf.span)
+        let end = replaces ? ElementRun.skip(1, in: leaf.span, from: start) : start
+        let length = leaf.count - (end - start) + ElementRun.length(of: element.count)
+        if length > leaf.capacity {
+            leaf.reserveCapacity(length + max(min(length, Self.leafBytesMax) / 8, Self.slackMin))
+        }
+        ElementRun.write(element, over: start..<end, in: &leaf)
+        if replaces { shrinkLeaf() } else { count += 1 }
+        measureLeaf()
+    }
+
+    /// `range` is neither empty nor everything.
+    mutating func remove(_ range: Range<Int>) {
+        guard !isLeaf else {
+            let start = ElementRun.skip(range.lowerBound, in: leaf.span)
+            leaf.removeSubrange(start..<ElementRun.skip(range.count, in: leaf.span, from: start))
+            count -= range.count
+            shrinkLeaf()
+            return measureLeaf()
+        }
+        let (first, start) = child(at: range.lowerBound)
+        var place = first
+        var (offset, left) = (range.lowerBound - start, range.count)
+        while left > 0 {
+            let taken = min(left, children[place].count - offset)
+            tally(place, -1)
+            if taken == children[place].count {
+                children.remove(at: place)
+            } else {
+                children[place].remove(offset..<offset + taken)
+                tally(place, 1)
+                place += 1
+            }
+            (offset, left) = (0, left - taken)
+        }
+        mergeIfSparse(first)
+        if first > 0 { mergeIfSparse(first - 1) }
+        prefix = children[0].prefix
+    }
+
+    mutating func settleAsRoot() {
+        while children.count == 1 { self = children[0] }
+        if isOverfull { self = ElementNode(children: pieces) }
+    }
+
+    private mutating func shrinkLeaf() {
+        if leaf.capacity > 2 * leaf.count + Self.shortLeafBytes { leaf = [UInt8](span: leaf.span) }
+    }
+
+    /// Joins a child and the next if together they fill at most three quarters of one.
+    private mutating func mergeIfSparse(_ place: Int) {
+        guard place + 1 < children.count else { return }
+        let merged: ElementNode
+        if children[place].isLeaf {
+            let count = children[place].count + children[place + 1].count
+            let bytes = children[place].byteCount + children[place + 1].byteCount
+            guard Self.fits(count: count * 4 / 3, bytes: bytes * 4 / 3) else { return }
+            let run = children[place].leaf + children[place + 1].leaf
+            merged = ElementNode(leaf: run.span, count: count)
+        } else {
+            let count = children[place].children.count + children[place + 1].children.count
+            guard count * 4 / 3 <= Self.childrenMax else { return }
+            merged = ElementNode(children: children[place].children + children[place + 1].children)
+        }
+        children.replaceSubrange(place...place + 1, with: CollectionOfOne(merged))
+        measureChildren()
+    }
+
+    @inline(__always)
+    private static func fits(count: Int, bytes: Int) -> Bool {
+        bytes <= shortLeafBytes || bytes <= leafBytesMax && count <= leafCountMax
+    }
+
+    private func takes(_ element: Span<UInt8>) -> Bool {
+        Self.fits(count: count + 1, bytes: byteCount + ElementRun.length(of: element.count))
+    }
+
+    private var isOverfull: Bool {
+        isLeaf ? count > 1 && !Self.fits(count: count, bytes: byteCount) : children.count > Self.childrenMax
+    }
+
+    /// An overfull node as several of the same height.
+    private var pieces: [ElementNode] {
+        guard isOverfull else { return [self] }
+        guard isLeaf else {
+            let half = children.count / 2
+            return [ElementNode(children: Array(children[..<half])), ElementNode(children: Array(children[half...]))]
+        }
+        let (bytes, half) = (leaf.span, count / 2)
+        let middle = ElementRun.skip(half, in: bytes)
+        return ElementNode(leaf: bytes.extracting(..<middle), count: half).pieces
+            + ElementNode(leaf: bytes.extracting(middle...), count: count - half).pieces
+    }
+}

@@ -1,0 +1,149 @@
+package import Cluster
+import Reactor
+package import Structures
+
+/// The box of a structure that is too long to lie in its record. Exactly one record refers to it.
+package final class StoredTree {
+    /// A structure of up to this many bytes is its record's value, and is saved and replicated like a string.
+    static let flatMax = 1 << 10
+
+    var elements: Elements
+
+    init(_ elements: Elements) { self.elements = elements }
+}
+
+/// Hashes, lists, sets, sorted sets and streams in the table.
+extension CacheTable {
+    /// Freed trees are given back to the kernel once they amount to this.
+    private static let trimBytes = 32 << 20
+
+    /// See `Keyspace.edit`. Returns whether anything changed.
+    package mutating func edit<Tags: TagLookup & ~Copyable>(
+        _ key: borrowing CacheKey, _ kind: ValueKind, growth: Int, now: UInt64, version: Version,
+        tags: borrowing Tags, _ body: (inout Elements) -> Void
+    ) throws(CacheFault) -> Bool {
+        var ref = find(key, now: now, tags: tags)
+        var isFresh = ref != 0 && !arena.record(ref).isExpired(now)
+        guard !isFresh || arena.record(ref).flags.kind == kind.rawValue else { throw .wrongKind }
+        if growth > 0 {
+            if !isFresh || arena.record(ref).flags.isKept { try checkRoomToKeep(growth) }
+            if try makeRoom(for: nil, blobBytes: growth, now: now) { ref = locate(key) }
+            isFresh = isFresh && ref != 0
+        }
+        let deadlines = isFresh ? arena.record(ref).deadlines : .none
+        var elements: Elements
+        if isFresh, arena.record(ref).flags.hasTree {
+            guard editTree(key, ref, body) else { return false }
+            let tree = arena.record(ref).tree
+            guard tree.elements.byteCount <= StoredTree.flatMax else {
+                book(key, ref, version, deadlines)
+                return true
+            }
+            elements = tree.elements
+        } else {
+            elements = isFresh ? Elements(flat: arena.record(ref).value) : Elements()
+            body(&elements)
+            guard elements.revision > 0, isFresh || !elements.isEmpty else { return false }
+            if isFresh { arena.record(ref).countAccess() }
+        }
+        guard !elements.isEmpty else {
+            drop(ref, key, .deleted, version)
+            return true
+        }
+        let hadRoom = hasReservedRoom
+        hasReservedRoom = true
+        defer { hasReservedRoom = hadRoom }
+        try write(key, elements, CacheMetadata(kind: kind, deadlines: deadlines), over: ref, now: now, version: version)
+        return true
+    }
+
+    /// Changes a tree in place and charges for it. False if `body` changed nothing.
+    mutating func editTree(_ key: borrowing CacheKey, _ ref: UInt32, _ body: (inout Elements) -> Void) -> Bool {
+        let record = arena.record(ref)
+        let tree = record.tree
+        let (revision, footprint) = (tree.elements.revision, tree.elements.footprint)
+        let wasPublished = tree.elements.journal == nil
+        openJournal(key, record)
+        body(&tree.elements)
+        record.countAccess()
+        guard tree.elements.revision != revision else {
+            if wasPublished { tree.elements.journal = nil }
+            return false
+        }
+        let growth = tree.elements.footprint - footprint
+        guard growth != 0 else { return true }
+        holdTrees(growth)
+        queues.resize(ref, growth: growth, arena)
+        settleKept()
+        return true
+    }
+
+    /// A tree without a journal is exactly the version that its record names. Call this before that version changes.
+    func openJournal(_ key: borrowing CacheKey, _ record: CacheRecord) {
+        let tree = record.tree
+        guard keepsJournals else {
+            tree.elements.journal = nil
+            return
+        }
+        guard tree.elements.journal == nil else { return }
+        tree.elements.journal = Journal(base: Journal.Base(keyHash: key.sharedHash, version: record.version))
+    }
+
+    /// Stores a structure flat or as a tree, by its length.
+    mutating func write(
+        _ key: borrowing CacheKey, _ elements: Elements, _ metadata: CacheMetadata, over ref: UInt32, now: UInt64,
+        version: Version
+    ) throws(CacheFault) {
+        guard elements.byteCount <= StoredTree.flatMax else {
+            return try write(key, .tree(StoredTree(elements)), metadata, over: ref, now: now, version: version)
+        }
+        let flat = elements.flat
+        try write(key, .bytes(flat.span), metadata, over: ref, now: now, version: version)
+    }
+
+    /// A tree enters a record. Without a journal that says where it came from, it has to travel whole.
+    mutating func adopt(_ tree: StoredTree, into record: CacheRecord) {
+        tree.elements.journal = keepsJournals ? tree.elements.journal ?? Journal(base: nil) : nil
+        record.writeTree(tree)
+        holdTrees(tree.elements.footprint)
+    }
+
+    mutating func holdTrees(_ bytes: Int) {
+        use.trees += bytes
+        account.charge(bytes)
+        treeBytesPeak = max(treeBytesPeak, use.trees)
+    }
+
+    /// The allocator keeps freed leaves, so a drained queue would stay resident.
+    mutating func trimIfFreed() {
+        guard treeBytesPeak - use.trees >= Self.trimBytes else { return }
+        treeBytesPeak = use.trees
+        Allocator.trim()
+    }
+
+    // MARK: Keeping
+
+    /// Groups are never evicted, and neither is a structure without a deadline: it may be a queue.
+    @inline(__always)
+    static func isKept(_ kind: UInt8, expiresAt: UInt64, in database: DatabaseID) -> Bool {
+        database.isGroup || kind != ValueKind.bytes.rawValue && expiresAt == 0
+    }
+
+    /// Moves an entry whose kind or deadline has changed into the queue that it now belongs in.
+    @inline(__always)
+    mutating func settleKeeping(_ key: borrowing CacheKey, _ ref: UInt32) {
+        let record = arena.record(ref)
+        let isKept = Self.isKept(record.flags.kind, expiresAt: record.expiresAt, in: key.database)
+        if isKept != record.flags.isKept { move(ref, isKept: isKept, at: partitions.place(of: key.partition)) }
+    }
+
+    private mutating func move(_ ref: UInt32, isKept: Bool, at place: Int) {
+        let (bytes, change) = (footprint(ref), isKept ? 1 : -1)
+        queues.remove(ref, bytes: bytes, arena)
+        arena.record(ref).flags.isKept = isKept
+        queues.append(ref, isMain: true, bytes: bytes, arena)
+        partitions.change(place) { $0.kept += change }
+        if !isOwn(place) { foreignCount -= change }
+        settleKept()
+    }
+}

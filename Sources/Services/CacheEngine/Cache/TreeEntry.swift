@@ -1,0 +1,52 @@
+import Cluster
+import Reactor
+import Structures
+
+/// A long structure outside of any table, as it travels in parts: to a peer, a snapshot or a backup. Sent as one
+/// piece it would stall both loops and end at the size of a message.
+///
+/// The sender's value is held still, since `Elements` is copied on write. The receiver adds the parts in order.
+package struct TreeEntry: Sendable {
+    private(set) var key: [UInt8] = []
+    private(set) var kind = ValueKind.bytes
+    private(set) var deadlines = Deadlines.none
+    private(set) var elements = Elements()
+    /// The number of elements once all parts are there.
+    private var total = 0
+
+    /// Snapshots and backups cut longer structures into parts of this length.
+    package static let partBytes = 64 << 10
+
+    /// Has no parts yet.
+    package init() {}
+
+    init(_ record: CacheRecord) {
+        (key, kind, deadlines) = ([UInt8](span: record.key), record.kind, record.deadlines)
+        elements = record.tree.elements
+        elements.journal = nil
+        total = elements.count
+    }
+
+    package var isWhole: Bool { total > 0 && elements.count == total }
+    package var footprint: Int { elements.footprint }
+
+    /// The elements from `start` on, encoded by `EntryCodec`, and the start of the next part if there is one.
+    package func part(from start: Int, bytesMax: Int) -> (bytes: [UInt8], next: Int?) {
+        let (run, end) = elements.part(from: min(start, total), bytesMax: bytesMax)
+        let bytes = EntryCodec.encode(
+            key: key.span, run.span, CacheMetadata(kind: kind, deadlines: deadlines),
+            part: EntryCodec.Part(start: start, total: total))
+        return (bytes, end < total ? end : nil)
+    }
+
+    /// A first part starts over, and the last one may come twice. False if a part is missing or malformed.
+    package mutating func add(part bytes: Span<UInt8>) -> Bool {
+        guard let parts = try? EntryCodec.Parts(bytes), let part = parts.part else { return false }
+        if part.start == 0 {
+            (key, kind, deadlines) = ([UInt8](span: parts.key), parts.kind, parts.deadlines)
+            (elements, total) = (Elements(), part.total)
+        }
+        guard part.total == total, parts.key.isEqual(to: key.span), part.start <= elements.count else { return false }
+        return part.start < elements.count || elements.append(run: parts.value) && elements.count <= total
+    }
+}

@@ -1,0 +1,124 @@
+import Cluster
+import Structures
+import TestSupport
+import Testing
+
+struct ElementsTests {
+    private static let base = Journal.Base(keyHash: 7, version: Version(time: 1, node: 1))
+
+    private func element(_ random: inout SeededRandom) -> [UInt8] {
+        let length = Int.random(in: 0..<200, using: &random) == 0 ? 5_000 : Int.random(in: 0...150, using: &random)
+        return (0..<min(length, 12)).map { _ in .random(in: 0...2, using: &random) }
+            + Array(repeating: 9, count: max(0, length - 12))
+    }
+
+    private func all(_ elements: Elements, in range: Range<Int>? = nil, reversed: Bool = false) -> [[UInt8]] {
+        var found: [[UInt8]] = []
+        elements.forEach(in: range ?? 0..<elements.count, reversed: reversed) { element in
+            found.append(element.indices.map { element[$0] })
+            return true
+        }
+        return found
+    }
+
+    /// One random splice, most of them at an end.
+    private func splice(_ elements: inout Elements, _ twin: inout [[UInt8]], grows: Bool, _ random: inout SeededRandom)
+    {
+        let (new, choice) = (element(&random), Int.random(in: 0..<100, using: &random))
+        let index = [0, twin.count, Int.random(in: 0...twin.count, using: &random)].randomElement(using: &random)!
+        if twin.isEmpty || choice < (grows ? 85 : 30) {
+            elements.insert(new.span, at: index)
+            twin.insert(new, at: index)
+        } else if choice % 3 == 0 {
+            elements.replace(at: min(index, twin.count - 1), with: new.span)
+            twin[min(index, twin.count - 1)] = new
+        } else {
+            let length = !grows && choice > 95 ? Int.random(in: 0...900, using: &random) : 1
+            let range = max(0, index - length)..<max(index, min(length, twin.count))
+            elements.remove(range)
+            twin.removeSubrange(range)
+        }
+    }
+
+    @Test(arguments: UInt64(1)...4)
+    func aTreeHoldsWhatAnArrayHoldsAndItsJournalRepeatsIt(seed: UInt64) {
+        var random = SeededRandom(seed: seed)
+        var (elements, twin) = (Elements(), [[UInt8]]())
+        for round in 0..<12 {
+            let (before, twinBefore) = (elements, twin)
+            elements.journal = Journal(base: Self.base)
+            for _ in 0..<900 { splice(&elements, &twin, grows: round < 9, &random) }
+            #expect(all(elements) == twin)
+            #expect(all(before) == twinBefore, "a copy has changed")
+            #expect(elements.byteCount == elements.flat.count)
+
+            var copy = before
+            let splices = elements.journal!.splices
+            let isApplied = copy.apply(splices: splices.span)
+            #expect(isApplied && copy.flat == elements.flat)
+
+            guard !twin.isEmpty else { continue }
+            let start = Int.random(in: twin.indices, using: &random)
+            let range = start..<Int.random(in: start...twin.count, using: &random)
+            #expect(all(elements, in: range, reversed: true) == twin[range].reversed())
+            #expect(elements[start] == twin[start])
+        }
+    }
+
+    @Test func aSearchFindsThePlaceThatKeepsTheOrder() {
+        var random = SeededRandom(seed: 9)
+        var (elements, twin) = (Elements(), [[UInt8]]())
+        for _ in 0..<5_000 {
+            let new = element(&random)
+            elements.insert(new.span, at: elements.firstIndex(notBelow: new.span))
+            twin.append(new)
+        }
+        twin.sort { $0.lexicographicallyPrecedes($1) }
+        #expect(all(elements) == twin)
+        for index in stride(from: 0, to: twin.count, by: 37) {
+            let probe = twin[index]
+            #expect(elements.firstIndex(notBelow: probe.span) == twin.firstIndex(of: probe))
+        }
+    }
+
+    @Test func partsAddUpToTheWhole() {
+        var random = SeededRandom(seed: 3)
+        var (elements, copy) = (Elements(), Elements())
+        for _ in 0..<3_000 {
+            let new = element(&random)
+            elements.append(new.span)
+        }
+        while copy.count < elements.count {
+            let (run, end) = elements.part(from: copy.count, bytesMax: 2_000)
+            #expect(run.count <= 2_000 || end == copy.count + 1)
+            let isAppended = copy.append(run: run.span)
+            #expect(isAppended && copy.count == end)
+        }
+        #expect(copy.flat == elements.flat)
+    }
+
+    @Test func aDrainedListGivesItsMemoryBack() {
+        var elements = Elements()
+        let element = [UInt8](repeating: 1, count: 20)
+        for _ in 0..<50_000 { elements.append(element.span) }
+        #expect(elements.footprint < 50_000 * 26)
+        for index in stride(from: 49_999, to: 0, by: -1) where index % 50 != 0 { elements.remove(index..<index + 1) }
+        #expect(elements.count == 1_000 && elements.footprint < 1_000 * 100)
+    }
+
+    @Test func malformedSplicesChangeNothing() {
+        var random = SeededRandom(seed: 5)
+        let flat: [UInt8] = [1, 7, 2, 8, 9, 0]
+        var refused = 0
+        for _ in 0..<20_000 {
+            var elements = Elements(flat: flat.span)
+            let bytes = (0..<Int.random(in: 1...9, using: &random)).map { _ in
+                UInt8.random(in: 0...8, using: &random) == 8 ? 0xFF : UInt8.random(in: 0...4, using: &random)
+            }
+            guard !elements.apply(splices: bytes.span) else { continue }
+            refused += 1
+            #expect(elements.flat == flat)
+        }
+        #expect(refused > 1_000)
+    }
+}
