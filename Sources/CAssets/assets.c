@@ -36,6 +36,9 @@ static const uint8_t parts_js[] = {
 static const uint8_t plot_js[] = {
 #embed "../Node/Web/Page/plot.js"
 };
+static const uint8_t redis_js[] = {
+#embed "../Node/Web/Page/redis.js"
+};
 static const uint8_t value_js[] = {
 #embed "../Node/Web/Page/value.js"
 };
@@ -83,6 +86,7 @@ static const tribe_asset assets[] = {
     ASSET("page.css", page_css),
     ASSET("parts.js", parts_js),
     ASSET("plot.js", plot_js),
+    ASSET("redis.js", redis_js),
     ASSET("value.js", value_js),
     ASSET("views/alerts.js", views_alerts_js),
     ASSET("views/breakers.js", views_breakers_js),

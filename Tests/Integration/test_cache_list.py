@@ -4,6 +4,7 @@ import base64
 import pytest
 
 from expectations import expect_problem, post_json, put
+from resp_client import RESPConnection
 
 pytestmark = pytest.mark.clustered
 
@@ -38,9 +39,19 @@ def test_a_key_is_listed_with_what_it_has(client, key, path):
     etag = put(client, f"{path}?ttl=1h", b"12345")["etag"]
     (item,) = list_all(client, key)
     assert item["key"] == key
-    assert item["size"] == 5
+    assert (item["type"], item["size"]) == ("string", 5)
     assert item["etag"] == etag
     assert item["ttl"]
+
+
+def test_structures_are_listed_with_their_type_and_size(node, client, key):
+    with RESPConnection(node.resp_port) as redis:
+        assert redis.pipeline([["RPUSH", f"{key}:list", *["x" * 100] * 100], ["HSET", f"{key}:hash", "a", "b"],
+                               ["SADD", f"{key}:set", "a"], ["ZADD", f"{key}:zset", 1, "a"]]) == [100, 1, 1, 1]
+    items = {item["type"]: item for item in list_all(client, key)}
+    assert {kind: item["key"] for kind, item in items.items()} == {
+        kind: f"{key}:{kind}" for kind in ("list", "hash", "set", "zset")}
+    assert 10_000 <= items["list"]["size"] < 11_000
 
 
 @pytest.mark.parametrize("limit", [1, 7, 1000])

@@ -11,6 +11,7 @@ from expectations import is_served
 from http_client import Connection
 from pushing import configure, enqueue, pushing
 from receiver import Receiver, Reply, send
+from resp_client import Error, RESPConnection
 from servers import Tribe
 from waiting import wait_until
 
@@ -133,6 +134,39 @@ def click(page: Page, name: str, **fields: str):
         page.type(text)
     if fields:
         page.press("Enter")
+
+
+@pytest.mark.parametrize("database", [0, 8])
+def test_a_structure_shows_its_type_size_and_first_elements_as_text(browser, start_node, axe, database):
+    node, markup = start_node(), busy_shop.MARKUP
+    with RESPConnection(node.resp_port) as redis:
+        replies = redis.pipeline([
+            ["SELECT", database], ["RPUSH", "list", markup, b"\xff", *range(998)], ["SADD", "set", markup],
+            ["HSET", "hash", markup, "é"], ["ZADD", "zset", 0.1, markup, "inf", "last"],
+            ["XADD", "stream", "1700000000000-1", "body", markup], ["SET", "string", markup]])
+        assert not [reply for reply in replies if isinstance(reply, Error)]
+        page = open_page(browser, node.port)
+        page.evaluate(f"{axe}; 0")
+        rows = """[...document.querySelectorAll('[aria-label="%s"] tbody tr')].map((row) =>
+            [...row.cells].map((cell) => cell.textContent))"""
+        for key, headline, first in [
+            ("list", "List1,000 elements", [["0", markup], ["1", "\\xff"]]), ("set", "Set1 member", [[markup]]),
+            ("hash", "Hash1 field", [[markup, "é"]]), ("string", "Text", []),
+            ("zset", "Sorted set2 members", [["0.1", markup], ["Infinity", "last"]]),
+            ("stream", "Stream1 entry", [["1700000000000-1", f"body {markup}"]]),
+        ]:
+            show(page, f"cache/{key}?database={database}")
+            page.wait(f"document.querySelector('.headline')?.textContent.startsWith('{headline}')", f"{key} is shown")
+            assert page.evaluate(rows % "First elements")[:2] == first
+            assert page.evaluate("document.querySelectorAll('main img, main script').length") == 0
+        assert {row[0]: row[1] for row in page.evaluate(rows % "Keys")} == {
+            "list": "List", "set": "Set", "hash": "Hash", "zset": "Sorted set", "stream": "Stream", "string": "String"}
+        judge(page, f"cache/stream-{database}")
+        click(page, "Delete…")
+        page.tab_to(lambda name: name == "Delete")
+        page.press("Enter")
+        wait_until(lambda: redis.call("EXISTS", "stream") == 0, "the stream is gone")
+    assert page.errors == []
 
 
 def test_operators_act_on_jobs_breakers_and_the_cache(browser, start_node):

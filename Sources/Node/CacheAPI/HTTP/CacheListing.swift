@@ -82,6 +82,7 @@ final class CacheListing: @unchecked Sendable {
                     guard let facts = item.facts else { continue }
                     writer.object { writer in
                         Self.writeKey(item.key, to: &writer)
+                        writer.member("type", facts.kind.typeName.description)
                         writer.member("size", facts.size)
                         BatchOperation.writeTTL(facts.deadlines, now: now, to: &writer)
                         writer.member("etag", facts.version.entityTag.text)

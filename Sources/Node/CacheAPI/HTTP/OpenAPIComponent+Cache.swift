@@ -1,3 +1,4 @@
+import CacheEngine
 import Web
 
 extension OpenAPIComponent {
@@ -35,7 +36,10 @@ extension OpenAPIComponent {
 
     private static let keyInfoSchema = Schema.object(
         keyMembers + [
-            .required("size", .integer, "Bytes of the value."),
+            .required(
+                "type", .words(ValueKind.allCases.map(\.typeName.description)),
+                "The Redis type. Only strings can be read here."),
+            .required("size", .integer, "Bytes of the value, or of a structure's elements."),
             .required("ttl", .nullable(.component(.duration)), "Remaining time to live; null if it never expires."),
             .required("etag", .string, "The version, as in ETag."),
             .required("writtenAt", .formatted("date-time"), "When it got this version."),

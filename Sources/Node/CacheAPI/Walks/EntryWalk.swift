@@ -51,6 +51,7 @@ package struct WalkRow: Equatable, Sendable {
     package static let overhead = 32
 
     struct Facts: Equatable, Sendable {
+        let kind: ValueKind
         let size: Int
         let version: Version
         let deadlines: Deadlines

@@ -51,7 +51,8 @@ extension KeyFilter {
         var attempt = GlobPattern.Attempt()
         let isMatch = matches(name, &attempt, work: &work)
         guard isMatch ?? true else { return nil }
-        let facts = WalkRow.Facts(size: entry.valueLength, version: entry.version, deadlines: entry.deadlines)
+        let facts = WalkRow.Facts(
+            kind: entry.kind, size: entry.valueLength, version: entry.version, deadlines: entry.deadlines)
         return WalkRow(
             key: [UInt8](span: name), hash: hash, isDecided: isMatch != nil, facts: wantsFacts ? facts : nil)
     }

@@ -153,9 +153,10 @@ extension WalkAnswer {
             writer.append(key: row.key)
             writer.append(row.hash)
             writer.append(row.isDecided)
-            writer.append(row.facts != nil)
+            // Earlier releases have a flag here, and know only strings, whose kind is 0.
+            writer.append(row.facts.map { $0.kind.rawValue + 1 } ?? 0)
             guard let facts = row.facts else { continue }
-            writer.append(UInt32(facts.size))
+            writer.append(UInt32(clamping: facts.size))
             writer.append(facts.version.time)
             writer.append(facts.version.node)
             writer.append(facts.deadlines.expiresAt)
@@ -184,11 +185,14 @@ extension WalkAnswer {
         let key = try reader.key()
         let hash = try reader.number(UInt32.self)
         let isDecided = try reader.flag()
-        let facts = try reader.flag() ? try facts(&reader) : nil
+        let facts = try facts(&reader)
         return WalkRow(key: key, hash: hash, isDecided: isDecided, facts: facts)
     }
 
-    private static func facts(_ reader: inout WireReader) throws(WireFault) -> WalkRow.Facts {
+    private static func facts(_ reader: inout WireReader) throws(WireFault) -> WalkRow.Facts? {
+        let code = try reader.number(UInt8.self)
+        guard code > 0 else { return nil }
+        guard let kind = ValueKind(rawValue: code - 1) else { throw .invalid }
         let size = Int(try reader.number(UInt32.self))
         let time = try reader.number(UInt64.self)
         let version = Version(time: time, node: try reader.number())
@@ -198,7 +202,7 @@ extension WalkAnswer {
             staleUntil == 0 || expiresAt > 0 && staleUntil >= expiresAt
         else { throw .invalid }
         return WalkRow.Facts(
-            size: size, version: version, deadlines: Deadlines(expiresAt: expiresAt, staleUntil: staleUntil))
+            kind: kind, size: size, version: version, deadlines: Deadlines(expiresAt: expiresAt, staleUntil: staleUntil))
     }
 }
 

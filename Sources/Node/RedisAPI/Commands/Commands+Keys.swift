@@ -123,18 +123,6 @@ extension Keyspace {
 }
 
 extension ValueKind {
-    /// As TYPE and SCAN name it.
-    var typeName: StaticString {
-        switch self {
-        case .bytes: "string"
-        case .list: "list"
-        case .set: "set"
-        case .sortedSet: "zset"
-        case .hash: "hash"
-        case .stream: "stream"
-        }
-    }
-
     /// The kind of this name, in any case.
     init?(typeName word: Int, of arguments: Arguments) {
         guard let kind = Self.allCases.first(where: { arguments.has($0.typeName, at: word) }) else { return nil }

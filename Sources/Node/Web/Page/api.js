@@ -21,7 +21,7 @@ export class Problem extends Error {
 
   static async of(response) {
     const body = await response.json().catch(() => ({}))
-    return new Problem(response.status, body.title ?? `Status ${response.status}`, body.detail, body.errors)
+    return new Problem(response.status, body.title ?? `Status ${response.status}`, body.detail ?? body.error, body.errors)
   }
 }
 
@@ -30,8 +30,8 @@ export const signIn = { needed: () => {} }
 
 const headers = () => (session.token ? { authorization: `Bearer ${session.token}` } : {})
 
-export async function request(method, path, body, signal) {
-  const options = { method, headers: headers(), signal, credentials: 'omit' }
+export async function request(method, path, body, signal, moreHeaders = {}) {
+  const options = { method, headers: { ...headers(), ...moreHeaders }, signal, credentials: 'omit' }
   if (body !== undefined) {
     options.headers['content-type'] = 'application/json'
     options.body = JSON.stringify(body)

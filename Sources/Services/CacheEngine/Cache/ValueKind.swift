@@ -6,4 +6,16 @@ package enum ValueKind: UInt8, CaseIterable, Sendable {
     case sortedSet = 3
     case hash = 4
     case stream = 5
+
+    /// As TYPE and SCAN name it.
+    package var typeName: StaticString {
+        switch self {
+        case .bytes: "string"
+        case .list: "list"
+        case .set: "set"
+        case .sortedSet: "zset"
+        case .hash: "hash"
+        case .stream: "stream"
+        }
+    }
 }

@@ -1,21 +1,25 @@
 // Cache metrics, memory by prefix, keys and values.
 
 import { h } from '../dom.js'
-import { get, query, request, segment } from '../api.js'
+import { get, Problem, query, request, segment } from '../api.js'
 import { ago, bytes, count, full, percent, plural, seconds, span } from '../format.js'
 import { live, line, perMinute, Resource } from '../live.js'
 import { plot, tableSwitch } from '../plot.js'
+import { commands, describe, elementsOf, scan, stringOf, textOf, types } from '../redis.js'
 import { ask, attempt, button, empty, field, figure, meter, problem, section, table } from '../parts.js'
 import { contentOf } from '../value.js'
 
 const pageSize = 25
 const rankingSize = 8
+const elementLengthMax = 500
+const databases = Array.from({ length: 16 }, (_, number) => String(number))
 
 let survey = null
 let hot = null
 let list = null
 let entry = null
 let prefix = ''
+let database = '0'
 let shownItem = null
 let trail = []
 
@@ -27,7 +31,10 @@ export const cache = {
     survey = new Resource((signal) => get(`/v1/prefixes${query({ prefix })}`, signal), 60_000)
     hot = new Resource((signal) => get(`/v1/hot-keys${query({ prefix })}`, signal), 10_000)
     list = new Resource(
-      (signal) => get(`/v1/cache${query({ prefix, limit: pageSize, cursor: trail.at(-1) })}`, signal),
+      (signal) =>
+        database === '0'
+          ? get(`/v1/cache${query({ prefix, limit: pageSize, cursor: trail.at(-1) })}`, signal)
+          : scan(database, prefix, trail.at(-1), pageSize, signal),
       5_000
     )
     return () => {
@@ -37,9 +44,9 @@ export const cache = {
     }
   },
   moved(here) {
-    const former = prefix
+    const former = address(null)
     adopt(here)
-    if (former === prefix) return
+    if (former === address(null)) return
     trail = []
     for (const resource of [survey, hot, list]) {
       resource.data = null
@@ -51,7 +58,7 @@ export const cache = {
     live.now && summary(live.now),
     h.div(
       { class: `split ${shownItem ? 'open' : ''}` },
-      h.div({ class: 'stack' }, search(), rankings(), groups(), keys()),
+      h.div({ class: 'stack' }, search(), database === '0' && [rankings(), groups()], keys()),
       shownItem && details()
     )
   ]
@@ -59,24 +66,31 @@ export const cache = {
 
 function adopt(here) {
   prefix = here.prefix ?? ''
-  if (here.item === shownItem) return
+  const former = database
+  database = databases.includes(here.database) ? here.database : '0'
+  if (here.item === shownItem && former === database) return
   entry?.stop()
   shownItem = here.item
   entry = shownItem ? new Resource((signal) => load(shownItem, signal)) : null
 }
 
 async function load(key, signal) {
+  const [facts] = await describe(database, [key], signal)
+  if (facts.type === 'none') throw new Problem(404, 'Not found')
+  if (facts.type in types) return { ...facts, ...(await elementsOf(database, key, facts, signal)) }
+  if (database !== '0') return { ...facts, ...(await stringOf(database, key, signal)) }
   const response = await request('GET', `/v1/cache/${segment(key)}`, undefined, signal)
   const status = response.headers.get('cache-status') ?? ''
   return {
-    type: response.headers.get('content-type'),
+    contentType: response.headers.get('content-type'),
     etag: response.headers.get('etag')?.replaceAll('"', ''),
     ttl: /ttl=(\d+)/.exec(status)?.[1],
     bytes: new Uint8Array(await response.arrayBuffer())
   }
 }
 
-const address = (key) => `#/cache${key ? `/${segment(key)}` : ''}${query({ prefix })}`
+const filter = (members) => query({ ...members, database: members.database === '0' ? null : members.database })
+const address = (key) => `#/cache${key ? `/${segment(key)}` : ''}${filter({ prefix, database })}`
 
 // MARK: Metrics
 
@@ -122,7 +136,7 @@ function search() {
   const find = (event) => {
     event.preventDefault()
     const form = event.currentTarget.form ?? event.currentTarget
-    location.hash = `#/cache${query({ prefix: new FormData(form).get('prefix') })}`
+    location.hash = `#/cache${filter(Object.fromEntries(new FormData(form)))}`
   }
   return section(
     'Find keys',
@@ -130,6 +144,7 @@ function search() {
     h.form(
       { class: 'search', role: 'search', onsubmit: find },
       field({ name: 'prefix', label: 'Key prefix', value: prefix, type: 'search', onchange: find }),
+      field({ name: 'database', label: 'Redis database', value: database, options: databases, onchange: find }),
       h.button({ class: 'unseen' }, 'Search')
     )
   )
@@ -213,7 +228,7 @@ function keys() {
     {},
     problem(list.problem),
     rows.length === 0
-      ? !list.problem && empty(!list.data ? 'Loading…' : prefix ? 'No keys found.' : 'The cache is empty.')
+      ? !list.problem && empty(!list.data ? 'Loading…' : prefix ? 'No keys found.' : `Database ${database} is empty.`)
       : table(
           'Keys',
           [
@@ -227,9 +242,11 @@ function keys() {
                     )
                   : h.code({ title: 'Binary key, in base64' }, row.key64)
             },
+            { name: 'Type', cell: (row) => (row.type ? (types[row.type]?.name ?? 'String') : '–') },
             { name: 'Size', number: true, cell: (row) => bytes(row.size) },
             {
               name: 'Written',
+              class: 'more',
               cell: (row) =>
                 row.writtenAt
                   ? h.time({ datetime: row.writtenAt, title: full(row.writtenAt) }, ago(row.writtenAt))
@@ -276,11 +293,13 @@ function details() {
       gone ? empty('This key does not exist, or has expired.') : (problem(entry.problem) ?? empty('Loading…'))
     )
   }
-  found.content ??= contentOf(found.bytes)
+  found.content ??= found.rows ? structureOf(found) : contentOf(found.bytes)
   const { kind, view } = found.content
+  const erase = () =>
+    database === '0' ? request('DELETE', `/v1/cache/${segment(shownItem)}`) : commands(database, [['DEL', shownItem]])
   const remove = async () => {
     if (!(await ask({ title: 'Delete this entry?', text: shownItem, action: 'Delete', tone: 'danger' }))) return
-    if (await attempt(() => request('DELETE', `/v1/cache/${segment(shownItem)}`), 'The entry has been deleted.')) {
+    if (await attempt(erase, 'The entry has been deleted.')) {
       list.refresh()
       survey.refresh()
       location.hash = address(null)
@@ -292,15 +311,42 @@ function details() {
     h.p(
       { class: 'headline' },
       h.b(kind),
-      bytes(found.bytes.length),
+      found.rows && h.span(plural(found.length, ...types[found.type].unit)),
+      bytes(found.size ?? found.bytes.length),
       h.span({ class: 'actions' }, button('Delete…', remove, { class: 'danger' }))
     ),
     h.dl(
       { class: 'facts' },
       h.div(h.dt('Expires'), h.dd(found.ttl ? `in ${span(Number(found.ttl))}` : 'never')),
-      h.div(h.dt('Stored as'), h.dd(found.type)),
-      h.div(h.dt('Version'), h.dd(h.code(found.etag)))
+      found.etag && [
+        h.div(h.dt('Stored as'), h.dd(found.contentType)),
+        h.div(h.dt('Version'), h.dd(h.code(found.etag)))
+      ]
     ),
     view
   )
 }
+
+function structureOf({ type, length, rows }) {
+  const columns = types[type].columns.map((name, index) => ({ name, cell: (row) => cellOf(row[index]) }))
+  const more = length - rows.length
+  return {
+    kind: types[type].name,
+    view: h.div(
+      { class: 'elements' },
+      rows.length > 0 && table('First elements', columns, rows, (row) => rows.indexOf(row)),
+      more > 0 && empty(`… and ${plural(more, 'more', 'more')}`)
+    )
+  }
+}
+
+/** A number, the bytes of an element, or the fields of a stream's entry. */
+function cellOf(value) {
+  if (typeof value === 'number') return String(value)
+  if (Array.isArray(value)) return value.map(([name, text]) => h.div(h.b(cellOf(name)), ' ', cellOf(text)))
+  const text = textOf(value) ?? Array.from(value.subarray(0, elementLengthMax + 1), escaped).join('')
+  return h.code(text.length > elementLengthMax ? `${text.slice(0, elementLengthMax)}…` : text)
+}
+
+const escaped = (byte) =>
+  byte > 31 && byte < 127 ? String.fromCharCode(byte) : `\\x${byte.toString(16).padStart(2, '0')}`
