@@ -202,7 +202,8 @@ extension WalkAnswer {
             staleUntil == 0 || expiresAt > 0 && staleUntil >= expiresAt
         else { throw .invalid }
         return WalkRow.Facts(
-            kind: kind, size: size, version: version, deadlines: Deadlines(expiresAt: expiresAt, staleUntil: staleUntil))
+            kind: kind, size: size, version: version, deadlines: Deadlines(expiresAt: expiresAt, staleUntil: staleUntil)
+        )
     }
 }
 

@@ -21,7 +21,7 @@ enum PageFiles {
             """)
 
     private static let files: [String: EmbeddedFile] = {
-        var files = scripts(["main", "api", "dom", "format", "live", "parts", "plot", "value"], in: "")
+        var files = scripts(["main", "api", "dom", "format", "live", "parts", "plot", "redis", "value"], in: "")
         files["page.css"] = EmbeddedFile("page.css", contentType: "text/css; charset=utf-8")
         files["icon.svg"] = EmbeddedFile("icon.svg", contentType: "image/svg+xml")
         return files
