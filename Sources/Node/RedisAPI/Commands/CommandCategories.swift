@@ -81,6 +81,34 @@ struct KeyUse {
         ],
     ]
 
+    /// The commands for structures, by what they do with their keys.
+    private static let families: [(names: String, uses: @Sendable (KeyPositions) -> [KeyUse])] = [
+        (
+            "lpop rpop lmpop spop zpopmin zpopmax zmpop blpop brpop blmpop bzpopmin bzpopmax bzmpop",
+            { [KeyUse($0, ["RW", "access", "delete"])] }
+        ),
+        (
+            "hdel lrem ltrim srem zrem zremrangebylex zremrangebyrank zremrangebyscore",
+            { [KeyUse($0, ["RW", "delete"])] }
+        ),
+        ("hsetnx linsert lpush lpushx rpush rpushx sadd pfadd", { [KeyUse($0, ["RW", "insert"])] }),
+        ("hincrby hincrbyfloat zincrby", { [KeyUse($0, ["RW", "access", "update"])] }),
+        ("hexists hlen hstrlen llen scard sismember zcard", { [KeyUse($0, ["RO"])] }),
+        (
+            "lmove rpoplpush smove blmove brpoplpush",
+            { _ in [KeyUse(.at(1), ["RW", "access", "delete"]), KeyUse(.at(2), ["RW", "insert"])] }
+        ),
+        (
+            "zrangestore geosearchstore",
+            { _ in [KeyUse(.at(1), ["OW", "update"]), KeyUse(.at(2), ["RO", "access"])] }
+        ),
+        (
+            "sunionstore sinterstore sdiffstore",
+            { _ in [KeyUse(.at(1), ["OW", "update"]), KeyUse(.fromSecond, ["RO", "access"])] }
+        ),
+        ("pfmerge", { _ in [KeyUse(.at(1), ["RW", "access", "insert"]), KeyUse(.fromSecond, ["RO", "access"])] }),
+    ]
+
     private init(_ keys: KeyPositions, _ flags: [StaticString]) {
         self.keys = keys
         self.flags = flags
@@ -89,8 +117,14 @@ struct KeyUse {
     static func of(_ command: Command) -> [KeyUse] {
         if let mixed = mixed[command.name] { return mixed }
         guard !command.keys.isNone else { return [] }
-        if command.keys == .destinationAndCounted {
+        if let family = families.first(where: { $0.names.split(separator: " ").contains(command.name[...]) }) {
+            return family.uses(command.keys)
+        }
+        switch command.keys.search {
+        case .destinationAndCounted:
             return [KeyUse(.at(1), ["OW", "update"]), KeyUse(.counted(at: 2), ["RO", "access"])]
+        case .sortStore, .geoStore: return [KeyUse(.at(1), ["RO", "access"]), KeyUse(command.keys, ["OW", "update"])]
+        case .fixed, .counted, .streams: break
         }
         let usual: [StaticString] = command.flags.contains(.write) ? ["RW", "update"] : ["RO", "access"]
         return [KeyUse(command.keys, uses[command.name] ?? usual)]

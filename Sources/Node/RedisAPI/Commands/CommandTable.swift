@@ -12,7 +12,8 @@ final class CommandTable: Sendable {
         stringCommands + bitmapCommands + keyCommands + expiryCommands + inspectionCommands + keyspaceCommands
             + connectionCommands + clientCommands + accessCommands + configCommands + introspectionCommands
             + diagnosticCommands + pubsubCommands + transactionCommands + scriptCommands + functionCommands
-            + clusterCommands + databaseCommands)
+            + clusterCommands + databaseCommands + listCommands + hashCommands + setCommands
+            + sortedSetCommands + geoCommands + hyperLogLogCommands)
 
     let commands: [Command]
     /// The commands, and behind them their subcommands: what is counted.

@@ -133,7 +133,8 @@ enum IntrospectionCommands {
         var items: [Reply] = []
         for use in KeyUse.of(command) {
             let flags = use.flagsOfCall(command, list.arguments).map { Reply.status($0) }
-            for place in use.keys.places(in: list.arguments) {
+            // The search for an optional destination finds word 1 too, which has a use of its own.
+            for place in use.keys.places(in: list.arguments) where place > 1 || !use.keys.isMovable {
                 items.append(.array([.bytes(list.arguments[place]), .set(flags)]))
             }
         }

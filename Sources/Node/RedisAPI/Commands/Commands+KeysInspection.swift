@@ -59,6 +59,7 @@ enum InspectionCommands {
     static let encoding: KeyedHandler = { keys, arguments throws(CommandError) in
         let key = arguments[2]
         guard let facts = keys.facts(of: key, isCounted: true) else { return .null }
+        if let encoding = try keys.encoding(of: key, facts.kind) { return .text(encoding) }
         guard facts.length <= embeddedMax else { return .text("raw") }
         var isInteger = false
         keys.look(at: key) { isInteger = DecimalText.parse($0) != nil }
@@ -79,7 +80,7 @@ enum InspectionCommands {
         return .null
     }
 
-    /// `SAMPLES` is for values of several parts, which there are none of yet; it is read and makes no difference.
+    /// `SAMPLES` is read and makes no difference: the size of every value is known exactly.
     static let memoryUsage: KeyedHandler = { keys, arguments throws(CommandError) in
         var index = 3
         while index < arguments.count {

@@ -132,7 +132,7 @@ struct ScanRequest {
     var count = 10
 
     init(_ arguments: Arguments, loops: Int) throws(CommandError) {
-        guard let cursor = Self.cursor(arguments[1]) else { throw CommandError("ERR invalid cursor") }
+        let cursor = try arguments.cursor(1)
         position = KeyspacePosition(scanCursor: cursor, loops: loops)
         var index = 2
         while index < arguments.count {
@@ -155,26 +155,6 @@ struct ScanRequest {
     /// A call ends after so many steps though it has not looked at `count` entries: each looks at thousands of slots,
     /// so this takes many entries that have expired.
     func stepsMax(loops: Int) -> Int { loops + 16 + count / 64 }
-
-    /// Read as Redis reads it: `strtoul` takes a sign, wraps what is below zero, and stops at a zero byte.
-    private static func cursor(_ word: Span<UInt8>) -> UInt64? {
-        var index = 0
-        let isNegative = word.count > 0 && word[0] == UInt8(ascii: "-")
-        if isNegative || word.count > 0 && word[0] == UInt8(ascii: "+") { index = 1 }
-        let first = index
-        var number: UInt64 = 0
-        while index < word.count, word[index] != 0 {
-            guard (UInt8(ascii: "0")...UInt8(ascii: "9")).contains(word[index]) else { return nil }
-            let (tenfold, isTooLarge) = number.multipliedReportingOverflow(by: 10)
-            let (sum, isOverflow) = tenfold.addingReportingOverflow(UInt64(word[index] - UInt8(ascii: "0")))
-            guard !isTooLarge, !isOverflow else { return nil }
-            number = sum
-            index += 1
-        }
-        // A sign alone is no number; nothing at all is zero.
-        guard index > first || first == 0 else { return nil }
-        return isNegative ? 0 &- number : number
-    }
 }
 
 extension KeyspacePosition {

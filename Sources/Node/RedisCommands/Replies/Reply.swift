@@ -35,6 +35,8 @@ package enum Reply: Sendable {
     /// Strings that are copied for a reply may have so many bytes together: with short values and one key named often,
     /// a small command would else ask for any amount of memory.
     package static let copiedMax = 256 << 20
+    /// The items of an aggregate, which then take as much memory.
+    package static let itemsMax = copiedMax / MemoryLayout<Reply>.stride
 
     /// Bytes of the strings that were copied for it, or of the places of a list if those take more.
     package var copiedBytes: Int {

@@ -21,7 +21,7 @@ package struct StringList: Sendable {
     package var byteCount: Int { bytes.count }
 
     /// True once the list is too large to send. Loops that fill it stop then, and `reply()` throws.
-    package var isOverfull: Bool { bytes.count > Reply.copiedMax }
+    package var isOverfull: Bool { bytes.count > Reply.copiedMax || count > Reply.itemsMax }
 
     package mutating func append(_ string: Span<UInt8>) {
         appendHeader(UInt32(string.count))
@@ -38,11 +38,18 @@ package struct StringList: Sendable {
         return .strings(self)
     }
 
-    /// The same reply with one `Reply` for each item.
-    package var unpacked: Reply {
+    /// The reply of a command that returns one member or none.
+    var onlyString: Reply { items.first ?? .null }
+
+    var items: [Reply] {
         var items: [Reply] = []
         items.reserveCapacity(count)
         forEach(string: { items.append(.bytes($0)) }, score: { items.append(.double($0)) })
+        return items
+    }
+
+    /// The same reply with one `Reply` for each item.
+    package var unpacked: Reply {
         switch shape {
         case .array: return .array(items)
         case .set: return .set(items)

@@ -1,0 +1,131 @@
+import CacheEngine
+import Reactor
+
+/// The commands for hashes.
+package enum HashCommands {
+    package static let set: KeyedHandler = { keys, arguments throws(CommandError) in
+        .integer(try setPairs(keys, arguments, name: "hset"))
+    }
+
+    package static let setMany: KeyedHandler = { keys, arguments throws(CommandError) in
+        _ = try setPairs(keys, arguments, name: "hmset")
+        return .ok
+    }
+
+    /// Returns the number of new fields.
+    private static func setPairs(_ keys: any Keyspace, _ arguments: Arguments, name: String) throws(CommandError) -> Int
+    {
+        guard arguments.count % 2 == 0 else { throw .arity(name) }
+        return try keys.change(arguments[1], growth: arguments.growth) { (hash: inout HashValue) in
+            let before = hash.count
+            for index in stride(from: 2, to: arguments.count, by: 2) {
+                hash.table.put(arguments[index], arguments[index + 1], at: hash.table.find(arguments[index]))
+            }
+            return hash.count - before
+        }
+    }
+
+    package static let setIfAbsent: KeyedHandler = { keys, arguments throws(CommandError) in
+        try keys.change(arguments[1], growth: arguments.growth) { (hash: inout HashValue) in
+            let slot = hash.table.find(arguments[2])
+            if !slot.isFound { hash.table.put(arguments[2], arguments[3], at: slot) }
+            return .flag(!slot.isFound)
+        }
+    }
+
+    package static let remove: KeyedHandler = { keys, arguments throws(CommandError) in
+        try keys.change(arguments[1]) { (hash: inout HashValue) in
+            var removed = 0
+            for index in 2..<arguments.count where hash.table.remove(arguments[index]) { removed += 1 }
+            return .integer(removed)
+        }
+    }
+
+    package static let incrementBy: KeyedHandler = { keys, arguments throws(CommandError) in
+        let amount = try arguments.integer(3)
+        return try keys.change(arguments[1], growth: arguments.growth) { (hash: inout HashValue) throws(CommandError) in
+            var old: Int64? = 0
+            let slot = hash.table.find(arguments[2]) { old = DecimalText.parse($0) }
+            guard let old else { throw CommandError("ERR hash value is not an integer") }
+            let (sum, isOverflow) = old.addingReportingOverflow(amount)
+            guard !isOverflow else { throw .overflow }
+            let text = DecimalText(sum)
+            hash.table.put(arguments[2], text.span, at: slot)
+            return .integer(sum)
+        }
+    }
+
+    package static let incrementByFloat: KeyedHandler = { keys, arguments throws(CommandError) in
+        guard let amount = LongDecimal(parsing: arguments[3]) else { throw .notAFloat }
+        guard amount.value.isFinite else { throw CommandError("ERR value is NaN or Infinity") }
+        return try keys.change(arguments[1], growth: arguments.growth) { (hash: inout HashValue) throws(CommandError) in
+            var old: LongDecimal? = LongDecimal(0)
+            let slot = hash.table.find(arguments[2]) { old = LongDecimal(parsing: $0) }
+            guard let old else { throw CommandError("ERR hash value is not a float") }
+            let sum = old.value + amount.value
+            guard sum.isFinite else { throw CommandError("ERR increment would produce NaN or Infinity") }
+            let text = LongDecimal(sum).text
+            hash.table.put(arguments[2], text.span, at: slot)
+            return .bytes(text)
+        }
+    }
+
+    package static let get: KeyedHandler = { keys, arguments throws(CommandError) in
+        try keys.read(HashValue.self, arguments[1]).value(of: arguments[2]).map { .bytes($0) } ?? .null
+    }
+
+    package static let getMany: KeyedHandler = { keys, arguments throws(CommandError) in
+        let hash = try keys.read(HashValue.self, arguments[1])
+        var (items, copied) = ([Reply](), 0)
+        items.reserveCapacity(arguments.count - 2)
+        for index in 2..<arguments.count {
+            let value = hash.value(of: arguments[index])
+            copied += value?.count ?? 0
+            guard copied <= Reply.copiedMax else { throw .replyTooLarge }
+            items.append(value.map { .bytes($0) } ?? .null)
+        }
+        return .array(items)
+    }
+
+    package static func all(fields: Bool, values: Bool) -> KeyedHandler {
+        { keys, arguments throws(CommandError) in
+            let hash = try keys.read(HashValue.self, arguments[1])
+            var list = StringList(fields && values ? .map : .array)
+            hash.append(0..<hash.count, fields: fields, values: values, to: &list)
+            return try list.reply()
+        }
+    }
+
+    package static let length: KeyedHandler = { keys, arguments throws(CommandError) in
+        .integer(try keys.read(HashValue.self, arguments[1]).count)
+    }
+
+    package static let exists: KeyedHandler = { keys, arguments throws(CommandError) in
+        .flag(try keys.read(HashValue.self, arguments[1]).table.find(arguments[2]).isFound)
+    }
+
+    package static let valueLength: KeyedHandler = { keys, arguments throws(CommandError) in
+        var length = 0
+        _ = try keys.read(HashValue.self, arguments[1]).table.find(arguments[2]) { length = $0.count }
+        return .integer(length)
+    }
+
+    package static let random: KeyedHandler = { keys, arguments throws(CommandError) in
+        let request = arguments.count > 2 ? try SampleRequest(arguments, pairedBy: "withvalues") : nil
+        let hash = try keys.read(HashValue.self, arguments[1])
+        let isPaired = request?.isPaired ?? false
+        var list = StringList(isPaired ? .pairs : .array)
+        for rank in try Sampling.positions(request?.count ?? -1, among: hash.count) where !list.isOverfull {
+            hash.append(rank..<rank + 1, fields: true, values: isPaired, to: &list)
+        }
+        return request == nil ? list.onlyString : try list.reply()
+    }
+
+    package static let scan: KeyedHandler = { keys, arguments throws(CommandError) in
+        var scan = try MemberScan(arguments)
+        let hash = try keys.read(HashValue.self, arguments[1])
+        if hash.count > 0 { try scan.readOptions(arguments, isSmall: !hash.table.isHashed) }
+        hash.table.continueScan(&scan)
+        return try scan.reply()
+    }
+}

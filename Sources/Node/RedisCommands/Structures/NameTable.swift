@@ -1,0 +1,131 @@
+import Reactor
+import Structures
+
+/// The members of a hash, or of a set that holds more than integers: names, with or without values.
+///
+/// The stored format, behind the `StructureHeader`, is one element for each member:
+///
+///     hash of the name (4 bytes)    only in the layout `hashed`, whose elements are sorted by it
+///     length of the name            only with values; see `ElementHead.append(length:)`
+///     name
+///     value
+///
+/// In the layout `small` the members are in the order of their insertion.
+struct NameTable {
+    var elements: Elements
+    private(set) var header: StructureHeader
+    private let hasValues: Bool
+
+    /// Where a name is, or where it would be inserted.
+    struct Slot {
+        var position: Int
+        var isFound = false
+        fileprivate var hash: UInt64 = 0
+    }
+
+    @inline(__always)
+    init(_ elements: consuming Elements, hasValues: Bool) {
+        header = StructureHeader(of: elements)
+        self.elements = elements
+        self.hasValues = hasValues
+    }
+
+    var count: Int { max(0, elements.count - 1) }
+    var isHashed: Bool { header.layout == .hashed }
+
+    /// Looks for a name, and shows its value if it is there.
+    @inline(__always)
+    func find(_ name: Span<UInt8>, value show: (Span<UInt8>) -> Void = { _ in }) -> Slot {
+        guard !elements.isEmpty else { return Slot(position: 1) }
+        var slot = Slot(position: 1)
+        if isHashed {
+            slot.hash = header.hash(of: name)
+            slot.position = elements.position(ofHash: slot.hash)
+        }
+        elements.forEach(in: slot.position..<elements.count) { element in
+            guard !isHashed || element.bigEndian(UInt32.self, at: 0) == slot.hash else { return false }
+            let range = nameRange(in: element)
+            slot.isFound = range.count == name.count && element.extracting(range).isEqual(to: name)
+            if slot.isFound { show(element.extracting(range.upperBound...)) } else { slot.position += 1 }
+            return !slot.isFound
+        }
+        return slot
+    }
+
+    /// Adds or overwrites the member that `find` has just looked for.
+    mutating func put(_ name: Span<UInt8>, _ value: Span<UInt8>, at slot: Slot) {
+        if elements.isEmpty { begin(.small) }
+        var head = ElementHead()
+        if isHashed { head.append(slot.hash, byteCount: 4) }
+        if hasValues { head.append(length: name.count) }
+        head.joined(name, value) { element in
+            if slot.isFound {
+                elements.replace(at: slot.position, with: element)
+            } else {
+                elements.insert(element, at: slot.position)
+            }
+        }
+        if !isHashed, count > StructureHeader.smallCountMax { convertToHashed() }
+    }
+
+    /// Removes all members and starts again in `layout`.
+    mutating func begin(_ layout: StructureHeader.Layout) {
+        elements.remove(0..<elements.count)
+        header = StructureHeader(layout)
+        header.write(to: &elements)
+    }
+
+    /// False if there is no such member.
+    mutating func remove(_ name: Span<UInt8>) -> Bool {
+        let slot = find(name)
+        if slot.isFound { elements.removeMembers(slot.position..<slot.position + 1) }
+        return slot.isFound
+    }
+
+    /// Shows the names and values of the members in `range`, which counts from 0, until `body` returns false.
+    @inline(__always)
+    func forEach(in range: Range<Int>, _ body: (Span<UInt8>, Span<UInt8>) -> Bool) {
+        guard !range.isEmpty else { return }
+        elements.forEach(in: range.lowerBound + 1..<range.upperBound + 1) { element in
+            let name = nameRange(in: element)
+            return body(element.extracting(name), element.extracting(name.upperBound...))
+        }
+    }
+
+    /// The cursor is the hash of a name.
+    func continueScan(_ scan: inout MemberScan) {
+        guard count > 0, !isHashed || scan.cursor <= UInt32.max else { return }
+        let start = isHashed ? elements.position(ofHash: scan.cursor) : 1
+        elements.forEach(in: start..<elements.count) { element in
+            guard scan.reaches(UInt64(element.bigEndian(UInt32.self, at: 0))) else { return false }
+            let name = nameRange(in: element)
+            guard scan.matches(element.extracting(name)) else { return true }
+            scan.found.append(element.extracting(name))
+            if hasValues { scan.found.append(element.extracting(name.upperBound...)) }
+            return true
+        }
+    }
+
+    @inline(__always)
+    private func nameRange(in element: Span<UInt8>) -> Range<Int> {
+        var (start, length) = (isHashed ? 4 : 0, element.count)
+        if hasValues {
+            length = Int(element.bigEndian(UInt8.self, at: start))
+            start += 1
+            if length == 255 {
+                length = Int(element.bigEndian(UInt32.self, at: start))
+                start += 4
+            }
+        }
+        return min(start, element.count)..<min(start + length, element.count)
+    }
+
+    private mutating func convertToHashed() {
+        let old = self
+        begin(.hashed)
+        old.forEach(in: 0..<old.count) { name, value in
+            put(name, value, at: find(name))
+            return true
+        }
+    }
+}
