@@ -102,7 +102,7 @@ def test_an_undeclared_key_needs_the_hash_tag_of_a_declared_one(node, db, key):
     assert db.eval(text, 1, tagged, tagged + ":other") == 1
     with pytest.raises(redis.exceptions.ResponseError, match="not among its KEYS"):
         db.eval(DECLARED_ONLY + text, 1, tagged, tagged + ":other")
-    if getattr(node, "loops", None) == 1:
+    if not hasattr(node, "cluster"):
         assert db.eval(text, 0, key) == 1
     else:
         with pytest.raises(redis.exceptions.ResponseError, match="hash tag.*databases 8 to 15"):

@@ -110,6 +110,7 @@ package struct StatusReport: Equatable {
 
     let isWell: Bool
     let issues: [String]
+    let warnings: [String]
     package let nodes: [Node]
     let generation: Int
     package let rosterHash: String
@@ -128,11 +129,8 @@ package struct StatusReport: Equatable {
         self.generation = generation
         self.rosterHash = rosterHash
         moving = root.member("moving")?.integer(as: Int.self) ?? 0
-        var issues: [String] = []
-        if var texts = root.member("issues")?.elements {
-            while let text = texts.next() { issues.append(text.string ?? "") }
-        }
-        self.issues = issues
+        issues = Self.texts(root.member("issues"))
+        warnings = Self.texts(root.member("warnings"))
         var nodes: [Node] = []
         while let node = elements.next() {
             var figures: NodeFigures?
@@ -146,6 +144,13 @@ package struct StatusReport: Equatable {
         self.nodes = nodes
     }
 
+    private static func texts(_ value: JSONValue?) -> [String] {
+        guard var elements = value?.elements else { return [] }
+        var texts: [String] = []
+        while let element = elements.next() { texts.append(element.string ?? "") }
+        return texts
+    }
+
     /// Fits a terminal of 80 columns. Whatever is not here is in the JSON.
     var text: String {
         let header = ["NODE", "STATE", "KEYS", "PRIMARY", "COPY", "MEMORY", "UP", "HTTP", "REDIS"]
@@ -155,6 +160,7 @@ package struct StatusReport: Equatable {
             return [node.id, Terminal.coloured(node.state, colour)] + Self.cells(node) + [node.http, port]
         }
         return Terminal.table([header] + rows) + "\n\(versions), generation \(generation)\n\(verdict)\n"
+            + warnings.map { Terminal.wrapped($0, label: "warning: ") + "\n" }.joined()
     }
 
     private static func cells(_ node: Node) -> [String] {

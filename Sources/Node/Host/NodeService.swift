@@ -38,6 +38,9 @@ package protocol NodeService: AnyObject, Sendable {
     /// What keeps it from being well in the whole cluster, for `tribe status`.
     var issues: [String] { get }
 
+    /// Uses of this node, while it was alone, that stop working once there is a second one.
+    var growthWarnings: [String] { get }
+
     /// Members, links or the roster have changed.
     func clusterChanged(_ view: ClusterView)
 
@@ -83,6 +86,7 @@ extension NodeService {
     package var needing: Int { 0 }
     package var holdsOnlyCopies: Bool { false }
     package var issues: [String] { [] }
+    package var growthWarnings: [String] { [] }
     package func clusterChanged(_ view: ClusterView) {}
     package func registryChanged(_ view: RegistryView) {}
 
@@ -175,6 +179,8 @@ package struct NodeServices: Sendable {
         }
         return nil
     }
+
+    package var growthWarnings: [String] { all.flatMap { $0.growthWarnings } }
 
     var needing: Int { all.reduce(0) { $0 + $1.needing } }
 

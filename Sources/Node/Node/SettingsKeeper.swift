@@ -20,6 +20,8 @@ final class SettingsKeeper: @unchecked Sendable {
     private let logger: Logger
     private var settings: NodeSettings
     private var contents: String?
+    /// The generation that added the second node. The file watch usually reads it before `tribe reload` asks.
+    private var grownGeneration: Int?
     private var isReading = false
     /// Those who wait for a reading that has not begun, and why.
     private var waiting: [(cause: String, completion: @Sendable (ReloadReport) -> Void)] = []
@@ -117,7 +119,9 @@ extension SettingsKeeper {
         putInForce(change.applied, former: former)
         fresh.files?.adopt(node, tls, logger)
         if !change.applied.isEmpty { watch() }
-        let report = ReloadReport(change, generation: settings.generation)
+        if former.roster.count <= 1, settings.roster.count > 1 { grownGeneration = settings.generation }
+        let warnings = grownGeneration == settings.generation ? node.services.growthWarnings : []
+        let report = ReloadReport(change, generation: settings.generation, warnings: warnings)
         guard hasFile else { return completion(report) }
         // It is on the disk first. If it cannot be kept, a condition says so, and the file is as good as not reloaded.
         cluster.whenInForce(roster) { _ in completion(report) }
@@ -149,6 +153,7 @@ extension SettingsKeeper {
         metadata["applied"] = "\(report.applied.joined(separator: " "))"
         metadata["needsRestart"] = "\(report.needsRestart.joined(separator: " "))"
         logger.info(report.isUnchanged ? "settings are in force already" : "settings reloaded", metadata: metadata)
+        for warning in report.warnings where !report.isUnchanged { logger.warning("\(warning)") }
     }
 
     // MARK: Watching
@@ -184,8 +189,10 @@ struct ReloadReport: Sendable {
     let needsRestart: [String]
     /// None: nothing was refused.
     let faults: [SettingFault]
+    let warnings: [String]
 
-    init(_ change: SettingsChange, generation: Int) {
+    init(_ change: SettingsChange, generation: Int, warnings: [String] = []) {
+        self.warnings = warnings
         self.generation = generation
         applied = change.applied.map(\.key)
         needsRestart = change.waiting.map(\.key)

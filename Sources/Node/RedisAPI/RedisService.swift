@@ -13,6 +13,7 @@ package final class RedisService: NodeService, @unchecked Sendable {
 
     let pubsub: PubSubState
     let scripts = ScriptControl()
+    let clusterRefusals = ClusterRefusals()
     private let first: EventLoop
     private let latestClientID = Atomic<UInt64>(0)
     private let writesByUpstash = Atomic<UInt64>(0)
@@ -50,6 +51,8 @@ package final class RedisService: NodeService, @unchecked Sendable {
     package func attach(to parts: LoopParts) -> (any LoopPart)? { LoopRedis(parts) }
 
     package func adopt(_ settings: NodeSettings) { pubsub.backlog.bytesMax = settings.pushBacklogMax }
+
+    package var growthWarnings: [String] { clusterRefusals.warning.map { [$0] } ?? [] }
 
     package func received(_ type: FrameType, _ payload: [UInt8], from peer: PeerIdentity) {
         relay.received(payload, from: peer)

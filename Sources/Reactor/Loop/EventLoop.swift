@@ -1,5 +1,6 @@
 import CLibuv
 import Glibc
+import Synchronization
 
 // One thread, one `uv_loop_t`, and the executor of everything pinned to it.
 //
@@ -23,6 +24,8 @@ package final class EventLoop: SerialExecutor, TaskExecutor, @unchecked Sendable
     let inbox = LoopInbox()
     /// The thread that runs the loop, as `pthread_self` names it there.
     private var thread: pthread_t = 0
+    /// The thread that acts for the loop during a `LoopMeeting`; zero otherwise.
+    let deputy = Atomic<pthread_t>(0)
     private var threadHandle = uv_thread_t()
 
     /// The loop's own handles: waking, falling asleep, waking up, and not sleeping while work is left.
@@ -254,9 +257,10 @@ extension EventLoop {
         submit(.call(call))
     }
 
-    /// Runs `call` at once if this is the loop, else soon on it.
+    /// Runs `call` at once if this is the loop, else soon on it. In a meeting it is always later, so that it does not
+    /// overtake the calls in the inbox.
     package func executeHereOrThere(_ call: @escaping @Sendable () -> Void) {
-        if isInLoop { call() } else { execute(call) }
+        if isOwnThread, deputy.load(ordering: .relaxed) == 0 { call() } else { execute(call) }
     }
 
     /// Runs `body` on the loop and waits for what it returns. From a thread that is no loop's: a loop that waited for
@@ -282,7 +286,9 @@ extension EventLoop {
         inbox.append(item) { UV.must(unsafe uv_async_send(wake), "uv_async_send") }
     }
 
-    package var isInLoop: Bool { pthread_equal(pthread_self(), thread) != 0 }
+    package var isInLoop: Bool { isOwnThread || pthread_equal(pthread_self(), deputy.load(ordering: .relaxed)) != 0 }
+
+    private var isOwnThread: Bool { pthread_equal(pthread_self(), thread) != 0 }
 
     package var statistics: LoopStatistics { counts }
 

@@ -8,6 +8,8 @@ package struct ClusterStatus {
     /// Of those that answered.
     let figures: [NodeID: NodeFigures]
     var serviceIssues: [String] = []
+    /// Unlike issues, these do not make the cluster degraded.
+    var warnings: [String] = []
 
     var missing: [NodeID] { view.snapshot.members.map(\.id).filter { figures[$0] == nil } }
 
@@ -38,6 +40,7 @@ package struct ClusterStatus {
         json.object { json in
             json.member("status", issues.isEmpty ? "ok" : "degraded")
             json.array("issues") { json in for issue in issues { json.string(issue) } }
+            if !warnings.isEmpty { json.array("warnings") { json in for text in warnings { json.string(text) } } }
             json.array("nodes") { json in for member in snapshot.members { write(member, to: &json) } }
             json.array("missing") { json in for id in missing { json.string(id.text) } }
             json.member("moving", moving)

@@ -164,7 +164,9 @@ package final class NodeCluster: @unchecked Sendable {
         let answers = Collected<(NodeID, NodeFigures)>(from: members.count) { [self] answers in
             let figures = Dictionary(uniqueKeysWithValues: answers)
             completion(
-                ClusterStatus(view: view, figures: figures, serviceIssues: node.services.all.flatMap { $0.issues }))
+                ClusterStatus(
+                    view: view, figures: figures, serviceIssues: node.services.all.flatMap { $0.issues },
+                    warnings: members.count == 1 ? node.services.growthWarnings : []))
         }
         for member in members {
             if member.id == view.snapshot.own.id {

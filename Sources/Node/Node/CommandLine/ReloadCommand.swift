@@ -27,7 +27,7 @@ struct ReloadCommand: ParsableCommand {
             let document = try? JSONDocument(answer.body)
             if options.json, document != nil { HostProcess.writeToStandardOutput(answer.line) }
             guard answer.status == 200, let document else { throw refuse(answer, document) }
-            if !options.json { HostProcess.writeToStandardOutput(Self.summary(document)) }
+            if !options.json { HostProcess.writeToStandardOutput(Self.summary(document) + Self.warnings(document)) }
             try waitUntilKnown(client)
         }
     }
@@ -59,6 +59,10 @@ struct ReloadCommand: ParsableCommand {
         if !applied.isEmpty { text += " Applied: \(applied.joined(separator: ", "))." }
         if !waiting.isEmpty { text += " After a restart: \(waiting.joined(separator: ", "))." }
         return text + "\n"
+    }
+
+    private static func warnings(_ document: JSONDocument) -> String {
+        names(document.root.member("warnings")).map { "Warning: \($0).\n" }.joined()
     }
 
     private static func names(_ value: JSONValue?) -> [String] {

@@ -78,6 +78,7 @@ extension OpenAPIComponent {
     static let clusterStatusSchema = Schema.object([
         .required("status", .words(["ok", "degraded"]), "ok: all nodes are alive and ready and agree on the roster."),
         .required("issues", .array(.string), "Human-readable reasons why it is degraded."),
+        .optional("warnings", .array(.string), "Uses of a single node that a cluster would refuse."),
         .required("nodes", .array(.component(.nodeStatus)), "All nodes in the roster, by id."),
         .required("missing", .array(.string), "Nodes that did not answer in time."),
         .required("moving", .integer, "Partitions that are not yet where they belong."),
@@ -120,5 +121,6 @@ extension OpenAPIComponent {
         .required("generation", .integer, "The generation of the active settings."),
         .required("applied", .array(.string), "Keys that have changed and are in force."),
         .required("needsRestart", .array(.string), "Keys that have changed and keep their old value until a restart."),
+        .optional("warnings", .array(.string), "If these settings add the second node: uses that stop working."),
     ])
 }

@@ -71,6 +71,8 @@ enum SystemHandlers {
                     for key in keys { writer.string(key) }
                 }
             }
+            guard !report.warnings.isEmpty else { return }
+            writer.array("warnings") { writer in for warning in report.warnings { writer.string(warning) } }
         }
         let response = exchange.respond(.ok)
         response.jsonHeaders()

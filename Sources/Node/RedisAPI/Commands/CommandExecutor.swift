@@ -97,15 +97,30 @@ final class CommandExecutor: @unchecked Sendable {
 
     /// Runs a command that is bound to its database already.
     func runKeyed(_ command: Command, _ list: ArgumentList, completion: @escaping @Sendable (Reply) -> Void) {
+        guard command.isScript, !hasOthers else { return runAtKeys(command, list, completion: completion) }
+        guard !scripts.startsOnAllLoops(command, list.arguments) else {
+            return runOverLoops(command, list, scriptsReachAll: true, completion: completion)
+        }
+        runAtKeys(command, list) { [self] reply in
+            guard reply.needsAllLoops else { return completion(reply) }
+            runOverLoops(command, list, scriptsReachAll: true, completion: completion)
+        }
+    }
+
+    private func runAtKeys(_ command: Command, _ list: ArgumentList, completion: @escaping @Sendable (Reply) -> Void) {
         guard coordinator != nil else { return runOverLoops(command, list, completion: completion) }
         let isRead = command.flags.contains(.readonly)
         runAtPrimaries(command, list, isRead: isRead, completion: completion)
     }
 
     /// Runs a command on the loops of this node.
-    func runOverLoops(_ command: Command, _ list: ArgumentList, completion: @escaping @Sendable (Reply) -> Void) {
+    func runOverLoops(
+        _ command: Command, _ list: ArgumentList, scriptsReachAll: Bool = false,
+        completion: @escaping @Sendable (Reply) -> Void
+    ) {
         let transaction = Transaction(
-            [QueuedCommand(command: command, list: list)], watched: [], Requester(caller: .anybody), executor: self)
+            [QueuedCommand(command: command, list: list)], watched: [], Requester(caller: .anybody), executor: self,
+            scriptsReachAll: scriptsReachAll)
         transaction.run { outcome in
             switch outcome {
             case .done(let replies, let charge):

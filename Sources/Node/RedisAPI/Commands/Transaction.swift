@@ -13,6 +13,9 @@ import Settings
 /// runs at home on the copies (`GatheredKeyspace`), and sends each loop what changed, which that loop does and then
 /// releases. Whoever sees one of the changes finds the partitions of the others reserved until those are done too.
 ///
+/// Copies do not suit scripts, which may make up keys as they go. Those run in place while all loops stand still
+/// (`LoopMeeting`), at a moment when no other transaction works on copies.
+///
 /// Used by one loop at a time: where it stands on its way.
 final class Transaction: @unchecked Sendable {
     // Handed from loop to loop through their inboxes, whose mutex orders the accesses.
@@ -49,10 +52,16 @@ final class Transaction: @unchecked Sendable {
     private let charge: ReplyCharge
     /// Some command looks at more than whether a key is there.
     private let needsValues: Bool
+    /// Scripts must not fail for want of other loops' keys: this is a second attempt, or there can be none.
+    private let scriptsReachAll: Bool
     /// By command, how long it took (ns); 0: it was not measured.
     private(set) var times: [UInt64] = []
 
-    init(_ commands: [QueuedCommand], watched: [WatchedKey], _ requester: Requester, executor: CommandExecutor) {
+    init(
+        _ commands: [QueuedCommand], watched: [WatchedKey], _ requester: Requester, executor: CommandExecutor,
+        scriptsReachAll: Bool = false
+    ) {
+        self.scriptsReachAll = scriptsReachAll
         self.commands = commands
         self.watched = watched
         self.requester = requester
@@ -71,10 +80,16 @@ final class Transaction: @unchecked Sendable {
     func run(completion: @escaping @Sendable (Outcome) -> Void) {
         self.completion = completion
         let needsNode = commands.contains { if case .node = $0.command.handler { true } else { false } }
-        plan(wholeKeyspace: needsNode && commands.contains { $0.command.flags.contains(.keyspace) })
+        plan(
+            wholeKeyspace: needsNode && (scriptsReachAll || commands.contains { $0.command.flags.contains(.keyspace) }))
         // Commands about the connection run at home, wherever the keys are.
         let needsHome = commands.contains { if case .local = $0.command.handler { true } else { false } }
-        if needsNode || stops.count > 1 || needsHome && stops.contains(where: { $0.loop != home.index }) {
+        let isApart = stops.count > 1 || needsHome && stops.contains(where: { $0.loop != home.index })
+        if scriptsReachAll, !needsNode,
+            isApart || commands.contains(where: { $0.command.isScript && !$0.database.isGroup })
+        {
+            meet(attemptsLeft: Self.meetingsMax)
+        } else if needsNode || isApart {
             reserve(0) { needsNode ? $0.runOneByOne() : $0.runGathered() }
         } else {
             runOnOneLoop(stops.first ?? Stop(loop: home.index))
@@ -236,6 +251,48 @@ extension Transaction {
     }
 }
 
+// MARK: - With all loops standing still
+
+extension Transaction {
+    /// Reservations are rare and short, and reserving everything is slow. So it is the last resort, after this many
+    /// meetings that came at a bad time.
+    private static let meetingsMax = 8
+
+    /// `attemptsLeft`: zero if all partitions are reserved.
+    private func meet(attemptsLeft: Int) {
+        let control = executor.redis.scripts
+        executor.node.group.meeting.run(as: home) { [self] in
+            guard control.holdsAllPartitions || !shards.contains(where: { $0.hasReservations }) else {
+                return attemptsLeft > 1 ? meet(attemptsLeft: attemptsLeft - 1) : home.execute { [self] in reserveAll() }
+            }
+            let outcome =
+                onAllLoops { keys in
+                    for (loop, part) in keys.parts.enumerated() { lookForGoneKeys(on: part, of: loop) }
+                    return runAtOnce(on: keys)
+                } ?? .refused(.needsAllLoops)
+            guard attemptsLeft == 0 else { return home.execute { [self] in finish(outcome) } }
+            control.holdsAllPartitions = false
+            home.execute { [self] in end(outcome) }
+        }
+    }
+
+    private func reserveAll() {
+        plan(wholeKeyspace: true)
+        for index in stops.indices { stops[index].keys = [] }
+        reserve(0) { transaction in
+            transaction.executor.redis.scripts.holdsAllPartitions = true
+            transaction.meet(attemptsLeft: 0)
+        }
+    }
+
+    /// Within a meeting. Nil if a second node has joined since the transaction began.
+    private func onAllLoops<Result>(_ body: (NodeKeyspace) -> Result) -> Result? {
+        guard !shards.contains(where: { LoopRedis.of($0.loop).executor.hasOthers }) else { return nil }
+        defer { for shard in shards { noteChanges(on: shard.loop) } }
+        return body(NodeKeyspace(executor.cache))
+    }
+}
+
 // MARK: - With commands that ask every loop
 
 extension Transaction {
@@ -257,6 +314,12 @@ extension Transaction {
             handler(context, queued.list) { [self] reply in
                 noteTime(since: startedAt)
                 goOn(reply)
+            }
+        case .keyed where scriptsReachAll && queued.command.isScript:
+            executor.node.group.meeting.run(as: home) { [self] in
+                let found = onAllLoops { reply(queued, $0) }
+                if found == nil { noteTime(since: 0) }
+                goOn(found ?? .error(.needsAllLoops))
             }
         case .keyed, .get, .set, .local:
             let stops = stops(of: queued)

@@ -96,7 +96,10 @@ extension CommandExecutor {
         let commands = commands.map { bind($0, requester.caller) }
         let isAboutKeys = !watched.isEmpty || commands.contains { $0.command.isKeyed || $0.command.asksEveryNode }
         guard isAboutKeys, hasOthers else {
-            let work = Transaction(commands, watched: watched, requester, executor: self)
+            noteIfClusterWouldRefuse(bound: commands, watched)
+            let work = Transaction(
+                commands, watched: watched, requester, executor: self,
+                scriptsReachAll: commands.contains { $0.command.isScript })
             return work.run { completion($0, work.times) }
         }
         do throws(CommandError) {

@@ -30,6 +30,10 @@ extension RESPConnection {
             server.hold(self)
             return false
         }
+        // A command that has to wait for earlier replies comes here again.
+        if !hasOrder || session.transaction != nil {
+            executor.noteIfClusterWouldRefuse(command, arguments, in: session.nextDatabase)
+        }
         switch command.handler {
         case .local, .keyed, .get, .set, .node:
             if session.transaction != nil { return queue(command, row, arguments) }
@@ -76,10 +80,12 @@ extension RESPConnection {
             {
                 let (handler, keyspace) = (command.keyedHandler, executor.keyspace)
                 let found = CommandExecutor.reply { () throws(CommandError) in try handler(keyspace, arguments) }
-                let reply = charged(found)
-                note(call, reply, arguments)
-                replyInTurn { $0.write(reply) }
-                return true
+                if !found.needsAllLoops {
+                    let reply = charged(found)
+                    note(call, reply, arguments)
+                    replyInTurn { $0.write(reply) }
+                    return true
+                }
             }
         } catch {
             server.statistics.countFailure(error, of: call.row)

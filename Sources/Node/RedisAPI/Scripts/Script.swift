@@ -1,5 +1,6 @@
 import Reactor
 import RedisCommands
+import Synchronization
 import Web
 
 /// A script: its text, and what the line says that it may begin with, as in `#!lua flags=no-writes`.
@@ -12,6 +13,8 @@ final class Script: Sendable {
     /// Bytes of the first line if that is no Lua.
     let headerCount: Int
     let flags: Flags
+    /// Runs that are left to start with all loops. Only a hint, so updates may race.
+    private let wideRunsLeft = Atomic<Int>(0)
 
     struct Flags: OptionSet {
         let rawValue: UInt8
@@ -23,6 +26,7 @@ final class Script: Sendable {
 
     /// Texts are kept whole, by every loop that knows them.
     static let bytesMax = 1 << 20
+    private static let wideRuns = 16
 
     init(_ text: Span<UInt8>, digest: SHA1Digest) throws(CommandError) {
         guard text.count <= Self.bytesMax else { throw CommandError("ERR a script has at most \(Self.bytesMax) bytes") }
@@ -39,6 +43,14 @@ final class Script: Sendable {
         }
         headerCount = end
         flags = try Self.flags(String(copying: text.extracting(0..<end)))
+    }
+
+    /// A script that has made up a key lately will do so again, and trying it on one loop first would be wasted.
+    var startsOnAllLoops: Bool { wideRunsLeft.load(ordering: .relaxed) > 0 }
+
+    func noteRun(madeUpKeys: Bool) {
+        let left = wideRunsLeft.load(ordering: .relaxed)
+        if madeUpKeys || left > 0 { wideRunsLeft.store(madeUpKeys ? Self.wideRuns : left - 1, ordering: .relaxed) }
     }
 
     private static func flags(_ header: String) throws(CommandError) -> Flags {

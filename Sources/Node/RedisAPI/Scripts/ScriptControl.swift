@@ -5,6 +5,7 @@ import Synchronization
 final class ScriptControl: Sendable {
     private let running = Atomic<Int>(0)
     private let kills = Atomic<Int>(0)
+    private let holding = Atomic<Bool>(false)
     private let limit = Atomic<Int64>(ScriptControl.millisecondsMax)
 
     /// A node that is silent for longer is taken for dead.
@@ -16,6 +17,12 @@ final class ScriptControl: Sendable {
         set {
             limit.store(newValue == 0 ? Self.millisecondsMax : min(newValue, Self.millisecondsMax), ordering: .relaxed)
         }
+    }
+
+    /// A transaction with scripts has reserved all partitions and works on no copies, so other scripts need not wait.
+    var holdsAllPartitions: Bool {
+        get { holding.load(ordering: .relaxed) }
+        set { holding.store(newValue, ordering: .relaxed) }
     }
 
     /// A script takes long. Returns what `isKilled` asks for.

@@ -27,6 +27,10 @@ extension LuaValue {
 }
 
 extension Reply {
+    var needsAllLoops: Bool {
+        if case .error(.needsAllLoops) = self { true } else { false }
+    }
+
     /// What a script has returned.
     init(_ value: LuaValue) {
         switch value {
@@ -50,6 +54,8 @@ extension CommandError {
     static let unknownToScripts = CommandError("ERR Unknown Redis command called from script")
     static let wrongCountInScript = CommandError("ERR Wrong number of args calling Redis command from script")
     static let notInScripts = CommandError("ERR This Redis command is not allowed from script")
+    /// Makes the executor run the script again. A client sees it only if a second node joins at that moment.
+    static let needsAllLoops = CommandError("TRYAGAIN The script needs the keys of all loops. Nothing was done")
     static let selectInScript = CommandError("ERR a script cannot leave its database")
     static let writeInReadOnlyScript = CommandError("ERR Write commands are not allowed from read-only scripts.")
     static let scriptMayWrite = CommandError("ERR Can not execute a script with write flag using *_ro command.")

@@ -7,8 +7,11 @@ import Web
 /// Runs the commands that the current script calls, and remembers how to undo them. Each loop reuses one.
 ///
 /// A script may use the keys it declares. It may use others only if a rule puts them in the same place: they share a
-/// group or a hash tag with a declared key, or the node has one loop and no peers. Comparing partitions instead would
-/// let some names work by chance.
+/// group or a hash tag with a declared key, or the node has no peers. Comparing partitions instead would let some names
+/// work by chance.
+///
+/// On a node without peers, no answer depends on the number of loops. A script that needs a key which its keyspace does
+/// not reach is ended and undone, and the executor runs it again with all loops (`Transaction`).
 final class ScriptRun {
     private unowned let executor: CommandExecutor
     private var scope = ScriptScope()
@@ -16,6 +19,12 @@ final class ScriptRun {
     private var keyspace: (any Keyspace)?
     private var declared = ArgumentList()
     private var mayUseUndeclared = false
+    /// The keyspace reaches all keys of this loop, or of all loops.
+    private var isInPlace = false
+    private var hasAllLoops = false
+    /// The script has asked for keys that only a node without peers can give it.
+    private(set) var hasMadeUpKeys = false
+    private(set) var needsAllLoops = false
     /// What each key held before the script first wrote to it. Most write one key, which needs no hashing.
     private var firstReplaced: (key: [UInt8], entry: StoredEntry?)?
     private var replaced: [[UInt8]: StoredEntry?] = [:]
@@ -42,9 +51,8 @@ final class ScriptRun {
         self.scope = scope
         self.keyspace = keyspace
         if flags.contains(.noWrites) { self.scope.isReadOnly = true }
-        // A gathered keyspace has copies of the declared keys and nothing else.
-        let isInPlace = type(of: keyspace) == ShardKeyspace.self
-        mayUseUndeclared = isInPlace && !scope.isConfined && !flags.contains(.declaresAllKeys)
+        (isInPlace, hasAllLoops) = (keyspace.isInPlace, type(of: keyspace) == NodeKeyspace.self)
+        mayUseUndeclared = !scope.isConfined && !flags.contains(.declaresAllKeys)
         // An empty name does not count for routing, so its partition may be on another node.
         for place in names where !arguments[place].isEmpty || executor.coordinator == nil {
             declared.append(arguments[place])
@@ -58,6 +66,12 @@ final class ScriptRun {
     }
 
     func end() {
+        if needsAllLoops {
+            trace.forget()
+        } else if hasMadeUpKeys || !scope.database.isGroup && !executor.hasOthers && declaresSeveralTags {
+            executor.redis.clusterRefusals.count(named: scope.isByName ? "evalsha" : "eval")
+        }
+        (hasMadeUpKeys, needsAllLoops) = (false, false)
         trace.report(to: LoopRedis.of(executor.loop), in: scope.database)
         if !messages.isEmpty {
             let (messages, context) = (messages, context)
@@ -70,6 +84,7 @@ final class ScriptRun {
     }
 
     func reply(to words: Arguments) throws(CommandError) -> Reply {
+        guard !needsAllLoops else { throw .needsAllLoops }
         let (command, row) = try Self.command(words)
         guard !command.flags.contains(.noScript) else { throw .notInScripts }
         guard scope.roles.satisfy(command.roles) else { throw .noPermission(toRun: command) }
@@ -105,8 +120,7 @@ final class ScriptRun {
             messages.append(ArgumentList(words))
             return .integer(0)
         case .node where ScriptSearch.names.contains(command.name):
-            guard mayUseUndeclared, hasWholeDatabase else { throw .searchInScript }
-            let search = ScriptSearch(shard: executor.shard, database: scope.database, host: executor.scripts)
+            let search = ScriptSearch(shards: try shardsOfDatabase(), database: scope.database, host: executor.scripts)
             return try search.reply(to: command, words)
         case .local, .node, .control, .container: throw .notInScripts
         }
@@ -114,7 +128,35 @@ final class ScriptRun {
 
     private var context: CommandContext { executor.context(Requester(caller: .anybody)) }
 
-    private var hasWholeDatabase: Bool { scope.database.isGroup || executor.isAlone && executor.coordinator == nil }
+    private var declaresSeveralTags: Bool {
+        let list = declared
+        let names = list.arguments
+        guard names.count > 1, let first = (0..<names.count).first(where: { !names[$0].isEmpty }) else { return false }
+        let tag = PartitionID.hashTag(of: names[first])
+        for index in first + 1..<names.count where !names[index].isEmpty {
+            if !PartitionID.hashTag(of: names[index]).isEqual(to: tag) { return true }
+        }
+        return false
+    }
+
+    private func shardsOfDatabase() throws(CommandError) -> [CacheShard] {
+        guard mayUseUndeclared, scope.database.isGroup || !executor.hasOthers else { throw .searchInScript }
+        guard let partition = scope.database.partition else {
+            hasMadeUpKeys = true
+            try reach(isOnThisLoop: executor.isAlone && !executor.shard.hasReservations)
+            return executor.cache.shards
+        }
+        try reach(isOnThisLoop: true)
+        return [executor.cache.shards[executor.cache.loopIndex(of: partition)]]
+    }
+
+    /// Throws if the keyspace does not reach some undeclared keys.
+    private func reach(isOnThisLoop: @autoclosure () -> Bool) throws(CommandError) {
+        if hasAllLoops || isInPlace && isOnThisLoop() { return }
+        guard !executor.hasOthers else { throw .keyNotDeclared }
+        needsAllLoops = true
+        throw .needsAllLoops
+    }
 
     private static func command(_ words: Arguments) throws(CommandError) -> (command: Command, row: Int) {
         let table = CommandTable.shared
@@ -135,10 +177,17 @@ final class ScriptRun {
         guard name.count <= CacheKey.lengthMax else { throw .keyTooLong }
         guard !DatabaseID.isReserved(name) else { throw .reservedKey }
         guard mayUseUndeclared else { throw scope.isConfined ? CommandError.noPermissionForKey : .keyNotDeclared }
-        if hasWholeDatabase { return }
+        if scope.database.isGroup { return try reach(isOnThisLoop: true) }
         let tag = PartitionID.hashTag(of: name)
-        for index in 0..<names.count where PartitionID.hashTag(of: names[index]).isEqual(to: tag) { return }
-        throw .keyNotDeclared
+        for index in 0..<names.count where PartitionID.hashTag(of: names[index]).isEqual(to: tag) {
+            return try reach(isOnThisLoop: true)
+        }
+        guard !executor.hasOthers else { throw .keyNotDeclared }
+        hasMadeUpKeys = true
+        let partition = executor.shard.partition(of: name)
+        try reach(
+            isOnThisLoop: executor.cache.loopIndex(of: partition) == executor.loop.index
+                && !executor.shard.isReserved(partition))
     }
 
     private func run(_ command: Command, _ words: Arguments) throws(CommandError) -> Reply {

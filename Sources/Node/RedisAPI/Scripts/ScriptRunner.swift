@@ -14,6 +14,7 @@ import RedisCommands
 /// taken for dead. When it is ended from outside, the entries that it has changed get back what they held before its
 /// first write.
 final class ScriptRunner {
+    private unowned let executor: CommandExecutor
     private let node: NodeContext
     private let loop: EventLoop
     private var texts = ScriptTexts() { didSet { latest = nil } }
@@ -33,6 +34,7 @@ final class ScriptRunner {
     static let bytesMax = 64 << 20
 
     init(executor: CommandExecutor) {
+        self.executor = executor
         node = executor.node
         loop = executor.loop
         run = ScriptRun(executor: executor)
@@ -59,12 +61,15 @@ extension ScriptRunner {
         let script = try scope.isByName ? known(arguments[1]) : see(arguments[1])
         let declaresWrites = script.flags.contains(.hasHeader) && !script.flags.contains(.noWrites)
         guard !scope.isReadOnly || !declaresWrites else { throw .scriptMayWrite }
+        let isSpread = !scope.database.isGroup && !executor.isAlone && !executor.hasOthers
+        if isSpread, script.startsOnAllLoops, type(of: keyspace) != NodeKeyspace.self { throw .needsAllLoops }
         let lua = try state()
         run.begin(script.flags, scope, names: places, of: arguments, on: keyspace)
         let (text, digits) = (script.text, script.digits)
         let ending = lua.run(
             text.span.extracting(script.headerCount...), name: digits.span, arguments, from: places.lowerBound,
             keyCount: places.count)
+        if isSpread { script.noteRun(madeUpKeys: run.hasMadeUpKeys) }
         defer { run.end() }
         do throws(CommandError) {
             return Reply(try result(of: ending))
@@ -80,6 +85,10 @@ extension ScriptRunner {
             if watch != nil { node.redis.scripts.end() }
             (watch, isKilled, isOverdue) = (nil, false, false)
         }
+        if run.needsAllLoops {
+            if ending == .outOfMemory || lua?.isStained == true { lua = nil }
+            throw .needsAllLoops
+        }
         // A script that ran out of time inside a command may have finished before Lua looked again.
         let ending = isOverdue ? .interrupted : ending
         switch ending {
@@ -93,6 +102,16 @@ extension ScriptRunner {
             lua = nil
             throw .scriptTooLarge
         }
+    }
+
+    /// Whether a bound call of EVAL or one of its variants should skip the attempt on one loop.
+    func startsOnAllLoops(_ command: Command, _ arguments: Arguments) -> Bool {
+        guard !executor.isAlone,
+            !command.keys.places(in: arguments).contains(where: { DatabaseID(of: arguments[$0]).isGroup })
+        else { return false }
+        let isByName = Self.commandsWithText[command.name] != nil
+        let script = isByName ? try? known(arguments[1]) : texts[ScriptName(SHA1Digest(of: arguments[1]))]
+        return script?.startsOnAllLoops ?? false
     }
 
     static func keyPlaces(_ arguments: Arguments) throws(CommandError) -> Range<Int> {
@@ -114,6 +133,7 @@ extension ScriptRunner {
 
 extension ScriptRunner: LuaHost {
     var mustEnd: Bool {
+        if run.needsAllLoops { return true }
         guard let watch = self.watch else {
             self.watch = (EventLoop.nanoseconds, node.redis.scripts.begin())
             return false

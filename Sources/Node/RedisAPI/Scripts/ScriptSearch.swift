@@ -6,7 +6,8 @@ import RedisCommands
 
 /// Commands about all keys, for a script that reaches the whole database. Unlike `KeySearch`, it never yields the loop.
 struct ScriptSearch {
-    let shard: CacheShard
+    /// Those that hold the database, in the order of their loops.
+    let shards: [CacheShard]
     let database: DatabaseID
     /// Says when the script's time is up. The runner then replaces whatever error the search has thrown.
     let host: any LuaHost
@@ -18,7 +19,10 @@ struct ScriptSearch {
         switch command.name {
         case "keys": try keys(words)
         case "scan": try scan(words)
-        case "dbsize": .integer(shard.assumeIsolated { [database] in $0.entries(of: database) })
+        case "dbsize":
+            .integer(
+                shards.reduce(0) { sum, shard in sum + shard.assumeIsolated { [database] in $0.entries(of: database) } }
+            )
         default: preconditionFailure("'\(command.name)' is not a search")
         }
     }
@@ -26,30 +30,33 @@ struct ScriptSearch {
     private func keys(_ words: Arguments) throws(CommandError) -> Reply {
         var filter = KeyFilter()
         filter.setPattern(words[1])
-        let found = try search(filter, from: .start, count: .max)
+        let found = try search(filter, from: KeyspacePosition(loop: 0, cursor: .start), count: .max)
         guard found.next == nil else { throw KeyspaceCommands.tooManyKeys }
         return .array(found.names)
     }
 
     private func scan(_ words: Arguments) throws(CommandError) -> Reply {
-        let request = try ScanRequest(words, loops: 1)
-        let found = try search(request.filter, from: request.position.cursor, count: request.count)
-        let cursor = found.next.map { KeyspacePosition(loop: 0, cursor: $0).scanCursor } ?? 0
+        let request = try ScanRequest(words, loops: shards.count)
+        let found = try search(request.filter, from: request.position, count: request.count)
+        let cursor = found.next?.scanCursor ?? 0
         return .array([.text(String(cursor)), .array(found.names)])
     }
 
     private func search(
-        _ filter: KeyFilter, from start: ScanCursor, count: Int
-    ) throws(CommandError) -> (names: [Reply], next: ScanCursor?) {
+        _ filter: KeyFilter, from start: KeyspacePosition, count: Int
+    ) throws(CommandError) -> (names: [Reply], next: KeyspacePosition?) {
         var names: [Reply] = []
         var (next, shown, bytes) = (Optional(start), 0, 0)
-        while let cursor = next, shown < count, bytes < KeyspaceCommands.keysBytesMax {
+        while let position = next, shown < count, bytes < KeyspaceCommands.keysBytesMax {
             guard !host.mustEnd else { throw .scriptKilled }
             let limits = ScanLimits(entries: min(count - shown, WalkWork.entriesMax), visits: Self.stepVisits)
-            let step = shard.assumeIsolated { [database] in
-                KeyspaceWalk.scan($0, database, filter, from: cursor, limits)
+            let step = shards[position.loop].assumeIsolated { [database] in
+                KeyspaceWalk.scan($0, database, filter, from: position.cursor, limits)
             }
-            (next, shown) = (step.next, shown + step.findings.shown)
+            let following =
+                position.loop + 1 < shards.count ? KeyspacePosition(loop: position.loop + 1, cursor: .start) : nil
+            next = step.next.map { KeyspacePosition(loop: position.loop, cursor: $0) } ?? following
+            shown += step.findings.shown
             for row in step.findings.rows {
                 if !row.isDecided, try !matches(row.key, filter) { continue }
                 names.append(.bytes(row.key))

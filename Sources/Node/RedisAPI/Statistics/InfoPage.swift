@@ -154,6 +154,7 @@ extension InfoPage {
             ("evicted_keys", "\(sum { $0.totals.evicted })"), ("evicted_clients", "\(sum { $0.pubsub.dropped })"),
             ("keyspace_hits", "\(sum { $0.totals.hits })"), ("keyspace_misses", "\(sum { $0.totals.misses })"),
             ("pubsub_channels", "\(sum { $0.pubsub.channels })"), ("pubsub_patterns", "\(sum { $0.pubsub.patterns })"),
+            ("pubsubshard_channels", "\(sum { $0.pubsub.shardChannels })"),
             ("latest_fork_usec", "0"), ("total_forks", "0"), ("migrate_cached_sockets", "0"),
             ("tracking_total_keys", "0"), ("tracking_total_items", "0"), ("tracking_total_prefixes", "0"),
             ("unexpected_error_replies", "0"), ("total_error_replies", "\(counts.errorCount)"),

@@ -63,7 +63,7 @@ extension UpstashFront {
     }
 
     func answerError(_ exchange: HTTPExchange, _ error: CommandError) {
-        answerError(exchange, HTTPStatus(error.isRefusalOfAccess ? 403 : 400), error.text)
+        answerError(exchange, HTTPStatus(error.isRefusalOfAccess ? 403 : 400), error.upstashText)
     }
 
     /// `extra` writes further header fields.
@@ -156,7 +156,7 @@ extension JSONWriter {
     mutating func result(_ reply: Reply, isBase64: Bool) {
         object { writer in
             switch reply {
-            case .error(let error): writer.member("error", error.text)
+            case .error(let error): writer.member("error", error.upstashText)
             case .ok: writer.member("result", "OK")
             case .status, .line, .integer, .bytes, .text, .blob, .slice, .double, .null, .nullArray, .array, .map,
                 .set, .pairs, .keyed, .strings, .verbatim:
@@ -185,7 +185,7 @@ extension JSONWriter {
             array { writer in
                 for item in items { writer.write(item, isBase64: isBase64) }
             }
-        case .error(let error): string(error.text)
+        case .error(let error): string(error.upstashText)
         }
     }
 

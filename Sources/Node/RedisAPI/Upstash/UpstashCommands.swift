@@ -40,6 +40,7 @@ extension UpstashFront {
                 let reply = CommandExecutor.reply { () throws(CommandError) in
                     try command.keyedHandler(executor.keyspace, arguments)
                 }
+                guard !reply.needsAllLoops else { return .later(command) }
                 noteDone(command)
                 return .reply(reply)
             case .node:
@@ -87,6 +88,7 @@ extension UpstashFront {
         }
         guard command.target(of: arguments) ?? database == database else { throw .noSuchDatabase }
         if let refusal = executor.refusal(of: command, arguments, in: database) { throw refusal }
+        executor.noteIfClusterWouldRefuse(command, arguments, in: database)
         return command
     }
 

@@ -1,0 +1,70 @@
+import CacheEngine
+import Cluster
+import Reactor
+import RedisCommands
+import Synchronization
+
+/// Counts the commands that work on this single node, but that a cluster would refuse because their keys are in several
+/// partitions. Otherwise an application would find out on the day that a second node joins. Any thread.
+final class ClusterRefusals: Sendable {
+    private final class Count: Sendable {
+        let value = Atomic<Int>(0)
+    }
+
+    /// By row of the command table.
+    private let counts = CommandTable.shared.rows.map { _ in Count() }
+
+    func count(_ command: Command) { counts[CommandTable.shared.row(of: command)].value.add(1, ordering: .relaxed) }
+
+    /// `name`: of a command of the table.
+    func count(named name: String) {
+        guard let row = CommandTable.shared.place(of: name.utf8.span) else { preconditionFailure("no '\(name)'") }
+        counts[row].value.add(1, ordering: .relaxed)
+    }
+
+    /// Nil if there were none.
+    var warning: String? {
+        let calls = zip(CommandTable.shared.rows, counts).compactMap { command, count -> String? in
+            let number = count.value.load(ordering: .relaxed)
+            return number == 0 ? nil : "\(command.name.uppercased()) (\(number))"
+        }
+        guard !calls.isEmpty else { return nil }
+        return "a cluster would refuse these calls, whose keys are in several partitions: "
+            + "\(calls.joined(separator: ", ")). Give their keys the same {hash tag}, or \(CommandError.groupAdvice)"
+    }
+}
+
+extension CommandExecutor {
+    /// Counts a command, as its client sent it, if only a single node can run it. Scripts count themselves.
+    func noteIfClusterWouldRefuse(_ command: Command, _ arguments: Arguments, in database: DatabaseID) {
+        guard command.keys.first != command.keys.last, !database.isGroup, command.isKeyed, !command.isScript,
+            !hasOthers, command.needsOnePartition, command.hasSeveralTags(arguments)
+        else { return }
+        redis.clusterRefusals.count(command)
+    }
+
+    /// The same for a transaction, which a cluster runs in parts unless it watches keys.
+    func noteIfClusterWouldRefuse(bound commands: [QueuedCommand], _ watched: [WatchedKey]) {
+        guard let first = watched.first, !hasOthers else { return }
+        let partition = shard.partition(of: first.key.span)
+        let isTogether =
+            watched.allSatisfy { shard.partition(of: $0.key.span) == partition }
+            && commands.allSatisfy { queued in
+                let found = queued.command.partitions(of: queued.list.arguments) { shard.partition(of: $0) }
+                return !queued.command.asksEveryNode && found.allSatisfy { $0 == partition }
+            }
+        if !isTogether { redis.clusterRefusals.count(named: "watch") }
+    }
+}
+
+extension Command {
+    fileprivate var needsOnePartition: Bool { CommandSplit.joining(of: self) == nil }
+
+    fileprivate func hasSeveralTags(_ arguments: Arguments) -> Bool {
+        var places = keys.places(in: arguments)
+        guard let first = places.next() else { return false }
+        let tag = PartitionID.hashTag(of: arguments[first])
+        for place in places where !PartitionID.hashTag(of: arguments[place]).isEqual(to: tag) { return true }
+        return false
+    }
+}

@@ -1,0 +1,64 @@
+package import Structures
+
+/// A keyspace that has no entries of its own, and passes each call on to the keyspace that has the key.
+package protocol ForwardingKeyspace: Keyspace {
+    func keyspace(of key: Span<UInt8>) -> any Keyspace
+}
+
+extension ForwardingKeyspace {
+    package func read(_ key: Span<UInt8>, isCounted: Bool, _ body: (Span<UInt8>) -> Void) -> EntryFacts? {
+        keyspace(of: key).read(key, isCounted: isCounted, body)
+    }
+
+    package func value(of key: Span<UInt8>, isCounted: Bool) -> (kind: ValueKind, value: StoredEntry.Value)? {
+        keyspace(of: key).value(of: key, isCounted: isCounted)
+    }
+
+    package func facts(of key: Span<UInt8>, isCounted: Bool) -> EntryFacts? {
+        keyspace(of: key).facts(of: key, isCounted: isCounted)
+    }
+
+    package func look(at key: Span<UInt8>, _ body: (Span<UInt8>) -> Void) { keyspace(of: key).look(at: key, body) }
+
+    package func use(_ key: Span<UInt8>) -> Bool { keyspace(of: key).use(key) }
+
+    package func copy(of key: Span<UInt8>, isCounted: Bool) -> StoredEntry? {
+        keyspace(of: key).copy(of: key, isCounted: isCounted)
+    }
+
+    package func put(
+        _ key: Span<UInt8>, _ value: CacheValue, _ deadlines: Deadlines, keepsDeadlines: Bool, condition: CacheCondition
+    ) throws(CacheFault) -> PutOutcome {
+        try keyspace(of: key).put(key, value, deadlines, keepsDeadlines: keepsDeadlines, condition: condition)
+    }
+
+    package func restore(_ key: Span<UInt8>, _ entry: StoredEntry?) { keyspace(of: key).restore(key, entry) }
+
+    package func store(_ key: Span<UInt8>, _ entry: StoredEntry) throws(CacheFault) {
+        try keyspace(of: key).store(key, entry)
+    }
+
+    package func remove(_ key: Span<UInt8>) -> Bool { keyspace(of: key).remove(key) }
+
+    package func setDeadlines(_ key: Span<UInt8>, _ deadlines: Deadlines) throws(CacheFault) -> Bool {
+        try keyspace(of: key).setDeadlines(key, deadlines)
+    }
+
+    package func increment(_ key: Span<UInt8>, by amount: Int64) throws(CacheFault) -> Int64 {
+        try keyspace(of: key).increment(key, by: amount)
+    }
+
+    package func overwrite(_ key: Span<UInt8>, from offset: Int, with bytes: Span<UInt8>) throws(CacheFault) -> Int {
+        try keyspace(of: key).overwrite(key, from: offset, with: bytes)
+    }
+
+    package func structure(_ key: Span<UInt8>, _ kind: ValueKind, isCounted: Bool) throws(CacheFault) -> Elements? {
+        try keyspace(of: key).structure(key, kind, isCounted: isCounted)
+    }
+
+    package func edit(
+        _ key: Span<UInt8>, _ kind: ValueKind, growth: Int, _ body: (inout Elements) -> Void
+    ) throws(CacheFault) {
+        try keyspace(of: key).edit(key, kind, growth: growth, body)
+    }
+}

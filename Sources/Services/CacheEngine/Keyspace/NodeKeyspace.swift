@@ -1,0 +1,42 @@
+import Cluster
+package import Reactor
+
+/// The entries of all loops, in place. Used within a `LoopMeeting` only.
+package final class NodeKeyspace: ForwardingKeyspace {
+    private let cache: CacheDirectory
+    /// By loop.
+    package let parts: [ShardKeyspace]
+    /// The latest of the loops' clocks, so that no loop takes a new deadline for past.
+    package let now: UInt64
+
+    package init(_ cache: CacheDirectory) {
+        self.cache = cache
+        parts = cache.shards.map { $0.keyspace }
+        now = parts.reduce(0) { max($0, $1.now) }
+    }
+
+    package var valueMax: Int { cache.account.valueMax }
+
+    package var isInPlace: Bool { true }
+
+    package func keyspace(of key: Span<UInt8>) -> any Keyspace { parts[cache.loopIndex(of: key)] }
+
+    package func putPairs(of words: Arguments) throws(CacheFault) {
+        var shares = parts.map { _ in ArgumentList() }
+        for loop in shares.indices { shares[loop].append(word: 0, of: words) }
+        for index in stride(from: 1, to: words.count, by: 2) {
+            let loop = cache.loopIndex(of: words[index])
+            shares[loop].append(word: index, of: words)
+            shares[loop].append(word: index + 1, of: words)
+        }
+        var room = 0
+        defer { cache.account.release(room) }
+        for (shard, share) in zip(cache.shards, shares) where share.count > 1 {
+            room += try shard.box.contents.table.reserveRoom(forPairsOf: share.arguments, now: now)
+        }
+        for index in stride(from: 1, to: words.count, by: 2) {
+            let part = parts[cache.loopIndex(of: words[index])]
+            try part.withReservedRoom { () throws(CacheFault) in try part.put(words[index], words.value(index + 1)) }
+        }
+    }
+}
