@@ -37,6 +37,7 @@ extension Caller {
             for place in command.keys.places(in: arguments) where !patterns.contain(arguments[place]) {
                 return .noPermissionForKey
             }
+            if command.readsUnnamedKeys(arguments) { return .noPermissionForKey }
         case .channels(let places):
             for place in places.places(in: arguments.count) where !patterns.contain(arguments[place]) {
                 return .noPermissionForChannel

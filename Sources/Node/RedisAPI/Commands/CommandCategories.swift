@@ -23,7 +23,7 @@ extension Command {
         func add(_ name: StaticString, if condition: Bool) {
             if condition { categories.append(name) }
         }
-        let sorts = name == "sort" || name == "sort_ro"
+        let sorts = keys == .sortStore
         add("@keyspace", if: !isContainer && !sorts && (group == .generic && !keys.isNone || flags.contains(.keyspace)))
         add("@read", if: flags.contains(.readonly))
         add("@write", if: flags.contains(.write))
@@ -76,6 +76,7 @@ struct KeyUse {
         "rename": [KeyUse(.at(1), ["RW", "access", "delete"]), KeyUse(.at(2), ["OW", "update"])],
         "renamenx": [KeyUse(.at(1), ["RW", "access", "delete"]), KeyUse(.at(2), ["OW", "insert"])],
         "copy": [KeyUse(.at(1), ["RO", "access"]), KeyUse(.at(2), ["OW", "update"])],
+        "sort_ro": [KeyUse(.at(1), ["RO", "access"])],
         "bitop": [
             KeyUse(.at(2), ["OW", "update"]), KeyUse(KeyPositions(first: 3, last: -1, step: 1), ["RO", "access"]),
         ],

@@ -97,8 +97,10 @@ final class CommandExecutor: @unchecked Sendable {
 
     /// Runs a command that is bound to its database already.
     func runKeyed(_ command: Command, _ list: ArgumentList, completion: @escaping @Sendable (Reply) -> Void) {
-        guard command.isScript, !hasOthers else { return runAtKeys(command, list, completion: completion) }
-        guard !scripts.startsOnAllLoops(command, list.arguments) else {
+        guard command.isScript || command.readsUnnamedKeys(list.arguments), !hasOthers else {
+            return runAtKeys(command, list, completion: completion)
+        }
+        guard !command.isScript || !scripts.startsOnAllLoops(command, list.arguments) else {
             return runOverLoops(command, list, scriptsReachAll: true, completion: completion)
         }
         runAtKeys(command, list) { [self] reply in

@@ -162,7 +162,8 @@ enum IntrospectionCommands {
         guard command.takes(arguments.count) else {
             throw CommandError("ERR Invalid number of arguments specified for command")
         }
-        guard command.isScript || !Array(command.keys.places(in: arguments)).isEmpty else {
+        let keysMin = command.isScript ? 0 : command.keys == .destinationAndCounted ? 2 : 1
+        guard Array(command.keys.places(in: arguments)).count >= keysMin else {
             throw CommandError("ERR Invalid arguments specified for command")
         }
         return command

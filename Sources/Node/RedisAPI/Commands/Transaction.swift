@@ -86,7 +86,7 @@ final class Transaction: @unchecked Sendable {
         let needsHome = commands.contains { if case .local = $0.command.handler { true } else { false } }
         let isApart = stops.count > 1 || needsHome && stops.contains(where: { $0.loop != home.index })
         if scriptsReachAll, !needsNode,
-            isApart || commands.contains(where: { $0.command.isScript && !$0.database.isGroup })
+            isApart || commands.contains(where: { $0.mayReachAllLoops && !$0.database.isGroup })
         {
             meet(attemptsLeft: Self.meetingsMax)
         } else if needsNode || isApart {
@@ -315,7 +315,7 @@ extension Transaction {
                 noteTime(since: startedAt)
                 goOn(reply)
             }
-        case .keyed where scriptsReachAll && queued.command.isScript:
+        case .keyed where scriptsReachAll && queued.mayReachAllLoops:
             executor.node.group.meeting.run(as: home) { [self] in
                 let found = onAllLoops { reply(queued, $0) }
                 if found == nil { noteTime(since: 0) }

@@ -107,6 +107,12 @@ final class ScriptRun {
         case .keyed, .get, .set:
             guard command.target(of: words) ?? scope.database == scope.database else { throw .notInScripts }
             for place in command.keys.places(in: words) { try check(words[place]) }
+            if command.readsUnnamedKeys(words) {
+                guard mayUseUndeclared else {
+                    throw scope.isConfined ? CommandError.noPermissionForKey : .keyNotDeclared
+                }
+                try reach(isOnThisLoop: scope.database.isGroup)
+            }
             guard scope.database != .zero else { return try run(command, words) }
             let bound = command.words(words, in: scope.database)
             return try run(command, bound.arguments)

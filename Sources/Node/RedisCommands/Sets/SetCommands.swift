@@ -160,12 +160,12 @@ extension SetCommands {
     ) {
         switch operation {
         case .union:
-            for set in sets { set.forEach(body) }
+            for set in sets { set.forEachMember(body) }
         case .intersection:
             let sets = sets.sorted { $0.count < $1.count }
-            sets[0].forEach { member in !sets.dropFirst().allSatisfy { $0.contains(member) } || body(member) }
+            sets[0].forEachMember { member in !sets.dropFirst().allSatisfy { $0.contains(member) } || body(member) }
         case .difference:
-            sets[0].forEach { member in sets.dropFirst().contains { $0.contains(member) } || body(member) }
+            sets[0].forEachMember { member in sets.dropFirst().contains { $0.contains(member) } || body(member) }
         }
     }
 }

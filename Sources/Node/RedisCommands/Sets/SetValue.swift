@@ -57,7 +57,7 @@ struct SetValue: StructureValue {
     mutating func remove(ranks: Range<Int>) { elements.removeMembers(ranks.lowerBound + 1..<ranks.upperBound + 1) }
 
     /// Shows the members in `range`, or all, until `body` returns false.
-    func forEach(in range: Range<Int>? = nil, _ body: (Span<UInt8>) -> Bool) {
+    func forEachMember(in range: Range<Int>? = nil, _ body: (Span<UInt8>) -> Bool) {
         table.forEach(in: range ?? 0..<count) { name, _ in
             guard hasOnlyIntegers else { return body(name) }
             let text = DecimalText(Self.number(spelled: name))
@@ -66,7 +66,7 @@ struct SetValue: StructureValue {
     }
 
     func append(_ range: Range<Int>, to list: inout StringList) {
-        forEach(in: range) { member in
+        forEachMember(in: range) { member in
             list.append(member)
             return !list.isOverfull
         }
@@ -74,7 +74,7 @@ struct SetValue: StructureValue {
 
     func continueScan(_ scan: inout MemberScan) {
         guard hasOnlyIntegers else { return table.continueScan(&scan) }
-        forEach { member in
+        forEachMember { member in
             if scan.matches(member) { scan.found.append(member) }
             return true
         }
@@ -99,7 +99,7 @@ struct SetValue: StructureValue {
     private mutating func convertToNames() {
         let old = self
         table.begin(old.count < StructureHeader.smallCountMax ? .small : .hashed)
-        old.forEach { member in
+        old.forEachMember { member in
             table.put(member, Span(), at: table.find(member))
             return true
         }

@@ -14,16 +14,11 @@ package struct Sorting {
     /// The memory of an array beside its bytes.
     private static let copyOverhead = 48
 
-    /// - Parameter hasOneShard: all keys of all databases are on this loop.
+    /// If the request `readsOtherKeys`, `keys` must reach the whole database.
     package static func run(
-        _ keys: any Keyspace, _ arguments: Arguments, mayStore: Bool, hasOneShard: Bool
+        _ request: SortRequest, _ keys: any Keyspace, _ arguments: Arguments
     ) throws(CommandError) -> Reply {
-        let (request, database) = (try SortRequest(arguments, mayStore: mayStore), DatabaseID(of: arguments[1]))
-        guard !request.readsOtherKeys || keys.isInPlace && (hasOneShard || database.isGroup) else {
-            throw CommandError(
-                "ERR SORT with a BY or GET pattern needs all keys in one place: use database 8, or another of 8 to 15")
-        }
-        var sorting = Sorting(request: request, keys: keys, database: database)
+        var sorting = Sorting(request: request, keys: keys, database: DatabaseID(of: arguments[1]))
         let results = try sorting.results(for: sorting.items(of: arguments[1]))
         guard let destination = request.destination else {
             return .array(results.map { $0.map { .bytes($0) } ?? .null })
@@ -56,7 +51,7 @@ package struct Sorting {
         }
         if kind == .set {
             let set = try keys.read(SetValue.self, key)
-            set.forEach(in: sorts ? nil : request.range(among: set.count), keep)
+            set.forEachMember(in: sorts ? nil : request.range(among: set.count), keep)
         } else if kind == .sortedSet {
             let set = try keys.read(SortedSetValue.self, key)
             set.forEach(in: ranks(among: set.count), reversed: isReversed) { member, _ in keep(member) }

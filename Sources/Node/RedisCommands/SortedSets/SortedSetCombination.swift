@@ -102,7 +102,7 @@ private struct Combination {
         switch operation {
         case .union:
             for source in sources {
-                source.forEach { member, score in
+                source.forEachMember { member, score in
                     let (old, weighted) = (result.find(member), Self.zeroForNaN(score * source.weight))
                     result.set(member, to: old.map { joined($0.score, weighted) } ?? weighted, replacing: old)
                     return true
@@ -114,7 +114,7 @@ private struct Combination {
                 return true
             }
         case .difference:
-            sources[0].forEach { member, score in
+            sources[0].forEachMember { member, score in
                 let isKept = sources.dropFirst().allSatisfy { $0.score(of: member) == nil }
                 if isKept { result.set(member, to: score, replacing: nil) }
                 return true
@@ -124,7 +124,7 @@ private struct Combination {
     }
 
     func forEachInIntersection(_ body: (Span<UInt8>, Double) -> Bool) {
-        sources[0].forEach { member, score in
+        sources[0].forEachMember { member, score in
             var total = Self.zeroForNaN(score * sources[0].weight)
             for source in sources.dropFirst() {
                 guard let other = source.score(of: member) else { return true }
@@ -177,10 +177,10 @@ private struct Source {
         }
     }
 
-    func forEach(_ body: (Span<UInt8>, Double) -> Bool) {
+    func forEachMember(_ body: (Span<UInt8>, Double) -> Bool) {
         switch members {
         case .sorted(let set): set.forEach(in: 0..<set.count, body)
-        case .plain(let set): set.forEach { body($0, 1) }
+        case .plain(let set): set.forEachMember { body($0, 1) }
         }
     }
 }
