@@ -155,7 +155,7 @@ def test_one_counter_is_raised_through_all_nodes_as_fast_as_it_goes(cluster):
 def test_commands_that_need_one_partition_say_so(cluster):
     with resp(cluster.nodes[1]) as client:
         client.call("MSET", "cross-1", "1", "cross-2", "2")
-        assert client.call("RENAME", "cross-1", "cross-2") == Error(
+        assert client.call("MSETNX", "cross-1", "1", "cross-2", "2") == Error(
             b"CROSSSLOT Keys in request don't hash to the same slot: give them the same {hash tag}, or end the "
             b"URL with /8 to use one of the databases 8 to 15")
         client.call("SET", "{one}a", "1")

@@ -55,7 +55,7 @@ def test_errors_have_the_words_of_redis(client, key):
 
 
 @pytest.mark.parametrize("name", ["NOSUCH", "MULTI", "EXEC", "DISCARD", "WATCH", "AUTH", "HELLO", "SELECT", "CLIENT",
-                                  "QUIT", "RESET", "SUBSCRIBE", "PSUBSCRIBE", "MONITOR", "BLPOP"])
+                                  "QUIT", "RESET", "SUBSCRIBE", "PSUBSCRIBE", "MONITOR"])
 def test_what_needs_a_connection_is_not_available(client, name):
     assert error(command(client, name, "x")) == f"ERR Command is not available: '{name}'"
 

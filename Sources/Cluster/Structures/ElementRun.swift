@@ -3,7 +3,7 @@ import Reactor
 
 /// Elements side by side, each behind its length in LEB128. Leaves, small records, snapshots and messages all hold
 /// elements in this form.
-enum ElementRun {
+package enum ElementRun {
     /// The bytes that an element of `count` bytes takes.
     @inline(__always)
     static func length(of count: Int) -> Int {
@@ -19,7 +19,7 @@ enum ElementRun {
         bytes.append(UInt8(rest))
     }
 
-    static func append(_ element: Span<UInt8>, to bytes: inout [UInt8]) {
+    package static func append(_ element: Span<UInt8>, to bytes: inout [UInt8]) {
         append(number: element.count, to: &bytes)
         bytes.append(span: element)
     }
@@ -40,7 +40,7 @@ enum ElementRun {
 
     /// The bytes of the element whose length stands at `offset`. Nil at the end, or if it is malformed.
     @inline(__always)
-    static func element(in bytes: Span<UInt8>, at offset: Int) -> Range<Int>? {
+    package static func element(in bytes: Span<UInt8>, at offset: Int) -> Range<Int>? {
         var start = offset
         guard let count = number(in: bytes, at: &start), count <= bytes.count &- start else { return nil }
         return start..<start &+ count

@@ -12,6 +12,7 @@ final class LoopRedis: LoopPart {
     let upstash: UpstashFront
     let pubsub: PubSubHub
     let resp: RESPLoopServer
+    let waits: LoopWaits
     /// Of the databases that RANDOMKEY was called in.
     var partitionSizes: [DatabaseID: PartitionSizes] = [:]
 
@@ -21,6 +22,7 @@ final class LoopRedis: LoopPart {
         upstash = UpstashFront(executor: executor, access: access)
         pubsub = PubSubHub(node: parts.node, loop: parts.loop)
         resp = RESPLoopServer(executor: executor, access: access, connections: executor.redis.connections)
+        waits = LoopWaits(executor)
         parts.api.fallback = upstash
         if let coordinator = parts[LoopCache.self].coordinator { coordinate(by: coordinator) }
     }
@@ -30,8 +32,9 @@ final class LoopRedis: LoopPart {
     /// From now on commands about keys go by way of `coordinator`. Before the first of them.
     func coordinate(by coordinator: Coordinator) {
         executor.coordinator = coordinator
-        executor.commandPool = CommandPool(coordinator)
-        coordinator.commands = executor.commandPool
+        let pool = CommandPool(coordinator)
+        executor.commandPool = pool
+        coordinator.commands = PeerCommands(pool: pool, waits: waits)
     }
 
     func listen() throws { try resp.listen(on: executor.redis.claim) }

@@ -98,7 +98,7 @@ import Testing
         #expect(try clients[0].ask("MSET", keys[0], "1", keys[1]).hasPrefix("-ERR wrong number of arguments"))
         #expect(try clients[0].ask("GET", keys[0]) == "$-1")
         for words in [
-            ["RENAME", keys[0], keys[1]], ["COPY", keys[0], keys[1]], ["MSETNX", keys[0], "1", keys[1], "2"],
+            ["RPOPLPUSH", keys[0], keys[1]], ["MSETNX", keys[0], "1", keys[1], "2"],
             ["BITOP", "AND", keys[0], keys[1], keys[2]],
         ] {
             #expect(try clients[0].ask(words).hasPrefix("-CROSSSLOT Keys in request don't hash to the same slot: "))

@@ -13,7 +13,7 @@ final class CommandTable: Sendable {
             + connectionCommands + clientCommands + accessCommands + configCommands + introspectionCommands
             + diagnosticCommands + pubsubCommands + transactionCommands + scriptCommands + functionCommands
             + clusterCommands + databaseCommands + listCommands + hashCommands + setCommands
-            + sortedSetCommands + geoCommands + hyperLogLogCommands + sortCommands)
+            + sortedSetCommands + geoCommands + hyperLogLogCommands + streamCommands + blockingCommands + sortCommands)
 
     let commands: [Command]
     /// The commands, and behind them their subcommands: what is counted.

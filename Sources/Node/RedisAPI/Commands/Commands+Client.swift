@@ -73,6 +73,9 @@ extension CommandTable {
         Command(
             "client|unpause", arity: 2, administrative, .connection, since: "6.2.0", complexity: "O(N), N held clients",
             "Ends a pause at once.", .node(ClientCommands.endPause)),
+        Command(
+            "client|unblock", arity: -3, usage: "<id> [TIMEOUT|ERROR]", administrative, .connection, since: "5.0.0",
+            "Ends the wait of a blocked connection of this node.", .node(ClientCommands.unblock)),
     ]
 }
 

@@ -181,12 +181,3 @@ struct ClientFilter: Sendable {
         }
     }
 }
-
-extension CommandError {
-    /// Of a subcommand that takes other words than those that came.
-    static func wrongWords(_ arguments: Arguments, of container: String) -> CommandError {
-        let name = arguments.text(1).prefix(128)
-        return CommandError(
-            "ERR unknown subcommand or wrong number of arguments for '\(name)'. Try \(container) HELP.")
-    }
-}

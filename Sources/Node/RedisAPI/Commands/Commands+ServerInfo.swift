@@ -67,7 +67,7 @@ struct ServerReading: Sendable {
         let parts = LoopRedis.of(loop)
         let resp = parts.resp
         clients = resp.clients.count
-        waiting = resp.sleeperCount + resp.held.count
+        waiting = resp.sleeperCount + resp.held.count + resp.clients.values.count(where: \.isBlocked)
         pubsub = parts.pubsub.statistics
         commands = resp.counts.since(resp.baseCounts)
         commandsPerSecond = resp.rate.perSecond

@@ -36,9 +36,12 @@ final class ClusterRefusals: Sendable {
 
 extension CommandExecutor {
     /// Counts a command, as its client sent it, if only a single node can run it. Scripts count themselves.
-    func noteIfClusterWouldRefuse(_ command: Command, _ arguments: Arguments, in database: DatabaseID) {
+    func noteIfClusterWouldRefuse(
+        _ command: Command, _ arguments: Arguments, in database: DatabaseID, isQueued: Bool = false
+    ) {
         guard command.keys.first != command.keys.last, !database.isGroup, command.isKeyed, !command.isScript,
-            !hasOthers, command.needsOnePartition, command.hasSeveralTags(arguments)
+            !hasOthers, command.needsOnePartition, isQueued || !command.spansPartitions,
+            command.hasSeveralTags(arguments)
         else { return }
         redis.clusterRefusals.count(command)
     }

@@ -42,6 +42,8 @@ extension CommandExecutor {
             }
         } else if partitions.isEmpty || coordinator?.replicas.isAlone ?? true {
             runOverLoops(command, list, completion: completion)
+        } else if command.spansPartitions {
+            runSpanning(command, list, completion: completion)
         } else {
             runInParts(command, list, isRead: isRead, completion: completion)
         }

@@ -66,7 +66,8 @@ extension Command {
 
 extension CommandTable {
     /// Commands that binding produces. Nodes send them to each other; clients cannot call them.
-    static let hidden = CommandTable(TransferCommands.keyed + ScriptScope.commands)
+    static let hidden = CommandTable(
+        TransferCommands.keyed + ScriptScope.commands + BorrowingRun.commands + [lastStreamID])
 }
 
 extension Command {

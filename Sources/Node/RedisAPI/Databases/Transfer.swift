@@ -3,10 +3,10 @@ import Cluster
 import Reactor
 import RedisCommands
 
-/// Moves, copies or swaps entries between two keys of different databases.
+/// Moves, copies or swaps entries between two keys of different databases or partitions.
 struct Transfer: Sendable {
     enum Kind: UInt8 {
-        case move, copy, copyOver, swap
+        case move, copy, copyOver, swap, moveOver
     }
 
     /// A change to one of the two keys. Nil stands for no entry.
@@ -29,7 +29,7 @@ struct Transfer: Sendable {
         case .move: return atTarget == nil ? [there, back] : []
         case .copy: return atTarget == nil ? [there] : []
         case .copyOver: return [there]
-        case .swap: return [there, back]
+        case .swap, .moveOver: return [there, back]
         }
     }
 
@@ -92,6 +92,7 @@ enum TransferCommands {
         "transfer-read", arity: 2, [.readonly], keys: .one,
         .keyed { keys, arguments throws(CommandError) in
             guard let entry = keys.copy(of: arguments[1], isCounted: false) else { return .null }
+            guard entry.kind == .bytes || entry.length <= BorrowingRun.bytesMax else { throw .tooMuchToCopy }
             return .array([.bytes(word(for: entry.version)), .bytes(entry.encoded)])
         })
 

@@ -20,6 +20,8 @@ final class TransferRun: @unchecked Sendable {
 
     private let transfer: Transfer
     private let context: CommandContext
+    /// A missing source is an error, as in RENAME.
+    private let needsSource: Bool
     private let completion: @Sendable (Reply) -> Void
     private var writes: [Transfer.Write<Entry>] = []
     private var attempts = 0
@@ -27,7 +29,11 @@ final class TransferRun: @unchecked Sendable {
     private static let attemptsMax = 8
     private static let contended = CommandError("TRYAGAIN Other clients keep changing this key. Nothing was done")
 
-    init(_ transfer: Transfer, _ context: CommandContext, completion: @escaping @Sendable (Reply) -> Void) {
+    init(
+        _ transfer: Transfer, _ context: CommandContext, needsSource: Bool = false,
+        completion: @escaping @Sendable (Reply) -> Void
+    ) {
+        self.needsSource = needsSource
         self.transfer = transfer
         self.context = context
         self.completion = completion
@@ -41,6 +47,7 @@ final class TransferRun: @unchecked Sendable {
         attempts += 1
         guard attempts <= Self.attemptsMax else { return completion(.error(Self.contended)) }
         read(transfer.source) { [self] source in
+            guard source != nil || !needsSource else { return completion(.error(.noSuchKey)) }
             read(transfer.target) { [self] target in
                 writes = transfer.writes(source: source, target: target)
                 write(0, versionOfFirst: nil)
@@ -102,7 +109,7 @@ final class TransferRun: @unchecked Sendable {
 
 extension CommandError {
     fileprivate static let transferHalfDone = CommandError(
-        "ERR the key was written in one database but could not be changed in the other")
+        "ERR the key was written in its new place but could not be changed in the old one")
 
     /// The command failed but may have changed something.
     var leavesOutcomeOpen: Bool {

@@ -70,6 +70,7 @@ extension RESPConnection {
         session.caller = renewed
         updateGrant()
         guard !isReceivingForbidden else { return connection.close() }
+        reviewBlocking()
         guard isStranger else { return }
         session.transaction = nil
         session.watched = WatchedKeys()

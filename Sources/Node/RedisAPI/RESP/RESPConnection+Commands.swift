@@ -32,7 +32,8 @@ extension RESPConnection {
         }
         // A command that has to wait for earlier replies comes here again.
         if !hasOrder || session.transaction != nil {
-            executor.noteIfClusterWouldRefuse(command, arguments, in: session.nextDatabase)
+            executor.noteIfClusterWouldRefuse(
+                command, arguments, in: session.nextDatabase, isQueued: session.transaction != nil)
         }
         switch command.handler {
         case .local, .keyed, .get, .set, .node:
@@ -58,7 +59,7 @@ extension RESPConnection {
             replyInTurn { $0.write(reply) }
             return true
         case .keyed, .get, .set, .node:
-            return runAlone(call, arguments)
+            return call.command.flags.contains(.blocking) ? runBlocking(call, arguments) : runAlone(call, arguments)
         case .control(let control):
             guard !hasOrder else { return false }
             run(control, call, arguments)

@@ -40,6 +40,7 @@ extension RESPConnection {
         if session.isMonitor { flags += "O" }
         if session.isSubscriber { flags += "P" }
         if session.transaction != nil { flags += "x" }
+        if isBlocked { flags += "b" }
         if session.isExemptFromEviction { flags += "e" }
         if session.leavesNoTrace { flags += "T" }
         return flags.isEmpty ? "N" : flags

@@ -76,6 +76,8 @@ final class RESPConnection: ConnectionHandler, @unchecked Sendable {
     var replyCharge = 0
     /// What this client is pushed; nil until it subscribes or monitors.
     var pushes: PushOutput?
+    /// The blocking command under way, and its words as the client sent them.
+    var blocked: (run: BlockedCommand, sent: QueuedCommand)?
 
     init(connection: TCPConnection, server: RESPLoopServer, session: ClientSession) {
         self.connection = connection
@@ -216,6 +218,7 @@ extension RESPConnection {
         _ = chargeInput(0)
         leavePubSub()
         if !hasOrder, !isWaiting { connection.finish() }
+        endBlocking()
     }
 
     func receivedPlainText() {
@@ -226,7 +229,7 @@ extension RESPConnection {
     func checkDeadlines(now: UInt64) {
         settleReplies(unread: copiesUnread)
         if connection.isStuck { leftUnread() }
-        if isHeld, connection.hasPeerEnded { return connection.close() }
+        if isHeld || isBlocked, connection.hasPeerEnded { return connection.close() }
         pushes?.settle()
         checkArrival(now: now)
         closeIfSilent(now: now)
@@ -240,6 +243,7 @@ extension RESPConnection {
         leavePubSub()
         pushes?.end()
         pushes = nil
+        endBlocking()
         server.didClose(self)
     }
 }

@@ -92,9 +92,9 @@ extension UpstashFront {
         return command
     }
 
-    /// Not what changes or waits on a connection: there is none that would outlive the request.
+    /// Commands about a connection are not, since none outlives the request. A blocking command gets one try.
     static func isOffered(_ command: Command) -> Bool {
-        guard command.flags.isDisjoint(with: [.connection, .blocking]) else { return false }
+        guard !command.flags.contains(.connection) else { return false }
         switch command.handler {
         case .control: return false
         case .keyed, .get, .set, .local, .node, .container: return !refusedNames.contains(command.name)

@@ -29,6 +29,8 @@ struct ShardContents: ~Copyable {
     var table: CacheTable
     var tags: TagStamps
     var clock: HybridClock
+    /// Set only while clients wait for keys of this shard.
+    var waitingRoom: WaitingRoom?
 
     /// Shows the entry under `key` to `body`. False: there is none. `body` must not come back here.
     mutating func show(
@@ -80,6 +82,7 @@ struct ShardContents: ~Copyable {
         keepsDeadlines: Bool = false, now: UInt64
     ) throws(CacheFault) -> PutOutcome {
         defer { table.settleChanges() }
+        if metadata.kind != .bytes { waitingRoom?.noteChange(of: key) }
         return try table.put(
             table.key(key), value, metadata, condition: condition, keepsDeadlines: keepsDeadlines, now: now,
             version: clock.stamp(now: now), tags: tags)
@@ -115,12 +118,15 @@ struct ShardContents: ~Copyable {
         _ key: Span<UInt8>, _ kind: ValueKind, growth: Int, now: UInt64, _ body: (inout Elements) -> Void
     ) throws(CacheFault) -> Bool {
         defer { table.settleChanges() }
+        // A pop wakes nobody. Any edit of a stream may have moved or removed a consumer group.
+        if growth > 0 || kind == .stream { waitingRoom?.noteChange(of: key) }
         return try table.edit(
             table.key(key), kind, growth: growth, now: now, version: clock.stamp(now: now), tags: tags, body)
     }
 
     mutating func remove(_ key: Span<UInt8>, condition: CacheCondition, now: UInt64) -> RemoveOutcome {
         defer { table.settleChanges() }
+        waitingRoom?.noteChange(of: key)
         return table.remove(
             table.key(key), condition: condition, now: now, version: clock.stamp(now: now), tags: tags)
     }

@@ -1,0 +1,290 @@
+import CacheEngine
+import Cluster
+import Host
+import Reactor
+import RedisCommands
+
+/// A blocking command on its client's loop: the plain command, tried again whenever a wait says that it is worthwhile.
+///
+/// Only a try takes anything, so waits can be dropped at any time. The command ends only between tries, and starts none
+/// for a client that has gone: otherwise an element on its way would be lost.
+///
+/// In a cluster the keys may be in several partitions. A pop then surveys them all and tries the first key that exists,
+/// and a read of streams tries each stream. Commands that do not block come here for that alone.
+final class BlockedCommand: @unchecked Sendable {
+    // Only the home loop touches it; other loops carry the reference back.
+
+    private enum State {
+        case trying
+        /// Waits for the answers to a survey, or for `timerAt`.
+        case surveying
+        case waiting
+        /// A try was refused and did nothing. The command starts over at `timerAt`.
+        case resting
+        case finished
+    }
+
+    /// The keys of one partition.
+    private struct Share {
+        let partition: PartitionID
+        let id: UInt64
+        /// Positions among the keys of the call.
+        var keys: [Int] = []
+        /// A request is under way.
+        var isAsking = false
+        /// It may be asked again from this time on.
+        var askAt: UInt64 = 0
+        /// The key that it has named and that was not tried yet.
+        var ready: Int?
+    }
+
+    private let command: Command
+    /// Bound to its database.
+    private var list: ArgumentList
+    private var call: BlockingCall
+    private let executor: CommandExecutor
+    private let waits: LoopWaits
+    /// Nil if the command does not block.
+    private var client: RESPConnection?
+    private let completion: @Sendable (Reply) -> Void
+    private var state = State.trying
+    private var shares: [Share] = []
+    private let since: UInt64
+    /// Monotonic milliseconds, as is `timerAt`.
+    private let deadline: UInt64
+    private var timerAt = UInt64.max
+    private var timer: LoopTimer?
+    /// The reply if the command was told to end and a try under way finds nothing.
+    private var interruption: Reply?
+    private var surveyCount = 0
+
+    /// Milliseconds before a refused try is repeated, and between the requests of a client that has to poll.
+    private static let restTime: UInt64 = 50
+    /// Milliseconds for which a silent partition holds up the keys of the others.
+    private static let surveyTime: UInt64 = 500
+    /// A pop that does not block gives up after others have beaten it to so many elements.
+    private static let surveysMax = 16
+
+    init(
+        _ bound: QueuedCommand, _ call: BlockingCall, client: RESPConnection?, executor: CommandExecutor,
+        completion: @escaping @Sendable (Reply) -> Void
+    ) {
+        (command, list) = (bound.command, bound.list)
+        self.call = call
+        self.client = client
+        self.executor = executor
+        self.completion = completion
+        since = executor.loop.now
+        // The loop's clock is rounded down, and a timeout must not end early.
+        deadline = call.timeout.flatMap { $0 > 0 ? executor.loop.monotonicNow + $0 + 1 : nil } ?? .max
+        waits = LoopRedis.of(executor.loop).waits
+        let arguments = bound.list.arguments
+        var places: [PartitionID: Int] = [:]
+        for (key, place) in call.places.enumerated() {
+            let partition = executor.shard.partition(of: arguments[place])
+            let share = places[partition] ?? shares.count
+            if share == shares.count {
+                if call.places.count > 1 { places[partition] = share }
+                shares.append(Share(partition: partition, id: waits.makeID()))
+            }
+            shares[share].keys.append(key)
+        }
+    }
+
+    private var now: UInt64 { executor.loop.monotonicNow }
+
+    /// The first try is over, and the command is not.
+    private(set) var isBlocked = false
+
+    /// Calls the completion on this loop, now or later, once.
+    func start() {
+        state = .trying
+        let unresolved = client == nil ? [] : call.unresolvedKeys
+        guard unresolved.isEmpty else { return resolve(unresolved) }
+        guard shares.count > 1, executor.hasOthers else { return attempt(list) }
+        if call.readsStreams { attemptEachKey() } else { survey() }
+    }
+
+    /// Ends the command with `reply`, unless a try that is under way finds something.
+    func interrupt(with reply: Reply) {
+        interruption = interruption ?? reply
+        if state != .trying { finish(reply) }
+    }
+
+    private func finish(_ reply: Reply) {
+        guard state != .finished else { return }
+        state = .finished
+        isBlocked = false
+        timer?.close()
+        timer = nil
+        for share in shares where client != nil && (share.isAsking || share.ready != nil) {
+            waits.send(request(.withdraw, share), to: share.partition) { _ in }
+        }
+        client = nil
+        completion(reply)
+    }
+}
+
+// MARK: - Tries
+
+extension BlockedCommand {
+    private func attempt(_ words: ArgumentList) {
+        state = .trying
+        executor.runKeyed(command, words) { [self] in tried($0) }
+    }
+
+    private func attemptEachKey() {
+        let list = list
+        let parts = (0..<call.places.count).map { call.words(forKey: $0, of: list.arguments) }
+        executor.runEach(command, parts) { [self] in tried(BlockingCall.join($0, keepsResults: !isRead)) }
+    }
+
+    private var isRead: Bool { command.flags.contains(.readonly) }
+
+    /// Replaces each `$` by the stream's last id. Every later try must mean the same entries.
+    private func resolve(_ keys: [Int]) {
+        let (list, lastID) = (list, CommandTable.lastStreamID)
+        let calls = keys.map { lastID.call([list.arguments.bytes(call.places.lowerBound + $0)]).list }
+        executor.runEach(lastID, calls) { [self] replies in
+            for case .error(let error) in replies { return tried(.error(error)) }
+            guard let (resolved, words) = call.resolving(to: replies, in: list.arguments) else {
+                return finish(.error(.peerUnreadable))
+            }
+            (call, self.list) = (resolved, words)
+            start()
+        }
+    }
+
+    private func tried(_ reply: Reply) {
+        var isRefused = false
+        if case .error(let error) = reply { isRefused = client != nil && error.isTransient }
+        guard isRefused || reply.isNull else { return finish(reply) }
+        guard client != nil else {
+            let mayLookAgain = (1..<Self.surveysMax).contains(surveyCount)
+            return mayLookAgain ? start() : finish(reply)
+        }
+        if let interruption { return finish(interruption) }
+        if isRefused { return rest() }
+        state = .waiting
+        // A wait that is answered at once leads to another try, so repeated ones must not pile up calls.
+        if isBlocked { executor.loop.execute { [self] in advance() } } else { advance() }
+    }
+
+    private func rest() {
+        (state, isBlocked) = (.resting, true)
+        setTimer(now + Self.restTime)
+    }
+
+    /// Whether a try may start. If not, the command has ended or rests.
+    private func mayTry() -> Bool {
+        guard let client else { return true }
+        if client.connection.hasPeerEnded {
+            client.connection.close()
+            finish(.nullArray)
+            return false
+        }
+        guard client.server.holds(command, client.session) else { return true }
+        rest()
+        return false
+    }
+}
+
+// MARK: - Waits
+
+extension BlockedCommand {
+    private func survey() {
+        state = .surveying
+        surveyCount += 1
+        if client != nil { setTimer(now + Self.surveyTime, ignoresDeadline: true) }
+        let idle = shares.indices.filter { !shares[$0].isAsking }
+        for index in idle { (shares[index].isAsking, shares[index].ready) = (true, nil) }
+        for index in idle { ask(.survey, index) }
+    }
+
+    private func request(_ mode: WaitRequest.Mode, _ share: Share) -> WaitRequest {
+        let list = list
+        let targets = share.keys.map { call.target(forKey: $0, of: list.arguments) }
+        return WaitRequest(mode: mode, id: share.id, since: since, targets: targets)
+    }
+
+    private func ask(_ mode: WaitRequest.Mode, _ index: Int) {
+        shares[index].isAsking = true
+        let askedAt = now
+        waits.send(request(mode, shares[index]), to: shares[index].partition) { [self] answer in
+            shares[index].isAsking = false
+            switch answer {
+            case .ready(let target): shares[index].ready = shares[index].keys[target]
+            case .nothing: shares[index].askAt = mode == .wait ? askedAt + Self.restTime : 0
+            case .failed(let error):
+                shares[index].askAt = now + Self.restTime
+                if client == nil || !error.isTransient { return interrupt(with: .error(error)) }
+            }
+            if state == .surveying { concludeSurvey() } else { advance() }
+        }
+    }
+
+    /// Goes on once no partition that has yet to answer could name an earlier key.
+    private func concludeSurvey() {
+        let first = shares.compactMap(\.ready).min() ?? .max
+        guard !shares.contains(where: { $0.isAsking && $0.keys[0] < first }) else { return }
+        guard client != nil || first != .max else { return finish(.nullArray) }
+        state = .waiting
+        advance()
+    }
+
+    /// Tries the first key that is ready. If there is none, sees to it that every partition has a wait.
+    private func advance() {
+        guard state == .waiting else { return }
+        if let key = shares.compactMap(\.ready).min() {
+            guard !isBlocked || mayTry() else { return }
+            for index in shares.indices where shares[index].ready == key { shares[index].ready = nil }
+            let list = list
+            return attempt(call.words(forKey: key, of: list.arguments))
+        }
+        guard now < deadline else { return finish(.nullArray) }
+        isBlocked = true
+        setTimer(shares.lazy.filter { !$0.isAsking && $0.askAt > self.now }.map(\.askAt).min() ?? .max)
+        for index in shares.indices where state == .waiting && !shares[index].isAsking && shares[index].askAt <= now {
+            ask(.wait, index)
+        }
+    }
+
+    private func setTimer(_ time: UInt64, ignoresDeadline: Bool = false) {
+        timerAt = ignoresDeadline ? time : min(time, deadline)
+        guard timerAt != .max else {
+            timer?.stop()
+            return
+        }
+        timer = timer ?? LoopTimer(loop: executor.loop) { [self] in timerFired() }
+        timer?.start(after: timerAt - min(timerAt, now))
+    }
+
+    private func timerFired() {
+        switch state {
+        case .trying, .finished: break
+        case .surveying, .waiting:
+            state = .waiting
+            advance()
+        case .resting:
+            guard now < deadline else { return finish(.nullArray) }
+            if mayTry() { start() }
+        }
+    }
+}
+
+extension CommandError {
+    /// Nothing was done, and the same node may succeed soon, for instance after a takeover.
+    fileprivate var isTransient: Bool {
+        self != .outside && (text.hasPrefix("CLUSTERDOWN") || text.hasPrefix("TRYAGAIN"))
+    }
+}
+
+extension CommandExecutor {
+    /// Runs several calls of a command side by side. `completion` gets their replies in order, here, now or later.
+    func runEach(_ command: Command, _ calls: [ArgumentList], completion: @escaping @Sendable ([Reply]) -> Void) {
+        let replies = Collected<(index: Int, reply: Reply)>(from: calls.count) { found in
+            completion(found.sorted { $0.index < $1.index }.map(\.reply))
+        }
+        for (index, list) in calls.enumerated() { runKeyed(command, list) { replies.add([(index, $0)]) } }
+    }
+}

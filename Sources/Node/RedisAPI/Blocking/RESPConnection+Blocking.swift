@@ -1,0 +1,78 @@
+import CacheEngine
+import Host
+import Reactor
+import RedisCommands
+
+extension RESPConnection {
+    /// Runs a command that may block, as `runAlone` does others. The time that it waits is not measured.
+    func runBlocking(_ call: CommandCall, _ arguments: Arguments) -> Bool {
+        guard !hasOrder else { return false }
+        let command = call.command
+        // The handler reports a malformed call.
+        guard let blocking = try? BlockingCall(command.name, arguments), blocking.timeout != nil,
+            (try? executor.place(of: command.keys.places(in: arguments), in: arguments)) != nil
+        else { return runAlone(call, arguments) }
+        let queued = QueuedCommand(command: command, list: ArgumentList(arguments), database: database)
+        let bound = executor.bind(queued, session.caller)
+        let started = BlockedCommand(bound, blocking, client: self, executor: executor) { [self] found in
+            blocked = nil
+            session.latestAt = connection.loop.monotonicNow
+            // A popped element is nowhere else, so it is sent even if there is no room to charge it.
+            let kept = charged(found)
+            let reply = command.flags.contains(.write) ? found : kept
+            if case .error(let error) = reply { server.statistics.countFailure(error, of: call.row) }
+            answerAwaited { $0.write(reply) }
+        }
+        blocked = (started, queued)
+        wait { _ in started.start() }
+        if call.startedAt != 0 { noteOwnTime(call.row, since: call.startedAt, arguments) }
+        return true
+    }
+
+    var isBlocked: Bool { blocked?.run.isBlocked ?? false }
+
+    /// Ends a blocking command as if its timeout had passed.
+    func endBlocking() { blocked?.run.interrupt(with: .nullArray) }
+
+    /// A client may block for longer than its token is valid.
+    func reviewBlocking() {
+        guard let (run, sent) = blocked else { return }
+        let list = sent.list
+        if let refusal = session.caller.refusal(of: sent.command, list.arguments) {
+            run.interrupt(with: .error(refusal))
+        }
+    }
+}
+
+extension ClientCommands {
+    /// `CLIENT UNBLOCK id [TIMEOUT|ERROR]`
+    static let unblock: NodeHandler = { context, list, completion in
+        let (id, reply): (Int64, Reply)
+        do throws(CommandError) {
+            (id, reply) = try readUnblock(list.arguments)
+        } catch {
+            return completion(.error(error))
+        }
+        context.node.group.gather(on: context.loop) { loop in
+            guard let client = LoopRedis.of(loop).resp.clients[UInt64(bitPattern: id)], client.isBlocked else {
+                return false
+            }
+            client.blocked?.run.interrupt(with: reply)
+            return true
+        } completion: { (found: [Bool]) in
+            completion(.flag(found.contains(true)))
+        }
+    }
+
+    private static func readUnblock(_ arguments: Arguments) throws(CommandError) -> (id: Int64, reply: Reply) {
+        guard arguments.count <= 4 else { throw .wrongWords(arguments, of: "CLIENT") }
+        var reply = Reply.nullArray
+        if arguments.count == 4, !arguments.has("timeout", at: 3) {
+            guard arguments.has("error", at: 3) else {
+                throw CommandError("ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR")
+            }
+            reply = .error(CommandError("UNBLOCKED client unblocked via CLIENT UNBLOCK"))
+        }
+        return (try arguments.integer(2), reply)
+    }
+}

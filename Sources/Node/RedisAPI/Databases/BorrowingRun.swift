@@ -1,0 +1,136 @@
+import CacheEngine
+import Cluster
+import Host
+import Reactor
+import RedisCommands
+
+/// Runs a command that writes at most its first key, when its other keys are in other partitions of a cluster.
+///
+/// It reads copies of the other keys, then sends them along with the command to the primary of the first key. The reads
+/// are no more atomic than those of MGET. They go one after the other, so that each knows how much of the limit is left.
+final class BorrowingRun: @unchecked Sendable {
+    // Only the home loop touches it; other loops carry the reference back.
+
+    private let list: ArgumentList
+    private let isRead: Bool
+    private let executor: CommandExecutor
+    private let completion: @Sendable (Reply) -> Void
+    private let home: [UInt8]
+    private var unread: [[UInt8]]
+    /// Keys and their encoded entries in turn. Absent keys are left out.
+    private var copies: [[UInt8]] = []
+    private var bytesLeft = BorrowingRun.bytesMax
+
+    /// Bytes that one command may copy between nodes. Decoding more would hold up a loop for too long.
+    static let bytesMax = 8 << 20
+    static let keysMax = 1_024
+
+    private static let names: Set<String> = [
+        "sinter", "sunion", "sdiff", "sintercard", "sinterstore", "sunionstore", "sdiffstore", "zunion", "zinter",
+        "zdiff", "zintercard", "zunionstore", "zinterstore", "zdiffstore", "zrangestore", "pfcount", "pfmerge",
+        "geosearchstore",
+    ]
+
+    static func handles(_ command: Command) -> Bool { names.contains(command.name) }
+
+    init(
+        _ command: Command, _ list: ArgumentList, executor: CommandExecutor,
+        completion: @escaping @Sendable (Reply) -> Void
+    ) {
+        self.list = list
+        self.executor = executor
+        self.completion = completion
+        isRead = command.flags.contains(.readonly)
+        let keys = Self.distinctKeys(of: command, list.arguments)
+        (home, unread) = (keys[0], keys.dropFirst().reversed())
+    }
+
+    /// Calls the completion at home, now or later, once.
+    func run() {
+        guard unread.count <= Self.keysMax else { return completion(.error(.tooMuchToCopy)) }
+        guard let key = unread.popLast() else { return send() }
+        let call = Self.lend.call([key, Array(String(bytesLeft).utf8)])
+        executor.runKeyed(call.command, call.list) { [self] reply in
+            if case .bytes(let encoded) = reply {
+                copies += [key, encoded]
+                bytesLeft -= encoded.count
+            } else if !reply.isNull {
+                if case .error = reply { return completion(reply) }
+                return completion(.error(.peerUnreadable))
+            }
+            // Not at once: replies that come at once would pile up calls.
+            executor.loop.execute { [self] in run() }
+        }
+    }
+
+    private func send() {
+        let (command, list) = (isRead ? Self.readWithCopies : Self.writeWithCopies, list)
+        var words = command.call([home, Array(String(copies.count).utf8)] + copies).list
+        copies = []
+        for index in 0..<list.count { words.append(word: index, of: list.arguments) }
+        executor.runKeyed(command, words, completion: completion)
+    }
+
+    private static func distinctKeys(of command: Command, _ arguments: Arguments) -> [[UInt8]] {
+        var seen: Set<[UInt8]> = []
+        return command.keys.places(in: arguments).map { arguments.bytes($0) }.filter { seen.insert($0).inserted }
+    }
+}
+
+// MARK: - Hidden commands
+
+extension BorrowingRun {
+    static let commands = [lend, readWithCopies, writeWithCopies]
+
+    /// `key limit`: returns the encoded entry, or null.
+    private static let lend = Command.hidden(
+        "borrow", arity: 3, [.readonly], keys: .one,
+        .keyed { keys, arguments throws(CommandError) in
+            guard let length = keys.facts(of: arguments[1], isCounted: true)?.length else { return .null }
+            guard try length <= min(Int64(bytesMax), arguments.integer(2)) else { throw .tooMuchToCopy }
+            return keys.copy(of: arguments[1], isCounted: false).map { .bytes($0.encoded) } ?? .null
+        })
+
+    /// `key count [key entry]… command…`, where `count` is the number of words before the command.
+    private static let readWithCopies = Command.hidden(
+        "borrowing-read", arity: -5, [.readonly], keys: .one,
+        .keyed { keys, arguments throws(CommandError) in try runWithCopies(keys, arguments, isRead: true) })
+
+    private static let writeWithCopies = Command.hidden(
+        "borrowing-write", arity: -5, [.write], keys: .one,
+        .keyed { keys, arguments throws(CommandError) in try runWithCopies(keys, arguments, isRead: false) })
+
+    private static func runWithCopies(
+        _ keys: any Keyspace, _ arguments: Arguments, isRead: Bool
+    ) throws(CommandError) -> Reply {
+        let count = try arguments.integer(2)
+        guard count >= 0, count % 2 == 0, count < arguments.count - 3 else { throw .peerUnreadable }
+        var copies = [arguments.bytes(1): keys.copy(of: arguments[1], isCounted: isRead)]
+        for index in stride(from: 3, to: 3 + Int(count), by: 2) {
+            guard let entry = try? StoredEntry(decoding: arguments[index + 1]) else { throw .peerUnreadable }
+            copies[arguments.bytes(index)] = entry
+        }
+        var words = ArgumentList()
+        for index in 3 + Int(count)..<arguments.count { words.append(word: index, of: arguments) }
+        let list = words
+        let command = try CommandTable.shared.resolve(list.arguments)
+        guard handles(command), command.flags.contains(.readonly) == isRead else { throw .peerUnreadable }
+        let entries = distinctKeys(of: command, list.arguments).map { (key: $0, entry: copies[$0] ?? nil) }
+        guard let home = entries.first?.key, home == arguments.bytes(1) else { throw .peerUnreadable }
+        guard let loop = EventLoop.current else { preconditionFailure("commands run on loops") }
+        let gathered = GatheredKeyspace(now: keys.now, in: LoopRedis.of(loop).executor.cache, entries: entries)
+        let reply = try command.keyedHandler(gathered, list.arguments)
+        switch isRead ? .none : gathered.change(of: home) {
+        case .none: break
+        case .remove: keys.remove(home.span)
+        case .store(let entry): try keys.storeWhole(home.span, entry)
+        }
+        return reply
+    }
+}
+
+extension CommandError {
+    static let tooMuchToCopy = CommandError(
+        "CROSSSLOT A command copies at most \(BorrowingRun.keysMax) keys and \(BorrowingRun.bytesMax) bytes between "
+            + "slots: give the keys the same {hash tag}, or " + groupAdvice)
+}

@@ -1,0 +1,214 @@
+import CacheEngine
+import Cluster
+import Reactor
+import Structures
+
+/// A call of XREAD or XREADGROUP. The handlers make one try; blocking is up to the connection.
+struct StreamRead: Sendable {
+    /// Where the reading of one stream starts.
+    enum Cursor: Equatable {
+        case after(StreamID)
+        /// `$`
+        case end
+        /// `>`
+        case undelivered
+    }
+
+    private(set) var count = Int.max
+    /// Milliseconds; zero is for ever.
+    private(set) var timeout: UInt64?
+    private(set) var member: (group: [UInt8], consumer: [UInt8])?
+    private(set) var needsAcknowledgement = true
+    /// The places of the keys. Their ids follow.
+    private(set) var places = 0..<0
+
+    /// XREADGROUP and XAUTOCLAIM stop at this many bytes of reply and bookkeeping, as if COUNT had been reached. They
+    /// change the group, so they cannot fail afterwards for a reply that is too long.
+    static let deliveryBytesMax = 32 << 20
+    /// A delivery that adds no more than this works while memory is full. Otherwise a full stream could not drain.
+    private static let freeGrowthMax = 16 << 10
+
+    init(_ arguments: Arguments, isGroup: Bool) throws(CommandError) {
+        var index = 1
+        while places.isEmpty, index < arguments.count { index += try readOption(arguments, index, isGroup: isGroup) }
+        guard !places.isEmpty else { throw .syntax }
+        guard !isGroup || member != nil else { throw CommandError("ERR Missing GROUP option for XREADGROUP") }
+    }
+
+    /// Returns the number of words read.
+    private mutating func readOption(_ arguments: Arguments, _ index: Int, isGroup: Bool) throws(CommandError) -> Int {
+        let left = arguments.count - index - 1
+        if arguments.has("block", at: index), left > 0 {
+            timeout = try arguments.timeout(milliseconds: index + 1)
+        } else if arguments.has("count", at: index), left > 0 {
+            let number = try arguments.integer(index + 1)
+            count = number > 0 ? Int(number) : .max
+        } else if arguments.has("streams", at: index), left > 0 {
+            guard left % 2 == 0 else {
+                throw CommandError(
+                    "ERR Unbalanced XREAD list of streams: for each stream key an ID or '$' must be specified.")
+            }
+            places = index + 1..<index + 1 + left / 2
+        } else if arguments.has("group", at: index), left > 1 {
+            guard isGroup else { throw Self.needsGroup("GROUP") }
+            member = (arguments.bytes(index + 1), arguments.bytes(index + 2))
+            return 3
+        } else if arguments.has("noack", at: index) {
+            guard isGroup else { throw Self.needsGroup("NOACK") }
+            needsAcknowledgement = false
+            return 1
+        } else {
+            throw .syntax
+        }
+        return 2
+    }
+
+    private static func needsGroup(_ option: String) -> CommandError {
+        CommandError("ERR The \(option) option is only supported by XREADGROUP. You called XREAD instead.")
+    }
+
+    /// The cursor of the key at `place`.
+    func cursor(_ place: Int, _ arguments: Arguments) throws(CommandError) -> Cursor {
+        let index = place + places.count
+        if arguments.has("$", at: index) {
+            guard member == nil else { throw .endInGroup }
+            return .end
+        }
+        if arguments.has(">", at: index) {
+            guard member != nil else { throw .undeliveredWithoutGroup }
+            return .undelivered
+        }
+        let id = try arguments.streamID(index)
+        // Redis spells `>` as the highest id.
+        return id == .max && member != nil ? .undelivered : .after(id)
+    }
+
+    func read(_ keys: any Keyspace, _ arguments: Arguments) throws(CommandError) -> Reply {
+        var (results, renderer) = ([Reply](), EntryRenderer())
+        for place in places {
+            let stream = try keys.stream(arguments[place])
+            guard case .after(let id) = try cursor(place, arguments), let stream else { continue }
+            let entries = try renderer.replies(in: stream.entries(after: id).prefix(count), of: stream)
+            if !entries.isEmpty { results += [.bytes(DatabaseID.name(of: arguments[place])), .array(entries)] }
+        }
+        return results.isEmpty ? .nullArray : .keyed(results)
+    }
+
+    /// The growth to announce for so many new pending entries.
+    static func growth(deliveries: Int, group: Int, consumer: Int) -> Int {
+        let each = PendingEntry.byteCount(group: group, consumer: consumer)
+        let bytes = each * (min(deliveries, deliveryBytesMax / each) + 1)
+        return bytes > freeGrowthMax ? bytes : 0
+    }
+}
+
+// MARK: - As a member of a group
+
+extension StreamRead {
+    func deliver(_ keys: any Keyspace, _ arguments: Arguments) throws(CommandError) -> Reply {
+        guard let (name, consumer) = member else { preconditionFailure("XREADGROUP without a group") }
+        var steps: [(cursor: Cursor, growth: Int)] = []
+        for place in places {
+            guard let stream = try keys.stream(arguments[place]), let group = stream.group(named: name) else {
+                throw .noGroup(name, orKey: arguments[place], suffix: " in XREADGROUP with GROUP option")
+            }
+            let cursor = try cursor(place, arguments)
+            let new = cursor == .undelivered && needsAcknowledgement ? stream.entries(after: group.lastID).count : 0
+            steps.append(
+                (cursor, Self.growth(deliveries: min(new, count), group: name.count, consumer: consumer.count)))
+        }
+        var (results, renderer) = ([Reply](), EntryRenderer())
+        let now = keys.now
+        for (place, step) in zip(places, steps) {
+            do throws(CommandError) {
+                let reply = try keys.editStream(arguments[place], growth: step.growth) { stream in
+                    guard let group = stream.group(named: name) else { return .null }
+                    guard case .after(let id) = step.cursor else {
+                        return deliverNew(&stream, group, consumer, &renderer, now: now)
+                    }
+                    return deliverAgain(after: id, &stream, group, consumer, &renderer, now: now)
+                }
+                if !reply.isNull { results += [.bytes(DatabaseID.name(of: arguments[place])), reply] }
+            } catch {
+                // Entries of earlier streams are delivered already, and the client has to get them.
+                if results.isEmpty { throw error }
+            }
+        }
+        return results.isEmpty ? .nullArray : .keyed(results)
+    }
+
+    private func deliverNew(
+        _ stream: inout StoredStream, _ group: ConsumerGroup, _ consumer: [UInt8], _ renderer: inout EntryRenderer,
+        now: UInt64
+    ) -> Reply {
+        var (group, entries) = (group, [Reply]())
+        let positions = stream.entries(after: group.lastID).prefix(count)
+        guard !positions.isEmpty else { return .null }
+        stream.noteSeen(consumer, in: group, now: now)
+        let progress = StreamProgress(stream)
+        // Groups are stored behind the entries, so these positions stay valid.
+        for position in positions {
+            guard renderer.byteCount < Self.deliveryBytesMax else { break }
+            entries.append(renderer.reply(at: position, of: stream))
+            progress.advance(&group, to: stream.id(at: position))
+            guard needsAcknowledgement else { continue }
+            stream.save(PendingEntry(id: group.lastID, consumer: consumer, deliveredAt: now, deliveries: 1), in: group)
+            renderer.add(bytes: PendingEntry.byteCount(group: group.name.count, consumer: consumer.count))
+        }
+        stream.save(group)
+        return entries.isEmpty ? .null : .array(entries)
+    }
+
+    /// Replays the consumer's own pending entries. One that was deleted from the stream has no fields.
+    private func deliverAgain(
+        after id: StreamID, _ stream: inout StoredStream, _ group: ConsumerGroup, _ consumer: [UInt8],
+        _ renderer: inout EntryRenderer, now: UInt64
+    ) -> Reply {
+        stream.noteSeen(consumer, in: group, now: now)
+        var entries: [Reply] = []
+        for position in stream.pending(of: group, consumer: consumer, from: id.next ?? .max).prefix(count) {
+            guard renderer.byteCount < Self.deliveryBytesMax, position < stream.elements.count,
+                var pending = stream.pendingEntry(at: position, of: group)
+            else { break }
+            renderer.add(bytes: PendingEntry.byteCount(group: group.name.count, consumer: consumer.count))
+            guard let entry = stream.entry(pending.id) else {
+                entries.append(.array([pending.id.reply, .nullArray]))
+                continue
+            }
+            entries.append(renderer.reply(at: entry, of: stream))
+            pending.deliveredAt = now
+            pending.deliveries &+= 1
+            stream.save(pending, in: group)
+        }
+        return .array(entries)
+    }
+}
+
+extension StreamCommands {
+    package static let read: KeyedHandler = { keys, arguments throws(CommandError) in
+        try StreamRead(arguments, isGroup: false).read(keys, arguments)
+    }
+
+    package static let readAsGroup: KeyedHandler = { keys, arguments throws(CommandError) in
+        try StreamRead(arguments, isGroup: true).deliver(keys, arguments)
+    }
+}
+
+extension CommandError {
+    fileprivate static let endInGroup = CommandError(
+        "ERR The $ ID is meaningless in the context of XREADGROUP: you want to read the history of this consumer by "
+            + "specifying a proper ID, or use the > ID to get new messages. The $ ID would just return an empty result "
+            + "set.")
+    fileprivate static let undeliveredWithoutGroup = CommandError(
+        "ERR The > ID can be specified only when calling XREADGROUP using the GROUP <group> <consumer> option.")
+
+    static func noGroup(_ group: [UInt8], orKey key: Span<UInt8>, suffix: String = "") -> CommandError {
+        let name = repeated(DatabaseID.name(of: key))
+        return CommandError("NOGROUP No such key '\(name)' or consumer group '\(repeated(group.span))'\(suffix)")
+    }
+
+    static func noGroup(_ group: [UInt8], forKey key: Span<UInt8>) -> CommandError {
+        let name = repeated(DatabaseID.name(of: key))
+        return CommandError("NOGROUP No such consumer group '\(repeated(group.span))' for key name '\(name)'")
+    }
+}

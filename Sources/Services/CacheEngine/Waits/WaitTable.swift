@@ -1,0 +1,176 @@
+import DequeModule
+import Reactor
+
+/// A key that a blocked client waits for, and the condition that it must meet.
+package struct WaitTarget: Hashable, Sendable {
+    package let key: [UInt8]
+    /// Opaque to the table. Waits with equal targets compete for the same elements.
+    package let condition: [UInt8]
+
+    package init(key: [UInt8], condition: [UInt8]) {
+        self.key = key
+        self.condition = condition
+    }
+}
+
+/// The waits of blocked clients for the keys of one shard. A pure core.
+///
+/// A wait takes nothing: it ends with a hint that a try is worthwhile. Waits for one target form a line, ordered by the
+/// time at which their clients blocked, so a renewed wait keeps its place. A change wakes one wait for each element.
+/// Waking all would send every worker after one job. A woken client may have left, though, so the line is checked again
+/// after `followUpTime`.
+///
+/// Times are monotonic milliseconds unless stated otherwise.
+struct WaitTable {
+    typealias ID = UInt64
+
+    struct Wake: Equatable {
+        let id: ID
+        /// The position of the ready target among those of the wait. Nil if the wait has expired.
+        let target: Int?
+    }
+
+    private struct Ticket {
+        /// When the client blocked, by the wall clock of its node.
+        let since: UInt64
+        /// Breaks ties, and tells a wait from an earlier one with its id.
+        let arrival: UInt64
+        let id: ID
+
+        func precedes(_ other: Ticket) -> Bool { (since, arrival) < (other.since, other.arrival) }
+    }
+
+    private struct Wait {
+        let ticket: Ticket
+        let targets: [WaitTarget]
+    }
+
+    private var waits: [ID: Wait] = [:]
+    /// By the hash of the key, so that an edit can look its key up without copying it. No line is empty.
+    private var lines: [UInt64: OrderedTable<WaitTarget, Deque<Ticket>>] = [:]
+    private var changed = OrderedTable<UInt64, Void>()
+    /// All waits last equally long, so these are sorted. Those of waits that have ended are skipped.
+    private var deadlines: Deque<(time: UInt64, ticket: Ticket)> = []
+    private var followUps: Deque<(time: UInt64, hash: UInt64)> = []
+    private var latestArrival: UInt64 = 0
+    private var byteCount = 0
+
+    /// Renewing waits repairs whatever a change did not announce: a takeover, SWAPDB, a client that has gone.
+    static let waitTime: UInt64 = 1_000
+    static let followUpTime: UInt64 = 20
+    /// Clients beyond these limits poll.
+    static let countMax = 16_384
+    static let bytesMax = 32 << 20
+    /// Bytes of bookkeeping for one target.
+    private static let targetOverhead = 256
+
+    var isEmpty: Bool { waits.isEmpty }
+
+    /// When `tick` is due next.
+    var wakeAt: UInt64? {
+        guard let deadline = deadlines.first?.time else { return nil }
+        return min(deadline, followUps.first?.time ?? .max)
+    }
+
+    /// False if the table is full.
+    mutating func insert(_ id: ID, _ targets: [WaitTarget], since: UInt64, now: UInt64) -> Bool {
+        precondition(waits[id] == nil, "wait \(id) is in the table already")
+        let cost = Self.cost(of: targets)
+        guard waits.count < Self.countMax, byteCount + cost <= Self.bytesMax else { return false }
+        byteCount += cost
+        latestArrival += 1
+        let ticket = Ticket(since: since, arrival: latestArrival, id: id)
+        waits[id] = Wait(ticket: ticket, targets: targets)
+        deadlines.append((now + Self.waitTime, ticket))
+        for target in targets {
+            lines[Self.hash(target.key.span), default: OrderedTable()].update(target, or: []) { line in
+                line.insert(ticket, at: Self.position(of: ticket, in: line))
+            }
+        }
+        return true
+    }
+
+    mutating func remove(_ id: ID) {
+        guard let wait = waits.removeValue(forKey: id) else { return }
+        byteCount -= Self.cost(of: wait.targets)
+        for target in wait.targets {
+            let hash = Self.hash(target.key.span)
+            let isLineEmpty = lines[hash]?.update(target) { line in
+                line.remove(at: Self.position(of: wait.ticket, in: line))
+                return line.isEmpty
+            }
+            if isLineEmpty == true { lines[hash]?.remove(target) }
+            if lines[hash]?.isEmpty == true { lines[hash] = nil }
+        }
+        guard waits.isEmpty else { return }
+        deadlines.removeAll(keepingCapacity: true)
+        followUps.removeAll(keepingCapacity: true)
+    }
+
+    /// Notes that `key` may have gained something. Returns whether `wake` has work to do because of it.
+    mutating func noteChange(of key: Span<UInt8>) -> Bool {
+        let hash = Self.hash(key)
+        return lines[hash] != nil && changed.insert(hash)
+    }
+
+    /// Ends waits for keys that have changed. `supply` says how many clients a target could serve.
+    mutating func wake(now: UInt64, supply: (WaitTarget) -> Int) -> [Wake] {
+        var wakes: [Wake] = []
+        let hashes = changed.keys
+        changed = OrderedTable()
+        for hash in hashes {
+            let countBefore = wakes.count
+            for target in lines[hash]?.keys ?? [] {
+                var left = supply(target)
+                while left > 0, let id = lines[hash]?[target]?.first?.id {
+                    wakes.append(Wake(id: id, target: waits[id]?.targets.firstIndex(of: target)))
+                    remove(id)
+                    left -= 1
+                }
+            }
+            if wakes.count > countBefore, lines[hash] != nil { followUps.append((now + Self.followUpTime, hash)) }
+        }
+        return wakes
+    }
+
+    /// Ends the waits that have expired, and follows up on earlier wakes.
+    mutating func tick(now: UInt64, supply: (WaitTarget) -> Int) -> [Wake] {
+        while let followUp = followUps.first, followUp.time <= now {
+            followUps.removeFirst()
+            _ = changed.insert(followUp.hash)
+        }
+        var wakes = wake(now: now, supply: supply)
+        while let (time, ticket) = deadlines.first {
+            let isCurrent = waits[ticket.id]?.ticket.arrival == ticket.arrival
+            guard time <= now || !isCurrent else { break }
+            deadlines.removeFirst()
+            guard isCurrent else { continue }
+            remove(ticket.id)
+            wakes.append(Wake(id: ticket.id, target: nil))
+        }
+        return wakes
+    }
+
+    /// Ends the waits that have a key of this kind, oldest first.
+    mutating func expire(where isIncluded: (Span<UInt8>) -> Bool) -> [Wake] {
+        let ended = waits.values.filter { $0.targets.contains { isIncluded($0.key.span) } }.map(\.ticket)
+        for ticket in ended { remove(ticket.id) }
+        return ended.sorted { $0.precedes($1) }.map { Wake(id: $0.id, target: nil) }
+    }
+
+    private static func hash(_ key: Span<UInt8>) -> UInt64 { XXH3.hash(key, seed: 0) }
+
+    private static func cost(of targets: [WaitTarget]) -> Int {
+        targets.reduce(0) { $0 + $1.key.count + $1.condition.count + targetOverhead }
+    }
+
+    /// The first position whose ticket does not precede this one.
+    private static func position(of ticket: Ticket, in line: Deque<Ticket>) -> Int {
+        var (low, high) = (0, line.count)
+        while low < high {
+            let middle = (low + high) / 2
+            if line[middle].precedes(ticket) { low = middle + 1 } else { high = middle }
+        }
+        return low
+    }
+}

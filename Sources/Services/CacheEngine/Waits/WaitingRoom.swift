@@ -1,0 +1,96 @@
+import Cluster
+import Reactor
+
+/// The shell around a shard's `WaitTable`: its timer, and the answers to waits. Used on the shard's loop.
+///
+/// The shard knows the room only while it has waits, so other writes pay for one comparison. Changes are looked at when
+/// the turn ends. By then a script or transaction is over, and an element that it took back wakes nobody.
+package final class WaitingRoom {
+    /// Gets the position of a target that is ready, or nil if the wait ended without one.
+    package typealias Answer = (_ target: Int?) -> Void
+
+    private let shard: CacheShard
+    private let supply: (WaitTarget) -> Int
+    private var table = WaitTable()
+    private var answers: [WaitTable.ID: Answer] = [:]
+    private var timer: LoopTimer?
+    private var willWake = false
+    private var reignsLost: Set<PartitionID> = []
+
+    /// The longest that a wait lasts, in milliseconds.
+    package static let waitTime = WaitTable.waitTime
+
+    /// - Parameter supply: how many clients a target could serve now. It must not change anything.
+    package init(_ shard: CacheShard, supply: @escaping (WaitTarget) -> Int) {
+        self.shard = shard
+        self.supply = supply
+    }
+
+    package func firstReady(of targets: [WaitTarget]) -> Int? { targets.firstIndex { supply($0) > 0 } }
+
+    /// Calls `answer` once, now or later. An earlier wait with this id ends.
+    ///
+    /// - Parameter since: when the client blocked, in milliseconds since 1970.
+    package func wait(_ id: UInt64, for targets: [WaitTarget], since: UInt64, answer: @escaping Answer) {
+        end(id)
+        if let target = firstReady(of: targets) { return answer(target) }
+        guard answers[id] == nil, table.insert(id, targets, since: since, now: shard.loop.monotonicNow) else {
+            return answer(nil)
+        }
+        answers[id] = answer
+        settle()
+    }
+
+    /// Answers the wait with nil, if it is still here.
+    package func end(_ id: UInt64) {
+        guard answers[id] != nil else { return }
+        table.remove(id)
+        perform([WaitTable.Wake(id: id, target: nil)])
+    }
+
+    /// Has the waits for `key` checked at the end of the turn. Never touches the shard, which may be mid-change.
+    package func noteChange(of key: Span<UInt8>) {
+        if table.noteChange(of: key) { wakeAtEndOfTurn() }
+    }
+
+    /// Changes reach a copy without waking anybody, so its waits have to move to the new primary.
+    func noteReignLost(_ partition: PartitionID) {
+        reignsLost.insert(partition)
+        wakeAtEndOfTurn()
+    }
+
+    private func wakeAtEndOfTurn() {
+        guard !willWake else { return }
+        willWake = true
+        shard.loop.atEndOfTurn { [self] in
+            willWake = false
+            var wakes = table.wake(now: shard.loop.monotonicNow, supply: supply)
+            if !reignsLost.isEmpty {
+                let lost = reignsLost
+                reignsLost = []
+                wakes += table.expire { lost.contains(shard.partition(of: $0)) }
+            }
+            perform(wakes)
+        }
+    }
+
+    /// An answer may start another wait, so the room is put in order first.
+    private func perform(_ wakes: [WaitTable.Wake]) {
+        let due = wakes.map { (answer: answers.removeValue(forKey: $0.id), target: $0.target) }
+        settle()
+        for (answer, target) in due { answer?(target) }
+    }
+
+    private func settle() {
+        shard.box.contents.waitingRoom = table.isEmpty ? nil : self
+        guard let wakeAt = table.wakeAt else {
+            timer?.stop()
+            return
+        }
+        let now = shard.loop.monotonicNow
+        timer = timer ?? LoopTimer(loop: shard.loop) { [self] in tick() }
+        timer?.start(after: wakeAt - min(wakeAt, now))
+    }
+
+    private func tick() { perform(table.tick(now: shard.loop.monotonicNow, supply: supply)) }
+}
