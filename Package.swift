@@ -133,6 +133,7 @@ let package = Package(
         tests(of: "JobEngine", linking: failingDisks),
         tests(of: "BreakerEngine"),
         tests(of: "MetricsEngine"),
+        tests(of: "RedisCommands"),
         tests(of: "JobsAPI"),
         tests(of: "MetricsAPI"),
         tests(of: "Node"),

@@ -9,12 +9,12 @@ from pathlib import Path
 import pytest
 
 from differential import runner, shrinking
-from differential.commands import CONTAINERS, FORMS, GRAMMAR, IN_BLOCKS, LEFT_OUT
+from differential.commands import CONTAINERS, FAMILY_LINES, FORMS, GRAMMAR, IN_BLOCKS, LEFT_OUT
 from differential.replies import Leeway, are_same
 from resp_client import OK, Error, NullArray, Push
 from servers import Redis
 
-CALLS = 1_500
+CALLS = 4_000
 # The same calls every time: new ones are the business of the soak, whose seeds are random and which may take its time
 # over what it finds.
 SEEDS = {2: 20_261_124, 3: 20_261_125}
@@ -81,6 +81,10 @@ BITFIELD s SET u8 0 1 GET u8 0; BITFIELD none GET u8 0; BITFIELD_RO s GET u8 0; 
 TYPE none; TTL s; TTL none; PTTL s; EXPIRETIME s; EXPIRE s 100; EXPIRE none 100; PERSIST s; PERSIST none; RENAME s s2
 RENAME s2 s; RENAMENX s t; COPY s t; COPY s t REPLACE; COPY none t; OBJECT ENCODING s; OBJECT ENCODING none
 OBJECT REFCOUNT s; OBJECT FREQ none; MEMORY USAGE s; DEL t none; UNLINK t; DBSIZE; KEYS *; RANDOMKEY; GETDEL s
+RPUSH l 1 2 3; LPOP l; LPOP none; LLEN l; LLEN none; LRANGE l 0 1; LMOVE l l2 LEFT LEFT; LPOS l 1; SORT l; HSET h a 1
+HGET h a; HGET h b; HGETALL none; HINCRBY h a 1; HDEL h b; HSCAN h 0; OBJECT ENCODING h; SADD m a b; SISMEMBER m a
+SINTER m none; SUNIONSTORE m2 m none; SMOVE m m2 a; SPOP m; ZADD z 1 a 2 b; ZSCORE z a; ZRANGE none 0 1; ZUNION 2 z none
+ZUNIONSTORE z2 2 z m2; ZRANGESTORE z2 z 0 1; ZPOPMIN z; GEOADD g 1 1 a; GEOPOS g a; PFADD p a; PFCOUNT p none; PFMERGE q p
 """
 
 
@@ -101,6 +105,16 @@ def hits_and_misses(server) -> dict[str, tuple[int, int]]:
 
 def test_lookups_are_counted_as_redis_counts_them(tribe, redis):
     assert hits_and_misses(tribe) == hits_and_misses(redis)
+
+
+def test_commands_for_structures_are_described_as_in_redis(tribe, redis):
+    """Their arity, flags, key positions and categories."""
+    names = sorted({form.name for form in FORMS if form.line in FAMILY_LINES})
+    descriptions = []
+    for server in (tribe, redis):
+        with runner.RESPConnection(server.resp_port) as connection:
+            descriptions.append([description[:7] for description in connection.call("COMMAND", "INFO", *names)])
+    assert [ours for ours, theirs in zip(*descriptions) if ours != theirs] == []
 
 
 MISSING = re.compile(r"^## What is missing\n(.*?)^So are these", re.MULTILINE | re.DOTALL)

@@ -2,9 +2,10 @@
 import random
 from dataclasses import dataclass, field
 
-from differential.commands import FORMS, NEVER_SPOILT, RARE
-from differential.grammar import Form, Writer
-from differential.replies import NOT_EXACT
+from differential.commands import FAMILY_LINES, FORMS, NEVER_SPOILT, PROBE_FORMS, RARE
+from differential.families import COMPARISONS, FAMILIES, FILLS, POOLS
+from differential.grammar import KEY_MAX, Form, Writer
+from differential.replies import NOT_EXACT, name_of
 from differential.words import Words
 from resp_client import encode
 
@@ -14,6 +15,13 @@ STRANGE_COMMANDS = [b"FOO", b"GETT", b"", b"\x00", b"GET\r\n", b"x" * 200, b"SE 
 INLINE_BYTES_MAX = 1_000
 # What does not belong inside a transaction: it would end it, or lists what the other commands change.
 NOT_QUEUED = {"exec", "discard"}
+# An LTRIM that removes nothing aborts a transaction in Redis, and is no change in Tribe.
+NOT_WATCHED = NOT_QUEUED | {"ltrim"}
+# SORT in Redis 7.0 fails if an earlier command has left ERANGE in errno. Reading a cursor clears it.
+SORTS = {"sort", "sort_ro"}
+CLEAR_ERRNO = [b"HSCAN", b"nothing", b"0"]
+RELAY = b"return redis.pcall(unpack(ARGV))"
+RELAYED_SHARE = 0.15
 
 
 @dataclass
@@ -33,13 +41,25 @@ class Step:
 
 @dataclass
 class Block:
-    """`kind`: "steps"; "scan": `calls[0]` is repeated through all cursors; "random": RANDOMKEY, and whether it is."""
+    """`kind`: "steps"; "scan": `calls[0]` is repeated through all cursors; "random": RANDOMKEY, and whether it is.
+    Any other kind is the line of a probe (family.py)."""
 
     steps: list[Step] = field(default_factory=list)
     kind: str = "steps"
 
     def call_count(self) -> int:
         return sum(len(step.calls) for step in self.steps)
+
+
+def in_script(call: Call) -> Call:
+    """Declares every word as a key, since a spoilt call may take any of them for one."""
+    keys = sorted({word for word in call[1:] if len(word) <= KEY_MAX})
+    return [b"EVAL", RELAY, b"%d" % len(keys), *keys, *call]
+
+
+def out_of_script(call: Call) -> Call:
+    """Undoes `in_script`, and leaves other calls as they are."""
+    return call[3 + int(call[2]):] if call[:2] == [b"EVAL", RELAY] else call
 
 
 def inline(call: Call) -> bytes:
@@ -57,7 +77,7 @@ class BlockWriter:
 
     def __init__(self, seed: int, names: set[str], protocol: int, now: int):
         self.random = random.Random(seed)
-        self.words = Words(self.random, now)
+        self.words = Words(self.random, now, pools=POOLS)
         self.writer = Writer(self.random, self.words)
         self.names = names
         self.protocol = protocol
@@ -73,6 +93,8 @@ class BlockWriter:
             (1, {"quit"}, self._end),
             (3, {"scan"}, self._scan),
             (2, {"randomkey", "exists"}, self._random_key),
+            (8, {"rpush", "hset", "sadd", "zadd", "geoadd", "pfadd"}, self._fill),
+            (6, {form.name for form in PROBE_FORMS}, self._probe),
         ] if needs <= names]
 
     def next(self) -> Block:
@@ -85,14 +107,22 @@ class BlockWriter:
             if form.name not in without and self.random.random() < RARE.get(form.name, 1):
                 return form
 
-    def _call(self, without: set[str] = frozenset()) -> Call:
+    def _call(self, without: set[str] = SORTS) -> Call:
         form = self._form(without)
         if form.name in NEVER_SPOILT:
             return self.writer.valid_call(form)
-        return self.writer.call(form)
+        call = self.writer.call(form)
+        while not all(family.is_comparable(call) for family in FAMILIES):
+            call = self.writer.call(form)
+        is_relayed = form.line in FAMILY_LINES and "eval" in self.names and self.random.random() < RELAYED_SHARE
+        return in_script(call) if is_relayed else call
 
     def _calls(self, most: int, without: set[str] = frozenset()) -> list[Call]:
-        return [self._call(without) for _ in range(self.random.randint(1, most))]
+        calls = []
+        for _ in range(self.random.randint(1, most)):
+            call = self._call(without)
+            calls += [CLEAR_ERRNO, call] if name_of(out_of_script(call), set()) in SORTS else [call]
+        return calls
 
     def _pipeline(self) -> Block:
         calls = self._calls(self.random.choice([1, 3, 16]))
@@ -115,9 +145,9 @@ class BlockWriter:
         keys = self.random.sample([self.words.key() for _ in range(4)], self.random.randint(1, 3))
         steps = [Step([[b"WATCH", *keys]])]
         if self.random.random() < 0.7:
-            steps.append(Step(self._calls(2, NOT_QUEUED), connection=1))
+            steps.append(Step(self._calls(2, NOT_WATCHED), connection=1))
         if self.random.random() < 0.3:
-            steps.append(Step(self._calls(2, NOT_QUEUED)))
+            steps.append(Step(self._calls(2, NOT_WATCHED)))
         if self.random.random() < 0.1:
             steps.append(Step([[b"UNWATCH"]]))
         steps.append(Step(self._queued()))
@@ -157,7 +187,7 @@ class BlockWriter:
     def _silence(self) -> Block:
         mode = self.random.choice([b"OFF", b"SKIP", b"ON", b"OTHER"])
         # A call of COMMAND's that loses its last word is COMMAND, whose reply has no order.
-        inexact = NOT_EXACT | {
+        inexact = NOT_EXACT | COMPARISONS.keys() | SORTS | {
             form.name for form in FORMS if form.name.endswith("|help") or form.name.startswith("command|")}
         calls = [[b"CLIENT", b"REPLY", mode], *self._calls(3, NOT_QUEUED | inexact)]
         return Block([Step([*calls, [b"CLIENT", b"REPLY", b"ON"]])])
@@ -175,3 +205,10 @@ class BlockWriter:
 
     def _random_key(self) -> Block:
         return Block([Step([[b"RANDOMKEY"]])], "random")
+
+    def _fill(self) -> Block:
+        return Block([Step([self.random.choice(FILLS)(self.words)])])
+
+    def _probe(self) -> Block:
+        form = self.random.choice(PROBE_FORMS)
+        return Block([Step([self.writer.valid_call(form)])], form.line)

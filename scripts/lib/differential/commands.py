@@ -1,4 +1,5 @@
 """The grammar of every command of the table, and which commands are left out."""
+from differential.families import FAMILIES, PROBES
 from differential.grammar import Form, parse_form
 
 CONTAINERS = {"acl", "client", "command", "config", "function", "latency", "memory", "object", "pubsub", "script",
@@ -124,6 +125,7 @@ COMMAND COUNT
 COMMAND INFO [GET|MSET|SETRANGE|NOTHING]+
 COMMAND GETKEYS (GET key|MSET (key value)+|SET key value|BITOP AND key key+|PING|NOTHING)
 COMMAND GETKEYS value
+COMMAND GETKEYS (ZUNIONSTORE key 2 key key|ZUNION 2 key key|LMPOP 1 key LEFT|SMOVE key key value)
 COMMAND GETKEYSANDFLAGS (GET key|MSET (key value)+|SET key value|BITOP AND key key+|PING|NOTHING)
 COMMAND DOCS (GET|NOTHING)
 COMMAND LIST
@@ -166,5 +168,10 @@ RARE = {"flushall": 0.02, "flushdb": 0.02, "exec": 0.1, "discard": 0.1, "command
 # A spoilt call might hit a client of this run; after a refused SELECT Tribe does nothing more.
 NEVER_SPOILT = {"client|kill", "select"}
 
+# Calls of these also run inside scripts.
+FAMILY_LINES = [line.strip() for family in FAMILIES for line in family.grammar.split("\n") if line.strip()]
+GRAMMAR += "\n".join(FAMILY_LINES)
+
 FORMS: list[Form] = [parse_form(line, CONTAINERS) for line in GRAMMAR.split("\n") if line.strip()]
+PROBE_FORMS: list[Form] = [parse_form(line, CONTAINERS) for line in PROBES]
 KNOWN_NAMES = {form.name for form in FORMS} | IN_BLOCKS | LEFT_OUT.keys() | CONTAINERS

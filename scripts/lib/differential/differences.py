@@ -60,7 +60,34 @@ def refuses_an_offset_that_wraps(name: str, call: list[bytes], ours, theirs) -> 
     return any(word.startswith(b"#") and word[1:].isdigit() and int(word[1:]) >= 1 << 56 for word in call)
 
 
+def judges_the_present_members(name: str, call: list[bytes], ours, theirs) -> bool:
+    return name == "object|encoding" and ours in (b"listpack", b"intset") and theirs in (b"hashtable", b"skiplist")
+
+
+def lacks_a_subcommand(name: str, call: list[bytes], ours, theirs) -> bool:
+    is_unknown = isinstance(ours, Error) and ours.text.startswith(b"ERR unknown subcommand")
+    return is_unknown and name in ("function|list", "acl|list")
+
+
+def refuses_a_rank_without_negative(name: str, call: list[bytes], ours, theirs) -> bool:
+    is_refused = isinstance(ours, Error) and ours.text.startswith(b"ERR value is out of range, value must between")
+    return is_refused and name == "lpos" and b"%d" % -2**63 in call
+
+
+def sorts_past_a_zero_byte(name: str, call: list[bytes], ours, theirs) -> bool:
+    if name not in ("sort", "sort_ro") or not type(ours) is type(theirs) is list or len(ours) != len(theirs):
+        return False
+    return b"ALPHA" in map(bytes.upper, call) and all(
+        mine == other or None not in (mine, other) and mine.partition(b"\x00")[0] == other.partition(b"\x00")[0]
+        for mine, other in zip(ours, theirs))
+
+
 KNOWN = [
+    Known("OBJECT ENCODING of a structure does not remember that it once had a long member.",
+          judges_the_present_members),
+    Known("FUNCTION LIST and ACL LIST, which a spoilt call may spell, are missing.", lacks_a_subcommand),
+    Known("LPOS refuses a RANK of -2^63, which overflows in Redis 7.0.", refuses_a_rank_without_negative),
+    Known("SORT ALPHA compares all bytes, and Redis those before a zero byte.", sorts_past_a_zero_byte),
     Known("Errors are text: of what they repeat, bytes that are no UTF-8 become U+FFFD.", repeats_what_is_no_text),
     Known("Without tokens AUTH answers OK: clients that are set up with a password work on a developer's machine.",
           answers_auth),

@@ -2,9 +2,10 @@
 import time
 from dataclasses import dataclass, field
 
-from differential.blocks import Block, BlockWriter, Call, Step
+from differential.blocks import Block, BlockWriter, Call, Step, out_of_script
 from differential.commands import CONTAINERS, FORMS, IN_BLOCKS, KNOWN_NAMES
-from differential.differences import is_known
+from differential.differences import is_known, repeats_what_is_no_text
+from differential.families import COMPARISONS, PROBES
 from differential.replies import Closed, Leeway, are_identical, are_same, name_of, outline, sets_in_the_past
 from resp_client import QUEUED, BrokenReply, Error, RESPConnection, encode
 from servers import Redis, Server, Tribe
@@ -16,7 +17,7 @@ SCAN_CALLS_MAX = 100
 # Both servers with the same small longest value (words.VALUE_MAX), and with an eviction policy whose OBJECT subcommands
 # answer as Tribe's do.
 TRIBE_SETTINGS = {"TRIBE_CACHE_VALUEMAX": "1MiB"}
-REDIS_SETTINGS = {"maxmemory-policy": "allkeys-lfu", "proto-max-bulk-len": "1mb"}
+REDIS_SETTINGS = {"maxmemory-policy": "allkeys-lfu", "proto-max-bulk-len": "1mb", "hash-max-listpack-entries": "128"}
 
 
 def reference_server() -> Redis:
@@ -35,7 +36,7 @@ class Difference:
 
     @property
     def name(self) -> str:
-        return name_of(self.call, CONTAINERS)
+        return name_of(out_of_script(self.call), CONTAINERS)
 
     @property
     def signature(self) -> tuple[str, str, str]:
@@ -128,6 +129,8 @@ class Pair:
             started = time.monotonic()
             ours, theirs = (self._replies(side, block, step) for side in (self.ours, self.theirs))
             self.leeway.seconds = max(self.leeway.seconds, time.monotonic() - started)
+            if block.kind in PROBES:
+                return [] if ours == theirs else [Difference(step.calls[0], ours, theirs)]
             found = self._compare(step, ours, theirs)
             if found:
                 return found
@@ -140,11 +143,15 @@ class Pair:
                 return side.scan(step.calls[0])
             case "random":
                 return side.random_key()
+            case line if line in PROBES:
+                return PROBES[line](side.connection(0), step.calls[0])
         return side.run(step)
 
     def _compare(self, step: Step, ours: list, theirs: list) -> list[Difference]:
         if not len(ours) == len(theirs) == len(step.calls):
-            if are_identical(ours, theirs):
+            if len(ours) == len(theirs) and all(
+                    are_identical(mine, other) or repeats_what_is_no_text("", [], mine, other)
+                    for mine, other in zip(ours, theirs)):
                 return []
             place = next((index for index, (mine, other) in enumerate(zip(ours, theirs))
                           if not are_identical(mine, other)), min(len(ours), len(theirs)))
@@ -166,7 +173,12 @@ class Pair:
             return next((found for found in inner if found), [])
         if name == "set" and not isinstance(theirs, Error) and theirs != QUEUED and sets_in_the_past(call, time.time()):
             self.leeway.lingering += 1
-        if are_same(name, ours, theirs, self.leeway) or is_known(name, call, ours, theirs):
+        plain = out_of_script(call)
+        name = name_of(plain, CONTAINERS)
+        if are_same(name, ours, theirs, self.leeway) or is_known(name, plain, ours, theirs):
+            return []
+        is_comparable = name in COMPARISONS and type(ours) is type(theirs) and not isinstance(ours, Error)
+        if is_comparable and COMPARISONS[name](plain, ours, theirs):
             return []
         return [Difference(call, ours, theirs)]
 

@@ -2,6 +2,7 @@
 import hashlib
 import random
 import time
+from typing import Callable
 
 from differential import scripts
 
@@ -32,13 +33,15 @@ NO_FIELDS = [b"u64", b"i65", b"u0", b"i0", b"x8", b"8", b"u", b"", b"u-1", b"i08
 class Words:
     """Draws words. `valid` is how likely a word is one that its command takes."""
 
-    def __init__(self, generator: random.Random, now: int | None = None, valid: float = 0.93):
+    def __init__(self, generator: random.Random, now: int | None = None, valid: float = 0.93,
+                 pools: dict[str, Callable[["Words"], bytes]] | None = None):
+        self.pools = pools or {}
         self.random = generator
         self.now = now if now is not None else int(time.time())
         self.valid = valid
 
     def draw(self, pool: str) -> bytes:
-        return getattr(self, pool)()
+        return self.pools[pool](self) if pool in self.pools else getattr(self, pool)()
 
     def any(self) -> bytes:
         """Short, for errors repeat it."""

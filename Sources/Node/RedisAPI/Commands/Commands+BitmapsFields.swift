@@ -9,7 +9,7 @@ extension BitmapCommands {
         if let end = steps.lazy.filter(\.isWrite).map({ $0.offset + $0.type.width }).max() {
             try grow(keys, arguments[1], to: (end + 7) / 8)
         } else {
-            _ = keys.facts(of: arguments[1], isCounted: true)
+            _ = try keys.stringLength(arguments[1], isCounted: true)
         }
         return try perform(steps, keys, arguments[1])
     }
@@ -19,7 +19,7 @@ extension BitmapCommands {
         guard !steps.contains(where: \.isWrite) else {
             throw CommandError("ERR BITFIELD_RO only supports the GET subcommand")
         }
-        _ = keys.facts(of: arguments[1], isCounted: true)
+        _ = try keys.stringLength(arguments[1], isCounted: true)
         return try perform(steps, keys, arguments[1])
     }
 
