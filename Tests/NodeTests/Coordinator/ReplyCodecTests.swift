@@ -16,6 +16,7 @@ struct ReplyCodecTests {
         .array([.integer(Int64(1)), .array([.null, .ok]), .error(.noSuchKey)]), .map([.text("a"), .null]),
         .set([.bytes([1])]), .verbatim("text\n"), .error(.wrongType), .blob(Blob(copying: [1, 2, 3].span)),
         .slice(Blob(copying: [1, 2, 3].span), 1..<2),
+        .pairs([.text("a"), .double(1.5)]), .keyed([.text("a"), .array([.null])]),
     ]
 
     private func wire(_ reply: Reply, _ version: RESPVersion) -> [UInt8] {

@@ -87,6 +87,7 @@ class BlockWriter:
             (15, {"multi", "exec", "discard"}, self._transaction),
             (6, {"multi", "exec", "watch"}, self._watched),
             (3, {"subscribe", "unsubscribe", "psubscribe", "punsubscribe"}, self._subscription),
+            (1, {"ssubscribe", "sunsubscribe"}, self._sharded_subscription),
             (2, set(), self._strange),
             (2, {"hello", "reset"}, self._greeting),
             (2, {"client|reply"}, self._silence),
@@ -168,6 +169,11 @@ class BlockWriter:
         calls += [[b"UNSUBSCRIBE", *channels], [b"UNSUBSCRIBE"]]
         calls += [[b"PUNSUBSCRIBE", *patterns]] if patterns else []
         return Block([Step(calls + [[b"PUNSUBSCRIBE"]], connection=2)])
+
+    def _sharded_subscription(self) -> Block:
+        channels = [self.words.channel() for _ in range(self.random.randint(1, 3))]
+        calls = [[b"SSUBSCRIBE", *channels], [b"PUBSUB", b"SHARDNUMSUB", *channels], [b"GET", b"a"]]
+        return Block([Step([*calls, [b"SUNSUBSCRIBE", *channels], [b"SUNSUBSCRIBE"]], connection=2)])
 
     def _strange(self) -> Block:
         name = self.random.choice(STRANGE_COMMANDS)

@@ -135,6 +135,9 @@ PUBLISH channel value
 PUBSUB CHANNELS [pattern]
 PUBSUB NUMSUB channel+
 PUBSUB NUMPAT
+SPUBLISH channel value
+PUBSUB SHARDCHANNELS [pattern]
+PUBSUB SHARDNUMSUB channel+
 PUBSUB HELP
 FUNCTION FLUSH [ASYNC|SYNC|OTHER]
 FUNCTION HELP
@@ -147,7 +150,7 @@ UNWATCH
 
 # What blocks.py puts together: transactions, watched keys, subscriptions, the ends of connections.
 IN_BLOCKS = {"multi", "exec", "discard", "watch", "unwatch", "hello", "reset", "quit", "subscribe", "unsubscribe",
-             "psubscribe", "punsubscribe", "client|reply"}
+             "psubscribe", "punsubscribe", "ssubscribe", "sunsubscribe", "client|reply"}
 
 LEFT_OUT = {
     "monitor": "what it shows has times and addresses; test_pubsub.py and transcripts have it",

@@ -1,10 +1,11 @@
-"""The commands of one data type, with all that the comparison has to know about them. families.py lists the families."""
+"""The commands of one data type, with all that the comparison has to know about them. See families.py."""
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
-from differential.words import Words
 from resp_client import Double, Map, RESPConnection
+
+from differential.words import Words
 
 Call = list[bytes]
 # Gets the call, Tribe's reply and Redis' reply. They are not identical, neither is an error, and their types agree.
@@ -79,6 +80,7 @@ def as_redis_prints(leaf: Any) -> Any:
 
 def same_scores(call: Call, ours: Any, theirs: Any) -> bool:
     """Tribe also has no negative zero."""
+    zeros = [(b"0", b"-0"), (Double(b"0"), Double(b"-0"))]
     return same_shape(call, ours, theirs) and all(
-        mine == other or as_redis_prints(mine) == other or (mine, other) in ((b"0", b"-0"), (Double(b"0"), Double(b"-0")))
+        mine == other or as_redis_prints(mine) == other or (mine, other) in zeros
         for mine, other in zip(leaves(ours), leaves(theirs)))

@@ -1,11 +1,24 @@
 """Lists, hashes, sets, sorted sets, SORT and HyperLogLog."""
 from collections.abc import Callable
+from itertools import pairwise
 from typing import Any
 
-from differential.family import (Call, Family, as_redis_prints, has_word, leaves, same_in_any_order,
-                                 same_pairs_in_any_order, same_scores, same_shape, same_type, shape)
-from differential.words import NO_FLOATS, NO_INTEGERS, Words
 from resp_client import Error, RESPConnection
+
+from differential.family import (
+    Call,
+    Family,
+    as_redis_prints,
+    has_word,
+    leaves,
+    same_in_any_order,
+    same_pairs_in_any_order,
+    same_scores,
+    same_shape,
+    same_type,
+    shape,
+)
+from differential.words import NO_FLOATS, NO_INTEGERS, Words
 
 # Some are the names of keys, for the patterns of SORT.
 MEMBERS = [b"a", b"b", b"c", b"d", b"", b"1", b"2", b"-1", b"01", b"1.5", b"ab", b"\xff\x00\r\n", b"m" * 65, b"n" * 300,
@@ -268,7 +281,7 @@ def has_one_order(call: Call) -> bool:
     """Redis leaves ties of ALPHA with BY, and an unsorted set, in any order."""
     if not call[0].upper().startswith(b"SORT") or not has_word(call, b"BY", b"GET"):
         return True
-    weights = [word for option, word in zip(call[2:], call[3:]) if option.upper() == b"BY"]
+    weights = [word for option, word in pairwise(call[2:]) if option.upper() == b"BY"]
     is_unsorted = any(b"*" not in word.partition(b"\x00")[0] for word in weights)
     return not has_word(call, b"ALPHA") and (not is_unsorted or call[1] in ORDERED_KEYS)
 

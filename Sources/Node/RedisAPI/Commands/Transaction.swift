@@ -61,7 +61,10 @@ final class Transaction: @unchecked Sendable {
         _ commands: [QueuedCommand], watched: [WatchedKey], _ requester: Requester, executor: CommandExecutor,
         scriptsReachAll: Bool = false
     ) {
-        self.scriptsReachAll = scriptsReachAll
+        // Patterns of SORT make up keys, as scripts do.
+        self.scriptsReachAll =
+            scriptsReachAll
+            || !executor.hasOthers && commands.contains { $0.command.readsUnnamedKeys($0.list.arguments) }
         self.commands = commands
         self.watched = watched
         self.requester = requester
