@@ -37,7 +37,8 @@ def resp(node, open_resp):
 
 
 def blocked_ids(admin: RESPConnection) -> set[int]:
-    clients = [dict(field.split(b"=", 1) for field in line.split()) for line in admin.call("CLIENT", "LIST").splitlines()]
+    lines = admin.call("CLIENT", "LIST").splitlines()
+    clients = [dict(field.split(b"=", 1) for field in line.split()) for line in lines]
     return {int(client[b"id"]) for client in clients if b"b" in client[b"flags"]}
 
 
@@ -247,5 +248,5 @@ def test_clients_stay_blocked_while_a_primary_is_replaced(start_cluster, open_re
         block(admin, worker, "BLPOP", name, 0)
     cluster["n3"].kill()
     for worker, name in zip(workers, names):
-        wait_until(lambda: admin.call("RPUSH", name, "job") == 1, "the queue is served again", 30)
+        wait_until(lambda name=name: admin.call("RPUSH", name, "job") == 1, "the queue is served again", 30)
         assert worker.read() == [name, b"job"]

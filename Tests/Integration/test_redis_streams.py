@@ -29,8 +29,9 @@ XPENDING s g (1 + 10 bob; XPENDING s g IDLE 100000 - + 10; XINFO GROUPS s; XCLAI
 XCLAIM s g alice 0 1 4 RETRYCOUNT 7; XCLAIM s g erin 0 4 9 FORCE JUSTID LASTID 6; XCLAIM s g erin 0 1 X
 XINFO STREAM s FULL; XAUTOCLAIM s g bob 0 0 COUNT 2; XAUTOCLAIM s g bob 0 3 JUSTID; XAUTOCLAIM s g bob 0 0 COUNT 0
 XACK s g 1 1 8; XACK s none 1; XPENDING s g - + 10; XGROUP SETID s g 0; XREADGROUP GROUP g alice COUNT 2 STREAMS s >
-XGROUP CREATECONSUMER s g bob; XGROUP CREATECONSUMER s g frank; XINFO STREAM s FULL COUNT 1; XGROUP DELCONSUMER s g alice
-XPENDING s g; XGROUP DESTROY s g; XGROUP DESTROY s g; XPENDING s g; XINFO CONSUMERS s g; XINFO STREAM s
+XGROUP CREATECONSUMER s g bob; XGROUP CREATECONSUMER s g frank; XINFO STREAM s FULL COUNT 1
+XGROUP DELCONSUMER s g alice; XPENDING s g; XGROUP DESTROY s g; XGROUP DESTROY s g; XPENDING s g
+XINFO CONSUMERS s g; XINFO STREAM s
 """
 # Times, and the fields about Redis' own data structure.
 INCOMPARABLE = (b"idle", b"radix-tree-keys", b"radix-tree-nodes")
@@ -46,12 +47,12 @@ def resp(node):
 def comparable(reply, command: str):
     """The reply with None in place of the values that may differ."""
     if isinstance(reply, Map):
-        return Map(zip([name for name, _ in reply], comparable([half for pair in reply for half in pair], command)[1::2]))
+        return Map(comparable(list(pair), command) for pair in reply)
     if not isinstance(reply, list):
         return None if isinstance(reply, int) and reply > 10**12 else reply
     if command == "XPENDING" and len(reply) == 4 and isinstance(reply[3], int):
         return [reply[0], reply[1], None, reply[3]]
-    return [None if before in INCOMPARABLE else comparable(item, command) for before, item in zip([None, *reply], reply)]
+    return [None if name in INCOMPARABLE else comparable(item, command) for name, item in zip([None, *reply], reply)]
 
 
 @pytest.mark.parametrize("script", [ENTRIES, GROUPS], ids=["entries", "groups"])

@@ -62,7 +62,8 @@ extension CommandTable {
     private static let streamContainers: [Command] = [
         Command(
             "xgroup", arity: -2, [], roles: .authenticated, .stream, since: "5.0.0",
-            complexity: "Depends on subcommand.", "Manages consumer groups.", subcommands: groupSubcommands, .container),
+            complexity: "Depends on subcommand.", "Manages consumer groups.",
+            subcommands: groupSubcommands, .container),
         Command(
             "xinfo", arity: -2, [], roles: .authenticated, .stream, since: "5.0.0",
             complexity: "Depends on subcommand.", "Describes streams.", subcommands: streamInfoSubcommands, .container),

@@ -7,7 +7,7 @@ import RedisCommands
 /// Runs a command that writes at most its first key, when its other keys are in other partitions of a cluster.
 ///
 /// It reads copies of the other keys, then sends them along with the command to the primary of the first key. The reads
-/// are no more atomic than those of MGET. They go one after the other, so that each knows how much of the limit is left.
+/// are no more atomic than those of MGET. They go one after the other, so each knows how much of the limit is left.
 final class BorrowingRun: @unchecked Sendable {
     // Only the home loop touches it; other loops carry the reference back.
 

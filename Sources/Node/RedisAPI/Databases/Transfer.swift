@@ -29,7 +29,8 @@ struct Transfer: Sendable {
         case .move: return atTarget == nil ? [there, back] : []
         case .copy: return atTarget == nil ? [there] : []
         case .copyOver: return [there]
-        case .swap, .moveOver: return [there, back]
+        case .moveOver: return [there, Write(key: source, old: atSource, new: nil)]
+        case .swap: return [there, back]
         }
     }
 

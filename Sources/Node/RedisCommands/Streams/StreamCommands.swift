@@ -126,7 +126,6 @@ package enum StreamCommands {
         return try keys.editStream(arguments[1], growth: 0) { stream throws(CommandError) in
             guard stream.exists else { throw .noSuchKey }
             var header = stream.header
-            guard id >= header.maxDeletedID else { throw idTooSmall("current max_deleted_entry_id") }
             if let last = stream.entries.last, id < stream.id(at: last) {
                 throw idTooSmall("the target stream top item")
             }
