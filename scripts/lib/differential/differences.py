@@ -3,7 +3,7 @@ import time
 from dataclasses import dataclass
 from typing import Any, Callable
 
-from resp_client import OK, Error
+from resp_client import OK, Error, Status
 
 # Deadlines in Tribe have 48 bits of milliseconds.
 DEADLINE_MAX = (1 << 48) - 1
@@ -82,7 +82,12 @@ def sorts_past_a_zero_byte(name: str, call: list[bytes], ours, theirs) -> bool:
         for mine, other in zip(ours, theirs))
 
 
+def mends_a_status(name: str, call: list[bytes], ours, theirs) -> bool:
+    return isinstance(theirs, Status) and ours == Status(theirs.text.decode("utf-8", "replace").encode())
+
+
 KNOWN = [
+    Known("A status that a script returns is text: bytes that are no UTF-8 become U+FFFD.", mends_a_status),
     Known("OBJECT ENCODING of a structure does not remember that it once had a long member.",
           judges_the_present_members),
     Known("FUNCTION LIST and ACL LIST, which a spoilt call may spell, are missing.", lacks_a_subcommand),

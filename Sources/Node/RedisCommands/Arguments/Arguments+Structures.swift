@@ -89,7 +89,7 @@ extension Double {
     }
 
     /// As `strtod` reads a bound of a range: it skips leading space, stops at a zero byte, and takes nothing for 0.
-    /// `checksRange` refuses an overflow or an underflow.
+    /// `checksRange` refuses an overflow, and an underflow even if it only loses digits.
     init?(lenient text: Span<UInt8>, checksRange: Bool = false) {
         let text = text.extracting(first: text.firstIndex(of: 0) ?? text.count)
         var start = 0
@@ -98,6 +98,7 @@ extension Double {
         guard let number = text.isEmpty ? 0 : checksRange ? Double(strict: rest) : Double(whole: rest) else {
             return nil
         }
+        guard !checksRange || !number.isSubnormal else { return nil }
         self = number
     }
 
