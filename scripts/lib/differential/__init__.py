@@ -1,7 +1,7 @@
 """Tribe beside Redis: the same random commands to both, reply by reply.
 
     commands.py     the grammar of the commands, and which are left out
-    families.py     the same for each data type: structures.py and geo.py, in the terms of family.py
+    families.py     the same for each data type: structures.py, geo.py and streams.py, in the terms of family.py
     grammar.py      from a line of that grammar to the words of a call, valid or spoilt
     scripts.py      random scripts in Lua
     words.py        what stands for a key, an offset, a time

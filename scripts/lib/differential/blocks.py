@@ -6,6 +6,7 @@ from differential.commands import FAMILY_LINES, FORMS, NEVER_SPOILT, PROBE_FORMS
 from differential.families import COMPARISONS, FAMILIES, FILLS, POOLS
 from differential.grammar import KEY_MAX, Form, Writer
 from differential.replies import NOT_EXACT, name_of
+from differential.streams import UNSEEN_BY_WATCH
 from differential.words import Words
 from resp_client import encode
 
@@ -16,7 +17,7 @@ INLINE_BYTES_MAX = 1_000
 # What does not belong inside a transaction: it would end it, or lists what the other commands change.
 NOT_QUEUED = {"exec", "discard"}
 # An LTRIM that removes nothing aborts a transaction in Redis, and is no change in Tribe.
-NOT_WATCHED = NOT_QUEUED | {"ltrim"}
+NOT_WATCHED = NOT_QUEUED | {"ltrim"} | UNSEEN_BY_WATCH
 # SORT in Redis 7.0 fails if an earlier command has left ERANGE in errno. Reading a cursor clears it.
 SORTS = {"sort", "sort_ro"}
 CLEAR_ERRNO = [b"HSCAN", b"nothing", b"0"]

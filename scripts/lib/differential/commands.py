@@ -3,7 +3,7 @@ from differential.families import FAMILIES, PROBES
 from differential.grammar import Form, parse_form
 
 CONTAINERS = {"acl", "client", "command", "config", "function", "latency", "memory", "object", "pubsub", "script",
-              "slowlog"}
+              "slowlog", "xgroup", "xinfo"}
 
 # Drawn alike, so that a command with many lines comes more often.
 GRAMMAR = """
@@ -71,6 +71,15 @@ OBJECT FREQ key
 OBJECT REFCOUNT key
 OBJECT HELP
 
+BLPOP listkey+ timeout
+BRPOP listkey+ timeout
+BLMOVE listkey listkey (LEFT|RIGHT) (LEFT|RIGHT) timeout
+BRPOPLPUSH listkey listkey timeout
+BLMPOP timeout 2 listkey listkey (LEFT|RIGHT) [COUNT few]
+BZPOPMIN zsetkey+ timeout
+BZPOPMAX zsetkey+ timeout
+BZMPOP timeout 2 zsetkey zsetkey (MIN|MAX) [COUNT few]
+
 PING [value]
 ECHO value
 CLIENT ID
@@ -85,6 +94,7 @@ CLIENT NO-EVICT (ON|OFF|OTHER)
 CLIENT TRACKING OFF
 CLIENT GETREDIR
 CLIENT UNPAUSE
+CLIENT UNBLOCK stranger [TIMEOUT|ERROR|OTHER]
 CLIENT HELP
 ACL WHOAMI
 ACL HELP

@@ -1,7 +1,7 @@
 """The families of commands that are compared beside those of commands.py. Add a new one to `FAMILIES`."""
-from differential import geo, structures
+from differential import geo, streams, structures
 
-FAMILIES = [*structures.FAMILIES, geo.FAMILY]
+FAMILIES = [*structures.FAMILIES, geo.FAMILY, streams.FAMILY]
 
 POOLS = {name: pool for family in FAMILIES for name, pool in family.pools.items()}
 COMPARISONS = {name: comparison for family in FAMILIES for name, comparison in family.comparisons.items()}

@@ -15,9 +15,10 @@ MARK = b"the end of a step"
 BLOCKS_PER_PART = 300
 SCAN_CALLS_MAX = 100
 # Both servers with the same small longest value (words.VALUE_MAX), and with an eviction policy whose OBJECT subcommands
-# answer as Tribe's do.
+# answer as Tribe's do. Redis ends blocking commands only `hz` times a second.
 TRIBE_SETTINGS = {"TRIBE_CACHE_VALUEMAX": "1MiB"}
-REDIS_SETTINGS = {"maxmemory-policy": "allkeys-lfu", "proto-max-bulk-len": "1mb", "hash-max-listpack-entries": "128"}
+REDIS_SETTINGS = {"maxmemory-policy": "allkeys-lfu", "proto-max-bulk-len": "1mb", "hash-max-listpack-entries": "128",
+                  "hz": "500"}
 
 
 def reference_server() -> Redis:
