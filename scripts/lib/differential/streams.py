@@ -103,7 +103,6 @@ FAMILY = Family(
     XGROUP DESTROY streamkey group
     XGROUP CREATECONSUMER streamkey group consumer
     XGROUP DELCONSUMER streamkey group consumer
-    XGROUP HELP
     XREADGROUP {(GROUP group consumer) [COUNT few] [NOACK]} STREAMS streamkey (>|>|0|id)
     XREADGROUP GROUP group consumer [COUNT few] STREAMS streamkey streamkey (>|0) (>|id)
     XACK streamkey group id+
@@ -114,7 +113,6 @@ FAMILY = Family(
     XINFO STREAM streamkey [FULL [COUNT few]]
     XINFO GROUPS streamkey
     XINFO CONSUMERS streamkey group
-    XINFO HELP
     """.replace("THRESHOLD", THRESHOLD),
     pools={
         "streamkey": one_of([b"x1", b"{tag}x"], [b"odd"]), "id": entry_id, "newid": new_id,

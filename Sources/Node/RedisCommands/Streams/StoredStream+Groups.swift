@@ -55,7 +55,7 @@ extension StoredStream {
             let name = Self.name(in: element, at: 1)
             let read = Int64(bitPattern: element.bigEndian(UInt64.self, at: 5 + name.count + StreamID.byteCount))
             return ConsumerGroup(
-                name: name, lastID: StreamID(in: element, at: 5 + name.count), entriesRead: read < 0 ? nil : read)
+                name: name, lastID: StreamID(in: element, at: 5 + name.count), entriesRead: read == -1 ? nil : read)
         }
     }
 

@@ -133,7 +133,8 @@ struct StreamClaim {
                 index += 1
                 lastID = try arguments.streamID(index)
             } else {
-                throw CommandError("ERR Unrecognized XCLAIM option '\(CommandError.repeated(arguments[index]))'")
+                let option = CommandError.repeated(arguments[index], max: CacheKey.lengthMax)
+                throw CommandError("ERR Unrecognized XCLAIM option '\(option)'")
             }
             index += 1
         }

@@ -46,8 +46,10 @@ extension StreamID {
     }
 
     /// Reads `time-sequence`, or `time` alone with the given sequence number.
-    init?(parsing text: Span<UInt8>, sequence missing: UInt64 = 0) {
-        guard text.count <= Self.textMax else { return nil }
+    init?(parsing word: Span<UInt8>, sequence missing: UInt64 = 0) {
+        guard word.count <= Self.textMax else { return nil }
+        // Redis reads it as a C string.
+        let text = word.extracting(first: word.firstIndex(of: 0) ?? word.count)
         let dash = text.firstIndex(of: Self.dash)
         guard let time = Self.number(text.extracting(first: dash ?? text.count)) else { return nil }
         self.init(time: time, sequence: missing)

@@ -203,12 +203,14 @@ extension CommandError {
         "ERR The > ID can be specified only when calling XREADGROUP using the GROUP <group> <consumer> option.")
 
     static func noGroup(_ group: [UInt8], orKey key: Span<UInt8>, suffix: String = "") -> CommandError {
-        let name = repeated(DatabaseID.name(of: key))
-        return CommandError("NOGROUP No such key '\(name)' or consumer group '\(repeated(group.span))'\(suffix)")
+        let name = quoted(DatabaseID.name(of: key))
+        return CommandError("NOGROUP No such key '\(name)' or consumer group '\(quoted(group.span))'\(suffix)")
     }
 
     static func noGroup(_ group: [UInt8], forKey key: Span<UInt8>) -> CommandError {
-        let name = repeated(DatabaseID.name(of: key))
-        return CommandError("NOGROUP No such consumer group '\(repeated(group.span))' for key name '\(name)'")
+        let name = quoted(DatabaseID.name(of: key))
+        return CommandError("NOGROUP No such consumer group '\(quoted(group.span))' for key name '\(name)'")
     }
+
+    private static func quoted(_ name: Span<UInt8>) -> String { repeated(name, max: CacheKey.lengthMax) }
 }
