@@ -25,18 +25,19 @@ struct SimulateCommand: AsyncParsableCommand {
 
     @Option(
         help: """
-            What the nodes do: know each other alone, hold copies for clients too (cache), or keep copies of a log \
-            (jobs). both: membership and cache. all: a run of each.
+            What the nodes do: know each other alone, hold copies for clients too (cache), with lists (structures), or \
+            keep copies of a log (jobs). both: membership and cache. all: a run of each.
             """)
     var plane = PlaneChoice.membership
 
     enum PlaneChoice: String, CaseIterable, ExpressibleByArgument {
-        case membership, cache, jobs, both, all
+        case membership, cache, structures, jobs, both, all
 
         var planes: [ClusterSimulation.Plane] {
             switch self {
             case .membership: [.membership]
             case .cache: [.cache]
+            case .structures: [.structures]
             case .jobs: [.jobs]
             case .both: [.membership, .cache]
             case .all: ClusterSimulation.Plane.allCases

@@ -5,23 +5,34 @@ extension PartitionReplica {
     mutating func handle(_ message: ReplicationMessage, from copy: CopyID, _ store: inout some ReplicaStore & ~Copyable)
     {
         switch message.body {
-        case .acknowledge, .marks: break
+        case .acknowledge, .marks, .pull, .part, .poll: break
         case .replicate(let batch): isReviewDue = isReviewDue || batch.isStart || source == nil
         case .record, .gap, .compare, .equal, .differs, .versions, .exchange, .exchanged, .holding, .dismiss, .offer,
-            .ready, .surrender:
+            .ready, .surrender, .polled:
             isReviewDue = true
         }
         switch message.body {
         case .record(let record): learn(record, from: copy.node)
-        case .replicate, .compare, .exchange, .offer, .dismiss:
+        case .replicate, .compare, .exchange, .offer, .dismiss, .poll:
             guard record?.primary == copy, message.reign <= record?.reign ?? .none else {
                 return answerRecord(to: copy.node)
             }
-            obey(message, copy, &store)
-        case .marks(let marks): heard(marks, of: copy)
-        case .acknowledge, .gap, .equal, .differs, .versions, .exchanged, .ready, .holding, .surrender:
+            if case .poll(let number, let until) = message.body {
+                return grant(number, until: until, to: copy.node, in: message.reign)
+            }
+            if !holdBack(message, from: copy, &store) { obey(message, copy, &store) }
+        case .marks(let marks): if !holdBack(message, from: copy, &store) { heard(marks, of: copy) }
+        case .pull(let number, let keyHash, let start):
+            lend(keyHash, from: start, pullNumber: number, to: copy.node, &store)
+        case .part(let part): received(part, from: copy, &store)
+        case .acknowledge, .gap, .equal, .differs, .versions, .exchanged, .ready, .holding, .surrender, .polled:
             guard let since = reigning?.since, message.reign >= since, message.reign <= record?.reign ?? .none else {
                 return answerRecord(to: copy.node)
+            }
+            if case .exchanged(let session, _) = message.body, isCurrent(session, with: copy.node),
+                holdBack(message, from: copy, &store)
+            {
+                return
             }
             hear(message.body, copy, &store)
         }
@@ -37,7 +48,8 @@ extension PartitionReplica {
         case .exchange(let exchange): take(exchange, from: copy, in: message.reign, &store)
         case .offer(let offer): offered(offer, from: copy, in: message.reign, &store)
         case .dismiss(let root): dismissed(root, &store)
-        case .record, .marks, .acknowledge, .gap, .equal, .differs, .versions, .exchanged, .ready, .holding, .surrender:
+        case .record, .marks, .acknowledge, .gap, .equal, .differs, .versions, .exchanged, .ready, .holding, .surrender,
+            .pull, .part, .poll, .polled:
             preconditionFailure("not the primary's")
         }
     }
@@ -61,7 +73,9 @@ extension PartitionReplica {
             reigning?.volunteers.insert(copy.node)
             reigning?.vacant[copy.node] = nil
         case .surrender: surrendered(copy)
-        case .record, .marks, .replicate, .compare, .exchange, .offer, .dismiss: preconditionFailure("not a copy's")
+        case .polled(let vote): polled(vote, by: copy)
+        case .record, .marks, .replicate, .compare, .exchange, .offer, .dismiss, .pull, .part, .poll:
+            preconditionFailure("not a copy's")
         }
     }
 

@@ -81,7 +81,10 @@ extension PartitionReplica {
                 continue
             }
             guard let peer = view.peer(id), peer.isLinked, !peer.isLeaving, !hasDeclined(id) else { continue }
-            let isLagging = writes.followers.first { $0.copy.node == id }?.isLagging ?? false
+            // Another stand-in would have to pull the same tree.
+            let follower = writes.followers.first { $0.copy.node == id }
+            let isLagging =
+                follower.map { $0.isLagging && !$0.hasPulled(since: now - min(now, settings.sessionTime)) } ?? false
             targets.append(id)
             healthy += isLagging || peer.suspectSince != nil ? 0 : 1
         }

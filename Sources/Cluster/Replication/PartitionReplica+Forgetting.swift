@@ -48,7 +48,7 @@ extension PartitionReplica {
 
     mutating func dropAll(_ store: inout some ReplicaStore & ~Copyable) {
         store.dropAll()
-        source = nil
+        (source, lent) = (nil, [:])
         isSurrendering = false
         outbox.append(.dropped)
     }

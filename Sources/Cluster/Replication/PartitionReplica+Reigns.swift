@@ -27,7 +27,7 @@ extension PartitionReplica {
     /// - Parameter isNew: no reign of its number, or a higher one, was heard of before.
     private mutating func adopt(_ new: PartitionRecord, isNew: Bool) {
         let isReady = source?.isReady ?? false
-        if record?.primary != new.primary { source = nil }
+        if record?.primary != new.primary { (source, backlogs) = (nil, [:]) }
         record = new
         if reigning != nil { stepDown() }
         countMarksOfPrimary()
@@ -123,7 +123,7 @@ extension PartitionReplica {
 
     private mutating func begin(since: Reign) {
         (reigning, writes) = (Reigning(since: since), WriteStream())
-        source = nil
+        (source, backlogs, structureGrant) = (nil, [:], StructureGrant())
         isSurrendering = false
     }
 

@@ -16,11 +16,12 @@ extension PartitionReplica {
             self.reigning?.patience[session.peer] = min(2 * session.patience, settings.sessionTimeMax)
             end(session)
         }
+        makeWayForReading()
         for peer in view.peers where peer.isLinked {
             guard self.reigning?.session(with: peer.id) == nil, now >= (reigning.retryAt[peer.id] ?? 0),
                 let mode = modeDue(peer.id, store.markCount)
             else { continue }
-            if busy.contains(peer.id), reigning.phase == .serving {
+            if busy.contains(peer.id), reigning.phase == .serving, !isUnread(peer.id) {
                 postponed.insert(peer.id)
             } else {
                 open(mode, with: peer, &store)
@@ -60,6 +61,7 @@ extension PartitionReplica {
             return follower != nil && isComplete ? .equalise : .pull
         case .serving, .yielding: break
         }
+        if isUnread(id) { return .pull }
         let isDue = now >= (reigning.comparedAt[id] ?? 0)
         if let follower, !isComplete, !follower.isLagging, follower.base != nil {
             let isToBeFilled = isToStay(id) || now >= follower.since + settings.fillAfter
@@ -130,6 +132,10 @@ extension PartitionReplica {
     mutating func end(_ session: SyncSession) {
         reigning?.sessions.removeAll { $0.number == session.number }
         reigning?.retryAt[session.peer] = now + settings.retryTime
+    }
+
+    func isCurrent(_ number: UInt64, with id: NodeID) -> Bool {
+        reigning?.sessions.contains { $0.peer == id && $0.number == number } ?? false
     }
 
     /// The session that an answer belongs to; it goes on.
@@ -274,6 +280,7 @@ extension PartitionReplica {
     /// All that the node holds is here.
     private mutating func converged(_ session: SyncSession) {
         countMarks(of: session.peer)
+        noteRead(in: session)
         reigning?.sessions.removeAll { $0.number == session.number }
         reigning?.comparedAt[session.peer] = now + settings.compareInterval
         reigning?.patience[session.peer] = nil

@@ -15,6 +15,11 @@ extension PartitionReplica {
     ) {
         precondition(isServing, "a write on a node that does not serve")
         now = max(now, moment.monotonic)
+        var demand = demand
+        if case .second = demand {
+            wantStructures(at: moment)
+            if !needsMajority || view.copies < 2 { demand = .usual }
+        }
         let before = writes.sequence
         executed(record, behind: entries)
         writes.append(
@@ -105,9 +110,11 @@ extension PartitionReplica {
         source = Source(primary: primary, link: link, last: batch.last, isReady: isReady)
         var time: UInt64 = 0
         for record in batch.records {
-            for entry in record.entries {
-                time = max(time, entry.version.time)
-                _ = store.apply(entry)
+            for entry in record.entries { time = max(time, entry.version.time) }
+            if record.entries.contains(where: \.needsTree) {
+                apply(withTrees: record.entries, &store)
+            } else {
+                for entry in record.entries { _ = store.apply(entry) }
             }
             if let mark = record.mark { recent.insert(mark, now: now) }
         }
@@ -141,7 +148,9 @@ extension PartitionReplica {
         guard !isMistrusted, let first = writes.pending.first else { return }
         if first.patientUntil <= now { strikeLate() }
         let others = copiesMax
-        writes.settle(now: now, others: others, wantsCopy: others > 0 && view.copies > 1, into: &outbox)
+        writes.settle(
+            now: now, others: others, wantsCopy: others > 0 && view.copies > 1, hasLease: wall < structureGrant.until,
+            patience: settings.acknowledgeTime, into: &outbox)
     }
 
     /// Cache rule 8: before a write is answered without a copy, the record no longer counts that one.
@@ -149,6 +158,8 @@ extension PartitionReplica {
         guard let late = writes.pending.last(where: { $0.patientUntil <= now })?.sequence else { return }
         var struck: Set<CopyID> = []
         for (index, follower) in writes.followers.enumerated() where follower.acknowledged < late {
+            // A stand-in that came while a write was overdue has not had its time yet.
+            if follower.base != nil, now < follower.since + settings.acknowledgeTime, writes.hasSecond { continue }
             // Another is to stand in.
             if !follower.isLagging { isReviewDue = true }
             writes.followers[index].catchesUpAt = writes.sequence
@@ -161,6 +172,7 @@ extension PartitionReplica {
         guard !copies.isEmpty else { return }
         noteUnheard(by: copies)
         for copy in copies { reigning?.equal.remove(copy.node) }
+        if record?.complete.contains(where: copies.contains) == true { endLease() }
         edit { record in record.complete.removeAll { copies.contains($0) } }
     }
 }

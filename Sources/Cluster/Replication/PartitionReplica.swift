@@ -29,7 +29,8 @@ package struct PartitionReplica: Sendable {
     package internal(set) var record: PartitionRecord? {
         didSet {
             guard let primary = record?.primary, primary != oldValue?.primary else { return }
-            ruledSince = now
+            ruledSince = max(now, ruledSince + 1)
+            grantedToOthersUntil = grantedUntil
             routeToPrimary = .forward([primary.node])
         }
     }
@@ -49,6 +50,16 @@ package struct PartitionReplica: Sendable {
     var marksAhead: [NodeID: [WriteMark]] = [:]
     /// What has come of the primary's stream.
     var source: Source?
+    /// By sender; see `+Trees`.
+    var backlogs: [NodeID: Backlog] = [:]
+    var isReplaying = false
+    /// By the node that pulls them.
+    var lent: [NodeID: LentTree] = [:]
+    /// See `+Majority`.
+    package internal(set) var structureGrant = StructureGrant()
+    /// The end of the last lease that this node has granted to any primary, and to those before the present one.
+    var grantedUntil: UInt64 = 0
+    var grantedToOthersUntil: UInt64 = 0
     /// The last time at which this copy held nothing that the primary did not know of: a time of the hybrid clock.
     var confirmedAt: UInt64
     /// Marks up to this time are forgotten.
@@ -81,6 +92,7 @@ package struct PartitionReplica: Sendable {
     package private(set) var dropsLeaveMarks = true
     /// What `route` said last of a read and of a write.
     private var lastRoutes: [ReplicaRoute] = []
+    private var lastGrant = StructureGrant()
     private var wasFull = false
     var outbox: [ReplicaDirective] = []
 
@@ -208,9 +220,10 @@ package struct PartitionReplica: Sendable {
     private var reviewTimes: [UInt64] {
         guard let reigning else {
             let suspectSince = record.flatMap { view.peer($0.primary.node)?.suspectSince }
-            return [nextHoldingAt] + (suspectSince.map { [$0 + settings.suspectReadTime] } ?? [])
+            let pulls = backlogs.values.map { $0.heardAt + settings.partTime }
+            return [nextHoldingAt] + pulls + (suspectSince.map { [$0 + settings.suspectReadTime] } ?? [])
         }
-        var times = [reigning.nextYieldAt]
+        var times = [reigning.nextYieldAt] + leaseTimes
         switch reigning.phase {
         case .fetching(let until, _), .yielding(_, _, let until): times.append(until)
         case .serving: break
@@ -249,11 +262,13 @@ package struct PartitionReplica: Sendable {
         isReviewDue = false
         revision += 1
         judgeOvertaken(&store)
+        reviewTrees()
         if !isMistrusted {
             raiseIfUsed()
             takeOverIfDue()
             admitFollowers()
             endFetchingIfDue()
+            reviewLease()
             settlePending()
             markUnheard(&store)
             yieldIfDue(&store)
@@ -289,7 +304,10 @@ package struct PartitionReplica: Sendable {
 
     private mutating func noteRoute() {
         let routes = [route(isRead: true), route(isRead: false)]
-        guard routes != lastRoutes else { return }
+        let access = structureGrant.access(at: wall)
+        let isAwaited = access != .soon && access != lastGrant.access(at: wall) && isLeaseWanted
+        lastGrant = structureGrant
+        guard routes != lastRoutes || isAwaited else { return }
         (lastRoutes, wasFull) = (routes, routes[1] == .full)
         outbox.append(.routeChanged)
     }

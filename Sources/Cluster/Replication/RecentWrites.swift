@@ -31,6 +31,11 @@ package struct RecentWrites: Sendable {
     private var heads: Deque<Head> = []
     private var outcomes: Deque<UInt8> = []
     private var outcomeRoom = 0
+    /// Outcomes over `WriteMark.outcomeBytesMax`, the oldest first. Their heads have an empty one, which stays when
+    /// the long one has to go.
+    private var longIDs: Deque<WriteID> = []
+    private var longOutcomes: [WriteID: [UInt8]] = [:]
+    private var longBytes = 0
     /// Heads that have gone, and bytes of their outcomes.
     private var goneCount: UInt32 = 0
     private var goneBytes: UInt64 = 0
@@ -72,6 +77,14 @@ package struct RecentWrites: Sendable {
             forgottenThrough = max(forgottenThrough, heads[0].executedAt)
             removeFirst()
         }
+        guard mark.outcome.count <= WriteMark.outcomeBytesMax else {
+            insert(WriteMark(id: mark.id, executedAt: mark.executedAt, outcome: [], touched: mark.touched), now: now)
+            longIDs.append(mark.id)
+            longOutcomes[mark.id] = mark.outcome
+            longBytes += mark.outcome.count
+            while longBytes > ReplicationLimits.longOutcomesBytesMax { removeFirstLong() }
+            return
+        }
         // By itself the queue would grow by half.
         let bytes = outcomes.count + mark.outcome.count
         if bytes > outcomeRoom {
@@ -107,15 +120,21 @@ package struct RecentWrites: Sendable {
 
     private func outcome(at place: Int) -> [UInt8] {
         let start = place == 0 ? goneBytes : heads[place - 1].end
+        if start == heads[place].end { return longOutcomes[heads[place].id] ?? [] }
         return Array(outcomes[Int(start - goneBytes)..<Int(heads[place].end - goneBytes)])
     }
 
     private mutating func removeFirst() {
         if let slot = slot(of: heads[0].id) { free(slot) }
         let head = heads.removeFirst()
+        if longBytes > 0, longIDs.first == head.id { removeFirstLong() }
         outcomes.removeFirst(Int(head.end - goneBytes))
         goneBytes = head.end
         goneCount = (goneCount + 1) & Self.numberMask
+    }
+
+    private mutating func removeFirstLong() {
+        longBytes -= longOutcomes.removeValue(forKey: longIDs.removeFirst())?.count ?? 0
     }
 
     // MARK: Slots

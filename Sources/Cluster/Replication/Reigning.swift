@@ -35,6 +35,7 @@ struct Reigning: Sendable {
     var unheard: [UInt64: Version] = [:]
     var nextYieldAt: UInt64 = 0
     var forgetting: Forgetting?
+    var lease = StructureLease()
 
     init(since: Reign) {
         self.since = since

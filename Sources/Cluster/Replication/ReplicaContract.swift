@@ -15,6 +15,8 @@ package enum AckDemand: Hashable, Sendable {
     case usual
     /// So many, until `deadline` (monotonic milliseconds).
     case copies(Int, deadline: UInt64)
+    /// A change of a structure: one, until `deadline`, if the roster has three or more nodes (Cache rule 31).
+    case second(deadline: UInt64)
 }
 
 package enum WriteRefusal: CaseIterable, Sendable {

@@ -1,4 +1,5 @@
 package import Cluster
+package import Structures
 
 /// What a write has changed, in one word: most change one key.
 package struct TouchedKey: RawRepresentable, Hashable, Sendable {
@@ -31,12 +32,14 @@ package struct WriteMark: Hashable, Sendable {
     package let touched: TouchedKey
 
     package static let outcomeBytesMax = 1 << 10
+    /// For a change of a structure: a popped element is nowhere else (Cache rule 32).
+    package static let longOutcomeBytesMax = 1 << 20
 
     /// As it is written.
     var byteCount: Int { 34 + outcome.count }
 
     package init(id: WriteID, executedAt: UInt64, outcome: [UInt8], touched: TouchedKey = .several) {
-        precondition(outcome.count <= Self.outcomeBytesMax, "an outcome of \(outcome.count) bytes")
+        precondition(outcome.count <= Self.longOutcomeBytesMax, "an outcome of \(outcome.count) bytes")
         self.id = id
         self.executedAt = executedAt
         self.outcome = outcome
@@ -60,6 +63,10 @@ package struct ReplicaEntry: Hashable, Sendable {
         /// All that the partition held ended: every entry and every mark up to this version is void. It is kept and
         /// forgotten as a mark is, the latest alone (Cache rule 24).
         case clear
+        /// A tree as its changes since `base`, which the store has written (Cache rule 26).
+        indirect case edit(base: Journal.Base, [UInt8])
+        /// A tree that has to be pulled (Cache rule 28).
+        case stub
     }
 
     /// The end of everything up to `version`.
@@ -76,8 +83,16 @@ package struct ReplicaEntry: Hashable, Sendable {
     /// Whether its version is remembered although nothing is there.
     var leavesMark: Bool {
         switch content {
-        case .put, .drop(_, leavesMark: false): false
+        case .put, .edit, .stub, .drop(_, leavesMark: false): false
         case .drop, .clear: true
+        }
+    }
+
+    /// Whether it can be applied only with a tree that it does not carry.
+    var needsTree: Bool {
+        switch content {
+        case .edit, .stub: true
+        case .put, .drop, .clear: false
         }
     }
 
@@ -86,7 +101,8 @@ package struct ReplicaEntry: Hashable, Sendable {
         switch content {
         case .put(let bytes): 23 + bytes.count
         case .drop: 21
-        case .clear: 19
+        case .clear, .stub: 19
+        case .edit(_, let bytes): 41 + bytes.count
         }
     }
 }

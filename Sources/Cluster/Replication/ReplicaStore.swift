@@ -25,8 +25,20 @@ package protocol ReplicaStore: ~Copyable {
 
     /// Whether it was newer than what was here. Of two values of one version the one with the higher hash is; a mark
     /// is newer than the entry of its version, which it ends. A drop without a mark takes an entry that is not newer,
-    /// and leaves nothing.
+    /// and leaves nothing. An edit applies only if its base is here under its own key, and a stub never.
     mutating func apply(_ entry: ReplicaEntry) -> Bool
+
+    /// The version of the entry or mark with this key hash.
+    func version(of keyHash: UInt64) -> Version?
+
+    /// The tree with this key hash, which later changes of the store leave as it is. Nil for anything else.
+    func tree(of keyHash: UInt64) -> (any ReplicaTree)?
+
+    /// A tree to add parts to.
+    func emptyTree() -> any ReplicaTree
+
+    /// Stores the tree as the value of a stub, or after an edit as the value of that. False unless that is newer.
+    mutating func install(_ tree: any ReplicaTree, as entry: ReplicaEntry) -> Bool
 
     /// Ends what has expired by then, milliseconds since 1970; with marks where an owner is missing (Cache rule 19).
     /// Returns how many entries.
@@ -44,6 +56,15 @@ package protocol ReplicaStore: ~Copyable {
     var markCount: Int { get }
     /// How full the node's memory is, percent of its budget.
     var pressure: UInt8 { get }
+}
+
+/// A long structure outside of a store.
+package protocol ReplicaTree: Sendable {
+    /// Its elements from `start` on, never empty, and the start of the next part if there is one.
+    func part(from start: Int, bytesMax: Int) -> (bytes: [UInt8], next: Int?)
+
+    /// False if it is not the next part.
+    mutating func add(part: Span<UInt8>) -> Bool
 }
 
 extension ReplicaStore where Self: ~Copyable {

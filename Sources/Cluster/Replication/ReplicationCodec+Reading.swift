@@ -1,4 +1,5 @@
 package import Cluster
+import Structures
 
 extension ReplicationCodec {
     /// The partition that a message is about, for who hands it on and does not read it; nil: it is no message.
@@ -50,6 +51,13 @@ extension ReplicationCodec {
                     leavesMarks: try reader.flag()))
         case .ready: body = .ready(session: try reader.number())
         case .surrender: body = .surrender
+        case .pull: body = .pull(number: try reader.number(), keyHash: try reader.number(), start: try start(&reader))
+        case .part:
+            let (number, version, next) = (try reader.number(UInt64.self), try version(&reader), try start(&reader))
+            let bytes = try reader.raw(Int(try reader.number(UInt32.self)))
+            body = .part(.init(number: number, version: version, bytes: bytes, next: next > 0 ? next : nil))
+        case .poll: body = .poll(number: try reader.number(), until: try reader.number())
+        case .polled: body = .polled(try vote(&reader))
         }
         try reader.finish()
         return ReplicationMessage(partition: partition, reign: reign, body: body)
@@ -59,6 +67,19 @@ extension ReplicationCodec {
         let number = try reader.number(UInt16.self)
         guard number < PartitionID.count else { throw .invalid }
         return PartitionID(rawValue: number)
+    }
+
+    private static func vote(_ reader: inout WireReader) throws(WireFault) -> ReplicationMessage.Vote {
+        let vote = ReplicationMessage.Vote(
+            number: try reader.number(), until: try reader.number(), tenure: try reader.number(),
+            othersUntil: try reader.number())
+        guard vote.until < 1 << 48, vote.othersUntil < 1 << 48 else { throw .invalid }
+        return vote
+    }
+
+    private static func start(_ reader: inout WireReader) throws(WireFault) -> Int {
+        guard let start = Int(exactly: try reader.number(UInt64.self)) else { throw .invalid }
+        return start
     }
 
     private static func reign(_ reader: inout WireReader) throws(WireFault) -> Reign {
@@ -156,6 +177,10 @@ extension ReplicationCodec {
             let reason = try reader.word(DropReason.self)
             content = .drop(reason, leavesMark: try reader.flag())
         case 2 where keyHash == 0: content = .clear
+        case 3:
+            let base = Journal.Base(keyHash: try reader.number(), version: try Self.version(&reader))
+            content = .edit(base: base, try reader.raw(Int(try reader.number(UInt32.self))))
+        case 4: content = .stub
         default: throw .invalid
         }
         return ReplicaEntry(keyHash: keyHash, version: version, content: content)
@@ -172,7 +197,13 @@ extension ReplicationCodec {
         let executedAt = try reader.number(UInt64.self)
         guard executedAt < 1 << 48 else { throw .invalid }
         let touched = TouchedKey(rawValue: try reader.number())
-        let length = try count(&reader, UInt16.self, max: WriteMark.outcomeBytesMax)
+        var length = Int(try reader.number(UInt16.self))
+        if length == UInt16.max {
+            length = try count(&reader, UInt32.self, max: WriteMark.longOutcomeBytesMax)
+            guard length > WriteMark.outcomeBytesMax else { throw .invalid }
+        } else if length > WriteMark.outcomeBytesMax {
+            throw .tooLong
+        }
         return WriteMark(id: id, executedAt: executedAt, outcome: try reader.raw(length), touched: touched)
     }
 

@@ -1,4 +1,5 @@
 package import Cluster
+import Structures
 
 /// Messages of replication as bytes. The payload of a frame of the type `replication` is one or more of them, each with
 /// its length (4) before it.
@@ -10,8 +11,12 @@ package import Cluster
 ///     replicate   stream 8 | first 8 | is start 1 | upkeep | count 2 | records: count 2, entries | has mark 1 | mark
 ///     upkeep      kind 1 | 1: expire through 8, leaves marks 1; 2: forget through 8
 ///     entry       key hash 8 | version: time 8, node 2 | content 1 | put: length 4, bytes; drop: reason 1, mark 1;
-///                 clear: nothing
-///     mark        id 16 | executed at 8 | length 2 | outcome
+///                 clear, stub: nothing; edit: the base's key hash 8 and version 10, length 4, bytes
+///     mark        id 16 | executed at 8 | touched 8 | length 2, or FFFF and length 4 | outcome
+///     poll        number 8 | until 8
+///     polled      number 8 | until 8 | tenure 8 | others until 8
+///     pull        number 8 | key hash 8 | start 8
+///     part        number 8 | version 10 | next start 8, or zero | length 4 | bytes
 ///     compare     session 8 | mode 1 | time 8 | floor 8 | root 8 | cursor 8 | wants marks 1
 ///                 | leaves marks 1 | has buckets 1 | buckets 256 x 8
 ///     versions    session 8 | root 8 | is vacant 1 | count 2 | parts: from 8, through 8, count 2, held
@@ -39,6 +44,10 @@ package enum ReplicationCodec {
         case offer = 13
         case ready = 14
         case surrender = 15
+        case pull = 16
+        case part = 17
+        case poll = 18
+        case polled = 19
     }
 
     static let bucketCount = 256
@@ -99,6 +108,20 @@ package enum ReplicationCodec {
         case .compare(let comparison): write(comparison, to: &writer)
         case .equal(let number), .differs(let number), .dismiss(let number), .ready(let number):
             writer.append(number)
+        case .poll(let number, let until): for word in [number, until] { writer.append(word) }
+        case .polled(let vote):
+            for word in [vote.number, vote.until, vote.tenure, vote.othersUntil] { writer.append(word) }
+        case .pull(let number, let keyHash, let start):
+            writer.append(number)
+            writer.append(keyHash)
+            writer.append(UInt64(start))
+        case .part(let part):
+            writer.append(part.number)
+            writer.append(part.version.time)
+            writer.append(part.version.node)
+            writer.append(UInt64(part.next ?? 0))
+            writer.append(UInt32(part.bytes.count))
+            writer.append(raw: part.bytes)
         case .offer(let offer):
             writer.append(offer.session)
             writer.append(offer.root)
@@ -137,6 +160,10 @@ package enum ReplicationCodec {
         case .offer: .offer
         case .ready: .ready
         case .surrender: .surrender
+        case .pull: .pull
+        case .part: .part
+        case .poll: .poll
+        case .polled: .polled
         }
     }
 
@@ -205,9 +232,19 @@ package enum ReplicationCodec {
                 $0.append(reason.rawValue)
                 $0.append(leavesMark)
             case .clear: $0.append(UInt8(2))
+            case .edit: $0.append(UInt8(3))
+            case .stub: $0.append(UInt8(4))
             }
         }
-        if case .put(let bytes) = entry.content { writer.append(raw: bytes) }
+        if case .put(let bytes) = entry.content { return writer.append(raw: bytes) }
+        guard case .edit(let base, let bytes) = entry.content else { return }
+        writer.appendNumbers {
+            $0.append(base.keyHash)
+            $0.append(base.version.time)
+            $0.append(base.version.node)
+            $0.append(UInt32(bytes.count))
+        }
+        writer.append(raw: bytes)
     }
 
     private static func write(_ mark: WriteMark, to writer: inout WireWriter) {
@@ -216,8 +253,9 @@ package enum ReplicationCodec {
             $0.append(mark.id.low)
             $0.append(mark.executedAt)
             $0.append(mark.touched.rawValue)
-            $0.append(UInt16(mark.outcome.count))
+            $0.append(mark.outcome.count > WriteMark.outcomeBytesMax ? .max : UInt16(mark.outcome.count))
         }
+        if mark.outcome.count > WriteMark.outcomeBytesMax { writer.append(UInt32(mark.outcome.count)) }
         writer.append(raw: mark.outcome)
     }
 

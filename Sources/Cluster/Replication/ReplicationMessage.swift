@@ -20,7 +20,7 @@ package struct ReplicationMessage: Hashable, Sendable {
         switch body {
         case .exchange, .exchanged: true
         case .record, .replicate, .acknowledge, .gap, .compare, .equal, .differs, .versions, .marks, .holding, .dismiss,
-            .offer, .ready, .surrender:
+            .offer, .ready, .surrender, .pull, .part, .poll, .polled:
             false
         }
     }
@@ -51,6 +51,30 @@ package struct ReplicationMessage: Hashable, Sendable {
         case ready(session: UInt64)
         /// The sender can't go on holding this partition (Cache rule 22).
         case surrender
+        /// Asks for a tree's elements from `start` on (Cache rule 28).
+        case pull(number: UInt64, keyHash: UInt64, start: Int)
+        case part(Part)
+        /// Asks for a lease on the partition's structures (Cache rule 30).
+        case poll(number: UInt64, until: UInt64)
+        case polled(Vote)
+    }
+
+    /// Grants a lease: see `StructureLease`.
+    package struct Vote: Hashable, Sendable {
+        package var number: UInt64
+        package var until: UInt64
+        package var tenure: UInt64
+        package var othersUntil: UInt64
+    }
+
+    /// The answer to a pull.
+    package struct Part: Hashable, Sendable {
+        package var number: UInt64
+        package var version: Version
+        /// Empty: the sender has no such tree.
+        package var bytes: [UInt8]
+        /// The start of the next part; nil: this is the last.
+        package var next: Int?
     }
 
     /// What the primary does with all that it holds, and the others with it, so that their marks stay the same.

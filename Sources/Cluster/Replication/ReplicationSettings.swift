@@ -14,7 +14,11 @@ package struct ReplicationSettings: Hashable, Sendable {
     package var sessionTime: UInt64 = 2_000
     /// Entries may be long and the link slow: the next one has twice as long, up to this.
     package var sessionTimeMax: UInt64 = 60_000
-    /// And begun again after this.
+    /// A lease on structures lasts this long, and is renewed halfway (Cache rule 30).
+    package var leaseTime: UInt64 = 1_000
+    /// A pull in which no part comes for so long is given up.
+    package var partTime: UInt64 = 10_000
+    /// A session is begun again after this.
     package var retryTime: UInt64 = 100
     /// Marks of what ended stay for so long after all nodes know of them (Cache rule 19).
     package var markTime: UInt64 = 60_000
@@ -45,4 +49,8 @@ package enum ReplicationLimits {
     package static let controlBytes = 60 << 10
     /// Of entries in one message over the bulk link, unless a single one is longer.
     package static let bulkBytes = 256 << 10
+    /// Messages that wait for trees. A follower with more gives up its stream.
+    package static let backlogBytesMax = 256 << 20
+    /// Long outcomes that a partition remembers, the newest.
+    package static let longOutcomesBytesMax = 8 << 20
 }

@@ -17,6 +17,12 @@ struct WriteStream: Sendable {
     private(set) var pending: Deque<PendingWrite> = []
     /// Pending writes that ask for a number of copies.
     private var demandCount = 0
+    /// Pending changes of structures.
+    private var secondCount = 0
+    /// Overdue ones are looked at every so many milliseconds.
+    private static let overdueInterval: UInt64 = 50
+
+    var hasSecond: Bool { secondCount > 0 }
 
     /// The number before the first of the log.
     var logStart: UInt64 { sequence - UInt64(log.count) }
@@ -29,7 +35,11 @@ struct WriteStream: Sendable {
     }
 
     mutating func append(_ write: PendingWrite) {
-        if write.demand != .usual { demandCount += 1 }
+        switch write.demand {
+        case .usual: break
+        case .copies: demandCount += 1
+        case .second: secondCount += 1
+        }
         pending.append(write)
     }
 
@@ -54,7 +64,12 @@ struct WriteStream: Sendable {
     /// - Parameters:
     ///   - others: other nodes that are alive.
     ///   - wantsCopy: whether a write that demands nothing waits for one copy.
-    mutating func settle(now: UInt64, others: Int, wantsCopy: Bool, into outbox: inout [ReplicaDirective]) {
+    ///   - hasLease: whether changes of structures may be answered (Cache rule 30).
+    ///   - patience: the time from a write to its `patientUntil`.
+    mutating func settle(
+        now: UInt64, others: Int, wantsCopy: Bool, hasLease: Bool, patience: UInt64,
+        into outbox: inout [ReplicaDirective]
+    ) {
         let newest = followers.reduce(0) { max($0, $1.acknowledged) }
         var waiting: [PendingWrite] = []
         while let write = pending.first {
@@ -75,16 +90,31 @@ struct WriteStream: Sendable {
             case .copies(let demanded, let deadline) where demanded > others || now >= deadline:
                 demandCount -= 1
                 outbox.append(.refuse(write.token, .notEnoughCopies))
-            case .usual, .copies: waiting.append(write)
+            case .second where isHeld && hasLease && (copies > 1 || mayGoAlone(write, now: now, patience: patience)):
+                released = max(released, write.sequence)
+                secondCount -= 1
+                outbox.append(.release(write.token, copies: copies))
+            case .second(let deadline) where now >= deadline:
+                secondCount -= 1
+                outbox.append(.refuse(write.token, .notEnoughCopies))
+            case .usual, .copies, .second: waiting.append(write)
             }
         }
         if !waiting.isEmpty { pending.prepend(contentsOf: waiting) }
     }
 
+    /// Cache rule 31: a follower that has asked for a part since the write will get it, but a pop must not wait for
+    /// that. A repeated write has waited for its second node before.
+    private func mayGoAlone(_ write: PendingWrite, now: UInt64, patience: UInt64) -> Bool {
+        guard now >= write.patientUntil else { return false }
+        return write.isRepeated || followers.contains { $0.hasPulled(since: write.patientUntil - patience) }
+    }
+
     /// When a pending write has to be looked at even if no acknowledgement comes.
     func answerAt(_ now: UInt64) -> UInt64 {
         guard !pending.isEmpty else { return .max }
-        let patience = pending.first { $0.patientUntil > now }?.patientUntil ?? .max
+        var patience = pending.first { $0.patientUntil > now }?.patientUntil ?? .max
+        if hasSecond, pending[0].patientUntil <= now { patience = min(patience, now + Self.overdueInterval) }
         guard demandCount > 0 else { return patience }
         return pending.reduce(patience) { time, write in
             if case .copies(_, let deadline) = write.demand, deadline > now { min(time, deadline) } else { time }
@@ -120,6 +150,11 @@ struct Follower: Hashable, Sendable {
     var catchesUpAt: UInt64 = 0
     /// How full its node's memory is, percent.
     var pressure: UInt8 = 0
+
+    /// When it last asked for a part of a tree.
+    var pulledAt: UInt64 = 0
+
+    func hasPulled(since time: UInt64) -> Bool { pulledAt > time }
 
     var isPressed: Bool { pressure > 100 }
 

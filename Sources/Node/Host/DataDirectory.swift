@@ -147,6 +147,18 @@ package final class DataDirectory: Sendable {
     /// Blocking.
     func forgetDepartures() { HostFile.remove(departuresFile) }
 
+    /// Its presence says that every node of the roster has been upgraded to a release that knows structures.
+    private var upgradedFile: String { "\(folder)/upgraded" }
+
+    var allowsStructures: Bool { HostFile.status(of: upgradedFile) != nil }
+
+    /// Blocking.
+    func allowStructures() throws(HostFile.Fault) {
+        if !allowsStructures {
+            try HostFile.replace(upgradedFile, with: Array("\(Hello.versionWithStructures)\n".utf8))
+        }
+    }
+
     // MARK: The record
 
     private static func record(_ identity: NodeIdentity, joined: BootID?, _ settings: NodeSettings, _ fixed: [Setting])

@@ -18,6 +18,7 @@ struct NaivePartition {
         let here = held[entry.keyHash]
         guard entry.version > clearedThrough else { return false }
         switch entry.content {
+        case .edit, .stub: preconditionFailure("this twin holds only strings")
         case .clear:
             held = held.filter { $0.value.version > entry.version }
             held[0] = Held(version: entry.version)

@@ -108,6 +108,11 @@ struct NaiveStore: ReplicaStore {
         return (word ^ word >> 31) &* 0x94D0_49BB_1331_11EB
     }
 
+    func version(of keyHash: UInt64) -> Version? { contents.held[keyHash]?.version }
+    func tree(of keyHash: UInt64) -> (any ReplicaTree)? { nil }
+    func emptyTree() -> any ReplicaTree { preconditionFailure("this store holds only strings") }
+    func install(_ tree: any ReplicaTree, as entry: ReplicaEntry) -> Bool { false }
+
     var digestRoot: UInt64 { contents.held.values.reduce(0) { $0 ^ Self.word($1) } }
 
     func digest(of bucket: Int) -> UInt64 {

@@ -182,6 +182,8 @@ final class BoardReplicas: ReplicaService {
         loop.execute { box.value.observer?.ended(token, end) }
     }
 
+    func structureAccess(of partition: PartitionID) -> StructureAccess { .open }
+    func wantStructures(in partition: PartitionID) {}
     func commitDrops() {}
 
     var isStale: Bool { board.state.withLock { $0.stale.contains(own) } }

@@ -173,6 +173,8 @@ final class ForwarderBench: ForwarderHost, ReplicaService {
         commits.append((outcome, demand))
     }
 
+    func structureAccess(of partition: PartitionID) -> StructureAccess { .open }
+    func wantStructures(in partition: PartitionID) {}
     func commitDrops() {}
     func holds(_ partition: PartitionID) -> Bool { true }
     func copiesMax(_ partition: PartitionID) -> Int { 2 }

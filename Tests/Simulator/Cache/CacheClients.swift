@@ -33,6 +33,7 @@ final class CacheClients {
     /// By the numbers of the operations, less one.
     private(set) var history: [Exchange] = []
     private let partitions: [PartitionID]
+    private let hasLists: Bool
     private var random: SeededRandom
     /// What was last seen of a key, for those who compare.
     private var seen: [Place: UInt64] = [:]
@@ -46,7 +47,8 @@ final class CacheClients {
     static let beginning: UInt64 = 8_000
     static let end: UInt64 = 290_000
 
-    init(seed: UInt64, partitions: [PartitionID]) {
+    init(seed: UInt64, partitions: [PartitionID], hasLists: Bool) {
+        self.hasLists = hasLists
         self.partitions = partitions
         random = SeededRandom(seed: seed, for: .clients)
     }
@@ -88,6 +90,7 @@ final class CacheClients {
         let choice = Int.random(in: 0..<100, using: &random)
         let index = Int.random(in: 0..<firm * spare, using: &random)
         var key = CacheLayout.key(Int.random(in: 0..<100, using: &random) < 80 ? index % firm : firm + index % spare)
+        if hasLists, Bool.random(using: &random) { key = CacheLayout.lists[index % 2] }
         if isHot, let last = history.last?.place { (partition, key) = (last.partition, last.key) }
         let time = UInt64.random(in: 1_000...40_000, using: &random)
         let acks = UInt8.random(in: 0...20, using: &random)
@@ -97,13 +100,14 @@ final class CacheClients {
         switch use {
         case .counter: kind = choice < 30 ? .get : .increment
         case .register: kind = choice < 35 ? .get : choice < 75 ? .put : choice < 88 ? .delete : .compareAndSet
+        case .list: kind = choice < 60 ? .push : choice < 80 ? .pop : choice < 97 ? .move : .rename
         case .spare: kind = choice < 20 ? .get : .put
         case .ending: kind = choice < 35 ? .get : choice < 70 ? .put : choice < 85 ? .expire : .delete
         }
         return CacheOperation(
             number: UInt64(history.count + 1), partition: partition, key: key, kind: kind,
             expected: seen[Place(partition: partition, key: key)] ?? 0, time: use == .ending ? time : 0,
-            acks: acks <= 2 && kind != .get ? acks : nil, patience: patience)
+            acks: acks <= 2 && kind != .get && use != .list ? acks : nil, patience: patience)
     }
 
     func end(_ number: UInt64, _ answer: CacheAnswer, at now: SimulatedTime) {

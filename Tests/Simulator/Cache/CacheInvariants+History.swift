@@ -15,6 +15,7 @@ extension CacheInvariants {
         checkReads(world)
         checkOrder(world)
         checkAnswers(world)
+        lists.demandAll(world)
     }
 
     /// What was asked about a key, for who reads the story.
@@ -112,7 +113,7 @@ extension CacheInvariants {
         var newest: [CacheClients.Place: CacheClients.Exchange] = [:]
         for written in clients.history where written.outcome?.isWritten ?? false {
             let place = written.place
-            guard !mayBeLost(written), CacheLayout.use(of: place.key) != .spare else { continue }
+            guard !mayBeLost(written), ![.spare, .list].contains(CacheLayout.use(of: place.key)) else { continue }
             if newest[place].map({ $0.outcome!.version < written.outcome!.version }) ?? true { newest[place] = written }
         }
         for written in newest.values.sorted(by: { $0.operation.number < $1.operation.number }) {

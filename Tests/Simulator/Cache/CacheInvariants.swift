@@ -15,6 +15,7 @@ final class CacheInvariants {
     let clients: CacheClients
     let cluster: ClusterInvariants
     let troubles: CacheTroubles
+    private(set) lazy var lists = ListInvariants(self)
     /// Processes that ended, in their order.
     private(set) var deaths: [(time: SimulatedTime, machine: Int)] = []
     /// By place of the partition: when all its copies were found to hold everything, and how many they were.
@@ -71,7 +72,12 @@ final class CacheInvariants {
             switch item {
             case .executed(let number, let deadline, let version, let before):
                 checkExecution(number, deadline, version, before, machine, world)
-            case .held(let number, let version, let copies): checkHolders(number, version, copies, world)
+            case .held(let number, let version, let copies):
+                checkHolders(number, version, copies, world)
+                lists.acknowledged(number, version, copies: copies, world)
+            case .listsChanged(let number, let versions, let hearsMajority):
+                lists.changed(number, versions, hearsMajority: hearsMajority, world)
+            case .heldAlone(let number): fail(.secondNode, world, "\(clients.history[Int(number) - 1])")
             case .answered(let number, let answer): self.answered(number, answer, world)
             case .published(let partition, let record):
                 world.trace.note(
@@ -186,6 +192,7 @@ final class CacheInvariants {
 
     func sample(_ world: CacheWorld) {
         checkMoves(world)
+        lists.checkContents(world)
         for place in partitions.indices {
             checkReigns(place, world)
             checkRecords(place, world)

@@ -29,6 +29,9 @@ enum CacheLayout {
     /// Key hashes in buckets of their own.
     static func key(_ index: Int) -> UInt64 { UInt64(index * 7 % 256) << 56 | UInt64(index + 1) }
 
+    /// The keys of the two lists in each partition.
+    static let lists = [key(firmKeys + spareKeys), key(firmKeys + spareKeys + 1)]
+
     /// For all that may not be evicted, wherever it is, and for some more.
     static func entriesMax(partitions: Int) -> Int { partitions * firmKeys + 40 }
 
@@ -44,6 +47,8 @@ enum CacheLayout {
         case counter
         /// Put and read; it may be evicted.
         case spare
+        /// Pushed to, popped, moved between and renamed.
+        case list
     }
 
     static func use(of key: UInt64) -> Use {
@@ -51,6 +56,7 @@ enum CacheLayout {
         case 0...2: .register
         case 3: .ending
         case 4, 5: .counter
+        case (firmKeys + spareKeys)...: .list
         default: .spare
         }
     }

@@ -1,4 +1,6 @@
+import Cluster
 import Replication
+import Structures
 
 /// A mutant of the cache at work in one node: what it does to messages, records, settings and stores on their way in
 /// and out. Without one, everything passes as it is.
@@ -16,6 +18,29 @@ struct CacheMutation {
     var evictsCopies: Bool { mutant == .letCopiesEvict }
     var answersAtOnce: Bool { mutant == .answerUnheld }
     var letsChangesPass: Bool { mutant == .letChangesPass }
+
+    var changesInMinority: Bool { mutant == .changeInMinority }
+
+    func demand(_ demand: AckDemand) -> AckDemand {
+        if case .second = demand, mutant == .answerAlone { .usual } else { demand }
+    }
+
+    /// Edits whose base is not here are applied to whatever is, or left out.
+    func withoutLackingBases(_ message: ReplicationMessage, _ store: NaiveReplicaStore) -> ReplicationMessage {
+        guard mutant == .editAnyBase || mutant == .skipLacking, case .replicate(var batch) = message.body,
+            let first = batch.records.first
+        else { return message }
+        let entries = first.entries.compactMap { entry -> ReplicaEntry? in
+            guard case .edit(let base, let bytes) = entry.content, store.version(of: base.keyHash) != base.version
+            else { return entry }
+            guard mutant == .editAnyBase else { return nil }
+            guard store.list(base.keyHash).isTree, let held = store.version(of: base.keyHash) else { return entry }
+            let content = ReplicaEntry.Content.edit(base: Journal.Base(keyHash: base.keyHash, version: held), bytes)
+            return ReplicaEntry(keyHash: entry.keyHash, version: entry.version, content: content)
+        }
+        batch.records[0] = ReplicaRecord(entries: entries, mark: first.mark)
+        return ReplicationMessage(partition: message.partition, reign: message.reign, body: .replicate(batch))
+    }
 
     var settings: ReplicationSettings {
         var settings = ReplicationSettings()
@@ -74,15 +99,23 @@ struct CacheMutation {
         case .compare: if mutant == .compareNothing { return nil }
         case .dismiss: if mutant == .keepForeign { return nil }
         case .acknowledge, .gap, .equal, .differs, .versions, .exchange, .exchanged, .holding, .offer, .ready,
-            .surrender:
+            .surrender, .pull, .part, .poll, .polled:
             break
         }
         return ReplicationMessage(partition: message.partition, reign: message.reign, body: body)
     }
 
     /// Nil: it is never sent.
-    func outgoing(_ message: ReplicationMessage) -> ReplicationMessage? {
-        switch message.body {
+    func outgoing(
+        _ message: ReplicationMessage, _ pull: (keyHash: UInt64, start: Int), _ store: NaiveReplicaStore
+    ) -> ReplicationMessage? {
+        if mutant == .lendLiveTree, case .part(var part) = message.body, !part.bytes.isEmpty,
+            pull.start < store.list(pull.keyHash).elements.count
+        {
+            (part.bytes, part.next) = store.list(pull.keyHash).part(from: pull.start, bytesMax: 0)
+            return ReplicationMessage(partition: message.partition, reign: message.reign, body: .part(part))
+        }
+        return switch message.body {
         case .differs(let session) where mutant == .claimEquality:
             ReplicationMessage(partition: message.partition, reign: message.reign, body: .equal(session: session))
         default: message

@@ -7,6 +7,9 @@ enum CacheNews: Sendable {
     case executed(UInt64, deadline: UInt64, Version, over: Version?)
     /// So many nodes hold it, as their primary thinks.
     case held(UInt64, Version, copies: Int)
+    case listsChanged(UInt64, [ListVersion], hearsMajority: Bool)
+    /// A change of a list was answered without a second node, and no node was pulling a tree.
+    case heldAlone(UInt64)
     /// What a client is told.
     case answered(UInt64, CacheAnswer)
     case published(PartitionID, PartitionRecord)

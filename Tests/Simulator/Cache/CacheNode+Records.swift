@@ -25,7 +25,11 @@ extension CacheNode {
                 guard let sent = try? ReplicationCodec.decode(payload.span.extracting(range)), !replicas.isEmpty,
                     let message = mutation.incoming(sent, own: own), let place = place(of: message.partition)
                 else { continue }
-                step(place) { $0.received(message, from: sender, &$1, at: moment) }
+                if case .pull(_, let key, let start) = message.body {
+                    (pulledAt[place], lastPull) = (now, (key, start))
+                }
+                let received = mutation.withoutLackingBases(message, stores[place])
+                step(place) { $0.received(received, from: sender, &$1, at: moment) }
             }
         case .records:
             guard let message = try? RecordMessage(decoding: payload.span) else { return }

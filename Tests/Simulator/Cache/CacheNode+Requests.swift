@@ -27,7 +27,10 @@ private final class OperationWork: Work {
 
     func write(to writer: inout WireWriter) { writer.append(raw: operation.bytes) }
 
-    func run(as number: ForwardNumber) { node.forwarder.ran(number, node.run(operation, givenUpAt: givenUpAt).bytes) }
+    func run(as number: ForwardNumber) {
+        guard !operation.isOnList else { return node.runOnLists(operation, as: number) }
+        node.forwarder.ran(number, node.run(operation, givenUpAt: givenUpAt).bytes)
+    }
 
     func finish(_ ending: Forwarder.Ending) {
         if isOwn { node.news.append(.answered(operation.number, CacheAnswer(ending))) }
@@ -124,7 +127,10 @@ extension CacheNode: ReplicaService {
         let record =
             entries.isEmpty && replicas[place].knows(id)
             ? replicas[place].repetition(of: id, stores[place]) : ReplicaRecord(entries: entries, mark: mark)
-        replicas[place].wrote(record, token: token, demand: demand, at: moment)
+        if case .second = demand, record != nil, copiesWanted > 1, core.view?.order.nodes.count ?? 0 >= 3 {
+            seconds[token] = (place, now)
+        }
+        replicas[place].wrote(record, token: token, demand: mutation.demand(demand), at: moment)
         note(dirty: place)
         if mutation.answersAtOnce { ended.append((token, .held(copies: 2))) }
     }
@@ -152,6 +158,11 @@ extension CacheNode: ReplicaService {
                 guard let outcome = waiting.removeValue(forKey: token) else { continue }
                 if case .held(let copies) = end, outcome.isWritten {
                     news.append(.held(outcome.operation, outcome.version, copies: copies))
+                }
+                if let (place, time) = seconds.removeValue(forKey: token), end == .held(copies: 1),
+                    pulledAt[place, default: 0] < time
+                {
+                    news.append(.heldAlone(outcome.operation))
                 }
                 observer?.ended(token, end)
             }

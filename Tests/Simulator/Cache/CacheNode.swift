@@ -51,6 +51,11 @@ final class CacheNode {
     /// The deadline of the request that is being received, before any mutant has changed it.
     var deadlineAsSent: UInt64 = 0
     var nextTickAt: UInt64?
+    /// The changes of lists that wait for a second node: the place of their partition, and when they were made.
+    var seconds: [WriteToken: (place: Int, time: UInt64)] = [:]
+    /// By place: when a node last asked for a part of a tree, and which.
+    var pulledAt: [Int: UInt64] = [:]
+    var lastPull: (keyHash: UInt64, start: Int) = (0, 0)
 
     /// For other nodes, in their order.
     var outbox = PeerOutbox(.replication, linkForLong: .control)
@@ -127,7 +132,7 @@ final class CacheNode {
     private func perform(_ directive: ReplicaDirective, at place: Int) {
         switch directive {
         case .send(let message, let peer, let kind):
-            guard let message = mutation.outgoing(message) else { return }
+            guard let message = mutation.outgoing(message, lastPull, stores[place]) else { return }
             if case .exchange(let exchange) = message.body { entriesMoved += UInt64(exchange.entries.count) }
             if case .exchanged(_, let entries) = message.body { entriesMoved += UInt64(entries.count) }
             ReplicationCodec.append(message, to: peer, over: kind, in: &outbox)

@@ -9,6 +9,8 @@ struct CacheOperation: Hashable, Sendable {
         case compareAndSet
         /// Gives what is there another end.
         case expire
+        /// On lists. The last two take from the partition's other list.
+        case push, pop, move, rename
     }
 
     /// Of all operations of the run, rising from 1. What a put stores, so that a value tells who wrote it.
@@ -25,6 +27,7 @@ struct CacheOperation: Hashable, Sendable {
     var patience: UInt64 = 5_000
 
     var isChange: Bool { kind != .get }
+    var isOnList: Bool { CacheLayout.use(of: key) == .list }
 
     var bytes: [UInt8] {
         var writer = WireWriter(capacity: 48)
@@ -130,6 +133,7 @@ extension CacheOperation {
         let unchanged = CacheOutcome(value: value, version: held?.version ?? .zero)
         switch kind {
         case .get: return (unchanged, nil)
+        case .push, .pop, .move, .rename: preconditionFailure("an operation on a list")
         case .put: return write(number, until: end)
         case .increment: return write((value ?? 0) + 1, until: 0)
         case .compareAndSet: return value == expected ? write(number, until: end) : (unchanged, nil)

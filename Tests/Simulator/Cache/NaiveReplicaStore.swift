@@ -1,5 +1,6 @@
 package import Cluster
 package import Replication
+import Structures
 
 /// A partition as a dictionary, in which one key has one hash. The value is a number, with an end (0: none).
 package struct NaiveReplicaStore: ReplicaStore {
@@ -77,7 +78,10 @@ package struct NaiveReplicaStore: ReplicaStore {
     }
 
     package func entries(of keyHashes: [UInt64], bytesMax: Int) -> [ReplicaEntry] {
-        Array(keyHashes.compactMap { held[$0] }.prefix(max(1, bytesMax / 40)))
+        keyHashes.compactMap { held[$0] }.prefix(max(1, bytesMax / 40)).map { entry in
+            guard case .put(let bytes) = entry.content, bytes.count > 8 * NaiveList.sentMax + 8 else { return entry }
+            return ReplicaEntry(keyHash: entry.keyHash, version: entry.version, content: .stub)
+        }
     }
 
     /// That all was cleared lies under zero. Who clears has no key there.
@@ -93,6 +97,11 @@ package struct NaiveReplicaStore: ReplicaStore {
             return true
         }
         let here = held[entry.keyHash]
+        if case .stub = entry.content { return false }
+        if case .edit(let base, _) = entry.content {
+            return base.keyHash == entry.keyHash && here?.version == base.version
+                && install(list(base.keyHash), as: entry)
+        }
         if case .drop(_, leavesMark: false) = entry.content {
             guard let here, !Self.isMark(here), here.version <= entry.version else { return false }
             set(entry.keyHash, nil)
@@ -108,7 +117,7 @@ package struct NaiveReplicaStore: ReplicaStore {
         switch (entry.content, here.content) {
         case (.put(let value), .put(let other)): return Self.number(value) > Self.number(other)
         case (.drop, .put): return true
-        case (_, .drop), (.clear, _), (_, .clear): return false
+        case (_, .drop), (.clear, _), (_, .clear), (.edit, _), (.stub, _), (_, .edit), (_, .stub): return false
         }
     }
 

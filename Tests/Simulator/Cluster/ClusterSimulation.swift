@@ -22,6 +22,8 @@ package struct ClusterSimulation {
         case membership
         /// They hold copies of some partitions too, and have clients.
         case cache
+        /// The same, and half of the requests change lists.
+        case structures
         /// They keep copies of a log by Raft: once with plain commands, once with jobs. See `RaftRun`.
         case jobs
     }
@@ -37,7 +39,7 @@ package struct ClusterSimulation {
         schedule = FaultSchedule(seed: seed, machines: self.nodes, families: families)
         switch plane {
         case .membership: break
-        case .cache:
+        case .cache, .structures:
             let isCalm = seed % Self.calmEvery == 0 && families == Fault.Family.allCases
             schedule =
                 isCalm ? .shortPauses(seed: seed, machines: self.nodes) : schedule.withCloseClocks()
@@ -104,9 +106,12 @@ package struct ClusterSimulation {
         var shape = SeededRandom(seed: seed, for: .shape)
         let roster = ClusterLayout.roster(0..<nodes)
         var configuration = ClusterConfiguration(roster: roster, mutant: mutant, membership: settings)
-        if plane == .cache {
+        if plane != .membership {
             configuration.partitions = CacheLayout.partitions(of: roster, using: &shape)
             configuration.entriesMax = CacheLayout.entriesMax(partitions: configuration.partitions.count)
+            if plane == .structures {
+                configuration.entriesMax += CacheLayout.lists.count * configuration.partitions.count
+            }
         }
         let world = World<ClusterProcess>(
             seed: seed, shape: NetworkShape(using: &shape),
@@ -141,7 +146,7 @@ package struct ClusterSimulation {
         of world: World<ClusterProcess>, _ partitions: [PartitionID], _ invariants: ClusterInvariants
     ) -> CacheInvariants? {
         guard !partitions.isEmpty else { return nil }
-        let clients = CacheClients(seed: seed, partitions: partitions)
+        let clients = CacheClients(seed: seed, partitions: partitions, hasLists: plane == .structures)
         let cache = CacheInvariants(
             partitions: partitions, clients: clients, cluster: invariants, schedule: schedule)
         world.afterProcess = { world, machine in cache.ended(machine, in: world) }

@@ -83,6 +83,19 @@ package enum Mutant: String, CaseIterable, Sendable {
     /// Changes do not wait for reads that were asked before them.
     case letChangesPass = "let-changes-pass"
 
+    // Of structures.
+
+    /// An edit is applied to whatever version of the tree is there.
+    case editAnyBase = "edit-any-base"
+    /// Each part of a tree is taken from its latest version.
+    case lendLiveTree = "lend-live-tree"
+    /// A copy leaves out the edits that it cannot apply, and acknowledges them.
+    case skipLacking = "skip-lacking"
+    /// A primary changes structures whether it has a majority or not.
+    case changeInMinority = "change-in-minority"
+    /// A change of a structure waits for a second node no longer than any other.
+    case answerAlone = "answer-alone"
+
     // Of job partitions.
 
     /// A write counts as done when it is asked for.
@@ -134,6 +147,7 @@ package enum Mutant: String, CaseIterable, Sendable {
             .answerUnheld, .acknowledgeUnapplied, .ignoreGaps, .forgetEdits, .ignoreBoots, .forgetRequests,
             .trustAfterStall, .compareNothing, .keepForeign, .claimEquality, .forgetMissed, .letChangesPass:
             .cache
+        case .editAnyBase, .lendLiveTree, .skipLacking, .changeInMinority, .answerAlone: .structures
         case .answerBeforeSync, .forgetVote, .countOldTerms, .refuseAsLearner, .keepIdentity, .readAtOnce, .cutLogEarly,
             .forgetRequestIDs, .snapshotWithoutKeys, .takeOldToken, .letTimeGoBack, .endLeasesAtOnce, .twoChangesAtOnce,
             .dropParkedLeases, .genesisWithoutAll, .foundAgain, .acknowledgeUnheld, .repeatTerms, .leadByOwnClock:

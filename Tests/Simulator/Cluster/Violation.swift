@@ -58,6 +58,13 @@ package enum Invariant: String, CaseIterable, Sendable {
     case increments = "no two increments have one answer"
     case equalCopies = "copies are equal after healing"
 
+    // Of structures.
+
+    case keptElements = "every newer version of a list has its acknowledged changes"
+    case equalLists = "a version of a list is the same everywhere"
+    case secondNode = "a change of a list is answered when two nodes hold it"
+    case listsGoOn = "lists change again after healing"
+
     // Of job partitions.
 
     case oneLeader = "a term has one leader"

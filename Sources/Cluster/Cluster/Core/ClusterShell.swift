@@ -56,6 +56,12 @@ package final class ClusterShell: PeerRequests, @unchecked Sendable {
         take(.start)
     }
 
+    /// Nodes that speak only older versions of the protocol are refused.
+    package var protocolFloor: UInt16 {
+        get { core.links.versionMin }
+        set { core.links.versionMin = max(core.links.versionMin, newValue) }
+    }
+
     /// The roster no longer has this node, and nobody needs what it holds.
     package func depart() { take(.depart) }
 

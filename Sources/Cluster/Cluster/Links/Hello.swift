@@ -27,8 +27,9 @@ package struct Hello: Hashable, Sendable {
     }
 
     /// Those that this program speaks. Version 3 has frames of the type `jobs`, and databases; 2 was never released.
-    /// Version 4 adds messages about jobs, and backups.
+    /// Version 4 adds messages about jobs, backups, and structures.
     package static let versionsSpoken: ClosedRange<UInt16> = 1...4
+    package static let versionWithStructures: UInt16 = 4
 
     /// Nobody could dial for long beyond this.
     private static let roundMax = UInt32.max / 2

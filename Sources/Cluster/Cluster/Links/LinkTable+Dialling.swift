@@ -99,7 +99,7 @@ extension LinkTable {
 
     func hello(_ kind: LinkKind, round: UInt32) -> Frame {
         Hello(
-            versions: Hello.versionsSpoken, cluster: roster.cluster, identity: own, kind: kind, round: round,
+            versions: versions, cluster: roster.cluster, identity: own, kind: kind, round: round,
             roster: roster.mark
         ).frame
     }

@@ -19,7 +19,8 @@ extension LinkTable {
             return reject(id, reason, detail, at: now, using: &random)
         }
         guard let place = place(of: hello.identity.id), let connection = connections[id] else { return }
-        guard let version = hello.version(with: Hello.versionsSpoken) else { return }
+        guard let version = hello.version(with: versions) else { return }
+        versionMin = max(versionMin, hello.versions.lowerBound)
         let greeted = Session(peer: hello.identity, version: version)
         let kind = hello.kind
         let round = id.isDialled ? connection.round : hello.round
@@ -48,7 +49,7 @@ extension LinkTable {
             return (.wrongIdentity, "\(known) claims to be \(peer.id)")
         }
         guard hello.cluster == roster.cluster else { return (.wrongCluster, "it belongs to '\(hello.cluster)'") }
-        guard hello.version(with: Hello.versionsSpoken) != nil else {
+        guard hello.version(with: versions) != nil else {
             return (.version, "it speaks versions \(hello.versions)")
         }
         guard peer.id != own.id else { return (.wrongIdentity, "\(peer.id) is this node's own id") }

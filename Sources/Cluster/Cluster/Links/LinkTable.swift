@@ -31,6 +31,9 @@ package struct LinkTable: Sendable {
 
     /// Rises when a control link comes up, goes down or has another connection.
     package internal(set) var revision: UInt64 = 0
+    /// The oldest version of the protocol that is still offered. It rises to that of any peer (Cache rule 33).
+    var versionMin = Hello.versionsSpoken.lowerBound
+    var versions: ClosedRange<UInt16> { versionMin...Hello.versionsSpoken.upperBound }
     var lastDialled: UInt64 = 0
     var isLeaving = false
     var outbox: [LinkDirective] = []

@@ -116,13 +116,18 @@ extension Forwarder {
     }
 
     /// Takes the outcome of `Work.run`.
-    package func ran(_ number: ForwardNumber, _ outcome: [UInt8]) {
+    package func ran(_ number: ForwardNumber, _ outcome: [UInt8], changesStructure: Bool = false) {
         call {
             guard let request = slots[number], request.state == .executing else { return }
-            guard !request.traits.isChange else { return commit(request, outcome) }
+            guard !request.traits.isChange else { return commit(request, outcome, isStructure: changesStructure) }
             if !request.isOwn { bytesRead += outcome.count }
             settle(request, done(request, outcome, copies: 1))
         }
+    }
+
+    /// In place of `ran`: the work did nothing, and waits for `StructureAccess`.
+    package func postpone(_ number: ForwardNumber) {
+        call { if let request = slots[number], request.state == .executing { parkAndRetry(request) } }
     }
 
     package func ended(_ token: WriteToken, _ end: WriteEnd) {
@@ -309,25 +314,29 @@ extension Forwarder {
         guard mayHaveRun else { return request.work.run(as: request.number) }
         switch replicas.answer(to: head.id, issuedAt: head.issuedAt, head.partition) {
         case .unknown: request.work.run(as: request.number)
-        case .done(let remembered) where remembered.first == Self.wholeOutcome:
-            commit(request, Array(remembered.dropFirst()))
+        case .done(let remembered) where [Self.wholeOutcome, Self.structureOutcome].contains(remembered.first):
+            commit(request, Array(remembered.dropFirst()), isStructure: remembered[0] == Self.structureOutcome)
         case .done, .forgotten: settle(request, .refused(.forgotten))
         }
     }
 
-    /// A remembered outcome begins with this byte. In place of a long outcome, only another byte is remembered.
+    /// A remembered outcome begins with one of these bytes. Of one that is too long only the byte is remembered.
     private static var wholeOutcome: UInt8 { 0 }
+    private static var lostOutcome: UInt8 { 1 }
+    private static var structureOutcome: UInt8 { 2 }
 
-    private func commit(_ request: Request, _ outcome: [UInt8]) {
-        let isShort = outcome.count < WriteMark.outcomeBytesMax
-        var remembered = [UInt8](
-            repeating: Self.wholeOutcome + (isShort ? 0 : 1), count: isShort ? outcome.count + 1 : 1)
+    private func commit(_ request: Request, _ outcome: [UInt8], isStructure: Bool) {
+        let isShort = outcome.count < (isStructure ? WriteMark.longOutcomeBytesMax : WriteMark.outcomeBytesMax)
+        let tag = !isShort ? Self.lostOutcome : isStructure ? Self.structureOutcome : Self.wholeOutcome
+        var remembered = [UInt8](repeating: tag, count: isShort ? outcome.count + 1 : 1)
         if isShort { remembered.replaceSubrange(1..., with: outcome) }
         var demand = AckDemand.usual
-        if let acks = request.head.acks, acks > 0 {
+        if isStructure || request.head.acks ?? 0 > 0 {
             // Demanded copies are awaited for as long as the client can still be told.
             let margin = request.isOwn ? 2 * Self.tickInterval : ForwardDeadline.margin
-            demand = .copies(Int(acks), deadline: max(now + 1, request.deadline - min(request.deadline, margin)))
+            let deadline = max(now + 1, request.deadline - min(request.deadline, margin))
+            demand =
+                isStructure ? .second(deadline: deadline) : .copies(Int(request.head.acks ?? 0), deadline: deadline)
         }
         request.outcome = outcome
         replicas.commit(

@@ -98,6 +98,12 @@ package protocol ReplicaService: AnyObject {
 
     func isPartial(_ partition: PartitionID) -> Bool
 
+    /// Cheap. Only meaningful while `route` says `execute`.
+    func structureAccess(of partition: PartitionID) -> StructureAccess
+
+    /// Has the primary work towards open access. The observer is told of a change as of a new route.
+    func wantStructures(in partition: PartitionID)
+
     var observer: (any ReplicaObserver)? { get set }
 }
 

@@ -1,5 +1,5 @@
 package import CacheEngine
-import Cluster
+package import Cluster
 package import Host
 package import Replication
 
@@ -22,24 +22,33 @@ package protocol CoordinatedWork: Sendable {
 
     /// Runs on the loop of its partition, and returns the outcome.
     func run(on shard: isolated CacheShard, _ node: NodeContext) -> [UInt8]
+
+    /// Runs on that loop and reports to the coordinator's forwarder.
+    func run(as number: ForwardNumber, in partition: PartitionID, by coordinator: Coordinator)
 }
 
 extension CoordinatedWork {
     package var orderedKey: UInt64? { nil }
+
+    package func run(as number: ForwardNumber, in partition: PartitionID, by coordinator: Coordinator) {
+        coordinator.forwarder.ran(number, coordinator.shard.assumeIsolated { run(on: $0, coordinator.node) })
+    }
 }
 
 /// Hands a `CoordinatedWork` to the forwarder.
 final class PlainWork: Work {
     private let work: any CoordinatedWork
+    private let partition: PartitionID
     private let coordinator: Coordinator
     private let completion: (Forwarder.Ending) -> Void
     private var encoded: [UInt8] = []
 
     init(
-        _ work: any CoordinatedWork, on coordinator: Coordinator,
+        _ work: any CoordinatedWork, in partition: PartitionID, on coordinator: Coordinator,
         completion: @escaping (Forwarder.Ending) -> Void = { _ in }
     ) {
         self.work = work
+        self.partition = partition
         self.coordinator = coordinator
         self.completion = completion
     }
@@ -59,10 +68,7 @@ final class PlainWork: Work {
         encoded = []
     }
 
-    func run(as number: ForwardNumber) {
-        let (work, node) = (work, coordinator.node)
-        coordinator.forwarder.ran(number, coordinator.shard.assumeIsolated { work.run(on: $0, node) })
-    }
+    func run(as number: ForwardNumber) { work.run(as: number, in: partition, by: coordinator) }
 
     func finish(_ ending: Forwarder.Ending) { completion(ending) }
 }

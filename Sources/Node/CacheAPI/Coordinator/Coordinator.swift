@@ -63,7 +63,8 @@ package final class Coordinator: @unchecked Sendable {
         _ partition: PartitionID, isRead: Bool, time: UInt64, _ work: any CoordinatedWork,
         completion: @escaping @Sendable (Forwarder.Ending) -> Void
     ) {
-        forwarder.submit(partition, isRead: isRead, time: time, PlainWork(work, on: self, completion: completion))
+        forwarder.submit(
+            partition, isRead: isRead, time: time, PlainWork(work, in: partition, on: self, completion: completion))
     }
 
     /// Replicates the changes that belong to no write, such as entries that a read found expired.
@@ -104,7 +105,7 @@ extension Coordinator: ForwarderHost {
         try reader.finish()
         // The shard of this loop has no place for keys of others, and only this partition is known to be this node's.
         guard work.allKeys(satisfy: { shard.partition(of: $0) == head.partition }) else { throw .invalid }
-        return PlainWork(work, on: self)
+        return PlainWork(work, in: head.partition, on: self)
     }
 
     package func awaitsReservation(of partition: PartitionID) -> Bool {

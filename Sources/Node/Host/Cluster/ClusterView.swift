@@ -7,6 +7,8 @@ package struct ClusterView: Sendable {
     package var snapshot: ClusterSnapshot
     /// What members said that they run.
     var versions: [NodeID: String] = [:]
+    /// Every node of the roster has been upgraded to a release that knows structures.
+    var allowsStructures = false
     package var partitions = PartitionSummary()
     /// Where this node listens, whatever the roster says of it.
     let http: String

@@ -181,6 +181,8 @@ extension Transaction {
         for watched in watched where keys.facts(of: watched.key.span)?.version != watched.version {
             return .watchedKeyChanged
         }
+        keys.beginBatch()
+        defer { keys.endBatch() }
         return .done(commands.map { charge.keep(reply($0, keys)) }, charge)
     }
 }

@@ -59,15 +59,31 @@ struct CommandWork: CoordinatedWork {
     }
 
     func run(on shard: isolated CacheShard, _ node: NodeContext) -> [UInt8] {
-        Self.bounded(reply(of: shard.keyspace, node.cache.account))
+        let keys = shard.keyspace
+        return Self.bounded(areWatchedKeysUnchanged(in: keys) ? reply(of: keys, node.cache.account) : .nullArray)
     }
 
-    private func reply(of keys: ShardKeyspace, _ account: MemoryAccount) -> Reply {
-        for watched in watched {
-            let version = keys.facts(of: watched.key.span)?.version
-            guard version == watched.version, !watched.mayHaveComeAndGone(in: keys) else { return .nullArray }
+    func run(as number: ForwardNumber, in partition: PartitionID, by coordinator: Coordinator) {
+        let (keyspace, account) = (coordinator.shard.keyspace, coordinator.node.cache.account)
+        guard isChange, areWatchedKeysUnchanged(in: keyspace) else {
+            return coordinator.forwarder.ran(number, coordinator.shard.assumeIsolated { run(on: $0, coordinator.node) })
         }
+        let gate = StructureGate(coordinator)
+        gate.run(as: number, in: partition) {
+            commands.map { gate.involvement(of: $0.command, $0.list.arguments) }.max() ?? .none
+        } _: {
+            reply(of: $0, account)
+        }
+    }
+
+    private func areWatchedKeysUnchanged(in keys: ShardKeyspace) -> Bool {
+        watched.allSatisfy { keys.facts(of: $0.key.span)?.version == $0.version && !$0.mayHaveComeAndGone(in: keys) }
+    }
+
+    private func reply(of keys: any Keyspace, _ account: MemoryAccount) -> Reply {
         guard isTransaction else { return reply(to: commands[0], keys) }
+        keys.beginBatch()
+        defer { keys.endBatch() }
         let charge = ReplyCharge(account)
         // What is longer than the error that would stand for it needs room beside as many errors as may follow.
         let replacement = Reply.error(.noRoomForReply)

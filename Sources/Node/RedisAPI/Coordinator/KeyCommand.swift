@@ -24,6 +24,7 @@ final class KeyCommand: Work {
     fileprivate var words = ArgumentList()
     /// Its row in the command table.
     fileprivate var place = 0
+    fileprivate var partition = PartitionID(rawValue: 0)
     /// Nil for a peer's command.
     fileprivate var client: (asker: any CommandAsker, tag: Int, version: RESPVersion)?
     /// The reply to a client's read that ran here. It is not encoded, so that a long value is not copied.
@@ -63,6 +64,7 @@ final class KeyCommand: Work {
     func run(as number: ForwardNumber) {
         let (pool, list) = (pool, words)
         let arguments = list.arguments
+        guard !isChange else { return runChange(as: number, arguments) }
         var outcome: [UInt8] = []
         if client == nil, pool.table.plans[place].kind == .get {
             let isHit = pool.keyspace.show(arguments[1]) {
@@ -72,9 +74,19 @@ final class KeyCommand: Work {
         } else {
             let handler = pool.table.keyedHandlers[place]
             let reply = CommandExecutor.reply { () throws(CommandError) in try handler(pool.keyspace, arguments) }
-            if client == nil || isChange { outcome = CommandWork.bounded(reply) } else { localReply = reply }
+            if client == nil { outcome = CommandWork.bounded(reply) } else { localReply = reply }
         }
         pool.forwarder.ran(number, outcome)
+    }
+
+    private func runChange(as number: ForwardNumber, _ arguments: Arguments) {
+        let (pool, place) = (pool, place)
+        let handler = pool.table.keyedHandlers[place]
+        pool.gate.run(as: number, in: partition) {
+            pool.gate.involvement(of: pool.table.commands[place], arguments)
+        } _: { keys in
+            CommandExecutor.reply { () throws(CommandError) in try handler(keys, arguments) }
+        }
     }
 
     func finish(_ ending: Forwarder.Ending) {
@@ -100,6 +112,7 @@ final class CommandPool: CommandDecoder {
     fileprivate let table = CommandTable.shared
     fileprivate let forwarder: Forwarder
     fileprivate let keyspace: ShardKeyspace
+    fileprivate let gate: StructureGate
     private let shard: CacheShard
     private let node: NodeContext
     private var spare: [KeyCommand] = []
@@ -111,6 +124,7 @@ final class CommandPool: CommandDecoder {
     init(_ coordinator: Coordinator) {
         (forwarder, shard, node) = (coordinator.forwarder, coordinator.shard, coordinator.node)
         keyspace = shard.keyspace
+        gate = StructureGate(coordinator)
     }
 
     /// Has the primary of `partition` run the command in row `place` of the table, and tells `asker` of the reply.
@@ -120,7 +134,7 @@ final class CommandPool: CommandDecoder {
     ) {
         let command = spare.popLast() ?? KeyCommand(self)
         command.words.append(contentsOf: arguments)
-        command.place = place
+        (command.place, command.partition) = (place, partition)
         command.client = (asker, tag, version)
         forwarder.submit(partition, isRead: isRead, time: node.live.requestTime, command)
     }
@@ -133,7 +147,7 @@ final class CommandPool: CommandDecoder {
             giveBack(command)
             return nil
         }
-        command.place = place
+        (command.place, command.partition) = (place, partition)
         return command
     }
 

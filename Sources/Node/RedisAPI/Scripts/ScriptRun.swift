@@ -50,6 +50,7 @@ final class ScriptRun {
     ) {
         self.scope = scope
         self.keyspace = keyspace
+        keyspace.beginBatch()
         if flags.contains(.noWrites) { self.scope.isReadOnly = true }
         (isInPlace, hasAllLoops) = (keyspace.isInPlace, type(of: keyspace) == NodeKeyspace.self)
         mayUseUndeclared = !scope.isConfined && !flags.contains(.declaresAllKeys)
@@ -66,7 +67,10 @@ final class ScriptRun {
     }
 
     func end() {
-        if needsAllLoops {
+        keyspace?.endBatch()
+        let isVoid = keyspace?.isVoid ?? false
+        if isVoid { messages = [] }
+        if needsAllLoops || isVoid {
             trace.forget()
         } else if hasMadeUpKeys || !scope.database.isGroup && !executor.hasOthers && declaresSeveralTags {
             executor.redis.clusterRefusals.count(named: scope.isByName ? "evalsha" : "eval")

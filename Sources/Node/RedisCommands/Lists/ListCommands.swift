@@ -60,7 +60,8 @@ package enum ListCommands {
         }
         let first = try keys.change(source) { (list: inout ListValue) in list.peek(atEnd: fromEnd) }
         guard let item = first else { return .null }
-        try keys.change(destination, growth: item.count + 8) { (list: inout ListValue) in
+        // A move needs no room, so that workers can drain a queue that has filled the memory.
+        try keys.change(destination) { (list: inout ListValue) in
             list.push(item.span, atEnd: toEnd)
         }
         try keys.change(source) { (list: inout ListValue) in

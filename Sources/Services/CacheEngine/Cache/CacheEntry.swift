@@ -43,7 +43,7 @@ package struct CacheEntry: ~Escapable {
 
     package var valueLength: Int { record.flags.hasTree ? record.tree.elements.byteCount : record.valueLength }
 
-    package var isStructure: Bool { record.flags.kind != ValueKind.bytes.rawValue }
+    package var isStructure: Bool { record.isStructure }
 
     /// Nil for a string.
     package var structure: Elements? {

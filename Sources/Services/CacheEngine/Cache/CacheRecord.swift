@@ -285,6 +285,8 @@ extension CacheRecord {
         return kind
     }
 
+    var isStructure: Bool { flags.kind != ValueKind.bytes.rawValue }
+
     var metadata: CacheMetadata {
         @_lifetime(borrow self)
         get {

@@ -25,6 +25,7 @@ extension CacheTable {
         var ref = find(key, now: now, tags: tags)
         var isFresh = ref != 0 && !arena.record(ref).isExpired(now)
         guard !isFresh || arena.record(ref).flags.kind == kind.rawValue else { throw .wrongKind }
+        hasTouchedStructure = true
         if growth > 0 {
             if !isFresh || arena.record(ref).flags.isKept { try checkRoomToKeep(growth) }
             if try makeRoom(for: nil, blobBytes: growth, now: now) { ref = locate(key) }
@@ -33,7 +34,9 @@ extension CacheTable {
         let deadlines = isFresh ? arena.record(ref).deadlines : .none
         var elements: Elements
         if isFresh, arena.record(ref).flags.hasTree {
-            guard editTree(key, ref, body) else { return false }
+            openJournal(key, arena.record(ref))
+            arena.record(ref).countAccess()
+            guard editTree(ref, body) else { return false }
             let tree = arena.record(ref).tree
             guard tree.elements.byteCount <= StoredTree.flatMax else {
                 book(key, ref, version, deadlines)
@@ -58,18 +61,12 @@ extension CacheTable {
     }
 
     /// Changes a tree in place and charges for it. False if `body` changed nothing.
-    mutating func editTree(_ key: borrowing CacheKey, _ ref: UInt32, _ body: (inout Elements) -> Void) -> Bool {
+    mutating func editTree(_ ref: UInt32, _ body: (inout Elements) -> Void) -> Bool {
         let record = arena.record(ref)
         let tree = record.tree
         let (revision, footprint) = (tree.elements.revision, tree.elements.footprint)
-        let wasPublished = tree.elements.journal == nil
-        openJournal(key, record)
         body(&tree.elements)
-        record.countAccess()
-        guard tree.elements.revision != revision else {
-            if wasPublished { tree.elements.journal = nil }
-            return false
-        }
+        guard tree.elements.revision != revision else { return false }
         let growth = tree.elements.footprint - footprint
         guard growth != 0 else { return true }
         holdTrees(growth)

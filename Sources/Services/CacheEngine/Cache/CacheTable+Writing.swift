@@ -37,6 +37,7 @@ extension CacheTable {
         let ref = find(key, now: now, tags: tags)
         guard ref != 0, !arena.record(ref).isExpired(now) else { return false }
         let record = arena.record(ref)
+        if record.isStructure { hasTouchedStructure = true }
         if record.flags.hasTree { openJournal(key, record) }
         if !record.flags.isKept, Self.isKept(record.flags.kind, expiresAt: deadlines.expiresAt, in: key.database) {
             try checkRoomToKeep(footprint(ref))
@@ -68,6 +69,7 @@ extension CacheTable {
             if isReplicated { dropAbsent(key, version) }
             return .absent
         }
+        if arena.record(ref).isStructure { hasTouchedStructure = true }
         drop(ref, key, .deleted, version)
         return isFresh ? .removed : .absent
     }

@@ -80,9 +80,9 @@ package struct CacheTable: ~Copyable {
     var hotKeys = HotKeys()
     /// Room for what is stored now was made before; see `CacheTable+Reserving`.
     var hasReservedRoom = false
-    /// A script or transaction has changed a structure, so the rest of it may pass the limit on kept entries. Otherwise
-    /// a full queue could not be drained.
-    var mayKeepMore = false
+    var batch = WriteBatch()
+    /// A command has edited, stored, replaced or removed a structure since this was last reset.
+    var hasTouchedStructure = false
     /// Other nodes are told of changes, so trees record theirs.
     var keepsJournals: Bool
     /// The most that `use.trees` has been since memory was last given back.

@@ -120,8 +120,10 @@ struct ShardContents: ~Copyable {
         defer { table.settleChanges() }
         // A pop wakes nobody. Any edit of a stream may have moved or removed a consumer group.
         if growth > 0 || kind == .stream { waitingRoom?.noteChange(of: key) }
-        return try table.edit(
+        let isChanged = try table.edit(
             table.key(key), kind, growth: growth, now: now, version: clock.stamp(now: now), tags: tags, body)
+        if isChanged { table.batch.noteChange() }
+        return isChanged
     }
 
     mutating func remove(_ key: Span<UInt8>, condition: CacheCondition, now: UInt64) -> RemoveOutcome {

@@ -26,6 +26,9 @@ package final class GatheredKeyspace: Keyspace {
     private var slots: [[UInt8]: Slot] = [:]
     private var charged = 0
     private var keptBytesAtStart = 0
+    /// Keys are copied from here when they are first used. Nil: all were gathered before.
+    private var source: ShardKeyspace?
+    package private(set) var hasTouchedStructure = false
     /// What was looked up so far.
     package private(set) var hits = 0
     package private(set) var misses = 0
@@ -39,12 +42,20 @@ package final class GatheredKeyspace: Keyspace {
         keptBytesAtStart = keptBytes
     }
 
+    /// For a trial run on the keys of one loop.
+    package convenience init(over source: ShardKeyspace, in cache: CacheDirectory) {
+        self.init(now: source.now, in: cache, entries: [])
+        self.source = source
+    }
+
     deinit {
         account.release(charged)
     }
 
     /// What is to be done to `key`.
     package func change(of key: [UInt8]) -> Change { slots[key]?.change ?? .none }
+
+    fileprivate var changes: [(key: [UInt8], change: Change)] { slots.map { ($0.key, $0.value.change) } }
 
     /// What storing all that was changed in so many tables may cost.
     package func roomNeed(tables: Int) -> Int {
@@ -79,12 +90,19 @@ package final class GatheredKeyspace: Keyspace {
     }
 
     private func entry(_ key: Span<UInt8>) -> StoredEntry? {
-        guard let slot = slots[[UInt8](span: key)] else { preconditionFailure("a key that was not gathered") }
-        return slot.entry
+        if let slot = slots[[UInt8](span: key)] { return slot.entry }
+        guard let source else { preconditionFailure("a key that was not gathered") }
+        let entry = source.copy(of: key, isCounted: false)
+        slots[[UInt8](span: key)] = Slot(entry: entry)
+        if let entry, entry.isKept(under: key) {
+            keptBytesAtStart += CacheRecord.headerBytes + key.count + entry.length
+        }
+        return entry
     }
 
     /// An entry that is past its time is gone at once.
     private func set(_ key: Span<UInt8>, _ entry: StoredEntry) {
+        if entry.kind != .bytes || self.entry(key)?.kind ?? .bytes != .bytes { hasTouchedStructure = true }
         let isPast = entry.deadlines.expiresAt != 0 && entry.deadlines.expiresAt <= now
         slots[[UInt8](span: key)] =
             isPast ? Slot(entry: nil, change: .remove) : Slot(entry: entry, change: .store(entry))
@@ -166,6 +184,7 @@ extension GatheredKeyspace {
 
     package func remove(_ key: Span<UInt8>) -> Bool {
         let isThere = entry(key) != nil
+        if entry(key)?.kind ?? .bytes != .bytes { hasTouchedStructure = true }
         slots[[UInt8](span: key)] = Slot(entry: nil, change: .remove)
         return isThere
     }
@@ -201,7 +220,7 @@ extension GatheredKeyspace {
         let isArray = if case .bytes = entry.value { true } else { false }
         try charge(max(0, offset + bytes.count - length) + (isArray ? 0 : length))
         // Whoever else holds the array would make the change below copy it.
-        slots[[UInt8](span: key)] = nil
+        slots[[UInt8](span: key)] = Slot()
         var value = entry.takeBytes()
         if value.count < offset + bytes.count {
             value.append(contentsOf: repeatElement(0, count: offset + bytes.count - value.count))
@@ -223,6 +242,7 @@ extension GatheredKeyspace {
     ) throws(CacheFault) {
         let old = entry(key)
         guard old?.kind ?? kind == kind else { throw .wrongKind }
+        hasTouchedStructure = true
         if growth > 0 { try charge(growth) }
         var elements = old?.structure ?? Elements()
         let revision = elements.revision
@@ -232,7 +252,30 @@ extension GatheredKeyspace {
         set(key, StoredEntry(elements, kind, deadlines: old?.deadlines ?? .none))
     }
 
-    package var isInPlace: Bool { false }
+    // Its limit applies to the sum of its changes.
+    package func beginBatch() {}
+    package func endBatch() {}
+
+    package var isInPlace: Bool { source != nil }
+    package var isVoid: Bool { source != nil && hasTouchedStructure }
+}
+
+extension ShardKeyspace {
+    /// Stores the changes of a trial run: all of them, or none if there is no room.
+    package func store(changesOf trial: GatheredKeyspace, evicts: Bool) -> Bool {
+        count(hits: trial.hits, misses: trial.misses)
+        let room = evicts ? 0 : trial.roomNeed(tables: 1)
+        guard account.hasRoomToKeep(trial.keptGrowth), room == 0 || account.reserveRoom(room) else { return false }
+        defer { account.release(room) }
+        for (key, change) in trial.changes {
+            switch change {
+            case .none: break
+            case .remove: _ = remove(key.span)
+            case .store(let entry): if (try? store(key.span, entry)) == nil { restore(key.span, entry) }
+            }
+        }
+        return true
+    }
 }
 
 extension StoredEntry {

@@ -81,9 +81,18 @@ package protocol Keyspace: AnyObject {
 
     /// Whether it reaches every key of its loop, rather than a few that were gathered.
     var isInPlace: Bool { get }
+
+    /// This is a trial run that has touched a structure, so none of its changes will be stored.
+    var isVoid: Bool { get }
+
+    /// Enclose the commands of a script or transaction: see `WriteBatch`.
+    func beginBatch()
+    func endBatch()
 }
 
 extension Keyspace {
+    package var isVoid: Bool { false }
+
     @discardableResult
     package func read(_ key: Span<UInt8>, _ body: (Span<UInt8>) -> Void) -> EntryFacts? {
         read(key, isCounted: true, body)

@@ -8,6 +8,8 @@ package final class NodeKeyspace: ForwardingKeyspace {
     package let parts: [ShardKeyspace]
     /// The latest of the loops' clocks, so that no loop takes a new deadline for past.
     package let now: UInt64
+    /// While a batch runs, all tables share one `WriteBatch`.
+    private var batchDepth = 0
 
     package init(_ cache: CacheDirectory) {
         self.cache = cache
@@ -18,6 +20,19 @@ package final class NodeKeyspace: ForwardingKeyspace {
     package var valueMax: Int { cache.account.valueMax }
 
     package var isInPlace: Bool { true }
+
+    package func beginBatch() {
+        let batch = cache.shards[0].box.contents.table.batch
+        for shard in cache.shards { shard.box.contents.table.batch = batch }
+        batch.begin()
+        batchDepth += 1
+    }
+
+    package func endBatch() {
+        cache.shards[0].box.contents.table.batch.end()
+        batchDepth -= 1
+        if batchDepth == 0 { for shard in cache.shards { shard.box.contents.table.batch = WriteBatch() } }
+    }
 
     package func keyspace(of key: Span<UInt8>) -> any Keyspace { parts[cache.loopIndex(of: key)] }
 

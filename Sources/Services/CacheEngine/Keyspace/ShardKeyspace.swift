@@ -182,7 +182,16 @@ package final class ShardKeyspace: Keyspace {
         if box.hasLeases { shard.assumeIsolated { $0.endLease(of: key) } }
     }
 
+    package func beginBatch() { box.contents.table.batch.begin() }
+    package func endBatch() { box.contents.table.batch.end() }
+
     package var isInPlace: Bool { true }
+
+    /// Set by any command that edits, stores, replaces or removes a structure.
+    package var hasTouchedStructure: Bool {
+        get { box.contents.table.hasTouchedStructure }
+        set { box.contents.table.hasTouchedStructure = newValue }
+    }
 }
 
 extension CacheShard {

@@ -41,6 +41,7 @@ extension CacheShard: ReplicaShard {
     package nonisolated func discardChanges() {
         loop.assertInLoop()
         box.contents.table.changes.clear()
+        box.contents.table.keepsJournals = false
     }
 
     /// Has `run` called on the loop whenever upkeep, or a removal of many entries, has left changes to be taken.

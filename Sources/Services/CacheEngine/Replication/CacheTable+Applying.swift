@@ -11,13 +11,18 @@ extension CacheTable {
     mutating func apply(_ entry: ReplicaEntry, at place: Int, now: UInt64) -> Bool {
         switch entry.content {
         case .put(let bytes): return applyPut(entry, bytes, at: place, now: now)
+        case .edit(let base, let bytes): return applyEdit(entry, base, bytes, at: place, now: now)
+        case .stub: return false
         case .drop(_, leavesMark: true): return leaveMark(entry.keyHash, entry.version, at: place)
         case .drop(_, leavesMark: false): return takeOut(entry.keyHash, through: entry.version, at: place)
         case .clear: return clear(through: entry.version, at: place)
         }
     }
 
-    private mutating func applyPut(_ entry: ReplicaEntry, _ bytes: [UInt8], at place: Int, now: UInt64) -> Bool {
+    /// - Parameter elements: the value, in place of the one in `bytes`.
+    mutating func applyPut(
+        _ entry: ReplicaEntry, _ bytes: [UInt8], elements: Elements? = nil, at place: Int, now: UInt64
+    ) -> Bool {
         guard let parts = try? EntryCodec.Parts(bytes.span) else { return false }
         let key = key(parts.key)
         guard key.partition == partitions.id(at: place), key.sharedHash == entry.keyHash,
@@ -26,14 +31,18 @@ extension CacheTable {
         // Comparisons see only hashes, not databases: without a mark of its own, a flushed key is offered for ever.
         let flushed = flushedThrough(key.database, at: place)
         guard entry.version > flushed else { return leaveMark(entry.keyHash, flushed, at: place) }
-        shedForCopy(bytes.count, now: now)
+        shedForCopy(elements?.footprint ?? bytes.count, now: now)
         hasReservedRoom = true
         defer { hasReservedRoom = false }
         let metadata = CacheMetadata(
             kind: parts.kind, deadlines: parts.deadlines, contentType: parts.contentType,
             contentEncoding: parts.contentEncoding, tags: parts.tags.span)
         do {
-            try write(key, .bytes(parts.value), metadata, over: locate(key), now: now, version: entry.version)
+            if let elements {
+                try write(key, elements, metadata, over: locate(key), now: now, version: entry.version)
+            } else {
+                try write(key, .bytes(parts.value), metadata, over: locate(key), now: now, version: entry.version)
+            }
         } catch {
             overfull.insert(place)
             return false
@@ -57,14 +66,14 @@ extension CacheTable {
         let ref = ref(of: entry.keyHash, at: place)
         guard ref != 0 else { return true }
         let record = arena.record(ref)
-        guard record.version == entry.version else { return record.version < entry.version }
+        guard record.version == entry.version, !record.flags.hasTree else { return record.version < entry.version }
         let here = EntryCodec.encode(record)
         return XXH3.hash(bytes.span, seed: settings.seed) > XXH3.hash(here.span, seed: settings.seed)
     }
 
     /// A copy is taken in whether there is room or not: what can be done in a few steps is, the rest is an overdraft
     /// that upkeep works off, and at worst the node gives up a copy (Cache rule 22).
-    private mutating func shedForCopy(_ bytes: Int, now: UInt64) {
+    mutating func shedForCopy(_ bytes: Int, now: UInt64) {
         var units = Self.wantedUnits
         while units > 0, mustShed(extra: bytes) {
             let spent = shed(units: units, now: now)
@@ -169,7 +178,13 @@ extension CacheTable {
             }
             let ref = ref(of: keyHash, at: place)
             guard ref != 0 else { continue }
-            let content = EntryCodec.encode(arena.record(ref))
+            let record = arena.record(ref)
+            if record.flags.hasTree, record.tree.elements.byteCount > ReplicationLimits.controlBytes {
+                entries.append(ReplicaEntry(keyHash: keyHash, version: record.version, content: .stub))
+                bytes += record.tree.elements.byteCount
+                continue
+            }
+            let content = EntryCodec.encode(record)
             bytes += content.count + Self.markBytes
             entries.append(ReplicaEntry(keyHash: keyHash, version: arena.record(ref).version, content: .put(content)))
         }

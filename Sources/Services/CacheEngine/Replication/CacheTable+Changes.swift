@@ -6,6 +6,7 @@ extension CacheTable {
     /// What has changed since this was last asked.
     mutating func takeChanges() -> ShardChanges {
         defer { changes.clear() }
+        keepsJournals = true
         if changes.count == 1, changes[0].kind == .put, let content = content(of: changes[0]) {
             let entry = ReplicaEntry(keyHash: changes[0].keyHash, version: changes[0].version, content: content)
             return ShardChanges(parts: [.init(partition: changes[0].partition, written: [entry])])
@@ -29,7 +30,8 @@ extension CacheTable {
             let place = partitions.place(of: change.partition)
             let ref = ref(of: change.keyHash, at: place)
             guard ref != 0, arena.record(ref).version == change.version else { return nil }
-            return .put(EntryCodec.encode(arena.record(ref)))
+            let record = arena.record(ref)
+            return record.flags.hasTree ? publish(record) : .put(EntryCodec.encode(record))
         case .deleted: return .drop(.deleted, leavesMark: change.leavesMark)
         case .expired: return .drop(.expired, leavesMark: change.leavesMark)
         case .evicted: return .drop(.evicted, leavesMark: change.leavesMark)
@@ -49,7 +51,7 @@ private struct ChangedParts {
     mutating func add(_ entry: ReplicaEntry, _ partition: PartitionID) {
         let place = place(of: partition)
         switch entry.content {
-        case .put, .drop(.deleted, _), .clear: changes.parts[place].written.append(entry)
+        case .put, .edit, .stub, .drop(.deleted, _), .clear: changes.parts[place].written.append(entry)
         case .drop: changes.parts[place].dropped.append(entry)
         }
     }

@@ -34,6 +34,17 @@ package struct PartitionStore: ReplicaStore {
         return true
     }
 
+    package func version(of keyHash: UInt64) -> Version? { box.contents.table.version(of: keyHash, at: place) }
+
+    package func tree(of keyHash: UInt64) -> (any ReplicaTree)? { box.contents.table.tree(of: keyHash, at: place) }
+
+    package func emptyTree() -> any ReplicaTree { TreeEntry() }
+
+    package func install(_ tree: any ReplicaTree, as entry: ReplicaEntry) -> Bool {
+        guard let tree = tree as? TreeEntry, tree.isWhole else { return false }
+        return box.contents.table.install(tree, as: entry, at: place, now: shard.loop.now)
+    }
+
     /// Whoever loads a value under a lease for this key has come too late. Who waits for it may ask the replica that is
     /// applying this.
     private func endLease(_ entry: ReplicaEntry) {

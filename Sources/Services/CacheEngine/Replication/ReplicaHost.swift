@@ -82,6 +82,7 @@ package final class ReplicaHost: @unchecked Sendable {
         var isServing = false
         var leavesMarks = true
         var isSolo = false
+        var grant = StructureGrant()
         var compared = PartitionReplica.Compared()
     }
 
@@ -308,7 +309,9 @@ extension ReplicaHost {
     private func noteReview(at place: Int) {
         let (partition, before, wanted) = (partition(at: place), reviews[place], copiesWanted)
         let after = ask(place) {
-            Review(isServing: $0.isServing, leavesMarks: $0.dropsLeaveMarks, isSolo: $0.isSolo, compared: $0.compared)
+            Review(
+                isServing: $0.isServing, leavesMarks: $0.dropsLeaveMarks, isSolo: $0.isSolo, grant: $0.structureGrant,
+                compared: $0.compared)
         }
         reviews[place] = after
         if (before.isServing, before.leavesMarks) != (after.isServing, after.leavesMarks) {
@@ -420,6 +423,15 @@ extension ReplicaHost: ReplicaService {
         }
         if !changes.dropped.isEmpty { replicas[place].dropped(changes.dropped) }
         note(dirty: place)
+    }
+
+    package func structureAccess(of partition: PartitionID) -> StructureAccess {
+        reviews[place(of: partition)].grant.access(at: loop.now)
+    }
+
+    package func wantStructures(in partition: PartitionID) {
+        guard !replicas.isEmpty, replicas[place(of: partition)].wantStructures(at: moment) else { return }
+        note(dirty: place(of: partition))
     }
 
     package func commitDrops() {

@@ -1,0 +1,204 @@
+package import Cluster
+
+/// Whether a primary may change structures now (Cache rule 30).
+package enum StructureAccess: Hashable, Sendable {
+    case open
+    /// The primary has to ask other nodes first, which `wantStructures` makes it do.
+    case soon
+    case noMajority
+    /// Two nodes that may hold newer contents are away, so both copies may be on them.
+    case copiesMissing
+}
+
+/// A primary's lease on the structures of its partition. Times of leases are milliseconds since 1970 by the clock of
+/// the primary that asked, which also stamps its writes.
+struct StructureLease: Sendable {
+    struct Voter: Sendable {
+        let copy: CopyID
+        /// Changes whenever the voter takes another node for the primary.
+        let tenure: UInt64
+        /// A session with a higher number reads all that it got from other primaries.
+        let readAfter: UInt64
+        var isRead = false
+        var grantedUntil: UInt64 = 0
+    }
+
+    var voters: [NodeID: Voter] = [:]
+    /// Enough nodes were read to have every acknowledged change, and no other primary can have made one since.
+    var isCaughtUp = false
+    /// The end of the last lease that any voter has granted to another primary.
+    var othersUntil: UInt64 = 0
+    /// Polls up to this number were sent before a copy was struck.
+    var staleThrough: UInt64 = 0
+    /// Monotonic. Nobody is asked about a partition whose structures nobody changes.
+    var wantedUntil: UInt64 = 0
+    var nextPollAt: UInt64 = 0
+    var minoritySince: UInt64?
+}
+
+/// With three or more nodes, structures change only under a lease from a majority. The newest version of a structure
+/// replaces all others whole, so one push onto a stale list would undo every change that was acknowledged elsewhere,
+/// even if that push is never acknowledged itself.
+///
+/// 1. The primary polls the other nodes. Each grants a lease for a second, if it takes the sender for the primary.
+/// 2. A grant counts once the primary has read what the voter holds. A voter that has followed another primary
+///    since then is read again.
+/// 3. A new primary reads all nodes that it can reach, and waits for the leases of its predecessor to end. So its
+///    versions are newer than any that a deposed primary can still make.
+/// 4. Striking a copy ends the lease, so that a majority knows that this copy must not take over.
+///
+/// Rejected: trusting the failure detector. A primary can lose its voters to a rival before it suspects anyone.
+extension PartitionReplica {
+    /// A majority that is lost for less than this many milliseconds is waited for.
+    private static let minorityPatience: UInt64 = 1_000
+
+    var needsMajority: Bool { view.order.count >= 3 }
+
+    /// A request needs `structureAccess` to be open, or to stay open. True if a step has to follow.
+    @discardableResult
+    package mutating func wantStructures(at moment: Moment) -> Bool {
+        guard needsMajority, isPrimary else { return false }
+        let wasWanted = isLeaseWanted
+        reigning?.lease.wantedUntil = moment.monotonic + settings.leaseTime / 2
+        guard !wasWanted || moment.monotonic >= reigning?.lease.nextPollAt ?? .max else { return false }
+        isReviewDue = true
+        return true
+    }
+
+    var isLeaseWanted: Bool { now < reigning?.lease.wantedUntil ?? 0 || writes.hasSecond }
+
+    mutating func endLease() {
+        reigning?.lease.staleThrough = lastNumber
+        reigning?.lease.nextPollAt = 0
+        for id in reigning?.lease.voters.keys.sorted() ?? [] { reigning?.lease.voters[id]?.grantedUntil = 0 }
+        if needsMajority { structureGrant.until = 0 }
+        isReviewDue = true
+    }
+
+    mutating func reviewLease() {
+        structureGrant = StructureGrant()
+        guard isPrimary, let record else { return }
+        guard needsMajority else {
+            reigning?.lease = StructureLease()
+            structureGrant.until = .max
+            return
+        }
+        let heard = view.peers.filter { $0.isLinked && $0.suspectSince == nil }.map(\.id)
+        let since = isMajority(heard) ? nil : reigning?.lease.minoritySince ?? now
+        reigning?.lease.minoritySince = since
+        if let since, now >= since + Self.minorityPatience { structureGrant.otherwise = .noMajority }
+        guard record.missed.count(where: { view.peer($0)?.isPresent != true }) <= 1 else {
+            structureGrant.otherwise = .copiesMissing
+            return
+        }
+        if reigning?.lease.isCaughtUp == false, isCaughtUp(heard: heard) { reigning?.lease.isCaughtUp = true }
+        // A node that has returned may be handing over a newer tree.
+        if reigning?.lease.isCaughtUp == true, backlogs.isEmpty, record.missed.count <= 1, wall > leaseStart {
+            structureGrant.until = leaseEnd
+        }
+        if isLeaseWanted { poll(heard, record) }
+    }
+
+    private func isMajority(_ others: some Sequence<NodeID>) -> Bool {
+        ([own.node] + others).count(where: view.order.contains) * 2 > view.order.count
+    }
+
+    private func isRead(_ id: NodeID) -> Bool { reigning?.lease.voters[id]?.isRead ?? false }
+
+    /// A change is on two nodes, so one node can be left unread.
+    private func isCaughtUp(heard: [NodeID]) -> Bool {
+        let unread = view.peers.filter { !isRead($0.id) }
+        return leaseEnd > wall && heard.allSatisfy(isRead)
+            && (unread.count <= 1 || !unread.contains(where: \.isPresent))
+    }
+
+    private var leaseStart: UInt64 { max(reigning?.lease.othersUntil ?? 0, grantedToOthersUntil) }
+
+    /// The time until which a majority has granted it.
+    private var leaseEnd: UInt64 {
+        guard let voters = reigning?.lease.voters, !voters.isEmpty else { return 0 }
+        let ends = view.order.map { id -> UInt64 in
+            id == own.node ? .max : voters[id].flatMap { $0.isRead ? $0.grantedUntil : nil } ?? 0
+        }
+        return ends.sorted(by: >)[view.order.count / 2]
+    }
+
+    private mutating func poll(_ heard: [NodeID], _ record: PartitionRecord) {
+        guard now >= reigning?.lease.nextPollAt ?? .max else { return }
+        let left = structureGrant.until - min(structureGrant.until, wall)
+        guard left <= settings.leaseTime / 2 else {
+            reigning?.lease.nextPollAt = now + min(left, settings.leaseTime) - settings.leaseTime / 2
+            return
+        }
+        lastNumber += 1
+        reigning?.lease.nextPollAt = now + settings.retryTime
+        for id in heard {
+            let isInformed = writes.follower(id) != nil || reigning?.lease.voters[id]?.grantedUntil ?? 0 > 0
+            if !isInformed { send(.record(record), to: id) }
+            send(.poll(number: lastNumber, until: wall + settings.leaseTime), to: id)
+        }
+    }
+
+    /// The voter's side. A clock that is far ahead must not hold up the next primary.
+    mutating func grant(_ number: UInt64, until: UInt64, to id: NodeID, in reign: Reign) {
+        let until = min(until, wall + settings.leaseTime + HybridClock.aheadMax)
+        grantedUntil = max(grantedUntil, until)
+        let vote = ReplicationMessage.Vote(
+            number: number, until: until, tenure: ruledSince, othersUntil: grantedToOthersUntil)
+        send(.polled(vote), to: id, in: reign)
+    }
+
+    mutating func polled(_ vote: ReplicationMessage.Vote, by copy: CopyID) {
+        let id = copy.node
+        if reigning?.lease.voters[id].map({ $0.copy == copy && $0.tenure == vote.tenure }) != true {
+            reigning?.lease.voters[id] = StructureLease.Voter(copy: copy, tenure: vote.tenure, readAfter: lastNumber)
+            if leaseEnd <= wall { rereadVoters() }
+        }
+        guard let lease = reigning?.lease else { return }
+        // A primary that is caught up has had no rival with a majority since.
+        if !lease.isCaughtUp { reigning?.lease.othersUntil = max(lease.othersUntil, vote.othersUntil) }
+        guard vote.number > lease.staleThrough else { return }
+        reigning?.lease.voters[id]?.grantedUntil = max(lease.voters[id]?.grantedUntil ?? 0, vote.until)
+    }
+
+    /// Another primary may have had a majority, so only voters that have just answered are known to be loyal.
+    private mutating func rereadVoters() {
+        guard let lease = reigning?.lease, lease.isCaughtUp else { return }
+        reigning?.lease.isCaughtUp = false
+        reigning?.lease.voters = lease.voters.filter { !$0.value.isRead || $0.value.grantedUntil > wall }
+    }
+
+    /// Whether a session should read this node for the sake of the lease.
+    func isUnread(_ id: NodeID) -> Bool { reigning?.lease.voters[id]?.isRead == false && isLeaseWanted }
+
+    /// Ends sessions that would not count as a reading, or only after they have filled a copy.
+    mutating func makeWayForReading() {
+        guard let reigning, reigning.phase == .serving else { return }
+        for session in reigning.sessions where isUnread(session.peer) {
+            let isOld = session.number <= reigning.lease.voters[session.peer]?.readAfter ?? 0
+            guard isOld || session.mode == .equalise && session.isDetailed else { continue }
+            self.reigning?.sessions.removeAll { $0.number == session.number }
+        }
+    }
+
+    mutating func noteRead(in session: SyncSession) {
+        guard session.number > reigning?.lease.voters[session.peer]?.readAfter ?? .max else { return }
+        reigning?.lease.voters[session.peer]?.isRead = true
+    }
+
+    var leaseTimes: [UInt64] {
+        guard needsMajority, isLeaseWanted, let lease = reigning?.lease else { return [] }
+        return [lease.nextPollAt, now + (leaseStart + 1 - min(leaseStart + 1, wall))]
+    }
+}
+
+/// `StructureAccess` as of a replica's last step.
+package struct StructureGrant: Hashable, Sendable {
+    /// Access is open before this time, in milliseconds since 1970.
+    var until: UInt64 = 0
+    var otherwise = StructureAccess.soon
+
+    package init() {}
+
+    package func access(at wall: UInt64) -> StructureAccess { wall < until ? .open : otherwise }
+}

@@ -1,0 +1,98 @@
+import CacheAPI
+import CacheEngine
+import Cluster
+import Host
+import Reactor
+import RedisCommands
+import Replication
+import Settings
+
+/// Runs a change at its primary, unless it would touch a structure while that is not allowed (Cache rules 30, 33).
+///
+/// Usually the gate is open. While it is not, strings are served as always. Scripts then run on copies of their keys,
+/// which are stored only if no structure was touched: undoing a write in place would give the old value a new version,
+/// which could then beat the majority's.
+struct StructureGate {
+    private let coordinator: Coordinator
+    private let replicas: any ReplicaService
+    private let cluster: LoopCluster
+    private let account: MemoryAccount
+    private let keyspace: ShardKeyspace
+
+    /// How a change relates to structures, as far as its words and keys tell.
+    enum Involvement: Comparable {
+        case none, possible, certain
+    }
+
+    init(_ coordinator: Coordinator) {
+        self.coordinator = coordinator
+        replicas = coordinator.replicas
+        cluster = LoopParts.of(coordinator.loop).cluster
+        account = coordinator.node.cache.account
+        keyspace = coordinator.shard.keyspace
+    }
+
+    /// Reports the outcome of `body` to the forwarder, or postpones or refuses the change.
+    @inline(__always)
+    func run(
+        as number: ForwardNumber, in partition: PartitionID, involvement: () -> Involvement,
+        _ body: (any Keyspace) -> Reply
+    ) {
+        let access = replicas.structureAccess(of: partition)
+        let involvement = access == .open && cluster.allowsStructures ? .none : involvement()
+        guard involvement == .none else { return runClosed(as: number, in: partition, access, involvement, body) }
+        keyspace.hasTouchedStructure = false
+        let outcome = CommandWork.bounded(body(keyspace))
+        coordinator.forwarder.ran(number, outcome, changesStructure: keyspace.hasTouchedStructure)
+    }
+
+    private func runClosed(
+        as number: ForwardNumber, in partition: PartitionID, _ access: StructureAccess, _ involvement: Involvement,
+        _ body: (any Keyspace) -> Reply
+    ) {
+        if cluster.allowsStructures { replicas.wantStructures(in: partition) }
+        var reply = Reply.error(.structuresNeedUpgrade)
+        if involvement == .possible {
+            let trial = GatheredKeyspace(over: keyspace, in: coordinator.node.cache)
+            let result = body(trial)
+            guard trial.hasTouchedStructure else {
+                let isStored = keyspace.store(changesOf: trial, evicts: coordinator.node.live.eviction == .evict)
+                return coordinator.forwarder.ran(number, CommandWork.bounded(isStored ? result : .error(.outOfMemory)))
+            }
+        }
+        switch access {
+        case _ where !cluster.allowsStructures: break
+        case .open, .soon: return coordinator.forwarder.postpone(number)
+        case .noMajority: reply = .error(.noMajority)
+        case .copiesMissing: reply = .error(.copiesMissing)
+        }
+        coordinator.forwarder.ran(number, CommandWork.bounded(reply))
+    }
+
+    func involvement(of command: Command, _ arguments: Arguments) -> Involvement {
+        guard !command.flags.contains(.readonly) else { return .none }
+        switch command.group {
+        case .list, .hash, .set, .sortedSet, .stream, .geo: return .certain
+        case .string, .bitmap, .hyperloglog: break
+        case .generic, .connection, .server, .pubsub, .transactions, .scripting, .cluster:
+            // Commands that nodes send each other have no version of Redis, and may carry a structure.
+            if command.isScript || command.since.isEmpty || command.name == "sort" { return .possible }
+        }
+        guard account.hasHeldStructures else { return .none }
+        for place in command.keys.places(in: arguments) {
+            if keyspace.facts(of: arguments[place])?.kind ?? .bytes != .bytes { return .certain }
+        }
+        return .none
+    }
+}
+
+extension CommandError {
+    static let structuresNeedUpgrade = CommandError(
+        "ERR hashes, lists, sets and streams are available once every node in cluster.json has run this release")
+    static let noMajority = CommandError(
+        "CLUSTERDOWN Structures change only while most nodes are reachable: start the others, or remove them from "
+            + "cluster.json. Nothing was done")
+    static let copiesMissing = CommandError(
+        "CLUSTERDOWN Both nodes that held this key are away: start one, or remove them from cluster.json. Nothing was "
+            + "done")
+}

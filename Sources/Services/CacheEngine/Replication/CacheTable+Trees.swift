@@ -1,0 +1,67 @@
+import Cluster
+import Replication
+import Structures
+
+/// Trees on their way between copies (Cache rules 26 to 28).
+extension CacheTable {
+    /// A tree without a base goes into the stream whole up to this length. A longer one is pulled.
+    private static let streamedBytesMax = 1 << 20
+
+    /// The change of a tree for other nodes. It empties the journal.
+    func publish(_ record: CacheRecord) -> ReplicaEntry.Content {
+        let tree = record.tree
+        guard let journal = tree.elements.journal.take(), let base = journal.base else {
+            return tree.elements.byteCount > Self.streamedBytesMax ? .stub : .put(EntryCodec.encode(record))
+        }
+        let splices = journal.splices
+        return .edit(base: base, EntryCodec.encode(key: record.key, splices.span, record.metadata))
+    }
+
+    func version(of keyHash: UInt64, at place: Int) -> Version? {
+        let ref = ref(of: keyHash, at: place)
+        return ref == 0 ? copies[place].marks.version(of: keyHash) : arena.record(ref).version
+    }
+
+    func tree(of keyHash: UInt64, at place: Int) -> TreeEntry? {
+        let ref = ref(of: keyHash, at: place)
+        return ref != 0 && arena.record(ref).flags.hasTree ? TreeEntry(arena.record(ref)) : nil
+    }
+
+    /// Edits a tree in place. Digests compare only versions, so an edit of any other base would never be noticed.
+    mutating func applyEdit(
+        _ entry: ReplicaEntry, _ base: Journal.Base, _ bytes: [UInt8], at place: Int, now: UInt64
+    ) -> Bool {
+        guard base.keyHash == entry.keyHash, base.version < entry.version,
+            let parts = try? EntryCodec.Parts(bytes.span)
+        else { return false }
+        shedForCopy(bytes.count, now: now)
+        let (key, ref) = (key(parts.key), ref(of: entry.keyHash, at: place))
+        guard ref != 0 else { return false }
+        let record = arena.record(ref)
+        guard record.version == base.version, record.flags.hasTree, record.hasKey(parts.key), record.kind == parts.kind
+        else { return false }
+        var isApplied = false
+        record.tree.elements.journal = nil
+        _ = editTree(ref) { isApplied = $0.apply(splices: parts.value) }
+        guard isApplied else { return false }
+        book(key, ref, entry.version, parts.deadlines)
+        changes.removeLast()
+        settleKeeping(key, ref)
+        return true
+    }
+
+    /// See `ReplicaStore.install`.
+    mutating func install(_ tree: TreeEntry, as entry: ReplicaEntry, at place: Int, now: UInt64) -> Bool {
+        var elements = tree.elements
+        guard case .edit(_, let bytes) = entry.content else {
+            let key = tree.key
+            let head = EntryCodec.encode(
+                key: key.span, Span(), CacheMetadata(kind: tree.kind, deadlines: tree.deadlines))
+            return applyPut(entry, head, elements: elements, at: place, now: now)
+        }
+        guard let parts = try? EntryCodec.Parts(bytes.span), parts.kind == tree.kind,
+            elements.apply(splices: parts.value)
+        else { return false }
+        return applyPut(entry, bytes, elements: elements, at: place, now: now)
+    }
+}

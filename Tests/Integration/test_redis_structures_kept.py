@@ -1,0 +1,175 @@
+"""Structures survive failovers, restarts, backups and a full memory, and change only on the majority's side."""
+import json
+import signal
+
+import pytest
+from cluster import tribe
+from http_client import Connection
+from resp_client import OK, Error, RESPConnection
+from waiting import wait_until
+
+ITEM = b"x" * 200
+
+
+def client(node, database: int = 8) -> RESPConnection:
+    connection = RESPConnection(node.entry["resp"])
+    assert connection.call("SELECT", database) == OK
+    return connection
+
+
+def primary(cluster):
+    """The primary of database 8, and the node that has its other copy."""
+    partition = cluster.running()[0].get("/v1/cluster/partitions")["partitions"][8]
+    return cluster[partition["primary"]], cluster[next(iter(set(partition["complete"]) - {partition["primary"]}))]
+
+
+def tree_bytes(node) -> float:
+    with Connection(node.port) as http:
+        lines = http.request("GET", "/metrics").body.decode().splitlines()
+    return next(float(line.split()[-1]) for line in lines if 'use="trees"' in line)
+
+
+def fill(redis):
+    """Every type, once flat and once long enough to travel in parts."""
+    for size, count in (("short", 2), ("long", 8_000)):
+        for start in range(0, count, 1_000):
+            names = [b"%d-%s" % (number, ITEM) for number in range(start, min(count, start + 1_000))]
+            pairs = [word for number, name in enumerate(names) for word in (number, name)]
+            replies = [redis.call("RPUSH", f"list-{size}", *names), redis.call("SADD", f"set-{size}", *names),
+                       redis.call("HSET", f"hash-{size}", *reversed(pairs)), redis.call("ZADD", f"zset-{size}", *pairs)]
+            assert not [reply for reply in replies if isinstance(reply, Error)]
+        for number in range(min(count, 400)):
+            redis.call("XADD", f"stream-{size}", f"1-{number + 1}", "item", ITEM)
+    assert redis.call("EXPIRE", "hash-long", 10_000) == 1
+
+
+def contents(redis) -> dict:
+    readers = {b"list": ("LRANGE", 0, -1), b"set": ("SMEMBERS",), b"hash": ("HGETALL",),
+               b"zset": ("ZRANGE", 0, -1, "WITHSCORES"), b"stream": ("XRANGE", "-", "+"), b"string": ("GET",)}
+    found = {}
+    for key in redis.call("KEYS", "*"):
+        name, *words = readers[redis.call("TYPE", key).text]
+        found[key] = (redis.call(name, key, *words), redis.call("PEXPIRETIME", key))
+    return found
+
+
+def test_every_kind_of_change_reaches_the_copy(start_cluster):
+    cluster = start_cluster(settings={"cache": {"memory": "128MiB"}})
+    cluster.wait_until_copied()
+    first, second = primary(cluster)
+    with client(second) as redis:
+        fill(redis)
+        for command in (("RENAME", "list-long", "renamed"), ("COPY", "renamed", "copied"), ("LPOP", "copied", 7),
+                        ("LMOVE", "renamed", "copied", "LEFT", "RIGHT"), ("PERSIST", "hash-long"),
+                        ("EXPIRE", "zset-long", 5_000), ("SUNIONSTORE", "union", "set-long", "set-short"),
+                        ("ZREMRANGEBYRANK", "zset-long", 10, 7_000), ("COPY", "copied", "shrunk"),
+                        ("LTRIM", "shrunk", 0, 1), ("SET", "set-long", "a string now")):
+            assert not isinstance(redis.call(*command), Error), command
+        undone = "redis.call('LPOP', 'copied', 100) redis.call('DEL', 'renamed') while true do end"
+        assert redis.call("CONFIG", "SET", "lua-time-limit", 50) == OK
+        with client(first) as direct:
+            assert direct.call("CONFIG", "SET", "lua-time-limit", 50) == OK
+        assert isinstance(redis.call("EVAL", undone, 0), Error)
+        assert redis.call("LLEN", "copied") == 7_994
+        before = contents(redis)
+        cluster.wait_until_copied()
+        first.kill()
+        assert contents(redis) == before
+
+
+def test_a_stand_in_pulls_a_list_that_it_lacks(start_cluster):
+    cluster = start_cluster(settings={"cache": {"memory": "128MiB"}})
+    cluster.wait_until_copied()
+    first, second = primary(cluster)
+    (third,) = set(cluster.nodes) - {first, second}
+    with client(third) as redis:
+        fill(redis)
+        second.kill()
+        assert tree_bytes(third) == 0
+        wait_until(lambda: redis.call("LMOVE", "list-long", "list-long", "LEFT", "RIGHT") and tree_bytes(third), "a pull")
+        assert redis.call("LPUSH", "list-long", "last") == 8_001
+        before = redis.call("LRANGE", "list-long", 0, -1)
+        first.kill()
+        assert redis.call("LRANGE", "list-long", 0, -1) == before
+
+
+def test_a_lone_survivor_serves_strings_and_changes_no_structure(start_cluster):
+    cluster = start_cluster()
+    cluster.wait_until_copied()
+    survivor, _ = primary(cluster)
+    with client(survivor) as redis:
+        assert redis.pipeline([("RPUSH", "queue", "a", "b"), ("SET", "id", 1)]) == [2, OK]
+        for node in cluster.others(survivor):
+            node.kill()
+            cluster.wait_until_seen(node.id, "unreachable", [survivor])
+        wait_until(lambda: b"cluster.json" in getattr(redis.call("SADD", "probe", "c"), "text", b""), "the refusal", 15)
+        script = "redis.call('INCR', 'id') return redis.call('RPUSH', 'queue', 'c')"
+        for command in (("LPOP", "queue"), ("DEL", "queue"), ("EXPIRE", "queue", 5), ("RENAME", "queue", "other"),
+                        ("SET", "queue", "string"), ("EVAL", script, 0)):
+            assert redis.call(*command).code == "CLUSTERDOWN", command
+        assert redis.pipeline([("MULTI",), ("INCR", "id"), ("RPUSH", "queue", "c"), ("EXEC",)])[-1].code == "CLUSTERDOWN"
+        assert redis.call("LRANGE", "queue", 0, -1) == [b"a", b"b"]
+        assert redis.call("EVAL", "return redis.call('INCRBY', 'id', redis.call('LLEN', 'queue'))", 0) == 3
+        assert redis.call("INCR", "id") == 4
+
+        cluster.generation += 1
+        survivor.write(cluster.members([survivor]))
+        survivor.process.send_signal(signal.SIGHUP)
+        wait_until(lambda: redis.call("RPUSH", "queue", "c") == 3, "a roster of one", 15)
+
+
+def test_a_snapshot_and_a_backup_hold_every_type(start_cluster, tmp_path):
+    settings = {"loops": 2, "cache": {"memory": "128MiB", "snapshot": {"every": "1h"}}}
+    node = start_cluster(1, settings=settings).nodes[0]
+    with client(node, 3) as redis:
+        fill(redis)
+        before = contents(redis)
+    node.process.send_signal(signal.SIGTERM)
+    assert node.process.wait(60) == 0
+    node.start()
+    with client(node, 3) as redis:
+        assert contents(redis) == before
+
+    assert tribe("backup", str(tmp_path / "backup"), "--cache", "--url", node.url).returncode == 0
+    other = start_cluster(settings={"cache": {"memory": "128MiB"}})
+    done = tribe("restore", str(tmp_path / "backup"), "--url", other.nodes[0].url, "--json")
+    assert done.returncode == 0, done.stderr
+    assert (json.loads(done.stdout)["cacheEntries"], json.loads(done.stdout)["cacheEntriesSkipped"]) == (10, 0)
+    with client(other.nodes[1], 3) as redis:
+        assert contents(redis) == before
+
+
+@pytest.mark.parametrize("database", [0, 8])
+def test_a_queue_is_never_evicted_and_drains_when_memory_is_full(start_cluster, database):
+    node = start_cluster(1, settings={"loops": 2}).nodes[0]
+    with client(node, database) as redis, client(node, 1) as cache:
+        while not isinstance(reply := redis.call("RPUSH", "queue", *[ITEM * 50] * 20), Error):
+            length = reply
+        while not isinstance(reply := redis.call("RPUSH", "queue", "small"), Error):
+            length = redis.call("RPUSH", "queue", *["small"] * 50)
+        assert reply.code == "OOM"
+        length = redis.call("LLEN", "queue")
+        assert length > 2_000
+        for number in range(2_000):
+            assert cache.call("SET", number, ITEM * 50) == OK
+        assert redis.call("LLEN", "queue") == length
+        take = "local job = redis.call('RPOPLPUSH', 'queue', 'active') return redis.call('HSET', 'locks', 1, ARGV[1])"
+        assert redis.call("EVAL", take, 0, ITEM) == 1
+        assert redis.call("HSET", "locks", 2, ITEM).code == "OOM"
+        assert len(redis.call("LPOP", "queue", 100)) == 100
+        assert redis.call("HSET", "locks", 2, ITEM) == 1
+
+
+def test_http_refuses_to_read_a_structure_at_any_node(start_cluster):
+    cluster = start_cluster()
+    with client(cluster.nodes[0], 0) as redis:
+        assert redis.call("RPUSH", "short", "a") == 1 and redis.call("RPUSH", "long", *[ITEM] * 50) == 50
+    for node in cluster.nodes:
+        with Connection(node.port) as http, client(node, 0) as redis:
+            for key in ("short", "long"):
+                for path, body in (("", None), ("?refresh=5s", None), ("/touch", b'{"ttl": "1m"}'), ("/increment", b"{}")):
+                    answer = http.request("POST" if body else "GET", f"/v1/cache/{key}{path}",
+                                          {"Content-Type": "application/json"}, body)
+                    assert (answer.status, answer.json()["code"]) == (409, "wrong_type"), path
+                assert http.request("GET", f"/get/{key}").json()["error"].startswith("WRONGTYPE")
+                assert redis.call("GET", key).code == "WRONGTYPE"

@@ -1,0 +1,74 @@
+import Cluster
+import Replication
+
+/// One new version of one list.
+struct ListVersion: Sendable {
+    let key: UInt64
+    let version: Version
+    /// Nil: the key had neither an entry nor a mark.
+    let parent: Version?
+    let list: NaiveList
+}
+
+// MARK: - Operations on the two lists of a partition
+
+extension CacheNode {
+    /// Does what `StructureGate` does for a command on structures.
+    func runOnLists(_ operation: CacheOperation, as number: ForwardNumber) {
+        guard let place = place(of: operation.partition) else { preconditionFailure("a route to no replica") }
+        let access = structureAccess(of: operation.partition)
+        var outcome = CacheOutcome()
+        outcome.operation = operation.number
+        if access != .open { wantStructures(in: operation.partition) }
+        guard access == .open || mutation.changesInMinority else {
+            return access == .soon ? forwarder.postpone(number) : forwarder.ran(number, outcome.bytes)
+        }
+        let parents = CacheLayout.lists.map { stores[place].version(of: $0) }
+        changes = change(operation, in: &stores[place])
+        let versions = changes.map { entry in
+            ListVersion(
+                key: entry.keyHash, version: entry.version,
+                parent: parents[entry.keyHash == CacheLayout.lists[0] ? 0 : 1],
+                list: stores[place].list(entry.keyHash))
+        }
+        if let own = versions.first(where: { $0.key == operation.key }) {
+            (outcome.version, outcome.isWritten) = (own.version, true)
+            news.append(.listsChanged(operation.number, versions, hearsMajority: hearsMajority))
+        }
+        forwarder.ran(number, outcome.bytes, changesStructure: true)
+    }
+
+    private func change(_ operation: CacheOperation, in store: inout NaiveReplicaStore) -> [ReplicaEntry] {
+        let (key, other) = (operation.key, CacheLayout.lists.first { $0 != operation.key }!)
+        let (own, others) = (store.list(key).elements, store.list(other).elements)
+        let version = clock.stamp(now: moment.wall)
+        switch operation.kind {
+        case .push: return [store.change(key, from: key, appending: [operation.number], version)]
+        case .pop where !own.isEmpty:
+            return [store.change(key, from: key, removing: operation.number % 16 == 0 ? 40 : 1, version)]
+        case .move where !others.isEmpty:
+            return [
+                store.change(other, from: other, removing: 1, version),
+                store.change(key, from: key, appending: [others[0]], version),
+            ]
+        case .rename where !others.isEmpty:
+            let renamed = store.change(key, from: other, version)
+            // The drop goes first, so that a copy has to look up the base before it applies anything.
+            return [store.change(other, from: other, removing: .max, version), renamed]
+        case .pop, .move, .rename, .get, .put, .delete, .increment, .compareAndSet, .expire: return []
+        }
+    }
+
+    private var hearsMajority: Bool {
+        guard let view = core.view else { return false }
+        return (1 + view.peers.count { $0.isPresent && $0.link != nil }) * 2 > view.order.nodes.count
+    }
+
+    func structureAccess(of partition: PartitionID) -> StructureAccess {
+        place(of: partition).map { place in ask(place) { $0.structureGrant.access(at: moment.wall) } } ?? .soon
+    }
+
+    func wantStructures(in partition: PartitionID) {
+        if let place = place(of: partition), replicas[place].wantStructures(at: moment) { note(dirty: place) }
+    }
+}
