@@ -18,6 +18,22 @@ struct RecentWritesTests {
         #expect(recent.answer(to: id(101), issuedAt: 9_000) == .unknown)
     }
 
+    /// Cache rule 32.
+    @Test func theNewestLongOutcomesAreKept() {
+        var recent = RecentWrites()
+        let long = [UInt8](repeating: 2, count: WriteMark.longOutcomeBytesMax)
+        for number in 1...10 as ClosedRange<UInt64> {
+            recent.insert(WriteMark(id: id(number), executedAt: 1, outcome: long), now: number)
+            recent.insert(mark(100 + number), now: number)
+        }
+        #expect(recent.answer(to: id(2), issuedAt: 0) == .done(outcome: []))
+        #expect(recent.answer(to: id(3), issuedAt: 0) == .done(outcome: long))
+        #expect(recent.answer(to: id(102), issuedAt: 0) == .done(outcome: [102]))
+        recent.forget(before: 10)
+        #expect(recent.answer(to: id(9), issuedAt: 0) == .unknown)
+        #expect(recent.answer(to: id(10), issuedAt: 0) == .done(outcome: long))
+    }
+
     @Test func theFirstOutcomeStands() {
         var recent = RecentWrites()
         recent.insert(mark(1), now: 1)

@@ -1,7 +1,9 @@
 import Cluster
-import Replication
+import Structures
 import TestSupport
 import Testing
+
+@testable import Replication
 
 struct ReplicationCodecTests {
     static let copy = CopyID(node: NodeID("node-1")!, boot: BootID(rawValue: 1 << 40))
@@ -15,6 +17,9 @@ struct ReplicationCodecTests {
         keyHash: 1 << 63, version: Version(time: 99, node: 4), content: .put(Array("value".utf8)))
     static let drop = ReplicaEntry(
         keyHash: 5, version: Version(time: 100, node: 1), content: .drop(.evicted, leavesMark: false))
+    static let edit = ReplicaEntry(
+        keyHash: 5, version: drop.version, content: .edit(base: Journal.Base(keyHash: 6, version: put.version), [1]))
+    static let stub = ReplicaEntry(keyHash: 6, version: drop.version, content: .stub)
     static let clear = ReplicaEntry.clear(through: Version(time: 101, node: 2))
 
     static let bodies: [ReplicationMessage.Body] = [
@@ -40,7 +45,10 @@ struct ReplicationCodecTests {
         .exchange(.init(session: 6, entries: [put], wanted: [1, 2])), .exchanged(session: 7, [drop, put]),
         .marks([mark, mark]), .holding, .dismiss(root: 8),
         .offer(.init(session: 1, root: 2, time: 3, leavesMarks: true)),
-        .ready(session: 9), .surrender,
+        .ready(session: 9), .surrender, .pull(number: 1, keyHash: 2, start: 3), .poll(number: 4, until: 5),
+        .part(.init(number: 1, version: put.version, bytes: [1, 2], next: 7)),
+        .polled(.init(number: 4, until: 5, tenure: 6, othersUntil: 7)), .exchanged(session: 7, [edit, stub]),
+        .marks([WriteMark(id: mark.id, executedAt: 1, outcome: Array(repeating: 2, count: 1_025))]),
     ]
 
     static let messages = bodies.map {

@@ -10,4 +10,15 @@ struct CacheSimulationTests {
         #expect(outcome.seconds == 310)
         #expect(simulation.run().hash == outcome.hash)
     }
+
+    /// Without leases, a deposed primary replaced acknowledged elements under these faults.
+    @Test func listsSurviveAPrimaryThatLosesItsVotersUnawares() {
+        #expect(ClusterSimulation(seed: 112, plane: .structures).run().violation == nil)
+    }
+
+    @Test(arguments: Mutant.allCases.filter { $0.plane == .structures })
+    func aMutantOfStructuresIsKilled(_ mutant: Mutant) {
+        let outcomes = (1...40).lazy.map { ClusterSimulation(seed: $0, plane: .structures, mutant: mutant).run() }
+        #expect(outcomes.contains { $0.violation != nil })
+    }
 }

@@ -91,7 +91,7 @@ struct SnapshotScannerTests {
 
     @Test func aLaterFormatIsNotGuessedAt() {
         var contents = Self.header.block.contents
-        contents[0] += 1
+        contents[0] = UInt8(SnapshotHeader.format + 1)
         #expect(throws: SnapshotHeader.Fault.ofLaterVersion) {
             try SnapshotHeader(SnapshotBlock(.begin, contents: contents))
         }

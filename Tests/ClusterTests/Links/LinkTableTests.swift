@@ -58,6 +58,22 @@ struct LinkTableTests {
         #expect((jobs != nil) == (versions.upperBound >= 3))
     }
 
+    /// Cache rule 33.
+    @Test func olderNodesAreRefusedOnceAPeerOffersNoOlderVersion() {
+        var random = SeededRandom(seed: 1)
+        let roster = LinkNetwork.roster(["a", "b", "c"])
+        let moment = Moment(monotonic: 1_000, wall: 1_000)
+        var table = LinkTable(own: LinkNetwork.identity(a), roster: roster)
+        for (id, number, versions) in [(b, 2, 4...4), (c, 4, 1...3)] as [(NodeID, UInt64, ClosedRange<UInt16>)] {
+            let hello = Hello(
+                versions: versions, cluster: "test", identity: LinkNetwork.identity(id), kind: .control, round: 1,
+                roster: roster.mark)
+            _ = table.step(.accepted(ConnectionID(rawValue: number), claimed: nil), at: moment, using: &random)
+            _ = table.step(.received(ConnectionID(rawValue: number), hello.frame), at: moment, using: &random)
+        }
+        #expect(table.version(of: b) == 4 && table.version(of: c) == nil && table.versions == 4...4)
+    }
+
     /// The secret of a link goes, at one end or at both at once.
     @Test(arguments: Seeds.upTo(25)) func aLinkWhoseSecretHasGoneIsMadeAgainWithoutLoss(seed: UInt64) {
         var network = LinkNetwork(["a", "b"], seed: seed, delays: 1...30)
