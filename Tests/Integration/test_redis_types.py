@@ -144,9 +144,11 @@ def test_a_move_without_room_loses_nothing(start_node):
             refusal = next(reply for _ in range(2_000)
                            if isinstance(reply := connection.call("RPUSH", "filler", b"y" * size), Error))
             assert refusal.code == "OOM"
-        assert connection.call("LMOVE", "{a}list", "{a}to", "LEFT", "LEFT").code == "OOM"
+        # Workers drain a full queue with LMOVE, so it needs no room.
+        assert connection.call("LMOVE", "{a}list", "{a}moved", "LEFT", "LEFT") == item
         assert connection.call("SMOVE", "{a}set", "{a}to", item).code == "OOM"
-        assert connection.pipeline([["LPOP", "{a}list"], ["SPOP", "{a}set"], ["EXISTS", "{a}to"]]) == [item, item, 0]
+        assert connection.pipeline([["LPOP", "{a}moved"], ["SPOP", "{a}set"]]) == [item, item]
+        assert connection.call("EXISTS", "{a}list", "{a}to") == 0
 
 
 @pytest.mark.parametrize("count", [0, 3, 1_000, 5_000])

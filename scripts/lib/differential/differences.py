@@ -3,6 +3,7 @@ import time
 from dataclasses import dataclass
 from typing import Any, Callable
 
+from differential.replies import are_identical
 from resp_client import OK, Error, Status
 
 # Deadlines in Tribe have 48 bits of milliseconds.
@@ -83,11 +84,16 @@ def sorts_past_a_zero_byte(name: str, call: list[bytes], ours, theirs) -> bool:
 
 
 def mends_a_status(name: str, call: list[bytes], ours, theirs) -> bool:
-    return isinstance(theirs, Status) and ours == Status(theirs.text.decode("utf-8", "replace").encode())
+    def mended(reply):
+        if isinstance(reply, (Status, Error)):
+            return type(reply)(reply.text.decode("utf-8", "replace").encode())
+        return [mended(item) for item in reply] if type(reply) is list else reply
+
+    return name.startswith("eval") and are_identical(ours, mended(theirs))
 
 
 KNOWN = [
-    Known("A status that a script returns is text: bytes that are no UTF-8 become U+FFFD.", mends_a_status),
+    Known("Statuses and errors in scripts are text: bytes that are no UTF-8 become U+FFFD.", mends_a_status),
     Known("OBJECT ENCODING of a structure does not remember that it once had a long member.",
           judges_the_present_members),
     Known("FUNCTION LIST and ACL LIST, which a spoilt call may spell, are missing.", lacks_a_subcommand),

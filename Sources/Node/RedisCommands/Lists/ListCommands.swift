@@ -46,7 +46,7 @@ package enum ListCommands {
         try moveItem(keys, arguments, fromEnd: true, toEnd: false)
     }
 
-    /// Pushes before it pops, so a destination of another type or without room loses nothing.
+    /// Pushes before it pops, so a destination of another type loses nothing.
     private static func moveItem(
         _ keys: any Keyspace, _ arguments: Arguments, fromEnd: Bool, toEnd: Bool
     ) throws(CommandError) -> Reply {
