@@ -126,7 +126,7 @@ class Traffic:
                 continue
             outcome, reply = client.call("BRPOP", queue.key, 1)
             if outcome is Outcome.UNKNOWN:
-                queue.ledger.unknown_pops.append(node.id)
+                queue.ledger.unknown_pops.append(f"at {node.id}: {reply or 'no answer'}")
             elif isinstance(reply, list):
                 queue.ledger.popped.append(reply[1])
         client.close()
@@ -183,8 +183,8 @@ def play(stage: Stage, form: Form, faults: dict[str, Fault], *not_shown: NotShow
     for task in producers + consumers:
         task.result()
     ledgers = [queue.ledger for queue in traffic.queues]
-    counts = ", ".join(f"{kinds[kind]} times {kind}" for kind in faults)
-    heading = (f"{traffic.pushed_count():,} pushes; the primary was {counts}. "
+    counts = ", ".join(f"{kinds[kind]} {kind}" for kind in faults)
+    heading = (f"{traffic.pushed_count():,} pushes; {kinds.total()} faults of the primary ({counts}). "
                f"{sum(len(ledger.lost()) for ledger in ledgers)} elements lost and "
                f"{sum(len(ledger.doubled()) for ledger in ledgers)} doubled, with "
                f"{sum(len(ledger.unknown_pops) for ledger in ledgers)} pops of unknown outcome.")
@@ -212,7 +212,8 @@ def inflict(stage: Stage, traffic: Traffic, form: Form, faults: dict[str, Fault]
 
 
 def judge(traffic: Traffic) -> list[Check]:
-    for text, count in Counter(traffic.wrong).most_common(results.FINDINGS_TOLD_MAX):
+    unknown = [f"BRPOP {text}" for queue in traffic.queues for text in queue.ledger.unknown_pops]
+    for text, count in Counter(traffic.wrong + unknown).most_common(results.FINDINGS_TOLD_MAX):
         say(f"  {count} times: {text}")
     for queue in traffic.queues:
         ledger = queue.ledger
