@@ -11,6 +11,7 @@ final class LoopRedis: LoopPart {
     let executor: CommandExecutor
     let upstash: UpstashFront
     let pubsub: PubSubHub
+    let events: KeyEventPublisher
     let resp: RESPLoopServer
     let waits: LoopWaits
     /// Of the databases that RANDOMKEY was called in.
@@ -21,6 +22,7 @@ final class LoopRedis: LoopPart {
         executor = CommandExecutor(node: parts.node, loop: parts.loop)
         upstash = UpstashFront(executor: executor, access: access)
         pubsub = PubSubHub(node: parts.node, loop: parts.loop)
+        events = KeyEventPublisher(hub: pubsub, shard: executor.shard)
         resp = RESPLoopServer(executor: executor, access: access, connections: executor.redis.connections)
         waits = LoopWaits(executor)
         parts.api.fallback = upstash

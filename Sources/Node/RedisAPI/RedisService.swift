@@ -13,6 +13,7 @@ package final class RedisService: NodeService, @unchecked Sendable {
 
     let pubsub: PubSubState
     let scripts = ScriptControl()
+    let keyEvents: KeyEventSwitch
     let clusterRefusals = ClusterRefusals()
     private let first: EventLoop
     private let latestClientID = Atomic<UInt64>(0)
@@ -28,6 +29,7 @@ package final class RedisService: NodeService, @unchecked Sendable {
         cluster.send($0)
     }
 
+    package static let settings = [KeyEventSwitch.setting]
     package static let messages: [FrameType] = [.publish]
 
     /// Besides these the Upstash front has every path whose first segment is a command, and takes other methods too.
@@ -43,6 +45,7 @@ package final class RedisService: NodeService, @unchecked Sendable {
     package init(_ start: ServiceStart) {
         first = start.group.loops[0]
         claim = start.respClaim
+        keyEvents = KeyEventSwitch(start)
         pubsub = PubSubState(
             settings: start.settings, loops: start.group.loops.count,
             account: start.earlier[CacheService.self].directory.account)
@@ -50,7 +53,17 @@ package final class RedisService: NodeService, @unchecked Sendable {
 
     package func attach(to parts: LoopParts) -> (any LoopPart)? { LoopRedis(parts) }
 
-    package func adopt(_ settings: NodeSettings) { pubsub.backlog.bytesMax = settings.pushBacklogMax }
+    package func adopt(_ settings: NodeSettings) {
+        pubsub.backlog.bytesMax = settings.pushBacklogMax
+        keyEvents.adopt(settings)
+    }
+
+    package func registryChanged(_ view: RegistryView) { keyEvents.adopt(view) }
+
+    package func stop(completion: @escaping () -> Void) {
+        keyEvents.stop()
+        completion()
+    }
 
     package var growthWarnings: [String] { clusterRefusals.warning.map { [$0] } ?? [] }
 

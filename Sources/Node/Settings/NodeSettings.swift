@@ -47,6 +47,8 @@ package struct NodeSettings: Sendable {
     /// Everything counted, of all loops.
     package var memory = max(HostProcess.memoryLimit / 4, Self.memoryMin)
     package var eviction = Eviction.evict
+    /// The letters of Redis' `notify-keyspace-events`.
+    package var keyspaceEvents = ""
     /// Of the largest value.
     package var valueMax = 64 << 20
     /// Between two snapshots on disk; nil: there are none.

@@ -205,6 +205,10 @@ extension SettingForm where Value == String {
             show: { .text($0) })
     }
 
+    package static func letters(of alphabet: String) -> SettingForm {
+        string("some of the letters \"\(alphabet)\"") { $0.allSatisfy(alphabet.contains) }
+    }
+
     static func name(lengthMax: Int) -> SettingForm {
         string("a name of letters, digits, \"-\", \"_\" and \".\"", bounds: "1 to \(lengthMax) characters") { text in
             (1...lengthMax).contains(text.utf8.count)

@@ -57,16 +57,33 @@ enum ConfigCommands {
     /// `CONFIG SET name value …`: all of them, or none.
     static let set: NodeHandler = { context, list, completion in
         let arguments = list.arguments
+        var changes: [ConfigParameter.Change] = []
+        var events: KeyEventTypes?
         do throws(CommandError) {
             guard arguments.count % 2 == 0 else { throw .arity("config|set") }
-            var changes: [ConfigParameter.Change] = []
             for (parameter, value) in try pairs(arguments) {
                 if let change = try parameter.change(context.node, value) { changes.append(change) }
+                if case .keyEvents = parameter.setting { events = KeyEventTypes(value) }
             }
-            for change in changes { change(context.node) }
         } catch {
             return completion(.error(error))
         }
+        guard let events else { return apply(changes, context, completion: completion) }
+        context.node.redis.keyEvents.set(events, by: context.caller.userName) { [changes] isSet in
+            context.loop.executeHereOrThere {
+                guard isSet else { return completion(.error(registryFull)) }
+                apply(changes, context, completion: completion)
+            }
+        }
+    }
+
+    private static let registryFull = CommandError(
+        "ERR CONFIG SET failed - the cluster has no room for another setting")
+
+    private static func apply(
+        _ changes: [ConfigParameter.Change], _ context: CommandContext, completion: @escaping @Sendable (Reply) -> Void
+    ) {
+        for change in changes { change(context.node) }
         context.node.group.gather(on: context.loop) { loop in
             LoopRedis.of(loop).resp.adoptSettings()
         } completion: { _ in

@@ -31,7 +31,7 @@ extension CommandTable {
             throw CommandError(
                 "ERR in a cluster, patterns of SORT cannot reach their keys: \(CommandError.groupAdvice)")
         }
-        guard type(of: keys) == NodeKeyspace.self else { throw .needsAllLoops }
+        guard keys.reachesAllLoops else { throw .needsAllLoops }
         if !database.isGroup { executor.redis.clusterRefusals.count(named: mayStore ? "sort" : "sort_ro") }
     }
 }

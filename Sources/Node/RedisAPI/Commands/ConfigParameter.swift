@@ -25,6 +25,8 @@ struct ConfigParameter: Sendable {
         case budget(@Sendable (NodeContext) -> ClosedRange<Int64>)
         case word([String], @Sendable (NodeContext, String) -> Void)
         case clients
+        /// It is set for the whole cluster, which takes time: see `ConfigCommands.set`.
+        case keyEvents
     }
 
     let name: String
@@ -59,6 +61,7 @@ struct ConfigParameter: Sendable {
             "maxmemory",
             .budget { Int64(NodeSettings.memoryMin)...Int64($0.cache.memoryMax) },
             { "\($0.cache.account.budget)" }),
+        ConfigParameter(KeyEventSwitch.parameter, .keyEvents, { $0.redis.keyEvents.types.text }),
         ConfigParameter("maxclients", .clients, { "\($0.live.clientsMax)" }),
         ConfigParameter(
             "maxmemory-policy",
@@ -109,7 +112,6 @@ struct ConfigParameter: Sendable {
         ConfigParameter("cluster-enabled", .immutable, { _ in "no" }),
         ConfigParameter("databases", .immutable, { _ in "\(DatabaseID.count)" }),
         ConfigParameter("io-threads", .immutable, { "\($0.settings.loops)" }),
-        ConfigParameter("notify-keyspace-events", .fixed, { _ in "" }),
         ConfigParameter("port", .fixed, { String($0.respAddress.split(separator: ":").last ?? "") }),
         ConfigParameter("save", .fixed, { _ in "" }),
         ConfigParameter("tcp-keepalive", .fixed, { _ in "\(RESPLoopServer.keepAliveSeconds)" }),
@@ -145,6 +147,11 @@ extension ConfigParameter {
                 throw fault("argument must be one of the following: \(words.joined(separator: ", "))")
             }
             return { set($0, text) }
+        case .keyEvents:
+            guard KeyEventTypes(text) != nil else {
+                throw fault("Invalid event class character. Use '\(KeyEventTypes.alphabet)'.")
+            }
+            return nil
         case .clients:
             guard let number = DecimalText.parse(text.utf8.span) else {
                 throw fault("argument couldn't be parsed into an integer")

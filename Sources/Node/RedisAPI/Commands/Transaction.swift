@@ -214,10 +214,10 @@ extension Transaction {
     }
 
     private func runGathered() {
-        let keys = gathered
+        let (keys, events) = (gathered, KeyEventMark())
         let outcome = runAtOnce(on: keys)
         executor.keyspace.count(hits: keys.hits, misses: keys.misses)
-        apply(keys, to: stops, isLast: true) { transaction, isDone in
+        apply(keys, to: stops, isLast: true, events: events) { transaction, isDone in
             transaction.finish(isDone ? outcome : transaction.outcomeWithoutRoom)
         }
     }
@@ -229,13 +229,16 @@ extension Transaction {
     /// Where nothing may be evicted, what all the loops may need is charged before: without room for it nothing is
     /// changed anywhere, and `next` is told so.
     private func apply(
-        _ keys: GatheredKeyspace, to stops: [Stop], isLast: Bool,
+        _ keys: GatheredKeyspace, to stops: [Stop], isLast: Bool, events: KeyEventMark? = nil,
         next: @escaping (Transaction, _ isDone: Bool) -> Void
     ) {
         let account = executor.cache.account
         let room = executor.node.live.eviction == .refuse ? keys.roomNeed(tables: stops.count) : 0
         let isDone = account.hasRoomToKeep(keys.keptGrowth) && (room == 0 || account.reserveRoom(room))
-        if !isDone { keys.forgetChanges() }
+        if !isDone {
+            keys.forgetChanges()
+            events?.takeBack()
+        }
         let countdown = Countdown(from: stops.count) { [self] in
             if isDone { account.release(room) }
             next(self, isDone)
@@ -329,9 +332,10 @@ extension Transaction {
         case .keyed, .get, .set, .local:
             let stops = stops(of: queued)
             gather(stops) { [self] keys in
+                let events = KeyEventMark()
                 let reply = reply(queued, keys)
                 executor.keyspace.count(hits: keys.hits, misses: keys.misses)
-                apply(keys, to: stops, isLast: false) { $0.goOn($1 ? reply : .error(.outOfMemory)) }
+                apply(keys, to: stops, isLast: false, events: events) { $0.goOn($1 ? reply : .error(.outOfMemory)) }
             }
         case .control, .container:
             preconditionFailure("'\(queued.command.name)' is not queued")

@@ -54,11 +54,14 @@ struct StructureGate {
         var reply = Reply.error(.structuresNeedUpgrade)
         if involvement == .possible {
             let trial = GatheredKeyspace(over: keyspace, in: coordinator.node.cache)
+            let events = KeyEventMark()
             let result = body(trial)
             guard trial.hasTouchedStructure else {
                 let isStored = keyspace.store(changesOf: trial, evicts: coordinator.node.live.eviction == .evict)
+                if !isStored { events.takeBack() }
                 return coordinator.forwarder.ran(number, CommandWork.bounded(isStored ? result : .error(.outOfMemory)))
             }
+            events.takeBack()
         }
         switch access {
         case _ where !cluster.allowsStructures: break

@@ -155,8 +155,14 @@ extension PubSubHub {
         redis.pubsub.hand(message, to: first) { [redis] in redis.relay.post(message) }
     }
 
-    /// Delivers what was published on another node. On the first loop.
-    func deliverFromPeer(_ message: PublishedMessage) {
+    /// Publishes a message whose receivers nobody counts. It is lost to loops that do not keep up.
+    func announce(_ message: PublishedMessage) {
+        deliverUncounted(message)
+        sendToPeers(message)
+    }
+
+    /// Delivers on every loop of this node.
+    func deliverUncounted(_ message: PublishedMessage) {
         _ = deliver(message)
         for other in redis.pubsub.subscribedLoops(besides: loop.index) {
             let other = node.group.loops[other]

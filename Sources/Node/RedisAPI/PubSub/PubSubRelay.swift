@@ -59,7 +59,7 @@ final class PubSubRelay: @unchecked Sendable {
         guard let (number, messages) = try? PublishedFrame.decode(payload.span, budget: budget) else { return }
         if let last = heard[peer.id], last.boot == peer.boot, last.number >= number { return }
         heard[peer.id] = (peer.boot, number)
-        for message in messages { PubSubHub.of(loop).deliverFromPeer(message) }
+        for message in messages { PubSubHub.of(loop).deliverUncounted(message) }
     }
 }
 

@@ -349,7 +349,7 @@ extension RESPConnection {
             replyInTurn { writer in
                 if !keyspace.show(key, { entry in writer.write(entry) }) { writer.null() }
             }
-        } else if plan.kind == .set, arguments.count == 3 {
+        } else if plan.kind == .set, arguments.count == 3, !KeyEventSwitch.isOnAnywhere {
             do throws(CacheFault) {
                 try keyspace.put(key, arguments.value(2))
                 replyInTurn { $0.ok() }

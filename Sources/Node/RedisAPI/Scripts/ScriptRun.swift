@@ -32,6 +32,7 @@ final class ScriptRun {
     private var messages: [ArgumentList] = []
     /// Of `replaced` and `messages`.
     private var heldBytes = 0
+    private var events: KeyEventMark?
     private var trace = ScriptTrace(rows: CommandTable.shared.rows.count)
 
     static let heldBytesMax = 64 << 20
@@ -50,6 +51,7 @@ final class ScriptRun {
     ) {
         self.scope = scope
         self.keyspace = keyspace
+        events = KeyEventMark()
         keyspace.beginBatch()
         if flags.contains(.noWrites) { self.scope.isReadOnly = true }
         (isInPlace, hasAllLoops) = (keyspace.isInPlace, type(of: keyspace) == NodeKeyspace.self)
@@ -64,6 +66,7 @@ final class ScriptRun {
         if let (key, entry) = firstReplaced { keyspace?.restore(key.span, entry) }
         for (key, entry) in replaced { keyspace?.restore(key.span, entry) }
         messages = []
+        events?.takeBack()
     }
 
     func end() {

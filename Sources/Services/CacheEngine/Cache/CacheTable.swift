@@ -88,6 +88,8 @@ package struct CacheTable: ~Copyable {
     /// The most that `use.trees` has been since memory was last given back.
     var treeBytesPeak = 0
     package internal(set) var changes = ChangeLog()
+    /// Nil while nobody wants to know.
+    var departures: Departures?
     /// Refs collected from an index, before something is done to each.
     var collected: [UInt32] = []
     /// Where in the page being evacuated the next record to move is looked for.
@@ -231,6 +233,7 @@ package struct CacheTable: ~Copyable {
         case .invalidated: counts.invalidated += 1
         case .put, .deleted, .evicted, .cleared: break
         }
+        if cause == .expired || cause == .evicted { noteDeparture(of: ref, isEvicted: cause == .evicted, at: place) }
         takeOut(ref, key.indexHash, keyHash, place)
         if leavesMark { _ = leaveMark(keyHash, version, at: place) }
     }

@@ -95,6 +95,7 @@ extension CacheTable {
                 continue
             }
             let (key, keyHash, version) = (key(record.key), keyHash(record), record.version)
+            noteDeparture(of: ref, isEvicted: false, at: place)
             takeOut(ref, key.indexHash, keyHash, place)
             count += 1
             if leavesMarks { _ = leaveMark(keyHash, version, at: place) }

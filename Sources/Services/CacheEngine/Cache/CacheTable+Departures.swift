@@ -1,0 +1,37 @@
+import Cluster
+import Reactor
+
+/// The keys of entries that expired or were evicted, for keyspace events. A `CacheChange` has only a key's hash.
+package struct Departures: Sendable {
+    package fileprivate(set) var keys: [(key: [UInt8], isEvicted: Bool)] = []
+    fileprivate var byteCount = 0
+
+    /// Further keys are not noted until these have been taken.
+    fileprivate static let bytesMax = 8 << 20
+    /// Bytes of bookkeeping for one key.
+    fileprivate static let overhead = 48
+}
+
+extension CacheTable {
+    /// Copies stay silent, or each node that has the entry would announce it.
+    @inline(__always)
+    mutating func noteDeparture(of ref: UInt32, isEvicted: Bool, at place: Int) {
+        if departures != nil, isOwn(place) { appendDeparture(of: arena.record(ref), isEvicted: isEvicted) }
+    }
+
+    private mutating func appendDeparture(of record: CacheRecord, isEvicted: Bool) {
+        guard departures?.byteCount ?? 0 < Departures.bytesMax else { return }
+        let key = [UInt8](span: record.key)
+        departures?.keys.append((key, isEvicted))
+        departures?.byteCount += key.count + Departures.overhead
+    }
+}
+
+extension CacheShard {
+    /// Returns the departures since the last call. Further ones are noted only if `goesOn` is set. On the shard's loop.
+    package nonisolated func takeDepartures(goesOn: Bool) -> Departures {
+        loop.assertInLoop()
+        defer { box.contents.table.departures = goesOn ? Departures() : nil }
+        return box.contents.table.departures ?? Departures()
+    }
+}

@@ -1,0 +1,118 @@
+package import Reactor
+package import Structures
+
+/// Passes the calls of one command on to another keyspace, and notes what they really changed. Keyspace events are
+/// derived from these notes, so no handler has to announce anything.
+package final class ObservedKeyspace: ForwardingKeyspace {
+    package struct Effect {
+        package enum Kind: Equatable {
+            /// `setsDeadline`: the write gave the key a time to live.
+            case written(setsDeadline: Bool)
+            /// The numbers of elements before and after. Zero after means that the key is gone.
+            case edited(before: Int, after: Int)
+            case removed
+            case deadlineSet
+            case deadlineRemoved
+        }
+
+        package let key: [UInt8]
+        package let kind: Kind
+        /// The key did not exist before.
+        package let isNew: Bool
+    }
+
+    fileprivate let base: any Keyspace
+    package private(set) var effects: [Effect] = []
+
+    package init(_ base: any Keyspace) { self.base = base }
+
+    package var now: UInt64 { base.now }
+    package var valueMax: Int { base.valueMax }
+    package var isInPlace: Bool { base.isInPlace }
+    package var isVoid: Bool { base.isVoid }
+
+    package func beginBatch() { base.beginBatch() }
+    package func endBatch() { base.endBatch() }
+
+    package func keyspace(of key: Span<UInt8>) -> any Keyspace { base }
+
+    package func put(
+        _ key: Span<UInt8>, _ value: CacheValue, _ deadlines: Deadlines, keepsDeadlines: Bool, condition: CacheCondition
+    ) throws(CacheFault) -> PutOutcome {
+        let isNew = isAbsent(key)
+        let outcome = try base.put(key, value, deadlines, keepsDeadlines: keepsDeadlines, condition: condition)
+        if case .failed = outcome { return outcome }
+        note(key, .written(setsDeadline: deadlines.expiresAt != 0), isNew: isNew)
+        return outcome
+    }
+
+    package func putPairs(of words: Arguments) throws(CacheFault) {
+        let places = stride(from: 1, to: words.count, by: 2)
+        var absent = Set(places.filter { isAbsent(words[$0]) }.map { [UInt8](span: words[$0]) })
+        try base.putPairs(of: words)
+        for place in places {
+            note(words[place], .written(setsDeadline: false), isNew: absent.remove([UInt8](span: words[place])) != nil)
+        }
+    }
+
+    package func store(_ key: Span<UInt8>, _ entry: StoredEntry) throws(CacheFault) {
+        try write(key) { () throws(CacheFault) in try base.store(key, entry) }
+    }
+
+    package func increment(_ key: Span<UInt8>, by amount: Int64) throws(CacheFault) -> Int64 {
+        try write(key) { () throws(CacheFault) in try base.increment(key, by: amount) }
+    }
+
+    package func overwrite(_ key: Span<UInt8>, from offset: Int, with bytes: Span<UInt8>) throws(CacheFault) -> Int {
+        try write(key) { () throws(CacheFault) in try base.overwrite(key, from: offset, with: bytes) }
+    }
+
+    package func remove(_ key: Span<UInt8>) -> Bool {
+        guard base.remove(key) else { return false }
+        note(key, .removed)
+        return true
+    }
+
+    package func setDeadlines(_ key: Span<UInt8>, _ deadlines: Deadlines) throws(CacheFault) -> Bool {
+        let hadDeadline = base.facts(of: key)?.deadlines.expiresAt ?? 0 != 0
+        guard try base.setDeadlines(key, deadlines) else { return false }
+        if deadlines.expiresAt != 0 {
+            note(key, isAbsent(key) ? .removed : .deadlineSet)
+        } else if hadDeadline {
+            note(key, .deadlineRemoved)
+        }
+        return true
+    }
+
+    package func edit(
+        _ key: Span<UInt8>, _ kind: ValueKind, growth: Int, _ body: (inout Elements) -> Void
+    ) throws(CacheFault) {
+        var (before, after, isChanged) = (0, 0, false)
+        try base.edit(key, kind, growth: growth) { elements in
+            let revision = elements.revision
+            before = elements.count
+            body(&elements)
+            (after, isChanged) = (elements.count, elements.revision != revision)
+        }
+        if isChanged, before + after > 0 { note(key, .edited(before: before, after: after), isNew: before == 0) }
+    }
+
+    private func write<Result>(_ key: Span<UInt8>, _ body: () throws(CacheFault) -> Result) throws(CacheFault) -> Result
+    {
+        let isNew = isAbsent(key)
+        let result = try body()
+        note(key, .written(setsDeadline: false), isNew: isNew)
+        return result
+    }
+
+    private func isAbsent(_ key: Span<UInt8>) -> Bool { base.facts(of: key) == nil }
+
+    private func note(_ key: Span<UInt8>, _ kind: Effect.Kind, isNew: Bool = false) {
+        effects.append(Effect(key: [UInt8](span: key), kind: kind, isNew: isNew))
+    }
+}
+
+extension Keyspace {
+    /// Whether this is a `NodeKeyspace`, or observes one.
+    package var reachesAllLoops: Bool { type(of: (self as? ObservedKeyspace)?.base ?? self) == NodeKeyspace.self }
+}
