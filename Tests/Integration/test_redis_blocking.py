@@ -250,3 +250,21 @@ def test_clients_stay_blocked_while_a_primary_is_replaced(start_cluster, open_re
     for worker, name in zip(workers, names):
         wait_until(lambda name=name: admin.call("RPUSH", name, "job") == 1, "the queue is served again", 30)
         assert worker.read() == [name, b"job"]
+
+
+def test_wait_counts_the_second_node_of_a_cluster(node, resp):
+    client, copies = resp(), int(hasattr(node, "cluster"))
+    wait_until(lambda: client.pipeline([["RPUSH", "queue", "job"], ["WAIT", 1, 0]])[1] == copies, "it is copied")
+    assert client.call("WAIT", 5, 0) == copies
+    assert client.call("WAIT", 1, -1) == Error(b"ERR timeout is negative")
+
+
+@pytest.mark.full
+def test_wait_never_vouches_for_a_write_with_one_copy(start_cluster, open_resp):
+    cluster = start_cluster(2)
+    cluster.wait_until_copied()
+    client = open_resp(cluster["n1"].entry["resp"])
+    cluster["n2"].kill()
+    wait_until(lambda: client.call("SET", "a", 1) == OK, "the survivor serves the key", 30)
+    assert client.pipeline([["WAIT", 1, 0], ["SET", "a", 2], ["WAIT", 1, 0], ["PING"], ["WAIT", 1, 0]]) == [
+        0, OK, 0, PONG, 0]

@@ -81,6 +81,7 @@ BLMPOP timeout 2 listkey listkey (LEFT|RIGHT) [COUNT few]
 BZPOPMIN zsetkey+ timeout
 BZPOPMAX zsetkey+ timeout
 BZMPOP timeout 2 zsetkey zsetkey (MIN|MAX) [COUNT few]
+WAIT 0 (0|1|-1|X)
 
 PING [value]
 ECHO value
@@ -180,8 +181,9 @@ LEFT_OUT = {
 RARE = {"flushall": 0.02, "flushdb": 0.02, "exec": 0.1, "discard": 0.1, "command|list": 0.1, "client|list": 0.3,
         "info": 0.2, "command|docs": 0.2}
 
-# A spoilt call might hit a client of this run; after a refused SELECT Tribe does nothing more.
-NEVER_SPOILT = {"client|kill", "select"}
+# A spoilt call might hit a client of this run; after a refused SELECT Tribe does nothing more; WAIT would
+# block in Redis.
+NEVER_SPOILT = {"client|kill", "select", "wait"}
 
 # Calls of these also run inside scripts.
 FAMILY_LINES = [line.strip() for family in FAMILIES for line in family.grammar.split("\n") if line.strip()]

@@ -44,6 +44,8 @@ package final class Forwarder: ReplicaObserver {
     private var isTicking = false
     private var now: UInt64 = 0
     private var wall: UInt64 = 0
+    /// When a client's change last ended without a second node known to have it. Monotonic milliseconds.
+    package private(set) var lastUnconfirmedAt: UInt64 = 0
 
     /// - Parameter firstID: random, below 2^47 in its low half, so that no answer to an earlier process matches.
     package init(loop: Int, firstID: WriteID) {
@@ -374,6 +376,7 @@ extension Forwarder {
         move(request, to: .finished)
         slots.remove(request.number)
         bytes -= request.traits.byteCount
+        if request.isOwn, request.traits.isChange, ending.isUnconfirmed { lastUnconfirmedAt = now }
         // A peer that has given up is told nothing.
         if let origin = request.origin, case .answered(let result) = ending {
             answer(origin.number, result, to: origin.peer)

@@ -34,5 +34,9 @@ extension CommandTable {
             "bzmpop", arity: -5, [.write, .blocking], keys: .counted(at: 2), .sortedSet, since: "7.0.0",
             complexity: "O(K + M log N)", "Pops members from the first sorted set that has any, and waits if none has.",
             .keyed(BlockingCommands.popMembers)),
+        Command(
+            "wait", arity: 3, [.noScript, .connection], roles: .authenticated, .connection, since: "3.0.0",
+            "Returns 1 if a second node is known to have this connection's writes, else 0.",
+            .node(WriteConfirmation.wait)),
     ]
 }

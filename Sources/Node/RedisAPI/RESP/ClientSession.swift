@@ -33,6 +33,7 @@ final class ClientSession: @unchecked Sendable {
     var transaction: OpenTransaction?
     var watched = WatchedKeys()
     var replyMode = ReplyMode.on
+    var confirmation = WriteConfirmation(hasOthers: false)
     /// Channels and patterns that it has subscribed.
     var channelCount = 0
     var patternCount = 0

@@ -12,9 +12,12 @@ struct CommandCall: Sendable {
 
 extension RESPConnection {
     func begin(_ command: Command, _ row: Int) -> CommandCall {
+        if !isSolo, command.mayWrite || command.group == .transactions { noteWrite() }
         let isMeasured = command.isMeasured || server.measuresAll
         return CommandCall(command: command, row: row, startedAt: isMeasured ? EventLoop.nanoseconds : 0)
     }
+
+    func noteWrite() { session.confirmation.noteWrite(now: connection.loop.monotonicNow) }
 
     /// Answers a command that is not begun. `row`: nil if there is no such command.
     func reject(_ error: CommandError, _ row: Int?) {

@@ -26,7 +26,10 @@ extension RESPConnection {
             return runAlone(begin(executor.table.commands[place], place), arguments)
         }
         let isRead = plan.has(.readonly) && !hasWritesUnderWay
-        if !plan.has(.readonly) { hasWritesUnderWay = true }
+        if !plan.has(.readonly), !hasWritesUnderWay {
+            hasWritesUnderWay = true
+            noteWrite()
+        }
         let number = order.appendWaiting()
         hasOrder = true
         let owner = executor.cache.loopIndex(of: partition)

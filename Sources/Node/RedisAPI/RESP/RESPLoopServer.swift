@@ -120,6 +120,7 @@ extension RESPLoopServer {
             id: executor.redis.makeClientID(), address: connection.peerAddress?.description ?? "",
             localAddress: node.respAddress, caller: access.newcomer, now: executor.loop.now,
             monotonicNow: executor.loop.monotonicNow)
+        session.confirmation = WriteConfirmation(hasOthers: executor.hasOthers)
         let handler = RESPConnection(connection: connection, server: self, session: session)
         clients[session.id] = handler
         connection.handler = handler

@@ -58,7 +58,11 @@ struct StreamClaim {
     mutating func claimIdle(_ keys: any Keyspace, _ arguments: Arguments) throws(CommandError) -> Reply {
         let start = try arguments.streamStart(5)
         let count = try readScanOptions(arguments)
-        return try keys.editStream(arguments[1], growth: growth(count)) { stream throws(CommandError) in
+        let pendingCount = try keys.stream(arguments[1]).map { stream in
+            stream.group(named: groupName).map { stream.pending(of: $0, from: start).count } ?? 0
+        }
+        let growth = growth(min(count, pendingCount ?? 0))
+        return try keys.editStream(arguments[1], growth: growth) { stream throws(CommandError) in
             let group = try group(in: stream, arguments)
             var (position, attempts) = (stream.pending(of: group, from: start).lowerBound, count * Self.attemptsFactor)
             var deleted: [Reply] = []

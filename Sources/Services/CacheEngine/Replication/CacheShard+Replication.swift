@@ -22,7 +22,9 @@ extension CacheShard: ReplicaShard {
         loop.assertInLoop()
         let place = box.contents.table.partitions.place(of: partition)
         box.contents.table.setReign(at: place, isPrimary: isPrimary, leavesMarks: leavesMarks)
-        if !isPrimary { moveLeases(of: partition) }
+        guard !isPrimary else { return }
+        moveLeases(of: partition)
+        box.contents.waitingRoom?.noteReignLost(partition)
     }
 
     /// Whether `takeChanges` has something to give.

@@ -1,0 +1,54 @@
+import CacheAPI
+import Host
+import Reactor
+import RedisCommands
+import Replication
+
+/// The state behind WAIT for one connection.
+///
+/// A write is normally answered only once a second node has it, so there is nothing to wait for. The exceptions are
+/// writes that were answered with one copy, or not at all. Each loop notes when it last had one, from any client, and
+/// WAIT vouches for a copy only if there was none since this connection's first write after its previous WAIT. It may
+/// thus report too few copies, but never too many.
+struct WriteConfirmation {
+    /// Monotonic milliseconds. Nil if the client has not written since its previous WAIT.
+    private var firstWriteAt: UInt64?
+    /// Repeated until the next write, so that asking again cannot turn a doubt into a promise.
+    private var lastAnswer = 1
+
+    /// Loops read their clocks once a turn, so their times differ by up to about this many milliseconds.
+    private static let clockMargin: UInt64 = 100
+
+    /// Writes of a single node do not pass the forwarder, and stay unconfirmed if other nodes join later.
+    init(hasOthers: Bool) { firstWriteAt = hasOthers ? nil : 0 }
+
+    mutating func noteWrite(now: UInt64) { firstWriteAt = firstWriteAt ?? now }
+
+    /// The number of other nodes that are known to have the writes.
+    mutating func copies(lastUnconfirmedAt: UInt64) -> Int {
+        if let firstWriteAt { lastAnswer = lastUnconfirmedAt + Self.clockMargin < firstWriteAt ? 1 : 0 }
+        firstWriteAt = nil
+        return lastAnswer
+    }
+
+    /// `WAIT replicas timeout`
+    static let wait: NodeHandler = { context, list, completion in
+        do throws(CommandError) {
+            _ = try list.arguments.integer(1)
+            _ = try list.arguments.timeout(milliseconds: 2)
+        } catch {
+            return completion(.error(error))
+        }
+        let executor = LoopRedis.of(context.loop).executor
+        guard let client = context.client else { return completion(.integer(0)) }
+        guard executor.hasOthers, executor.coordinator?.replicas.copiesWanted ?? 1 > 1 else {
+            client.confirmation = WriteConfirmation(hasOthers: false)
+            return completion(.integer(0))
+        }
+        context.node.group.gather(on: context.loop) { loop in
+            LoopRedis.of(loop).executor.coordinator?.forwarder.lastUnconfirmedAt ?? 0
+        } completion: { (times: [UInt64]) in
+            completion(.integer(client.confirmation.copies(lastUnconfirmedAt: times.max() ?? 0)))
+        }
+    }
+}
