@@ -46,7 +46,7 @@ final class Command: Sendable {
         self.summary = summary
         self.complexity = complexity
         self.subcommands = subcommands
-        self.handler = KeyEventRule.observing(handler, of: name)
+        self.handler = handler.postingEvents(of: name)
     }
 
     /// Whether it runs on a keyspace.

@@ -1,6 +1,7 @@
 import CacheEngine
 import Cluster
 import Reactor
+import RedisCommands
 
 /// Publishes the keyspace events of one loop, at most once each. Used on its loop.
 ///

@@ -1,12 +1,11 @@
-import CacheEngine
-import Reactor
-import RedisCommands
+package import CacheEngine
+package import Reactor
 
 /// How the changes that one command makes become the keyspace events of Redis 7.0.
 ///
 /// A rule only names events. Whether there are any, and for which keys, follows from the changes that an
 /// `ObservedKeyspace` saw. Events that any command can cause (`del`, `expire`, `persist`, `new`) need no rule.
-struct KeyEventRule: Sendable {
+package struct KeyEventRule: Sendable {
     private typealias Naming = @Sendable (Arguments) -> String
 
     private let type: KeyEventTypes
@@ -25,41 +24,14 @@ struct KeyEventRule: Sendable {
         /// An item goes from the list of word 1 to that of word 2. This is the event of the source.
         case listMove(from: Naming)
         case setMove
-        /// The hidden command of MOVE, of COPY to another database, and of SWAPDB.
-        case transfer
         /// XADD may also trim.
         case streamAdd
     }
 
-    /// Wraps the handler of a write command. While events are off, that costs one load.
-    static func observing(_ handler: CommandHandler, of command: String) -> CommandHandler {
-        guard let rule = rules[command] else { return handler }
-        switch handler {
-        case .keyed(let inner): return .keyed(rule.observing(inner))
-        case .set(let inner): return .set(rule.observing(inner))
-        case .get, .local, .node, .control, .container: return handler
-        }
-    }
+    /// Nil if the command causes no events.
+    package static func of(_ command: String) -> KeyEventRule? { rules[command] }
 
-    private func observing(_ handler: @escaping KeyedHandler) -> KeyedHandler {
-        { keys, arguments throws(CommandError) in
-            guard KeyEventSwitch.isOnAnywhere else { return try handler(keys, arguments) }
-            return try run(handler, keys, arguments)
-        }
-    }
-
-    @inline(never)
-    private func run(_ handler: KeyedHandler, _ keys: any Keyspace, _ arguments: Arguments) throws(CommandError)
-        -> Reply
-    {
-        guard let publisher = KeyEventPublisher.current else { return try handler(keys, arguments) }
-        let observed = ObservedKeyspace(keys)
-        let reply = try handler(observed, arguments)
-        publisher.post(events(of: observed.effects, arguments, reply, keys))
-        return reply
-    }
-
-    private func events(
+    package func events(
         of effects: [ObservedKeyspace.Effect], _ arguments: Arguments, _ reply: Reply, _ keys: any Keyspace
     ) -> [KeyEvent] {
         let name = name(arguments)
@@ -84,9 +56,6 @@ struct KeyEventRule: Sendable {
             let source = arguments.bytes(1)
             return effects.filter { $0.key == source }.flatMap { events(of: $0, named: "srem") }
                 + effects.filter { $0.key != source }.flatMap { events(of: $0, named: name) }
-        case .transfer:
-            guard !effects.isEmpty, let transfer = try? Transfer(arguments) else { return [] }
-            return transfer.kind == .swap ? [] : [KeyEvent(.new, "new", transfer.target)] + transfer.events
         case .streamAdd:
             // A new stream starts with its header.
             guard case .edited(let before, let after)? = effects.first?.kind, after <= max(before, 1) else {
@@ -113,17 +82,6 @@ struct KeyEventRule: Sendable {
     }
 }
 
-extension Transfer {
-    fileprivate var events: [KeyEvent] {
-        switch kind {
-        case .move: [KeyEvent(.generic, "move_from", source), KeyEvent(.generic, "move_to", target)]
-        case .moveOver: [KeyEvent(.generic, "rename_from", source), KeyEvent(.generic, "rename_to", target)]
-        case .copy, .copyOver: [KeyEvent(.generic, "copy_to", target)]
-        case .swap: []
-        }
-    }
-}
-
 // MARK: - The table
 
 extension KeyEventRule {
@@ -134,7 +92,7 @@ extension KeyEventRule {
     private static let generic: Rows =
         rows(.generic, "del unlink getdel getex expire pexpire expireat pexpireat persist")
         + rows(.generic, "rename renamenx", as: "rename_to", .whole(from: "rename_from"))
-        + rows(.generic, "copy", as: "copy_to", .whole(from: nil)) + rows(.generic, "transfer", .transfer)
+        + rows(.generic, "copy", as: "copy_to", .whole(from: nil))
         // Each half of a transfer between partitions knows only its own key, like the halves of Redis' MIGRATE.
         + rows(.generic, "transfer-replace", as: "restore")
 
