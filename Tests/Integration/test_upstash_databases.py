@@ -61,7 +61,7 @@ def test_the_sliding_window_of_upstash_works_in_a_group(node, key):
 def test_errors_name_the_way_out_for_their_front(start_cluster):
     member = start_cluster(2).nodes[0]
     with Connection(member.port) as client, RESPConnection(member.entry["resp"]) as db:
-        for words in (["RENAME", "cross-1", "cross-2"], ["EVAL", "return 1", 2, "cross-1", "cross-2"],
+        for words in (["RPOPLPUSH", "cross-1", "cross-2"], ["EVAL", "return 1", 2, "cross-1", "cross-2"],
                       ["EVAL", "return redis.call('GET', 'a')", 0], ["EVAL", "return redis.call('KEYS', '*')", 0]):
             assert b"end the URL with /8" in db.call(*words).text
             assert "end the base URL with /db/8" in error(command(client, *words))
