@@ -5,7 +5,7 @@ import signal
 import pytest
 from cluster import tribe
 from http_client import Connection
-from resp_client import OK, Error, RESPConnection
+from resp_client import OK, Error, RESPConnection, encode
 from waiting import wait_until
 
 ITEM = b"x" * 200
@@ -15,6 +15,10 @@ def client(node, database: int = 8) -> RESPConnection:
     connection = RESPConnection(node.entry["resp"])
     assert connection.call("SELECT", database) == OK
     return connection
+
+
+def primary_of_8(node) -> str:
+    return node.get("/v1/cluster/partitions")["partitions"][8]["primary"]
 
 
 def primary(cluster):
@@ -86,11 +90,27 @@ def test_a_stand_in_pulls_a_list_that_it_lacks(start_cluster):
         fill(redis)
         second.kill()
         assert tree_bytes(third) == 0
-        wait_until(lambda: redis.call("LMOVE", "list-long", "list-long", "LEFT", "RIGHT") and tree_bytes(third), "a pull")
+        wait_until(lambda: redis.call("RPOPLPUSH", "list-long", "list-long") and tree_bytes(third), "a pull")
         assert redis.call("LPUSH", "list-long", "last") == 8_001
         before = redis.call("LRANGE", "list-long", 0, -1)
         first.kill()
         assert redis.call("LRANGE", "list-long", 0, -1) == before
+
+
+def test_pipelined_pushes_keep_their_order_while_the_new_primary_waits_for_its_lease(start_cluster):
+    cluster = start_cluster()
+    cluster.wait_until_copied()
+    first, second = primary(cluster)
+    (third,) = set(cluster.nodes) - {first, second}
+    with client(third) as redis, client(third, 0) as clock:
+        assert redis.call("RPUSH", "queue", 0) == 1
+        first.kill()
+        wait_until(lambda: primary_of_8(third) == second.id, "a takeover")
+        for number in range(1, 30):
+            redis.send(encode("RPUSH", "queue", number))
+            # The timeout spreads the pushes over the wait.
+            clock.call("XREAD", "BLOCK", 20, "STREAMS", "nothing", 0)
+        assert [redis.read() for _ in range(1, 30)] == list(range(2, 31))
 
 
 def test_a_lone_survivor_serves_strings_and_changes_no_structure(start_cluster):
@@ -107,7 +127,8 @@ def test_a_lone_survivor_serves_strings_and_changes_no_structure(start_cluster):
         for command in (("LPOP", "queue"), ("DEL", "queue"), ("EXPIRE", "queue", 5), ("RENAME", "queue", "other"),
                         ("SET", "queue", "string"), ("EVAL", script, 0)):
             assert redis.call(*command).code == "CLUSTERDOWN", command
-        assert redis.pipeline([("MULTI",), ("INCR", "id"), ("RPUSH", "queue", "c"), ("EXEC",)])[-1].code == "CLUSTERDOWN"
+        replies = redis.pipeline([("MULTI",), ("INCR", "id"), ("RPUSH", "queue", "c"), ("EXEC",)])
+        assert replies[-1].code == "CLUSTERDOWN"
         assert redis.call("LRANGE", "queue", 0, -1) == [b"a", b"b"]
         assert redis.call("EVAL", "return redis.call('INCRBY', 'id', redis.call('LLEN', 'queue'))", 0) == 3
         assert redis.call("INCR", "id") == 4
@@ -167,7 +188,8 @@ def test_http_refuses_to_read_a_structure_at_any_node(start_cluster):
     for node in cluster.nodes:
         with Connection(node.port) as http, client(node, 0) as redis:
             for key in ("short", "long"):
-                for path, body in (("", None), ("?refresh=5s", None), ("/touch", b'{"ttl": "1m"}'), ("/increment", b"{}")):
+                for path, body in (("", None), ("?refresh=5s", None), ("/touch", b'{"ttl": "1m"}'),
+                                   ("/increment", b"{}")):
                     answer = http.request("POST" if body else "GET", f"/v1/cache/{key}{path}",
                                           {"Content-Type": "application/json"}, body)
                     assert (answer.status, answer.json()["code"]) == (409, "wrong_type"), path

@@ -471,8 +471,10 @@ extension Forwarder {
         }
     }
 
+    /// A primary keeps the requests that wait for its lease: later ones would overtake any that it gave back.
     private func isOverdue(_ request: Request) -> Bool {
-        now >= request.deadline
-            || !request.isOwn && request.state == .parked && now >= request.parkedAt + Limits.parkTime
+        guard now < request.deadline else { return true }
+        guard !request.isOwn, request.state == .parked, now >= request.parkedAt + Limits.parkTime else { return false }
+        return route(request) != .execute || replicas.structureAccess(of: request.head.partition) != .soon
     }
 }
