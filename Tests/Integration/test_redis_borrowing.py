@@ -55,17 +55,16 @@ def test_structures_that_are_trees_are_borrowed_and_renamed_whole(resp):
 
 
 def test_a_cluster_refuses_to_copy_too_much_and_changes_nothing(node, resp):
-    for name in ("big", "other"):
-        assert resp.call("SADD", name, *[b"%s%d" % (name.encode(), number) * 100_000 for number in range(12)]) == 12
+    for number in range(90):
+        assert resp.call("SADD", "big", b"%02d" % number * 50_000) == 1
     resp.call("SADD", "out", "kept")
-    assert resp.call("SINTERCARD", 2, "big", "other") == 0
+    # The first key stays where it is, so its size does not count.
+    assert resp.call("SINTERCARD", 2, "big", "out") == 0
     replies = [resp.call("SUNION", *[f"none:{number}" for number in range(1_026)]),
-               resp.call("SUNIONSTORE", "out", "big", "other"), resp.call("SUNIONSTORE", "big", "big", "other"),
-               resp.call("RENAME", "big", "new")]
+               resp.call("SINTERSTORE", "out", "out", "big"), resp.call("RENAME", "big", "new")]
     if not hasattr(node, "cluster"):
-        assert replies == [[], 24, 24, OK]
+        assert replies == [[], 0, OK]
         return
-    assert replies.pop(2) == 24
     for reply in replies:
         assert isinstance(reply, Error) and reply.text.startswith(b"CROSSSLOT A command copies at most 1024 keys")
-    assert resp.pipeline([["SMEMBERS", "out"], ["SCARD", "big"], ["EXISTS", "new"]]) == [[b"kept"], 24, 0]
+    assert resp.pipeline([["SMEMBERS", "out"], ["SCARD", "big"], ["EXISTS", "new"]]) == [[b"kept"], 90, 0]

@@ -118,10 +118,15 @@ struct ShardContents: ~Copyable {
         _ key: Span<UInt8>, _ kind: ValueKind, growth: Int, now: UInt64, _ body: (inout Elements) -> Void
     ) throws(CacheFault) -> Bool {
         defer { table.settleChanges() }
+        var hasGrown = false
+        let version = clock.stamp(now: now)
+        let isChanged = try table.edit(table.key(key), kind, growth: growth, now: now, version: version, tags: tags) {
+            let count = $0.count
+            body(&$0)
+            hasGrown = $0.count > count
+        }
         // A pop wakes nobody. Any edit of a stream may have moved or removed a consumer group.
-        if growth > 0 || kind == .stream { waitingRoom?.noteChange(of: key) }
-        let isChanged = try table.edit(
-            table.key(key), kind, growth: growth, now: now, version: clock.stamp(now: now), tags: tags, body)
+        if isChanged, hasGrown || kind == .stream { waitingRoom?.noteChange(of: key) }
         if isChanged { table.batch.noteChange() }
         return isChanged
     }
