@@ -12,7 +12,8 @@ package struct ClientOptions: ParsableArguments {
 
     @Option(
         help: ArgumentHelp(
-            "How long to wait: 500ms, 5s. (default: 5s; drain: 5m; status --wait: 30s; worker: no limit for a job)",
+            "How long to wait: 500ms, 5s. (default: 5s; drain: 5m; import, status --wait: 30s; "
+                + "worker: no limit for a job)",
             valueName: "duration"))
     var timeout: String?
 

@@ -27,8 +27,8 @@ enum CommandLineManual {
         | options of several commands | |
         |---|---|
         | `--url <url>` | The node to ask, or several with commas; default: `TRIBE_URL`, else `http://127.0.0.1:8080` |
-        | `--timeout <duration>` | How long to wait; default: 5s, `drain` 5m, `status --wait` 30s. For `worker`: \
-        the limit of an attempt, by default none |
+        | `--timeout <duration>` | How long to wait; default: 5s, `drain` 5m, `import` and `status --wait` 30s. \
+        For `worker`: the limit of an attempt, by default none |
         | `--json` | Print JSON for programs, one object per line in lists |
         | `--loops <n>`, `--memory <size>` | Event loops and cache memory of the node |
         | `--set <key=value>` | Any [setting](settings.md); may be repeated |
