@@ -57,6 +57,9 @@ final class BlockedCommand: @unchecked Sendable {
     /// The reply if the command was told to end and a try under way finds nothing.
     private var interruption: Reply?
     private var surveyCount = 0
+    private var willGoOn = false
+    /// The first try is over, and the command is not.
+    private(set) var isBlocked = false
 
     /// Milliseconds before a refused try is repeated, and between the requests of a client that has to poll.
     private static let restTime: UInt64 = 50
@@ -92,9 +95,6 @@ final class BlockedCommand: @unchecked Sendable {
     }
 
     private var now: UInt64 { executor.loop.monotonicNow }
-
-    /// The first try is over, and the command is not.
-    private(set) var isBlocked = false
 
     /// Calls the completion on this loop, now or later, once.
     func start() {
@@ -167,7 +167,7 @@ extension BlockedCommand {
         if isRefused { return rest() }
         state = .waiting
         // A wait that is answered at once leads to another try, so repeated ones must not pile up calls.
-        if isBlocked { executor.loop.execute { [self] in advance() } } else { advance() }
+        if isBlocked { goOnSoon() } else { advance() }
     }
 
     private func rest() {
@@ -219,6 +219,16 @@ extension BlockedCommand {
                 shares[index].askAt = now + Self.restTime
                 if client == nil || !error.isTransient { return interrupt(with: .error(error)) }
             }
+            if case .ready = answer, state == .waiting { advance() } else { goOnSoon() }
+        }
+    }
+
+    /// Handles the answers of a turn together, since each look at the shares takes as long as there are partitions.
+    private func goOnSoon() {
+        guard !willGoOn, state != .finished else { return }
+        willGoOn = true
+        executor.loop.execute { [self] in
+            willGoOn = false
             if state == .surveying { concludeSurvey() } else { advance() }
         }
     }
