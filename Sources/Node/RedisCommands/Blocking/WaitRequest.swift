@@ -1,13 +1,11 @@
-import CacheEngine
-import Cluster
-import Reactor
-import RedisCommands
+package import CacheEngine
+package import Cluster
 
 /// A blocked client's question to the primary of one partition: which of these keys is worth a try?
 ///
 /// It travels as a hidden command with one argument, which an older node refuses like any command it does not know.
-struct WaitRequest: Sendable {
-    enum Mode: UInt8 {
+package struct WaitRequest: Sendable {
+    package enum Mode: UInt8 {
         /// Names the first key that exists, whatever its type, so that a try can report a wrong one.
         case survey
         /// Names the first key that is ready.
@@ -18,25 +16,29 @@ struct WaitRequest: Sendable {
         case withdraw
     }
 
-    enum Answer: Sendable {
+    package enum Answer: Sendable {
         /// The position of a target.
         case ready(Int)
         case nothing
         case failed(CommandError)
     }
 
-    var mode: Mode
-    let id: UInt64
+    package var mode: Mode
+    package let id: UInt64
     /// When the client blocked, in milliseconds since 1970.
-    let since: UInt64
-    let targets: [WaitTarget]
+    package let since: UInt64
+    package let targets: [WaitTarget]
 
     private static let name = Array("wait-for-keys".utf8)
 
-    var byteCount: Int { targets.reduce(64) { $0 + 8 + $1.key.count + $1.condition.count } }
+    package init(mode: Mode, id: UInt64, since: UInt64, targets: [WaitTarget]) {
+        (self.mode, self.id, self.since, self.targets) = (mode, id, since, targets)
+    }
+
+    package var byteCount: Int { targets.reduce(64) { $0 + 8 + $1.key.count + $1.condition.count } }
 
     /// Writes what `CommandWork` would for one command of two words.
-    func write(to writer: inout WireWriter) {
+    package func write(to writer: inout WireWriter) {
         writer.append(false)
         for number in [0, 1, 2, UInt32(Self.name.count)] { writer.append(number) }
         writer.append(raw: Self.name)
@@ -57,7 +59,7 @@ struct WaitRequest: Sendable {
 
 extension WaitRequest {
     /// Throws if the bytes are any other command.
-    init(decoding bytes: Span<UInt8>) throws(WireFault) {
+    package init(decoding bytes: Span<UInt8>) throws(WireFault) {
         var reader = WireReader(bytes)
         guard try !reader.flag(), try reader.number(UInt32.self) == 0, try reader.number(UInt32.self) == 1,
             try reader.number(UInt32.self) == 2, try reader.number(UInt32.self) == Self.name.count,
