@@ -93,8 +93,10 @@ def test_keys_are_served_in_the_order_given(resp):
     assert client.call("LMPOP", 8, *names, "LEFT") == NullArray
 
 
-def test_the_client_that_blocked_first_is_served_first(resp):
-    admin, workers = resp(), [resp() for _ in range(4)]
+def test_the_client_that_blocked_first_is_served_first(start_node, open_resp):
+    """On one loop. Elsewhere the next client is woken too if the first needs more than 20 ms to pop."""
+    server = start_node()
+    admin, *workers = (open_resp(server.resp_port) for _ in range(5))
     for worker in workers:
         block(admin, worker, "BLPOP", "other", "queue", 0)
     for number, worker in enumerate(workers):
@@ -183,10 +185,14 @@ def test_an_entry_wakes_every_reader_and_one_consumer_of_each_group(resp):
     for number, (consumer, group) in enumerate(zip(consumers, "ghg")):
         block(admin, consumer, "XREADGROUP", "GROUP", group, number, "BLOCK", 0, "STREAMS", "s", ">")
     admin.call("XADD", "s", "2-1", "new", 1)
-    for connection in readers + consumers[:2]:
-        assert read_promptly(connection) == [[b"s", [[b"2-1", [b"new", b"1"]]]]]
+    delivery = [[b"s", [[b"2-1", [b"new", b"1"]]]]]
+    for connection in [*readers, consumers[1]]:
+        assert read_promptly(connection) == delivery
+    # Either consumer of the first group may win: the other group's read can wake the second before the first has tried.
+    [(winner, _)] = wait_until(lambda: admin.call("XPENDING", "s", "g")[3], "a consumer has the entry", PROMPT_SECONDS)
+    assert read_promptly(consumers[int(winner)]) == delivery
     admin.call("XGROUP", "DESTROY", "s", "g")
-    assert read_promptly(consumers[2]).code == "NOGROUP"
+    assert read_promptly(consumers[2 - int(winner)]).code == "NOGROUP"
 
 
 def test_workers_on_several_queues_get_each_job_once(resp):
