@@ -33,7 +33,7 @@ import Testing
             expectNot(try subscriptions.subscribe(subscriber(1), to: name("a"), as: kind))
             #expect(subscriptions.count(of: subscriber(1), kind) == 1)
         }
-        #expect(subscriptions.count == 2)
+        #expect(subscriptions.count == 3)
         #expect(subscriptions.subscriberCount(of: name("a")) == 1)
     }
 

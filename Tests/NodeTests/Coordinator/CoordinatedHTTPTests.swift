@@ -144,6 +144,8 @@ import Testing
         let next = try wait(2, for: key)
         #expect(waitUntil(2, waitFor: key, at: 0))
         gone.socket.close()
+        // A loop polls its sockets between two calls, so the node knows of the close before the lease arrives.
+        for loop in cluster.nodes[1].context.group.loops { for _ in 0..<3 { loop.wait {} } }
         let given = try ask(1, "DELETE", "/v1/cache/\(key)/refresh", "X-Tribe-Refresh: \(lease)\r\n")
         #expect(given.status == 204)
         #expect(try next.answer()["x-tribe-refresh"] != nil)

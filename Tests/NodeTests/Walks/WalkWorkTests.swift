@@ -33,7 +33,7 @@ import Testing
                 WalkRow(
                     key: [1, 2], hash: .max, isDecided: true,
                     facts: .init(
-                        size: 3, version: Version(time: 1, node: 2),
+                        kind: .hash, size: 3, version: Version(time: 1, node: 2),
                         deadlines: Deadlines(expiresAt: 5, staleUntil: 6))),
             ], count: 2, next: 9),
     ]

@@ -138,7 +138,7 @@ extension CacheTable {
         let (bytes, change) = (footprint(ref), isKept ? 1 : -1)
         queues.remove(ref, bytes: bytes, arena)
         arena.record(ref).flags.isKept = isKept
-        queues.append(ref, isMain: true, bytes: bytes, arena)
+        queues.append(ref, isMain: !isOwn(place), bytes: bytes, arena)
         partitions.change(place) { $0.kept += change }
         if !isOwn(place) { foreignCount -= change }
         settleKept()
