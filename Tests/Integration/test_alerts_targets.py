@@ -83,7 +83,9 @@ def test_a_target_that_is_gone_shows_in_health_until_it_takes_a_message(target, 
     node = start(TRIBE_SLACK_WEBHOOK_URL=target.url())
     change(node, "open", "stripe")
     wait_until(lambda: "alerts do not reach slack" in str(node.get("/api/health")), "health tells")
-    assert "Cannot POST" in node.output() and tokens.MARKER not in node.output()
+    # The log is written by a thread of its own, so it can lag behind the health report.
+    wait_until(lambda: "Cannot POST" in node.output(), "the failure is logged")
+    assert tokens.MARKER not in node.output()
     target.refuse = lambda _: None
     ask(node, "POST", f"{ALERTS}/test")
     wait_until(lambda: "alerts do not reach" not in str(node.get("/api/health")), "health has recovered")
