@@ -16,6 +16,11 @@ struct CacheSimulationTests {
         #expect(ClusterSimulation(seed: 112, plane: .structures).run().violation == nil)
     }
 
+    /// A stand-in got an entry from the log that had expired meanwhile, and was left with a mark that nobody else had.
+    @Test func aLateFollowerIsToldOfTheExpiryOfWhatItIsSent() {
+        #expect(ClusterSimulation(seed: 875, plane: .structures).run().violation == nil)
+    }
+
     @Test(arguments: Mutant.allCases.filter { $0.plane == .structures })
     func aMutantOfStructuresIsKilled(_ mutant: Mutant) {
         let outcomes = (1...40).lazy.map { ClusterSimulation(seed: $0, plane: .structures, mutant: mutant).run() }

@@ -67,6 +67,10 @@ extension PartitionReplica {
         reigning?.vacant[copy.node] = nil
         send(.record(record), to: copy.node)
         stream([], first: start + 1, to: index)
+        if let expiry = writes.expiryInLog {
+            flush()
+            stream([], first: writes.sequence + 1, expiry, to: index)
+        }
         if holdsAll { tellMarks(to: copy.node) }
     }
 

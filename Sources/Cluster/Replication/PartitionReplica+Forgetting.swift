@@ -1,4 +1,5 @@
 package import Cluster
+import DequeModule
 
 /// Entries of others, and marks of what has ended (Cache rules 18, 19).
 extension PartitionReplica {
@@ -85,7 +86,9 @@ extension PartitionReplica {
     mutating func expire(_ store: inout some ReplicaStore & ~Copyable) -> Bool {
         let leavesMarks = isPerhapsHeldElsewhere
         if store.expire(through: wall, leavesMarks: leavesMarks) > 0 {
-            stream(.expire(through: wall, leavesMarks: leavesMarks))
+            let expiry = ReplicationMessage.Upkeep.expire(through: wall, leavesMarks: leavesMarks)
+            stream(expiry)
+            if !writes.log.isEmpty { writes.expiryInLog = expiry }
         }
         return leavesMarks
     }

@@ -202,7 +202,10 @@ extension PartitionReplica {
     ) {
         guard isPrimary || record?.primary.node == id else { return }
         keepSessionAlive(with: id)
-        if let index = writes.follower(id) { writes.followers[index].pulledAt = now }
+        if let index = writes.follower(id) {
+            writes.followers[index].pulledAt = now
+            writes.followers[index].pullingSince = writes.followers[index].pullingSince ?? now
+        }
         if start == 0 {
             flush()
             guard let tree = store.tree(of: keyHash), let version = store.version(of: keyHash) else {

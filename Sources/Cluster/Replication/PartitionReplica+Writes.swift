@@ -136,6 +136,7 @@ extension PartitionReplica {
         var follower = before
         follower.acknowledged = max(follower.acknowledged, sequence)
         follower.pressure = pressure
+        follower.pullingSince = nil
         if before.isLagging && !follower.isLagging || before.isPressed != follower.isPressed { isReviewDue = true }
         writes.followers[index] = follower
         grantIfHeld(index)

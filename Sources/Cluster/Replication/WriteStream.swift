@@ -15,6 +15,8 @@ struct WriteStream: Sendable {
     private(set) var released: UInt64 = 0
     /// Writes whose answers wait, in their order.
     private(set) var pending: Deque<PendingWrite> = []
+    /// The last expiry that followers were told of while `log` had records, which it may concern.
+    var expiryInLog: ReplicationMessage.Upkeep?
     /// Pending writes that ask for a number of copies.
     private var demandCount = 0
     /// Pending changes of structures.
@@ -103,11 +105,15 @@ struct WriteStream: Sendable {
         if !waiting.isEmpty { pending.prepend(contentsOf: waiting) }
     }
 
-    /// Cache rule 31: a follower that has asked for a part since the write will get it, but a pop must not wait for
-    /// that. A repeated write has waited for its second node before.
+    /// Cache rule 31: a follower that is still pulling after the write will get it, but a pop must not wait for a long
+    /// pull. A repeated write has waited for its second node before.
     private func mayGoAlone(_ write: PendingWrite, now: UInt64, patience: UInt64) -> Bool {
         guard now >= write.patientUntil else { return false }
-        return write.isRepeated || followers.contains { $0.hasPulled(since: write.patientUntil - patience) }
+        return write.isRepeated
+            || followers.contains { follower in
+                follower.hasPulled(since: write.patientUntil - patience)
+                    && follower.pullingSince.map { now >= $0 + patience } ?? false
+            }
     }
 
     /// When a pending write has to be looked at even if no acknowledgement comes.
@@ -126,6 +132,7 @@ struct WriteStream: Sendable {
         let needed = pending.first.map { max($0.first, 1) - 1 } ?? sequence
         guard needed > logStart else { return }
         log.removeFirst(Int(needed - logStart))
+        if log.isEmpty { expiryInLog = nil }
     }
 }
 
@@ -153,6 +160,8 @@ struct Follower: Hashable, Sendable {
 
     /// When it last asked for a part of a tree.
     var pulledAt: UInt64 = 0
+    /// When it first did since its last acknowledgement.
+    var pullingSince: UInt64?
 
     func hasPulled(since time: UInt64) -> Bool { pulledAt > time }
 
