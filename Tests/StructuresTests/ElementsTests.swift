@@ -101,7 +101,7 @@ struct ElementsTests {
         var elements = Elements()
         let element = [UInt8](repeating: 1, count: 20)
         for _ in 0..<50_000 { elements.append(element.span) }
-        #expect(elements.footprint < 50_000 * 26)
+        #expect(elements.footprint < 50_000 * 29)
         for index in stride(from: 49_999, to: 0, by: -1) where index % 50 != 0 { elements.remove(index..<index + 1) }
         #expect(elements.count == 1_000 && elements.footprint < 1_000 * 100)
     }

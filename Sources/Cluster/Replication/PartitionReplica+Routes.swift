@@ -24,6 +24,11 @@ extension PartitionReplica {
 
     var isFull: Bool { writes.pending.count >= ReplicationLimits.pendingMax && isServing }
 
+    /// See `RecentWrites.answer`. Asking `recent` from another module would copy it.
+    package func answer(to id: WriteID, issuedAt: UInt64) -> RecentWrites.Answer {
+        recent.answer(to: id, issuedAt: issuedAt)
+    }
+
     /// Whether it remembers a request.
     package func knows(_ id: WriteID) -> Bool { recent.touched(by: id) != nil }
 

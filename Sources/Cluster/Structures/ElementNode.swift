@@ -15,8 +15,9 @@ struct ElementNode: Sendable {
     private static let childrenMax = 32
     /// A longer element has a leaf to itself.
     private static let leafBytesMax = 4 << 10
-    /// Leaves are searched linearly, so they are split at this many elements, unless they are short anyway.
-    private static let leafCountMax = 64
+    /// Leaves are searched linearly, so they are split at this many elements.
+    private static let leafCountMax = 32
+    /// A root of up to this length stays one leaf, since it is stored flat.
     private static let shortLeafBytes = 1 << 10
     /// A leaf grows by an eighth, and at least by this. Doubling would waste a third of the memory.
     static let slackMin = 96
@@ -229,7 +230,7 @@ extension ElementNode {
 
     mutating func settleAsRoot() {
         while children.count == 1 { self = children[0] }
-        if isOverfull { self = ElementNode(children: pieces) }
+        while byteCount > Self.shortLeafBytes, isOverfull { self = ElementNode(children: pieces) }
     }
 
     private mutating func shrinkLeaf() {
@@ -257,7 +258,7 @@ extension ElementNode {
 
     @inline(__always)
     private static func fits(count: Int, bytes: Int) -> Bool {
-        bytes <= shortLeafBytes || bytes <= leafBytesMax && count <= leafCountMax
+        bytes <= leafBytesMax && count <= leafCountMax
     }
 
     private func takes(_ element: Span<UInt8>) -> Bool {
@@ -273,7 +274,8 @@ extension ElementNode {
         guard isOverfull else { return [self] }
         guard isLeaf else {
             let half = children.count / 2
-            return [ElementNode(children: Array(children[..<half])), ElementNode(children: Array(children[half...]))]
+            return ElementNode(children: Array(children[..<half])).pieces
+                + ElementNode(children: Array(children[half...])).pieces
         }
         let (bytes, half) = (leaf.span, count / 2)
         let middle = ElementRun.skip(half, in: bytes)

@@ -14,6 +14,13 @@ package struct Elements: Sendable {
     package var journal: Journal?
     /// Rises with every splice.
     package private(set) var revision = 0
+    // The root's figures are stored again here: other modules would copy the whole value to call a getter.
+    package private(set) var count = 0
+    package private(set) var isEmpty = true
+    /// The length of all elements as one `ElementRun`.
+    package private(set) var byteCount = 0
+    /// The memory that it takes.
+    package private(set) var footprint = 0
 
     package init() {}
 
@@ -21,14 +28,18 @@ package struct Elements: Sendable {
     package init(flat bytes: Span<UInt8>) {
         let (count, end) = ElementRun.measure(bytes)
         root = ElementNode(leaf: bytes.extracting(first: end), count: count, slack: ElementNode.slackMin)
+        measure()
     }
 
-    package var count: Int { root.count }
-    package var isEmpty: Bool { root.count == 0 }
-    /// The length of all elements as one `ElementRun`.
-    package var byteCount: Int { root.byteCount }
-    /// The memory that it takes.
-    package var footprint: Int { root.footprint }
+    private mutating func measure() {
+        (count, isEmpty, byteCount, footprint) = (root.count, root.count == 0, root.byteCount, root.footprint)
+    }
+
+    private mutating func finishSplice() {
+        root.settleAsRoot()
+        measure()
+        revision += 1
+    }
 
     // MARK: Reading
 
@@ -78,8 +89,7 @@ package struct Elements: Sendable {
     package mutating func insert(_ element: Span<UInt8>, at index: Int) {
         precondition(index >= 0 && index <= count, "inserting at \(index) of \(count)")
         root.put(element, at: index, replaces: false)
-        root.settleAsRoot()
-        revision += 1
+        finishSplice()
         journal?.note(at: index, removed: 0, inserted: element)
     }
 
@@ -88,8 +98,7 @@ package struct Elements: Sendable {
     package mutating func replace(at index: Int, with element: Span<UInt8>) {
         precondition(index >= 0 && index < count, "replacing \(index) of \(count)")
         root.put(element, at: index, replaces: true)
-        root.settleAsRoot()
-        revision += 1
+        finishSplice()
         journal?.note(at: index, removed: 1, inserted: element)
     }
 
@@ -97,15 +106,14 @@ package struct Elements: Sendable {
         precondition(range.lowerBound >= 0 && range.upperBound <= count, "removing \(range) of \(count)")
         guard !range.isEmpty else { return }
         if range.count == count { root = ElementNode() } else { root.remove(range) }
-        root.settleAsRoot()
-        revision += 1
+        finishSplice()
         journal?.note(at: range.lowerBound, removed: range.count)
     }
 
     /// Replaces all elements.
     package mutating func assign(_ other: Elements) {
         root = other.root
-        revision += 1
+        finishSplice()
         if journal != nil { journal = Journal(base: nil) }
     }
 

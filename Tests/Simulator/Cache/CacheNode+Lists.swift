@@ -7,7 +7,7 @@ struct ListVersion: Sendable {
     let version: Version
     /// Nil: the key had neither an entry nor a mark.
     let parent: Version?
-    let list: NaiveList
+    let content: ReplicaEntry.Content
 }
 
 // MARK: - Operations on the two lists of a partition
@@ -29,7 +29,7 @@ extension CacheNode {
             ListVersion(
                 key: entry.keyHash, version: entry.version,
                 parent: parents[entry.keyHash == CacheLayout.lists[0] ? 0 : 1],
-                list: stores[place].list(entry.keyHash))
+                content: stores[place].held[entry.keyHash]!.content)
         }
         if let own = versions.first(where: { $0.key == operation.key }) {
             (outcome.version, outcome.isWritten) = (own.version, true)

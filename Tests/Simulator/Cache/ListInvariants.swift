@@ -43,7 +43,7 @@ final class ListInvariants {
             history.changes[made.version] = change
             history.recent = history.recent.suffix(Self.recentMax) + [made.version]
             check(change, in: &history, place, world)
-            if made.list.elements.isEmpty { history.newestDelete = max(history.newestDelete, made.version) }
+            if case .drop = made.content { history.newestDelete = max(history.newestDelete, made.version) }
             histories[place] = history
         }
     }
@@ -104,11 +104,11 @@ final class ListInvariants {
                 for key in CacheLayout.lists {
                     guard let version = store.version(of: key), store.held[key]?.isMark == false,
                         let change = histories[CacheClients.Place(partition: partition, key: key)]?.changes[version],
-                        change.made.list != store.list(key)
+                        change.made.content != store.held[key]?.content
                     else { continue }
                     cache.fail(
                         .equalLists, world,
-                        "\(cache.name(machine.index)) holds \(store.list(key)) as \(version): \(change.made.list)")
+                        "\(cache.name(machine.index)) holds \(store.list(key)) as \(version)")
                 }
             }
         }

@@ -15,12 +15,15 @@ package struct NaiveList: ReplicaTree, Equatable {
 
     init(words bytes: some Collection<UInt8>) {
         let bytes = Array(bytes)
-        elements = stride(from: 0, to: bytes.count, by: 8).map { NaiveReplicaStore.number(bytes[$0..<$0 + 8]) }
+        elements = Array(repeating: 0, count: bytes.count / 8)
+        for index in bytes.indices { elements[index / 8] |= UInt64(bytes[index]) &<< UInt64(index % 8 * 8) }
     }
 
     var isTree: Bool { elements.count > Self.flatMax }
 
-    private var words: [UInt8] { elements.flatMap(NaiveReplicaStore.bytes) }
+    private var words: [UInt8] {
+        (0..<8 * elements.count).map { UInt8(truncatingIfNeeded: elements[$0 / 8] &>> UInt64($0 % 8 * 8)) }
+    }
 
     /// The last word of a value is its end, which a list does not have.
     package var whole: ReplicaEntry.Content { .put(words + NaiveReplicaStore.bytes(0)) }
@@ -55,7 +58,10 @@ extension NaiveReplicaStore {
 
     package func version(of keyHash: UInt64) -> Version? { held[keyHash]?.version }
 
-    package func tree(of keyHash: UInt64) -> (any ReplicaTree)? { list(keyHash).isTree ? list(keyHash) : nil }
+    package func tree(of keyHash: UInt64) -> (any ReplicaTree)? {
+        let list = list(keyHash)
+        return list.isTree ? list : nil
+    }
 
     package func emptyTree() -> any ReplicaTree { NaiveList() }
 

@@ -64,7 +64,10 @@ final class KeyCommand: Work {
     func run(as number: ForwardNumber) {
         let (pool, list) = (pool, words)
         let arguments = list.arguments
-        guard !isChange else { return runChange(as: number, arguments) }
+        let isChange = isChange
+        // SET makes no structure, so it needs the gate only if it may replace one.
+        let skipsGate = pool.table.plans[place].kind == .set && !pool.account.hasHeldStructures
+        guard !isChange || skipsGate else { return runChange(as: number, arguments) }
         var outcome: [UInt8] = []
         if client == nil, pool.table.plans[place].kind == .get {
             let isHit = pool.keyspace.show(arguments[1]) {
@@ -74,7 +77,7 @@ final class KeyCommand: Work {
         } else {
             let handler = pool.table.keyedHandlers[place]
             let reply = CommandExecutor.reply { () throws(CommandError) in try handler(pool.keyspace, arguments) }
-            if client == nil { outcome = CommandWork.bounded(reply) } else { localReply = reply }
+            if client == nil || isChange { outcome = CommandWork.bounded(reply) } else { localReply = reply }
         }
         pool.forwarder.ran(number, outcome)
     }
@@ -113,6 +116,7 @@ final class CommandPool: CommandDecoder {
     fileprivate let forwarder: Forwarder
     fileprivate let keyspace: ShardKeyspace
     fileprivate let gate: StructureGate
+    fileprivate let account: MemoryAccount
     private let shard: CacheShard
     private let node: NodeContext
     private var spare: [KeyCommand] = []
@@ -125,6 +129,7 @@ final class CommandPool: CommandDecoder {
         (forwarder, shard, node) = (coordinator.forwarder, coordinator.shard, coordinator.node)
         keyspace = shard.keyspace
         gate = StructureGate(coordinator)
+        account = coordinator.node.cache.account
     }
 
     /// Has the primary of `partition` run the command in row `place` of the table, and tells `asker` of the reply.

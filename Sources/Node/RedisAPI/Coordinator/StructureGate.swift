@@ -12,7 +12,7 @@ import Settings
 /// Usually the gate is open. While it is not, strings are served as always. Scripts then run on copies of their keys,
 /// which are stored only if no structure was touched: undoing a write in place would give the old value a new version,
 /// which could then beat the majority's.
-struct StructureGate {
+final class StructureGate {
     private let coordinator: Coordinator
     private let replicas: any ReplicaService
     private let cluster: LoopCluster

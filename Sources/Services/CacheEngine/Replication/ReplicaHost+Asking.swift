@@ -25,7 +25,7 @@ extension ReplicaHost {
     /// - Parameter issuedAt: when it was first taken, milliseconds since 1970 by the clock of the node that took it.
     package func answer(to id: WriteID, issuedAt: UInt64, _ partition: PartitionID) -> RecentWrites.Answer {
         guard !replicas.isEmpty else { return .unknown }
-        return ask(place(of: partition)) { $0.recent.answer(to: id, issuedAt: issuedAt) }
+        return ask(place(of: partition)) { $0.answer(to: id, issuedAt: issuedAt) }
     }
 
     /// Whether this node has all of the partition: its primary, or a complete copy.
