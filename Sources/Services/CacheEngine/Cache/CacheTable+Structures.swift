@@ -82,7 +82,7 @@ extension CacheTable {
             tree.elements.journal = nil
             return
         }
-        guard tree.elements.journal == nil else { return }
+        guard case .none = tree.elements.journal else { return }
         tree.elements.journal = Journal(base: Journal.Base(keyHash: key.sharedHash, version: record.version))
     }
 
