@@ -186,7 +186,10 @@ final class CacheInvariants {
             "answers \(clients.history[Int(number) - 1])")
     }
 
-    func ended(_ machine: CacheMachine, in world: CacheWorld) { deaths.append((world.now, machine.index)) }
+    func ended(_ machine: CacheMachine, in world: CacheWorld) {
+        deaths.append((world.now, machine.index))
+        lists.ended(machine.index, world)
+    }
 
     // MARK: Twice a second
 

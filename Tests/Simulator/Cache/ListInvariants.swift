@@ -20,6 +20,8 @@ final class ListInvariants {
         var recent: [Version] = []
         var acknowledged: (version: Version, copies: Int)?
         var newestDelete = Version.zero
+        /// When a death left the acknowledged version on fewer than two nodes.
+        var weakenedAt: SimulatedTime?
     }
 
     private unowned let cache: CacheInvariants
@@ -53,7 +55,7 @@ final class ListInvariants {
             let place = place(made.key, of: operation)
             guard var history = histories.removeValue(forKey: place) else { continue }
             if version > history.acknowledged?.version ?? .zero {
-                history.acknowledged = (version, copies)
+                (history.acknowledged, history.weakenedAt) = ((version, copies), nil)
                 for other in history.recent { check(history.changes[other]!, in: &history, place, world) }
             }
             histories[place] = history
@@ -88,13 +90,31 @@ final class ListInvariants {
     private func isExcused(
         _ change: Change, _ version: Version, _ history: History, _ place: CacheClients.Place, _ world: CacheWorld
     ) -> Bool {
-        let holders = world.machines.count { machine in
-            let held = machine.process?.cache?.stores[cache.place(of: place.partition)].version(of: place.key)
-            return held.map { descends($0, from: version, history) } ?? false
-        }
+        // A primary that began while the last holder was away stays ignorant after that holder has made new copies.
+        let settledAt = cache.settled[cache.place(of: place.partition)].last?.time
+        if let weakenedAt = history.weakenedAt, settledAt.map({ $0 <= weakenedAt }) ?? true { return true }
+        let holders = holders(of: version, history, place, world).count
         let size = world.machines.map { $0.process?.cache?.core.view?.order.nodes.count ?? 0 }.max() ?? 0
         return holders < 2 || size < 3 || size >= 5 && change.hearsMajority || cache.hasSurrendered(world)
             || cache.troubles.areClocksApart(at: world.now)
+    }
+
+    private func holders(
+        of version: Version, _ history: History, _ place: CacheClients.Place, _ world: CacheWorld
+    ) -> [Int] {
+        world.machines.filter { machine in
+            let held = machine.process?.cache?.stores[cache.place(of: place.partition)].version(of: place.key)
+            return held.map { descends($0, from: version, history) } ?? false
+        }.map(\.index)
+    }
+
+    func ended(_ machine: Int, _ world: CacheWorld) {
+        for (place, history) in histories {
+            guard let version = history.acknowledged?.version,
+                holders(of: version, history, place, world).count(where: { $0 != machine }) < 2
+            else { continue }
+            histories[place]?.weakenedAt = world.now
+        }
     }
 
     /// Every node's list is what the primary made under that version.
