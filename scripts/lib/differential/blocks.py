@@ -134,6 +134,9 @@ class BlockWriter:
     def _queued(self) -> list[Call]:
         """A whole transaction; now and then what may not stand in one."""
         calls = self._calls(6, NOT_QUEUED) if self.random.random() < 0.95 else []
+        # A spoilt call may spell a subcommand that is missing, and would abort the transaction only in Tribe.
+        calls = [call for call in calls if [word.upper() for word in call[1:2]] != [b"LIST"]
+                 or call[0].upper() not in (b"FUNCTION", b"ACL")]
         if self.random.random() < 0.1:
             calls.insert(self.random.randint(0, len(calls)), self.random.choice([[b"MULTI"], [b"WATCH", b"a"], [b"FOO"],
                                                                                 [b"UNWATCH"], [b"GET"]]))

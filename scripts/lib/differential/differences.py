@@ -65,6 +65,15 @@ def judges_the_present_members(name: str, call: list[bytes], ours, theirs) -> bo
     return name == "object|encoding" and ours in (b"listpack", b"intset") and theirs in (b"hashtable", b"skiplist")
 
 
+def refuses_compiled_lua(name: str, call: list[bytes], ours, theirs) -> bool:
+    return isinstance(ours, Error) and isinstance(theirs, Error) and ours.text.endswith(b"load a binary chunk")
+
+
+def refuses_a_malformed_key_count(name: str, call: list[bytes], ours, theirs) -> bool:
+    is_refused = name.startswith("command|getkeys") and ours == Error(b"ERR Invalid arguments specified for command")
+    return is_refused and any(word.strip()[:1].isdigit() and not word.isdigit() for word in call[3:5])
+
+
 def lacks_a_subcommand(name: str, call: list[bytes], ours, theirs) -> bool:
     is_unknown = isinstance(ours, Error) and ours.text.startswith(b"ERR unknown subcommand")
     return is_unknown and name in ("function|list", "acl|list")
@@ -97,6 +106,8 @@ KNOWN = [
     Known("OBJECT ENCODING of a structure does not remember that it once had a long member.",
           judges_the_present_members),
     Known("FUNCTION LIST and ACL LIST, which a spoilt call may spell, are missing.", lacks_a_subcommand),
+    Known("A script that begins like compiled Lua is refused in other words.", refuses_compiled_lua),
+    Known("COMMAND GETKEYS reads the number of keys as strictly as the command does.", refuses_a_malformed_key_count),
     Known("LPOS refuses a RANK of -2^63, which overflows in Redis 7.0.", refuses_a_rank_without_negative),
     Known("SORT ALPHA compares all bytes, and Redis those before a zero byte.", sorts_past_a_zero_byte),
     Known("Errors are text: of what they repeat, bytes that are no UTF-8 become U+FFFD.", repeats_what_is_no_text),

@@ -23,8 +23,9 @@ from differential.words import NO_FLOATS, NO_INTEGERS, Words
 # Some are the names of keys, for the patterns of SORT.
 MEMBERS = [b"a", b"b", b"c", b"d", b"", b"1", b"2", b"-1", b"01", b"1.5", b"ab", b"\xff\x00\r\n", b"m" * 65, b"n" * 300,
            b"9223372036854775807", b"-9223372036854775808", b"-129", b"65536"]
+# None underflows: that would leave errno set in Redis, and make its next SORT fail.
 SCORES = [b"0", b"1", b"1", b"2", b"-1", b"0.1", b"2.5", b"-0", b"1e17", b"1e300", b"inf", b"-inf", b"+inf", b"0x1p3",
-          b"1e-320", b"9007199254740993", b"1700000000.123456"]
+          b"1e-307", b"9007199254740993", b"1700000000.123456"]
 # All scores under these keys are zero. Ranges of names mean nothing otherwise.
 LEX_KEYS = [b"x1", b"{tag}x"]
 ORDERED_KEYS = [b"l1", b"l2", b"{tag}l", b"z1", b"z2", b"{tag}z"]
