@@ -37,14 +37,15 @@ def test_metrics_are_prometheus_text(client):
     assert response["content-type"] == "text/plain; version=0.0.4"
     types: dict[str, str] = {}
     for line in response.body.decode().splitlines():
-        if match := re.match(r"# TYPE (\S+) (counter|gauge|histogram)$", line):
+        if match := re.match(r"# TYPE (\S+) (counter|gauge|histogram|summary)$", line):
             assert match[1] not in types, f"{match[1]} twice"
             types[match[1]] = match[2]
         elif not line.startswith("# HELP "):
             match = METRIC.match(line)
             assert match, line
             family = re.sub(r"_(bucket|sum|count)$", "", match[1])
-            assert types.get(match[1]) in ("counter", "gauge") or types.get(family) == "histogram", line
+            assert types.get(match[1]) in ("counter", "gauge", "summary") or types.get(family) == "histogram", line
+            assert ("quantile=" in line) == (types.get(match[1]) == "summary"), line
     assert all(name.endswith("_total") for name, kind in types.items() if kind == "counter")
 
 

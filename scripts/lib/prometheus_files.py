@@ -1,6 +1,8 @@
 """What Tribe offers to those who have Prometheus and Grafana: alert rules and a board, both made from the tables below.
 
-    python3 scripts/lib/prometheus_files.py        writes docs/prometheus/alerts.yml and docs/prometheus/board.json
+    python3 scripts/lib/prometheus_files.py        writes alerts.yml and board.json in scripts/deploy/prometheus
+
+Both packages ship the files. docs/prometheus links to their folder, for installations that read them from there.
 """
 import json
 import re
@@ -8,7 +10,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-FOLDER = Path(__file__).resolve().parents[2] / "docs/prometheus"
+FOLDER = Path(__file__).resolve().parents[2] / "scripts/deploy/prometheus"
 
 
 @dataclass(frozen=True)
@@ -32,6 +34,10 @@ class Panel:
 NOT_PAUSED = " unless max by (queue) (tribe_jobs_paused) > 0"
 
 ALERTS = [
+    # A node that is alone, or the last one, has no peer to report it. The second half covers a job of another name.
+    Alert("TribeNodeNotScraped",
+          'up{job="tribe"} == 0 or (up == 0 and on (job, instance) last_over_time(tribe_build_info[1d]))', "1m",
+          "critical", "Prometheus cannot scrape {{ $labels.instance }}"),
     Alert("TribeNodeUnreachable", 'max by (member) (tribe_cluster_member_state{state="unreachable"}) > 0', "10s",
           "critical", "Node {{ $labels.member }} is unreachable"),
     Alert("TribeCondition", "max by (name) (tribe_condition) > 0", "1m",

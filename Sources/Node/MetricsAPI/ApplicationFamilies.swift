@@ -22,7 +22,8 @@ struct ApplicationFamilies {
             MetricFamily("tribe_app_" + name, .gauge, help, value, merging: .highest)
         }
         var percentiles = MetricFamily(
-            "tribe_app_response_seconds", .gauge, "Response time of the last minute, by percentile.", merging: .highest)
+            "tribe_app_response_seconds", .summary, "Response time of the last minute, by percentile.",
+            merging: .highest)
         for (name, share) in [("0.5", 0.5), ("0.95", 0.95), ("0.99", 0.99)] {
             percentiles.add(figures.durations.percentile(share) / 1e6, ("quantile", name))
         }

@@ -4,6 +4,8 @@ package struct PrometheusText {
         case counter
         case gauge
         case histogram
+        /// Percentiles, in the label `quantile`. Older nodes cannot read this kind, so reports must not carry it.
+        case summary
     }
 
     package private(set) var text = ""

@@ -2,6 +2,11 @@
 groups:
   - name: tribe
     rules:
+      - alert: TribeNodeNotScraped
+        expr: "up{job=\"tribe\"} == 0 or (up == 0 and on (job, instance) last_over_time(tribe_build_info[1d]))"
+        for: 1m
+        labels: {severity: critical}
+        annotations: {summary: "Prometheus cannot scrape {{ $labels.instance }}"}
       - alert: TribeNodeUnreachable
         expr: "max by (member) (tribe_cluster_member_state{state=\"unreachable\"}) > 0"
         for: 10s
