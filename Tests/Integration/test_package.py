@@ -2,12 +2,16 @@
 import json
 import os
 import re
+import shutil
 import signal
 import subprocess
+import tarfile
 from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
+from busy_shop import ask, post
 from http_client import Connection
 from servers import REPOSITORY, STOP_SECONDS, free_port
 from waiting import wait_until
@@ -15,6 +19,22 @@ from waiting import wait_until
 pytestmark = [pytest.mark.release, pytest.mark.full,
               pytest.mark.skipif(os.geteuid() != 0, reason="installs in a folder, as root")]
 PACKAGES = REPOSITORY / ".build/packages"
+
+# A running unit is a file with a line for each start. As in systemd, a pattern matches only those.
+SYSTEMCTL = """#!/bin/sh
+set -e
+cd /run/systemd/system
+wants=/etc/systemd/system/multi-user.target.wants
+case "$1" in
+daemon-reload) ;;
+enable) ln -sf /lib/systemd/system/tribe@.service "$wants/$2" ;;
+disable) rm "$wants/$2" ;;
+start) case "$2" in *'*'*) ;; *) [ -e "$2" ] || echo started > "$2" ;; esac ;;
+try-restart) for unit in $2; do [ ! -e "$unit" ] || echo started >> "$unit"; done ;;
+stop) rm -f $2 ;;
+*) exit 1 ;;
+esac
+"""
 
 
 @pytest.fixture(scope="module")
@@ -49,21 +69,90 @@ def test_the_archive_brings_its_libraries(debian):
     assert archive.name.startswith(f"tribe-{version.stdout.strip()}-linux-")
 
 
-def test_the_debian_package_installs_serves_and_goes(debian):
-    package = next(debian.glob("tribe_*.deb")).name
-    installed = inside(debian, "apt-get", "install", "--yes", "--no-install-recommends", f"./{package}")
-    assert installed.returncode == 0, installed.stdout + installed.stderr
+def test_the_archive_has_the_notices_of_all_its_libraries(debian):
+    with tarfile.open(next(debian.glob("tribe-*.tar.gz"))) as archive:
+        libraries = [Path(name).name for name in archive.getnames() if "/lib/tribe/" in name]
+        notices = archive.extractfile(next(name for name in archive.getnames() if name.endswith("/NOTICES")))
+        text = notices.read().decode(errors="replace")
+    assert "libuv.so.1" in libraries
+    assert_has_notices(text, libraries)
+    assert "GNU LESSER GENERAL PUBLIC LICENSE" in text
+
+
+def assert_has_notices(text: str, libraries: list[str]):
+    """Of these libraries, and of everything that is linked into the program."""
+    parts = re.split(r"^======== (.*) ========$", text, flags=re.MULTILINE)
+    notices = dict(zip(parts[1::2], parts[2::2]))
+    packages = re.findall(r'\.package\(url: "[^"]*/([^"]+)"', (REPOSITORY / "Package.swift").read_text())
+    assert packages
+    for name in ["Swift's runtime, Dispatch and Foundation", *packages, *libraries]:
+        assert "copyright" in notices[name].lower(), name
+
+
+def apt(debian: Path, *words: str) -> str:
+    result = inside(debian, "apt-get", "--yes", "--no-install-recommends", *words)
+    assert result.returncode == 0, result.stdout + result.stderr
+    return result.stdout + result.stderr
+
+
+def install(debian: Path, *options: str):
+    apt(debian, "install", *options, f"./{next(debian.glob('tribe_*.deb')).name}")
+
+
+def test_the_debian_package_installs_serves_and_goes_but_leaves_its_jobs(debian):
+    install(debian)
     for shell in ("bash-completion/completions/tribe", "zsh/vendor-completions/_tribe",
                   "fish/vendor_completions.d/tribe.fish"):
         assert "doctor" in (debian / "usr/share" / shell).read_text()
-    serve(debian)
-    assert inside(debian, "apt-get", "purge", "--yes", "tribe").returncode == 0
-    for path in ("usr/bin/tribe", "etc/tribe/cluster.json", "var/lib/tribe", "lib/systemd/system/tribe@.service"):
+    assert_has_notices((debian / "usr/share/doc/tribe/copyright").read_text(), [])
+    assert "TribeNodeNotScraped" in (debian / "usr/share/tribe/prometheus/alerts.yml").read_text()
+    assert "BEGIN CERTIFICATE" in (debian / "etc/ssl/certs/ca-certificates.crt").read_text()
+
+    with serving(debian) as client:
+        assert client.request("PUT", "/v1/cache/greeting", body=b"hello").status == 201
+        assert client.request("GET", "/v1/cache/greeting").body == b"hello"
+        job = post(client, "/v1/jobs", {"type": "mail"})["id"]
+        nightly = {"cron": "0 3 * * *", "timeZone": "Europe/Brussels", "job": {"type": "report"}}
+        ask(client, "PUT", "/v1/queues/default/schedules/nightly", "application/json", json.dumps(nightly).encode())
+
+    assert "kept /var/lib/tribe" in apt(debian, "purge", "tribe")
+    for path in ("usr/bin/tribe", "etc/tribe/cluster.json", "lib/systemd/system/tribe@.service"):
         assert not (debian / path).exists(), path
+    install(debian)
+    with serving(debian) as client:
+        assert ask(client, "GET", f"/v1/jobs/{job}", "application/json", b"").json()["state"] == "ready"
+
+    shutil.rmtree(debian / "var/lib/tribe/n1")
+    assert "kept" not in apt(debian, "purge", "tribe")
+    assert not (debian / "var/lib/tribe").exists()
 
 
-def serve(debian: Path):
-    """Starts the node as the unit does, makes its first request, and stops it."""
+def test_installing_again_starts_the_nodes_that_are_enabled(debian):
+    """Comes last, because it leaves its stand-in for systemd behind."""
+    units = debian / "run/systemd/system"
+    units.mkdir(parents=True)
+    (debian / "etc/systemd/system/multi-user.target.wants").mkdir(parents=True, exist_ok=True)
+    (debian / "usr/bin/systemctl").write_text(SYSTEMCTL)
+    (debian / "usr/bin/systemctl").chmod(0o755)
+
+    def starts() -> dict[str, int]:
+        return {unit.name: len(unit.read_text().split()) for unit in units.iterdir()}
+
+    install(debian)
+    assert starts() == {"tribe@n1.service": 1}
+    for verb, node in (("disable", "n1"), ("stop", "n1"), ("enable", "n2"), ("start", "n2")):
+        assert inside(debian, "systemctl", verb, f"tribe@{node}.service").returncode == 0
+    install(debian, "--reinstall")
+    assert starts() == {"tribe@n2.service": 2}
+    apt(debian, "remove", "tribe")
+    assert starts() == {}
+    install(debian)
+    assert starts() == {"tribe@n2.service": 1}
+
+
+@contextmanager
+def serving(debian: Path) -> Iterator[Connection]:
+    """Starts, reloads and stops the node as the unit does."""
     unit = (debian / "lib/systemd/system/tribe@.service").read_text().replace("%i", "n1")
     command = re.search(r"^ExecStart=(.*)$", unit, re.MULTILINE)[1].split()
     environment = re.search(r"^Environment=(.*)$", unit, re.MULTILINE)[1].split()
@@ -78,9 +167,11 @@ def serve(debian: Path):
                                stderr=subprocess.PIPE, text=True)
     try:
         wait_until(lambda: is_ready(node["http"]), "the node is ready")
+        reload = re.search(r"^ExecReload=(.*)$", unit, re.MULTILINE)[1].replace("$MAINPID", str(process.pid))
+        reloaded = inside(debian, *reload.split())
+        assert reloaded.returncode == 0, reloaded.stderr
         with Connection(node["http"]) as client:
-            assert client.request("PUT", "/v1/cache/greeting", body=b"hello").status == 201
-            assert client.request("GET", "/v1/cache/greeting").body == b"hello"
+            yield client
     finally:
         process.send_signal(signal.SIGTERM)
         errors = process.communicate(timeout=STOP_SECONDS)[1]
