@@ -1,13 +1,17 @@
 # Sourced by test_production_page.py in namespaces of its own: the servers of docs/production.md on one machine, with
-# stand-ins for what it lacks: package installation, an authority for certificates, and systemd.
+# stand-ins for what it lacks: apt, ssh, an authority for certificates, and systemd. The servers share /etc.
 #
-# WORLD: a folder for everything that is written. PROGRAM: the program under test.
-mkdir "$WORLD/bin" "$WORLD/data" "$WORLD/certificate"
+# WORLD: a folder for everything that is written. PROGRAM: the program under test. DEPLOY: scripts/deploy.
+mkdir "$WORLD/bin" "$WORLD/certificate" "$WORLD/local"
+mkdir -p "$WORLD/lib/tribe" "$WORLD/backups"
 cp -a /etc "$WORLD/etc"
 mount --bind "$WORLD/etc" /etc
+mount --bind "$WORLD/lib" /var/lib
+mount --bind "$WORLD/backups" /var/backups
+mount --bind "$WORLD/local" /usr/local/bin
 groupadd -f tribe
 id tribe >/dev/null 2>&1 || useradd --system -g tribe tribe
-chown tribe "$WORLD/data"
+chown tribe /var/lib/tribe
 # The user tribe has to get there.
 chmod a+x "$WORLD"/*/
 folder=$WORLD
@@ -15,7 +19,7 @@ while [ "$folder" != /tmp ] && [ "$folder" != / ]; do
     chmod a+x "$folder"
     folder=$(dirname "$folder")
 done
-mkdir -p /etc/tribe
+mkdir -p /etc/tribe /etc/cron.daily /etc/systemd/system
 ip link set lo up
 for number in 1 2 3; do
     ip address add "203.0.113.$number/32" dev lo
@@ -29,7 +33,31 @@ cat "$WORLD/authority.pem" >> /etc/ssl/certs/ca-certificates.crt
 install -m 755 "$PROGRAM" "$WORLD/bin/tribe"
 export PATH=$WORLD/bin:$PATH
 
-apt() { :; }
+# The application's handler for jobs.
+printf '#!/bin/sh\necho "$TRIBE_JOB_TYPE" >> %s/sent\n' "$WORLD" > /usr/local/bin/send-mail
+chmod 755 /usr/local/bin/send-mail
+
+# As the package does: a first installation starts a single node, a later one restarts the node of the server.
+apt() {
+    case "$*" in
+    *--reinstall*) stop_node "n$SERVER"; start_node "n$SERVER" ;;
+    *.deb*)
+        cp "$DEPLOY/debian/cluster.json" /etc/tribe/
+        start_node n1
+        tribe status --wait all --timeout 1m > /dev/null
+        ;;
+    esac
+}
+
+ssh() { getent hosts "$1" > /dev/null && SERVER=${1//[^0-9]/} "${@:2}"; }
+
+# Only checks that there is something to copy, and a server to copy it to.
+rsync() {
+    local word
+    for word in "${@:1:$#-1}"; do [[ $word == -* ]] || ls "$word" > /dev/null || return; done
+    word=${*: -1}
+    getent hosts "${word%%:*}" > /dev/null
+}
 
 # One certificate for all three names, since the servers share a folder.
 certbot() {
@@ -44,14 +72,30 @@ certbot() {
 renew() { certbot /etc/tribe/new-certificate; }
 export -f certbot renew
 
+start_node() {
+    TRIBE_DATADIR=/var/lib/tribe/$1 setpriv --reuid tribe --regid tribe --init-groups \
+        tribe start --config /etc/tribe/cluster.json --node "$1" >> "$WORLD/$1.log" 2>&1 &
+    echo $! > "$WORLD/$1.pid"
+}
+
+stop_node() {
+    kill "$(cat "$WORLD/$1.pid")"
+    wait "$(cat "$WORLD/$1.pid")"
+}
+
+start_service() {
+    local unit=/etc/systemd/system/$1.service
+    env -i PATH="$PATH" $(cat "$(sed -n 's/^EnvironmentFile=//p' "$unit")") \
+        $(sed -n 's|^ExecStart=/usr/bin/||p' "$unit") >> "$WORLD/$1.log" 2>&1 &
+}
+
 systemctl() {
-    local node=${3#tribe@}
     case "$*" in
-    'enable --now nftables') nft -f /etc/nftables.conf ;;
-    'enable --now tribe@'*)
-        TRIBE_DATADIR=$WORLD/data/$node setpriv --reuid tribe --regid tribe --init-groups \
-            tribe start --config /etc/tribe/cluster.json --node "$node" >> "$WORLD/$node.log" 2>&1 &
-        echo $! > "$WORLD/$node.pid"
-        ;;
+    'enable nftables') ;;
+    'restart nftables') nft -f /etc/nftables.conf ;;
+    'enable --now tribe@'*) start_node "${3#tribe@}" ;;
+    'disable --now tribe@'*) stop_node "${3#tribe@}" ;;
+    'enable --now '*) start_service "$3" ;;
+    *) echo "no stand-in for systemctl $*" >&2; return 1 ;;
     esac
 }

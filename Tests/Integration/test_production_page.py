@@ -1,6 +1,8 @@
-"""docs/production.md, carried out as it is written, for three servers in a network of their own."""
+"""docs/production.md and the upgrade in docs/operations.md, carried out as written, for three servers in a network of
+their own."""
 import os
 import re
+import shlex
 import subprocess
 import sys
 from pathlib import Path
@@ -9,15 +11,28 @@ import pytest
 from servers import REPOSITORY, TRIBE
 
 PAGE = (REPOSITORY / "docs/production.md").read_text()
+OPERATIONS = (REPOSITORY / "docs/operations.md").read_text()
 WORLD = REPOSITORY / "Tests/Integration/production_world.sh"
 FENCE = re.compile(r"^```(\w+) ?(\S*)\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 
-# After the page's own lines for redis-py: the node that it uses dies, then certbot renews the certificate.
+# Prints its URL, then notes what is posted to it.
+SLACK = """
+import os, signal
+from receiver import Receiver, Reply
+
+notes = open(f"{os.environ['WORLD']}/slack", "ab", buffering=0)
+with Receiver(lambda call: notes.write(call.body) and Reply()) as slack:
+    print(slack.url, flush=True)
+    signal.pause()
+"""
+
+# After the page's own lines for redis-py, with the application's variables: a script runs, the node that it uses dies,
+# then certbot renews the certificate.
 CHECKS = """
 import signal, ssl, subprocess
 from waiting import wait_until
 
-assert redis.set("greeting", "hello")
+assert redis.eval("return redis.call('SET', KEYS[1], 'hello')", 1, "greeting")
 node = redis.get_primaries()[0].host.removeprefix("tribe")[0]
 os.kill(int(open(f"{os.environ['WORLD']}/n{node}.pid").read()), signal.SIGKILL)
 assert redis.get("greeting") == b"hello" and redis.incr("visits") == 1
@@ -29,7 +44,6 @@ wait_until(lambda: ssl.get_server_certificate(address) != before, "the new certi
 """
 
 
-
 def has_namespaces() -> bool:
     """Whether this machine allows networks of one's own, with a firewall."""
     firewall = ["unshare", "--mount", "--net", "nft", "list", "ruleset"]
@@ -37,8 +51,10 @@ def has_namespaces() -> bool:
 
 
 def steps() -> list[str]:
-    """The page's blocks as commands: files are written where they belong, and each node is started as the first is."""
-    commands = []
+    """The page's blocks as commands: files are written where they belong, and each node is started as the first is.
+    The application comes last, because it kills a node."""
+    commands = [f"read -r SLACK_URL < <({sys.executable} -c {shlex.quote(SLACK)} 2>&1)"]
+    application = []
     for language, path, text in FENCE.findall(PAGE):
         if path:
             commands.append(f"cat > {path} <<'FILE'\n{text}FILE\n")
@@ -47,16 +63,24 @@ def steps() -> list[str]:
         elif language == "sh":
             commands.append(text)
         elif language == "python":
-            commands.append(f"{sys.executable} - <<'PYTHON'\n{text}{CHECKS}PYTHON\n")
-    return commands
+            application.append(f"env $(cat /etc/tribe/app.env) {sys.executable} -c {shlex.quote(text + CHECKS)}")
+    upgrade = FENCE.search(OPERATIONS.partition("### Restart and upgrade")[2])[3]
+    return [*commands, "cd $WORLD; touch tribe_0.1.1_amd64.deb; echo UPGRADE", upgrade, *application]
 
 
 @pytest.mark.skipif(not has_namespaces(), reason="needs namespaces")
-def test_the_page_sets_up_a_cluster_that_survives_a_node_and_renews_its_certificate(tmp_path: Path):
+def test_the_page_sets_up_a_cluster_that_works_alerts_backs_up_upgrades_and_survives_a_node(tmp_path: Path):
     script = "\n".join([f". {WORLD}", *steps()])
     result = subprocess.run(
         ["unshare", "--mount", "--net", "--pid", "--fork", "--kill-child", "--mount-proc", "bash", "-ec", script],
-        env=os.environ | {"WORLD": str(tmp_path), "PROGRAM": str(TRIBE), "PYTHONPATH": str(REPOSITORY / "scripts/lib")},
-        check=False, capture_output=True, text=True, timeout=150)
-    assert result.returncode == 0, result.stdout + result.stderr
-    assert "all is well" in result.stdout
+        env=os.environ | {"WORLD": str(tmp_path), "PROGRAM": str(TRIBE), "DEPLOY": str(REPOSITORY / "scripts/deploy"),
+                          "PYTHONPATH": str(REPOSITORY / "scripts/lib")},
+        check=False, capture_output=True, text=True, timeout=600)
+    output = result.stdout + result.stderr
+    assert result.returncode == 0, output
+    set_up, _, upgrade = result.stdout.partition("UPGRADE")
+    assert "all is well" in set_up and upgrade.count("all is well") == 3, output
+    assert (tmp_path / "sent").read_text() == "send_mail\n"
+    assert "test" in (tmp_path / "slack").read_text().lower()
+    [backup] = tmp_path.glob("backups/tribe/*.backup")
+    subprocess.run([TRIBE, "backup", "--check", backup], check=True, capture_output=True)
