@@ -24,6 +24,12 @@ import Testing
         }
     }
 
+    @Test func everyCommandWithSubcommandsHasHelp() {
+        for command in CommandTable.shared.commands where !command.subcommands.isEmpty {
+            #expect(command.subcommands.contains { $0.name == command.name + "|help" }, "\(command.name)")
+        }
+    }
+
     @Test func keysStandWhereTheTableSaysTheyDo() {
         for command in CommandTable.shared.commands where command.isKeyed && !command.keys.isMovable {
             let least = abs(command.arity)

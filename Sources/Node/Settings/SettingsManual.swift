@@ -4,7 +4,7 @@ struct SettingsManual {
 
     var text: String {
         var lines = Self.head.split(separator: "\n", omittingEmptySubsequences: false).map(String.init)
-        lines += ["", "| key | default | values | change | meaning |", "| --- | --- | --- | --- | --- |"]
+        lines += ["", "|key|default|values|change|meaning|", "|-|-|-|-|-|"]
         lines += settings.map(row)
         return lines.joined(separator: "\n") + "\n"
     }
@@ -25,31 +25,30 @@ struct SettingsManual {
         flag; `{id}` stands for the node's id. Files with secrets must be
         [readable by the node's user alone](operations.md#as-a-service).
 
-        **Change** says when a new value takes effect: *live* settings when the file is reread, *restart* settings when
-        the node restarts. *Fixed* settings keep the value of the node's first start.
+        A new value takes effect when the file is reread, unless **change** says *restart*. *Fixed* settings keep the
+        value of the node's first start. A setting with an empty **default** has none.
         """
 
     private func row(of setting: Setting) -> String {
-        let isPlain = setting.fallback.allSatisfy { $0.isLetter || $0.isNumber || $0 == "." }
-        let fallback = isPlain && setting.fallback != "none" ? "`\(setting.fallback)`" : setting.fallback
+        let fallback = setting.fallback == "none" ? "" : setting.fallback
         var name = "`\(setting.key)`"
         switch setting.sources {
         case .everywhere: break
         case .file: name += " (file only)"
         case .variable: name = "`\(setting.variable)` (variable only)"
         }
-        let values = setting.bounds.isEmpty ? setting.shortPhrase : "\(setting.shortPhrase), \(setting.bounds)"
-        let cells = [
-            name, fallback, values, setting.reload.word, setting.help,
-        ]
-        return "| " + cells.map { $0.replacing("|", with: "\\|") }.joined(separator: " | ") + " |"
+        // Bounds such as "1ms to 30d" show the kind of value by themselves.
+        let isEvident = ["whole number", "duration"].contains(setting.shortPhrase) && !setting.bounds.isEmpty
+        let values = [isEvident ? "" : setting.shortPhrase, setting.bounds].filter { !$0.isEmpty }
+        let cells = [name, fallback, values.joined(separator: ", "), setting.reload.word, setting.help]
+        return "|" + cells.map { $0.replacing("|", with: "\\|") }.joined(separator: "|") + "|"
     }
 }
 
 extension Setting.Reload {
     fileprivate var word: String {
         switch self {
-        case .live: "live"
+        case .live: ""
         case .restart: "restart"
         case .fixed: "fixed"
         }

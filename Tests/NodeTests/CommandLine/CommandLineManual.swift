@@ -20,13 +20,13 @@ enum CommandLineManual {
         # The command line
 
         Generated from the program's help texts: `TRIBE_WRITE_MANUAL=1 swift test --filter CommandLineManual`.
-        `tribe help cache set` prints the same with more examples.
+        `tribe help cache set` prints the same with examples.
 
         Results go to standard output, messages to standard error. `NO_COLOR` turns colours off.
 
         | options of several commands | |
         |---|---|
-        | `--url <url>` | The node to ask, or several with commas; default: `TRIBE_URL`, else `http://127.0.0.1:8080` |
+        | `--url <url>` | Overrides `TRIBE_URL`; without either, `http://127.0.0.1:8080` |
         | `--timeout <duration>` | How long to wait; default: 5s, `drain` 5m, `import` and `status --wait` 30s. \
         For `worker`: the limit of an attempt, by default none |
         | `--json` | Print JSON for programs, one object per line in lists |
@@ -53,19 +53,17 @@ enum CommandLineManual {
 
         """
 
+    /// An option that several subcommands share is explained at the first, and only named at the others.
     private static func chapter(of command: HelpDump.Command) -> String {
-        let (text, examples) = command.explanation
-        var lines = ["", "## tribe \(command.usage)", "", text]
-        let example = examples.first { $0.contains(" --") && !$0.contains("--json") && !$0.contains("--url") }
-        if let example { lines += ["", "  \(example)"] }
-        let subcommands = command.subcommands ?? []
-        let rows =
-            subcommands.isEmpty
-            ? command.options
-            : subcommands.flatMap { subcommand in
-                ["| **`\(subcommand.usage)`** | \(subcommand.explanation.text) |"] + subcommand.options
-            }
-        if !rows.isEmpty { lines += ["", "| | |", "|---|---|"] + rows }
+        var items = command.options.map { "- `\($0.usage)` \($0.text)" }
+        var explained: Set<HelpDump.Option> = []
+        for subcommand in command.subcommands ?? [] {
+            let repeated = subcommand.options.filter(explained.contains).map { " [\($0.name)]" }
+            items.append("- **`\(subcommand.usage)\(repeated.joined())`** \(subcommand.explanation)")
+            items += subcommand.options.filter { !explained.contains($0) }.map { "  - `\($0.usage)` \($0.text)" }
+            explained.formUnion(subcommand.options)
+        }
+        let lines = ["", "## tribe \(command.usage)", "", command.explanation] + (items.isEmpty ? [] : [""] + items)
         return lines.joined(separator: "\n") + "\n"
     }
 
@@ -88,21 +86,27 @@ enum CommandLineManual {
                 return ([commandName] + values).joined(separator: " ")
             }
 
-            /// One paragraph, and the lines below EXAMPLES.
-            var explanation: (text: String, examples: [String]) {
+            /// One paragraph, without the examples.
+            var explanation: String {
                 let parts = (discussion ?? "").split(separator: "EXAMPLES\n", omittingEmptySubsequences: false)
                 let words = ((abstract ?? "") + " " + (parts.first ?? "")).split(whereSeparator: \.isWhitespace)
-                let examples = parts.count > 1 ? parts[1].split(separator: "\n").prefix { $0.hasPrefix(" ") } : []
-                return (words.joined(separator: " ").replacing("|", with: "\\|"), examples.map(String.init))
+                return words.joined(separator: " ")
             }
 
-            var options: [String] {
+            var options: [Option] {
                 (arguments ?? []).filter(\.isOwnOption).map { argument in
                     let names = (argument.names ?? []).map { ($0.kind == "short" ? "-" : "--") + $0.name }
+                    let name = names.joined(separator: ", ")
                     let value = argument.kind == "option" ? " <\(argument.valueName ?? "")>" : ""
-                    return "| `\(names.joined(separator: ", "))\(value)` | \(argument.abstract ?? "") |"
+                    return Option(name: name, usage: name + value, text: argument.abstract ?? "")
                 }
             }
+        }
+
+        struct Option: Hashable {
+            let name: String
+            let usage: String
+            let text: String
         }
 
         struct Argument: Decodable {

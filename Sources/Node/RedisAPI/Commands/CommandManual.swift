@@ -5,39 +5,38 @@ struct CommandManual {
     let table: CommandTable
 
     var text: String {
-        var lines = [
-            "# Commands",
-            "",
-            "Generated from the command table (Sources/Node/RedisAPI/Commands):",
-            "`TRIBE_WRITE_MANUAL=1 swift test --filter CommandManual` updates it. They match the commands of",
-            "Redis 7.0 by the same names; where an answer differs, [redis.md](redis.md) says so.",
-            "*HTTP* marks those that the Upstash front offers too; *role* is what a token needs, *any* that a token",
-            "is enough, *open* that none is needed.",
-        ]
+        let all = table.commands.flatMap { $0.subcommands.isEmpty ? [$0] : $0.subcommands }
+        var lines = [Self.head]
         for group in CommandGroup.allCases {
-            let commands = table.commands.filter { $0.group == group }.sorted { $0.name < $1.name }
+            let commands = all.filter { $0.group == group && !$0.name.hasSuffix("|help") }
             guard !commands.isEmpty else { continue }
-            lines += ["", "## \(group.title)", "", "| command | words | what it does | cost | role | HTTP |"]
-            lines.append("| --- | ---: | --- | --- | --- | --- |")
-            for command in commands { lines += rows(of: command) }
+            lines += ["", "## \(group.title)", "", "|command|words|what it does|cost|role|", "|-|-|-|-|-|"]
+            lines += commands.sorted { $0.name < $1.name }.map(row)
         }
         return lines.joined(separator: "\n") + "\n"
     }
 
-    private func rows(of command: Command) -> [String] {
-        guard command.subcommands.isEmpty else {
-            return command.subcommands.sorted { $0.name < $1.name }.map(row)
-        }
-        return [row(of: command)]
-    }
+    private static let head = """
+        # Commands
+
+        Generated from the command table: `TRIBE_WRITE_MANUAL=1 swift test --filter CommandManual`.
+
+        Commands match those of Redis 7.0, except where [redis.md](redis.md) says otherwise. Each command with
+        subcommands also has `HELP`. *Words* includes the name, and `3+` means three or more. An empty *cost* is O(1).
+        *Role* is the role that a token needs: *any* means that every token will do, *open* that none is needed.
+        Commands marked † are not available over HTTP.
+        """
 
     private func row(of command: Command) -> String {
         let name = command.name.uppercased().replacing("|", with: " ")
-        let words = command.arity >= 0 ? "\(command.arity)" : "\(-command.arity) or more"
-        let summary = command.summary.replacing("|", with: "\\|")
-        let isOffered = UpstashFront.isOffered(command)
-        return "| `\(name)` | \(words) | \(summary) | \(command.complexity) | \(Self.role(of: command)) | "
-            + "\(isOffered ? "yes" : "") |"
+        let cells = [
+            "`\(name)`" + (UpstashFront.isOffered(command) ? "" : "†"),
+            command.arity >= 0 ? "\(command.arity)" : "\(-command.arity)+",
+            String(command.summary.replacing("|", with: "\\|").dropLast()),
+            command.complexity == "O(1)" ? "" : command.complexity,
+            Self.role(of: command),
+        ]
+        return "|" + cells.joined(separator: "|") + "|"
     }
 }
 

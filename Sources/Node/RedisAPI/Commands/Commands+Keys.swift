@@ -21,7 +21,7 @@ extension CommandTable {
             "Marks keys as used and returns how many exist.", .keyed(KeyCommands.touch)),
         Command(
             "type", arity: 2, [.readonly, .fast], keys: .one, .generic, since: "1.0.0",
-            "Returns a key's type: string or none.", .keyed(KeyCommands.type)),
+            "Returns a key's type, or none.", .keyed(KeyCommands.type)),
         Command(
             "rename", arity: 3, [.write], keys: .two, .generic, since: "1.0.0",
             "Renames a key, replacing any key of that name.",

@@ -52,7 +52,7 @@ extension CommandTable {
             "Counts the slow log's entries.", .node(SlowLogCommands.length)),
         Command(
             "slowlog|reset", arity: 2, [.admin, .loading, .stale], .server, since: "2.2.12",
-            complexity: "O(N), N entries", "Forgets them.", .node(SlowLogCommands.reset)),
+            complexity: "O(N), N entries", "Empties the slow log.", .node(SlowLogCommands.reset)),
         Command(
             "slowlog|help", arity: 2, [.loading, .stale], roles: .authenticated, .server, since: "6.2.0",
             "Lists the subcommands.", .local(CommandHelp.handler)),
