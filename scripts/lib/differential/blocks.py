@@ -39,6 +39,19 @@ class Step:
         return b"".join(inline(call) if index in self.inline else encode(*call)
                         for index, call in enumerate(self.calls))
 
+    def answered(self) -> list[Call]:
+        """The calls whose replies CLIENT REPLY does not suppress."""
+        calls, mode = [], b"ON"
+        for call in self.calls:
+            if call[:2] == [b"CLIENT", b"REPLY"] and call[2:] in ([b"ON"], [b"OFF"], [b"SKIP"]):
+                mode = call[2]
+            elif mode == b"SKIP":
+                mode = b"ON"
+                continue
+            if mode == b"ON":
+                calls.append(call)
+        return calls
+
 
 @dataclass
 class Block:
@@ -47,6 +60,10 @@ class Block:
 
     steps: list[Step] = field(default_factory=list)
     kind: str = "steps"
+
+    @property
+    def is_watched(self) -> bool:
+        return self.steps[0].calls[0][0] == b"WATCH" and self.steps[-1].calls[0] == [b"MULTI"]
 
     def call_count(self) -> int:
         return sum(len(step.calls) for step in self.steps)

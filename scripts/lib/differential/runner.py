@@ -4,9 +4,10 @@ from dataclasses import dataclass, field
 
 from differential.blocks import Block, BlockWriter, Call, Step, out_of_script
 from differential.commands import CONTAINERS, FORMS, IN_BLOCKS, KNOWN_NAMES
-from differential.differences import is_known, repeats_what_is_no_text
+from differential.differences import has_one_representation, is_known, repeats_what_is_no_text
 from differential.families import COMPARISONS, PROBES
 from differential.replies import Closed, Leeway, are_identical, are_same, name_of, outline, sets_in_the_past
+from differential.watching import Witness
 from resp_client import QUEUED, BrokenReply, Error, RESPConnection, encode
 from servers import Redis, Server, Tribe
 
@@ -126,9 +127,14 @@ class Pair:
 
     def run(self, block: Block) -> list[Difference]:
         """What differs in a block, up to the first step with a difference: later ones may follow from it."""
+        witness = Witness(self.theirs.run) if block.is_watched else None
         for step in block.steps:
             started = time.monotonic()
-            ours, theirs = (self._replies(side, block, step) for side in (self.ours, self.theirs))
+            ours = self._replies(self.ours, block, step)
+            theirs = witness.run(step) if witness else self._replies(self.theirs, block, step)
+            if witness and witness.explains(step, ours, theirs):
+                # As a client would. Nothing is watched now, so it has to succeed, with the replies of Redis.
+                ours = self.ours.run(step)
             self.leeway.seconds = max(self.leeway.seconds, time.monotonic() - started)
             if block.kind in PROBES:
                 return [] if ours == theirs else [Difference(step.calls[0], ours, theirs)]
@@ -150,9 +156,11 @@ class Pair:
 
     def _compare(self, step: Step, ours: list, theirs: list) -> list[Difference]:
         if not len(ours) == len(theirs) == len(step.calls):
+            answered = step.answered()
+            names = [name_of(call, CONTAINERS) for call in answered] if len(answered) == len(ours) else [""] * len(ours)
             if len(ours) == len(theirs) and all(
-                    are_identical(mine, other) or repeats_what_is_no_text("", [], mine, other)
-                    for mine, other in zip(ours, theirs)):
+                    are_identical(mine, other) or repeats_what_is_no_text(name, [], mine, other)
+                    or has_one_representation(name, [], mine, other) for name, mine, other in zip(names, ours, theirs)):
                 return []
             place = next((index for index, (mine, other) in enumerate(zip(ours, theirs))
                           if not are_identical(mine, other)), min(len(ours), len(theirs)))
