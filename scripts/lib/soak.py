@@ -5,6 +5,7 @@ import sys
 import report
 import soak_backup
 import soak_differential
+import soak_everything
 import soak_fuzz
 import soak_membership
 import soak_outage
@@ -14,12 +15,13 @@ import soak_structures
 import soak_subscribers
 import soak_torn
 import soak_tsan
+import soak_twenty
 from servers import raise_descriptor_limit
 
 SOAKS = {
     "slow": soak_slow, "fuzz": soak_fuzz, "tsan": soak_tsan, "differential": soak_differential, "torn": soak_torn,
     "subscribers": soak_subscribers, "membership": soak_membership, "strangers": soak_strangers, "backup": soak_backup,
-    "outage": soak_outage, "structures": soak_structures}
+    "outage": soak_outage, "structures": soak_structures, "everything": soak_everything, "twenty": soak_twenty}
 
 
 def parse_arguments() -> argparse.Namespace:
