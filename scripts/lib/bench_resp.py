@@ -80,7 +80,7 @@ def targets(loads: dict[tuple[str, str, int], list[Load]]) -> list[Target]:
     def ratio(command: str, depth: int, limit: float) -> Target:
         ours, theirs = (median([load.cpu_microseconds for load in loads[name, command, depth]])
                         for name in ("tribe", "redis"))
-        return Target(f"{command}, depth {depth}, per second of CPU, tribe / redis", theirs / ours, limit)
+        return Target(f"{command}, depth {depth} vs redis", theirs / ours, limit)
 
     return [ratio("GET", 1, 1), ratio("SET", 1, 1), ratio("EVALSHA", 1, 0.77),
             ratio("GET", DEPTH, 1.3), ratio("SET", DEPTH, 1.3), ratio("EVALSHA", DEPTH, 0.9)]

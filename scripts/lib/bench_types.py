@@ -100,7 +100,7 @@ def speed(arguments: argparse.Namespace) -> Part:
     table = report.table(["CPU µs/command", "tribe", "redis", f"tribe, depth {DEPTH}", f"redis, depth {DEPTH}"], rows)
     heading = f"One core, {CONNECTIONS} connections, one key of up to {MEMBERS:,} members; ZRANGE returns ten:"
     return f"{heading}\n\n{table}", [
-        Target(f"{command}, depth {depth}, per second of CPU, tribe / redis", theirs / ours, 0.9)
+        Target(f"{command}, depth {depth} vs redis", theirs / ours, 0.9)
         for (command, depth), (ours, theirs) in medians.items()]
 
 

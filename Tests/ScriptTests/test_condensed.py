@@ -1,0 +1,20 @@
+"""The form in which docs/benchmarks.md keeps a report."""
+import report
+from condensed import condensed
+
+REPORT = "\n\n".join([
+    "2031-02-28, `scripts/bench http`, on 2 cores of A, Linux 7.3. Revision `abc1234`.",
+    report.table(["", "requests/s", "range", "cores busy", "p99 ms"], [["GET", "1,000", "900 to 1,100", "0.9", "3"]]),
+    report.verdicts([report.Target("GET", 0.85, 0.95), report.Target("PUT", 1, 1), report.Target("RSS", 3, 4, True)])])
+
+
+def test_figures_and_missed_goals_stay():
+    assert condensed(REPORT, "# Benchmarks\n\nFrom 2 cores of A,\nLinux 7.3.\n\n## HTTP\n").splitlines() == [
+        "2031-02-28, `scripts/bench http`, at `abc1234`.", "",
+        "||requests/s|range|p99 ms|", "|-|-:|-:|-:|", "|GET|1,000|±10%|3|", "",
+        "- Met: PUT: 1.00 (≥ 1); RSS: 3.00 (≤ 4)", "- **Missed**: GET: 0.85 (≥ 0.95)"]
+
+
+def test_another_machine_is_named():
+    page = "# Benchmarks\n\nFrom 4 cores of B.\n\n## HTTP\n\non 2 cores of A, Linux 7.3"
+    assert condensed(REPORT, page).splitlines()[0] == REPORT.splitlines()[0]
