@@ -45,6 +45,9 @@ static const uint8_t value_js[] = {
 static const uint8_t views_alerts_js[] = {
 #embed "../Node/Web/Page/views/alerts.js"
 };
+static const uint8_t views_application_js[] = {
+#embed "../Node/Web/Page/views/application.js"
+};
 static const uint8_t views_breakers_js[] = {
 #embed "../Node/Web/Page/views/breakers.js"
 };
@@ -89,6 +92,7 @@ static const tribe_asset assets[] = {
     ASSET("redis.js", redis_js),
     ASSET("value.js", value_js),
     ASSET("views/alerts.js", views_alerts_js),
+    ASSET("views/application.js", views_application_js),
     ASSET("views/breakers.js", views_breakers_js),
     ASSET("views/cache.js", views_cache_js),
     ASSET("views/cluster.js", views_cluster_js),

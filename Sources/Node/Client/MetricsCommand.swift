@@ -11,8 +11,12 @@ package struct MetricsCommand: ParsableCommand {
 
             EXAMPLES
               tribe metrics
+              tribe metrics --routes
               tribe metrics --json
             """)
+
+    @Flag(help: "List the routes of the last hour instead, slowest first, without checking health.")
+    var routes = false
 
     @OptionGroup var options: ClientOptions
 
@@ -20,6 +24,7 @@ package struct MetricsCommand: ParsableCommand {
 
     package func run() throws {
         try reportingFailures {
+            guard !routes else { return try listRoutes() }
             let answer = try options.client().request("GET", "/api/admin/metrics")
             guard let document = try? JSONDocument(answer.body), let report = MetricsReport(document.root) else {
                 throw CommandFailure(kind: .negative, message: "the answer to /api/admin/metrics cannot be read")
@@ -28,6 +33,14 @@ package struct MetricsCommand: ParsableCommand {
                 options.json ? answer.line : Array(report.text.utf8))
             if report.status == "unhealthy" { throw ExitCode(CommandFailure.Kind.negative.rawValue) }
         }
+    }
+
+    private func listRoutes() throws {
+        let answer = try options.client().request("GET", "/v1/metrics/application")
+        guard let document = try? JSONDocument(answer.body), let report = RoutesReport(document.root) else {
+            throw CommandFailure(kind: .negative, message: "the answer to /v1/metrics/application cannot be read")
+        }
+        HostProcess.writeToStandardOutput(options.json ? answer.line : Array(report.text.utf8))
     }
 }
 
@@ -80,10 +93,10 @@ struct MetricsReport {
         self.text = text + "\n" + Terminal.coloured("health \(score): \(verdict)", colour) + "\n"
     }
 
-    private static func tenths(_ value: Double) -> String { "\((value * 10).rounded() / 10)" }
+    static func tenths(_ value: Double) -> String { "\((value * 10).rounded() / 10)" }
 
     /// Names come from applications: no control character of theirs gets to a terminal.
-    private static func printable(_ text: String) -> String {
+    static func printable(_ text: String) -> String {
         text.unicodeScalars.map { scalar in
             scalar.properties.generalCategory == .control ? scalar.escaped(asASCII: true) : String(scalar)
         }.joined()

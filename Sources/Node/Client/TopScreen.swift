@@ -76,7 +76,7 @@ struct TopScreen {
     private static func issues(_ root: JSONValue) -> [String] {
         guard let health = root.member("health") else { return [] }
         return rows(health, "issues") { issue in
-            let isFailing = issue.member("state")?.string == "failing"
+            let isFailing = issue.member("state")?.string == "failing" || issue.member("severity")?.string == "critical"
             return [
                 Terminal.coloured((isFailing ? "!! " : "!  ") + text("text", of: issue), isFailing ? .red : .yellow)
             ]
@@ -121,8 +121,9 @@ struct TopScreen {
             found.append((oldest * 1e3 + number("ready", of: queue), cells))
             return nil
         }
+        let unknown = root.member("queuesComplete")?.boolean == false ? [["(unknown)", "?", "?", "?", "?", "?"]] : []
         // The queues furthest behind come first.
-        return [["QUEUE", "WAITING", "OLDEST", "RUNNING", "RETRYING", "FAILED"]]
+        return [["QUEUE", "WAITING", "OLDEST", "RUNNING", "RETRYING", "FAILED"]] + unknown
             + found.sorted { $0.weight > $1.weight }.map(\.cells)
     }
 

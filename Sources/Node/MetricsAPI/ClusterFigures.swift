@@ -2,6 +2,7 @@ import Cluster
 import Host
 import MetricsEngine
 import Reactor
+import Settings
 import Web
 
 /// The figures of all nodes together. Any node gives the same.
@@ -10,6 +11,12 @@ struct ClusterFigures: Sendable {
     var nodes: [NodeID: NodeVitals] = [:]
     /// Members that did not answer in time, or are not there; in the order of their ids.
     var missing: [NodeID] = []
+    /// Those of `missing` that the cluster has given up on, rather than being slow or stopped on purpose.
+    var unreachable: [NodeID] = []
+    /// Alerts that fire and are not silenced.
+    var alerts: [Alert] = []
+    /// Job partitions in the settings.
+    var jobPartitions = 0
     /// The last minute of all applications.
     var application = ApplicationFigures()
     /// The values of each metric, merged as its family says. Those of applications are among them.
@@ -31,7 +38,10 @@ struct ClusterFigures: Sendable {
         first.executeHereOrThere {
             let cluster = LoopParts.of(first).nodeCluster
             let both = Both { own, others in
-                completion(ClusterFigures(of: cluster.view.snapshot, own: own, others: others))
+                var figures = ClusterFigures(of: cluster.view.snapshot, own: own, others: others)
+                figures.alerts = AlertDocument.unsilenced(in: LoopParts.of(first).registry.view)
+                figures.jobPartitions = node.settings.jobPartitions
+                completion(figures)
             }
             MetricsService.of(node).report(parts) { both.own = $0 }
             MemberDocuments(cluster: cluster)
@@ -39,6 +49,15 @@ struct ClusterFigures: Sendable {
                     both.others = documents.compactMapValues { try? NodeReport(reading: $0) }
                 }
         }
+    }
+
+    /// Only the leader of a job partition reports its queues. Without one, sums over queues are too low.
+    var hasAllQueues: Bool {
+        func value(_ name: String) -> Double { MetricFamily.value(name, in: families) ?? 0 }
+        let led = value("tribe_jobs_partitions_led")
+        guard value("tribe_jobs_partitions_without_quorum") == 0 else { return false }
+        let haveJobsBegun = led > 0 || value("tribe_jobs_partitions_at_risk") > 0
+        return haveJobsBegun ? led >= Double(jobPartitions) : missing.isEmpty
     }
 
     /// Of a node, or of the fullest.
@@ -69,6 +88,7 @@ extension ClusterFigures {
         var reports = others
         reports[snapshot.own.id] = own
         missing = snapshot.members.map(\.id).filter { reports[$0] == nil }.sorted()
+        unreachable = snapshot.members.filter { $0.state == .unreachable && reports[$0.id] == nil }.map(\.id)
         nodes = reports.mapValues(\.vitals)
         // In the order of their ids, so that sums are the same at every node to the last digit.
         let ordered = reports.sorted { $0.key < $1.key }.map(\.value)

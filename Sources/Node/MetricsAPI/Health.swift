@@ -10,6 +10,26 @@ struct Health: Equatable, Sendable {
         case healthy, degraded, unhealthy
     }
 
+    /// One thing that is wrong.
+    struct Issue: Equatable, Sendable {
+        /// In plain words, for people.
+        let text: String
+        var severity = AlertRule.Severity.warning
+        /// The alert rule that reports the same trouble, so that it is listed once and has one severity.
+        var rule: String?
+        /// The node, queue or breaker that it is about.
+        var subject: String?
+
+        init(_ text: String, rule: String? = nil, subject: String? = nil) {
+            (self.text, self.rule, self.subject) = (text, rule, subject)
+        }
+
+        func isReported(by alert: Alert) -> Bool {
+            let labels = alert.key.labels
+            return rule == alert.key.rule && (subject == nil || labels.contains { $0.value == subject })
+        }
+    }
+
     struct Check: Equatable, Sendable {
         enum State: String, CaseIterable, Sendable {
             case ok, warning, failing
@@ -18,27 +38,33 @@ struct Health: Equatable, Sendable {
         let name: String
         var state = State.ok
         var penalty = 0
-        /// In plain words, for people.
-        var issues: [String] = []
+        var issues: [Issue] = []
 
         /// Something is not as it should be. `max`: of all warnings of this check.
-        mutating func warn(_ penalty: Int, max limit: Int = 100, _ issue: String) {
+        mutating func warn(_ penalty: Int, max limit: Int = 100, _ issue: Issue) {
             if state == .ok { state = .warning }
             self.penalty = min(self.penalty + penalty, limit)
             issues.append(issue)
         }
 
-        mutating func fail(_ penalty: Int, _ issue: String) {
+        mutating func fail(_ penalty: Int, _ issue: Issue) {
+            var issue = issue
+            issue.severity = .critical
             state = .failing
             self.penalty = max(self.penalty, penalty)
             issues.append(issue)
         }
     }
 
-    let checks: [Check]
+    private(set) var checks: [Check]
 
     /// The score while any check fails, at best.
     private static let failingMax = 60
+
+    /// The score while an alert fires, at best. Alerts limit the score rather than deduct from it: most of them report
+    /// what a check has counted already, and no rule of an operator should make `/api/health` answer 503.
+    private static let warningAlertMax = 95
+    private static let criticalAlertMax = 85
 
     /// A ready job is late after this long: a cron route that runs every five minutes has had three chances.
     static let lateSeconds = 900.0
@@ -48,6 +74,28 @@ struct Health: Equatable, Sendable {
             Self.nodes(figures), Self.memory(figures), Self.errors(figures), Self.responseTime(figures),
             Self.breakers(figures), Self.jobs(figures), Self.cluster(figures), Self.alerts(figures),
         ]
+        var alerts = Check(name: "firing")
+        for alert in figures.alerts { add(alert, to: &alerts) }
+        checks.append(alerts)
+    }
+
+    private mutating func add(_ alert: Alert, to alerts: inout Check) {
+        let limit = alert.severity == .critical ? Self.criticalAlertMax : Self.warningAlertMax
+        alerts.state = .warning
+        alerts.penalty = max(alerts.penalty, score - limit)
+        var isListed = false
+        for check in checks.indices {
+            for index in checks[check].issues.indices where checks[check].issues[index].isReported(by: alert) {
+                isListed = true
+                if alert.severity == .critical { checks[check].issues[index].severity = .critical }
+            }
+        }
+        let values = alert.key.labels.map(\.value)
+        let text = values.isEmpty ? alert.summary : "\(alert.summary): \(values.joined(separator: ", "))"
+        var issue = Issue(text, rule: alert.key.rule, subject: values.first)
+        issue.severity = alert.severity
+        // After a split, both sides have the same alert for a while.
+        if !isListed, !alerts.issues.contains(issue) { alerts.issues.append(issue) }
     }
 
     var score: Int {
@@ -63,7 +111,7 @@ struct Health: Equatable, Sendable {
         }
     }
 
-    var issues: [String] { checks.flatMap(\.issues) }
+    var issues: [String] { checks.flatMap(\.issues).map(\.text) }
 }
 
 // MARK: - Checks
@@ -71,15 +119,21 @@ struct Health: Equatable, Sendable {
 extension Health {
     private static func nodes(_ figures: ClusterFigures) -> Check {
         var check = Check(name: "nodes")
-        for id in figures.missing { check.warn(15, max: 30, "\(id) does not answer") }
-        if figures.missing.count > figures.nodes.count { check.fail(60, "more than half of the nodes do not answer") }
+        for id in figures.missing {
+            var issue = Issue("\(id) does not answer", rule: "member-unreachable", subject: id.text)
+            if figures.unreachable.contains(id) { issue.severity = .critical }
+            check.warn(15, max: 30, issue)
+        }
+        if figures.missing.count > figures.nodes.count {
+            check.fail(60, Issue("more than half of the nodes do not answer"))
+        }
         return check
     }
 
     private static func memory(_ figures: ClusterFigures) -> Check {
         var check = Check(name: "memory")
         for (id, vitals) in figures.nodes.sorted(by: { $0.key < $1.key }) where vitals.memoryUsage > 0.9 {
-            let issue = "\(id) uses \(percent(vitals.memoryUsage)) of its memory"
+            let issue = Issue("\(id) uses \(percent(vitals.memoryUsage)) of its memory", rule: "memory")
             if vitals.memoryUsage > 0.97 { check.fail(40, issue) } else { check.warn(15, max: 15, issue) }
         }
         return check
@@ -90,7 +144,7 @@ extension Health {
         // Of a handful of requests one failure says little.
         let (requests, rate) = (figures.application.requests, figures.application.errorRate)
         guard requests.count >= 20, rate > 0.05 else { return check }
-        let issue = "\(percent(rate)) of all requests fail"
+        let issue = Issue("\(percent(rate)) of all requests fail", rule: "errors")
         if rate > 0.5 { check.fail(60, issue) } else { check.warn(20, issue) }
         return check
     }
@@ -101,7 +155,7 @@ extension Health {
         // At night a cron route that takes its time may be the only request, or outweigh the few others.
         let (count, median) = (figures.application.requests.count, figures.application.durations.percentile(0.5))
         guard milliseconds > 1_000, count >= 100 || count >= 3 && median > 1e6 else { return check }
-        let issue = "requests take \(Int(milliseconds)) ms on average"
+        let issue = Issue("requests take \(Int(milliseconds)) ms on average", rule: "slow-responses")
         if milliseconds > 5_000 { check.fail(40, issue) } else { check.warn(15, issue) }
         return check
     }
@@ -109,7 +163,8 @@ extension Health {
     private static func breakers(_ figures: ClusterFigures) -> Check {
         var check = Check(name: "circuitBreakers")
         for sample in samples("tribe_breaker_open", figures) where sample.value.number > 0 {
-            check.warn(10, max: 30, "the circuit breaker \(sample.firstLabel) is open")
+            let name = sample.firstLabel
+            check.warn(10, max: 30, Issue("the circuit breaker \(name) is open", rule: "breaker-open", subject: name))
         }
         return check
     }
@@ -117,31 +172,33 @@ extension Health {
     private static func jobs(_ figures: ClusterFigures) -> Check {
         var check = Check(name: "jobs")
         for sample in samples("tribe_jobs_partitions_failed", figures) where sample.value.number > 0 {
-            check.warn(15, max: 15, "a node has trouble with its job files or its disk: see tribe status")
+            check.warn(15, max: 15, Issue("a node has trouble with its job files or its disk: see tribe status"))
         }
         let paused = MetricFamily.pausedQueues(in: figures.families)
         for sample in samples("tribe_jobs_oldest_ready_seconds", figures) where sample.value.number > lateSeconds {
             guard !paused.contains(sample.firstLabel) else { continue }
             let minutes = Int(sample.value.number / 60)
-            let issue = "a job of the queue \(sample.firstLabel) has been waiting for \(minutes) minutes"
+            let text = "a job of the queue \(sample.firstLabel) has been waiting for \(minutes) minutes"
+            let issue = Issue(text, rule: "jobs-late", subject: sample.firstLabel)
             if minutes >= 60 { check.fail(40, issue) } else { check.warn(15, max: 15, issue) }
         }
         for sample in samples("tribe_jobs_partitions_without_quorum", figures) where sample.value.number > 0 {
-            check.fail(40, "\(Int(sample.value.number)) job partitions have stopped: too few copies are available")
+            let text = "\(Int(sample.value.number)) job partitions have stopped: too few copies are available"
+            check.fail(40, Issue(text, rule: "jobs-no-quorum"))
         }
         return check
     }
 
     private static func cluster(_ figures: ClusterFigures) -> Check {
         var check = Check(name: "cluster")
-        for condition in figures.conditions { check.warn(10, max: 20, condition) }
+        for condition in figures.conditions { check.warn(10, max: 20, Issue(condition)) }
         return check
     }
 
     private static func alerts(_ figures: ClusterFigures) -> Check {
         var check = Check(name: "alerts")
         for sample in samples("tribe_alert_target_failing", figures) where sample.value.number > 0 {
-            check.warn(15, max: 15, "alerts do not reach \(sample.firstLabel): `tribe alerts test` shows why")
+            check.warn(15, max: 15, Issue("alerts do not reach \(sample.firstLabel): `tribe alerts test` shows why"))
         }
         return check
     }

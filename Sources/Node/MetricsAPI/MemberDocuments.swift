@@ -16,6 +16,7 @@ struct MemberDocuments {
             case report = 1
             case errors = 2
             case history = 3
+            case activity = 4
         }
 
         let kind: Kind

@@ -11,6 +11,7 @@ extension MetricsService {
         APIRoute(Route(.post, "/v1/metrics/events", .reportMetricEvents, .anywhere(MetricsHandlers.events))) { _ in
             MetricEvents.bodyMax
         },
+        APIRoute(Route(.get, "/v1/metrics/application", .getApplicationActivity, .anywhere(ActivityReport.handle))),
         APIRoute(Route(.get, "/v1/metrics/errors", .listReportedErrors, .anywhere(ErrorReport.handle))),
         APIRoute(Route(.get, "/v1/metrics/history", .getMetricHistory, .anywhere(HistoryReport.handle))),
         APIRoute(Route(.get, "/v1/metrics/figures", .getFigures, .anywhere(LiveStreams.once))),

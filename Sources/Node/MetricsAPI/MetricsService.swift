@@ -24,6 +24,7 @@ package final class MetricsService: NodeService, @unchecked Sendable {
     private var latestDocument: String?
     let live: LiveStreams
     private let timeline: TimelineKeeper
+    private let disk: DiskWatch
 
     package static let questions: [PeerQuestion] = [.metrics]
     /// Milliseconds between two looks at the cluster's health.
@@ -33,6 +34,7 @@ package final class MetricsService: NodeService, @unchecked Sendable {
         loop = start.group.loops[0]
         live = LiveStreams(start.group, start: start.identity.boot.rawValue)
         timeline = TimelineKeeper(start)
+        disk = DiskWatch(loop: loop, path: start.dataDirectory?.path)
         userSeed = start.settings.placementSeed.rawValue
         store = ApplicationMetrics(seriesMax: Self.seriesMax(start.settings))
     }
@@ -90,6 +92,7 @@ package final class MetricsService: NodeService, @unchecked Sendable {
     /// Gathers the figures of all nodes, judges them, and tells those who watch.
     private func look(forViewers: Bool, completion: @escaping @Sendable () -> Void) {
         guard let node else { preconditionFailure("health of a node that has not started") }
+        disk.maybeMeasure()
         ClusterFigures.gather(node, parts: forViewers ? .users : []) { [self] figures in
             let health = Health(figures)
             latestHealth = health
@@ -140,7 +143,7 @@ package final class MetricsService: NodeService, @unchecked Sendable {
     private var vitals: NodeVitals {
         NodeVitals(
             residentBytes: HostProcess.residentBytes, memoryLimit: HostProcess.memoryLimit,
-            cacheHits: cacheReads.lastMinute.hits, cacheMisses: cacheReads.lastMinute.misses)
+            cacheHits: cacheReads.lastMinute.hits, cacheMisses: cacheReads.lastMinute.misses, disk: disk.space)
     }
 
     package func gather(on home: EventLoop, completion: @escaping @Sendable ([MetricFamily]) -> Void) {
@@ -173,6 +176,7 @@ package final class MetricsService: NodeService, @unchecked Sendable {
             let parts = NodeReport.Parts(rawValue: request.argument.first ?? 0)
             return report(parts) { completion($0.bytes(parts)) }
         case .errors: ErrorGroup.write(store.errorGroups, to: &writer)
+        case .activity: store.activity(at: now).write(to: &writer)
         case .history:
             guard let selection = HistorySelection(request.argument) else { return completion(nil) }
             HistoryPoint.write(store.history(of: selection, at: now), to: &writer)

@@ -1,5 +1,6 @@
 import Cluster
 import MetricsEngine
+import Reactor
 import Web
 
 /// What a node tells other nodes of its figures.
@@ -29,6 +30,8 @@ struct NodeVitals: Equatable, Sendable {
     /// Reads of its cache in the last minute.
     var cacheHits = 0
     var cacheMisses = 0
+    /// Where its data directory is; see `DiskWatch.space`. Older versions do not send it.
+    var disk: DiskSpace?
 
     /// 0 to 1.
     var memoryUsage: Double { memoryLimit == 0 ? 0 : Double(residentBytes) / Double(memoryLimit) }
@@ -43,6 +46,7 @@ extension NodeReport {
         case application = 2
         case series = 3
         case families = 4
+        case disk = 5
     }
 
     func bytes(_ parts: Parts) -> [UInt8] {
@@ -59,6 +63,9 @@ extension NodeReport {
         append(.application) { application.write(to: &$0, withUsers: parts.contains(.users)) }
         if parts.contains(.series) { append(.series) { SeriesFigures.write(series, to: &$0) } }
         append(.families) { writer in for family in families { family.write(to: &writer) } }
+        if let disk = vitals.disk {
+            append(.disk) { writer in for number in [disk.free, disk.total] { writer.append(UInt64(number)) } }
+        }
         return writer.bytes
     }
 
@@ -77,6 +84,9 @@ extension NodeReport {
             case .application: application = try ApplicationFigures(reading: &content)
             case .series: series = try SeriesFigures.read(from: &content)
             case .families: while content.remaining > 0 { families.append(try MetricFamily(reading: &content)) }
+            case .disk:
+                let free = Int(clamping: try content.number(UInt64.self))
+                vitals.disk = DiskSpace(free: free, total: Int(clamping: try content.number(UInt64.self)))
             case nil: break
             }
         }

@@ -157,13 +157,16 @@ extension Operation {
                             .required("node", .string, "The node that collected it."),
                             .required("cluster", .string, "Its name."),
                             .required("version", .string, "Version of that node."),
-                            .required("health", .object([]), "status, score, and issues with check, state and text."),
+                            .required(
+                                "health", .object([]), "status, score, and issues with check, state, text and severity."
+                            ),
                             .required(
                                 "metrics", .object(metricMembers), "What applications reported in the last minute."),
                             .required("cache", .object([]), "Entries, memory, and operations since the start."),
                             .required("queues", .array(.object([])), "Up to 100 for each node, by name."),
+                            .required("queuesComplete", .boolean, "false: some job partitions did not report."),
                             .required("breakers", .array(.object([])), "Up to 200, by name."),
-                            .required("members", .array(.object([])), "All nodes, with state and memory."),
+                            .required("members", .array(.object([])), "All nodes, with state, memory and disk."),
                             .required("moving", .integer, "Partitions being moved to another node."),
                             .required("alerts", .array(.object([])), "Firing alerts."),
                         ]))

@@ -25,7 +25,11 @@ package enum BrowserRules {
                 Host must be an IP address, localhost, a name without dots, or a name of the roster, the certificate \
                 or the setting hostNames.
                 """
-            case .origin: "A page of another origin may not change anything here."
+            case .origin:
+                """
+                A page of another origin may not change anything here. A proxy in front of this node must pass on the \
+                Host header. For nginx, add: proxy_set_header Host $http_host;
+                """
             }
         }
     }

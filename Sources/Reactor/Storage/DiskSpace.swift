@@ -1,10 +1,20 @@
 import Glibc
 
-package enum DiskSpace {
-    /// Bytes that this process may still write where `path` is. Nil: the system doesn't say.
-    package static func free(at path: String) -> Int? {
+/// The room on a file system, in bytes.
+package struct DiskSpace: Equatable, Sendable {
+    /// What this process may still write.
+    package let free: Int
+    package let total: Int
+
+    package init(free: Int, total: Int) { (self.free, self.total) = (free, total) }
+
+    /// Of the file system that holds `path`. Nil: the system doesn't say.
+    package init?(at path: String) {
         var status = statvfs()
         guard unsafe statvfs(path, &status) == 0 else { return nil }
-        return Int(clamping: status.f_bavail.multipliedReportingOverflow(by: status.f_frsize).partialValue)
+        free = Int(clamping: status.f_bavail.multipliedReportingOverflow(by: status.f_frsize).partialValue)
+        total = Int(clamping: status.f_blocks.multipliedReportingOverflow(by: status.f_frsize).partialValue)
     }
+
+    package static func free(at path: String) -> Int? { DiskSpace(at: path)?.free }
 }

@@ -9,11 +9,7 @@ extension ApplicationFigures {
         for tally in [requests, queries, totals.requests, totals.queries] { writer.append(tally) }
         writer.append(errors)
         writer.append(totals.errors)
-        let filled = durations.buckets.indices.filter { durations.buckets[$0] > 0 }
-        writer.append(list: filled) { writer, index in
-            writer.append(UInt16(index))
-            writer.append(durations.buckets[index])
-        }
+        writer.append(durations)
         writer.append(list: operations) { writer, operation in
             writer.append(text: operation.name)
             writer.append(operation.tally)
@@ -30,11 +26,7 @@ extension ApplicationFigures {
         totals.queries = try reader.tally()
         errors = try reader.number()
         totals.errors = try reader.number()
-        for _ in 0..<(try reader.number(UInt32.self)) {
-            let index = Int(try reader.number(UInt16.self))
-            guard index < DurationHistogram.bucketCount else { throw .invalid }
-            durations.add(try reader.number(), at: index)
-        }
+        durations = try reader.histogram()
         for _ in 0..<(try reader.number(UInt32.self)) { add(try reader.text(), try reader.tally()) }
         if try reader.flag() { users = try reader.sketch() }
     }
@@ -45,12 +37,7 @@ extension SeriesFigures {
 
     package static func write(_ all: [SeriesFigures], to writer: inout WireWriter) {
         writer.append(list: all) { writer, figures in
-            writer.append(figures.key.kind.rawValue)
-            writer.append(text: figures.key.name)
-            writer.append(list: figures.key.labels) { writer, label in
-                writer.append(text: label.name)
-                writer.append(text: label.value)
-            }
+            writer.append(figures.key)
             writer.append(figures.total)
             writer.append(figures.value.bitPattern)
             writer.append(figures.time)
@@ -59,13 +46,8 @@ extension SeriesFigures {
 
     package static func read(from reader: inout WireReader) throws(WireFault) -> [SeriesFigures] {
         try reader.list(max: countMax) { reader throws(WireFault) in
-            let kind: SeriesKey.Kind = try reader.word()
-            let name = try reader.text()
-            let labels = try reader.list(max: countMax) { reader throws(WireFault) in
-                SeriesKey.Label(name: try reader.text(), value: try reader.text())
-            }
-            return SeriesFigures(
-                key: SeriesKey(kind, name, labels: labels), total: try reader.tally(),
+            SeriesFigures(
+                key: try reader.seriesKey(), total: try reader.tally(),
                 value: Double(bitPattern: try reader.number()), time: try reader.number())
         }
     }
@@ -102,6 +84,23 @@ extension WireWriter {
         append(tally.sum.bitPattern)
     }
 
+    mutating func append(_ key: SeriesKey) {
+        append(key.kind.rawValue)
+        append(text: key.name)
+        append(list: key.labels) { writer, label in
+            writer.append(text: label.name)
+            writer.append(text: label.value)
+        }
+    }
+
+    mutating func append(_ durations: DurationHistogram) {
+        let filled = durations.buckets.indices.filter { durations.buckets[$0] > 0 }
+        append(list: filled) { writer, index in
+            writer.append(UInt16(index))
+            writer.append(durations.buckets[index])
+        }
+    }
+
     fileprivate mutating func append(_ sketch: HyperLogLog) {
         let filled = sketch.registers.indices.filter { sketch.registers[$0] > 0 }
         let isSparse = filled.count * 3 < HyperLogLog.registerCount
@@ -117,6 +116,25 @@ extension WireWriter {
 extension WireReader {
     mutating func tally() throws(WireFault) -> Tally {
         Tally(count: try number(), errors: try number(), sum: Double(bitPattern: try number()))
+    }
+
+    mutating func seriesKey() throws(WireFault) -> SeriesKey {
+        let kind: SeriesKey.Kind = try word()
+        let name = try text()
+        let labels = try list(max: SeriesFigures.countMax) { reader throws(WireFault) in
+            SeriesKey.Label(name: try reader.text(), value: try reader.text())
+        }
+        return SeriesKey(kind, name, labels: labels)
+    }
+
+    mutating func histogram() throws(WireFault) -> DurationHistogram {
+        var durations = DurationHistogram()
+        for _ in 0..<(try number(UInt32.self)) {
+            let index = Int(try number(UInt16.self))
+            guard index < DurationHistogram.bucketCount else { throw .invalid }
+            durations.add(try number(), at: index)
+        }
+        return durations
     }
 
     fileprivate mutating func sketch() throws(WireFault) -> HyperLogLog {

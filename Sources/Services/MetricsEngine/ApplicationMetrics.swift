@@ -9,11 +9,11 @@ package import Cluster
 package struct ApplicationMetrics: Sendable {
     /// Series that applications may have; past it their events are counted in one called `other`, one for each kind.
     package var seriesMax: Int
-    private var series: [MetricSeries] = []
+    private(set) var series: [MetricSeries] = []
     private var indexes: [SeriesKey: Int] = [:]
     private var requests = MetricSeries(SeriesKey(.request, ""))
     /// Its errors are queries that took long.
-    private var queries = MetricSeries(SeriesKey(.operation, ""))
+    private(set) var queries = MetricSeries(SeriesKey(.operation, ""))
     private var errors = MetricSeries(SeriesKey(.counter, ""))
     private var users = ActiveUsers()
     private var groups = ErrorGroups()

@@ -39,6 +39,18 @@ package struct MetricSeries: Sendable {
         durations?.add(to: &histogram, upTo: now.monotonic / Self.longSlot)
     }
 
+    func recent(at now: Moment) -> RecentSeries {
+        var recent = RecentSeries(key)
+        recent.minute = lastMinute(at: now)
+        recent.hour = hour.sum(last: Self.longSlotCount, upTo: now.monotonic / Self.longSlot)
+        (recent.value, recent.time) = latest
+        guard key.kind.isTimed, recent.minute.count > 0 else { return recent }
+        var histogram = DurationHistogram()
+        addDurations(to: &histogram, at: now)
+        recent.durations = histogram
+        return recent
+    }
+
     /// Of ten seconds; `slot`: monotonic time by `longSlot`.
     func tally(ofSlot slot: UInt64) -> Tally { hour[slot] }
 }

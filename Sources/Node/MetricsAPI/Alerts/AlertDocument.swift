@@ -37,6 +37,13 @@ enum AlertDocument {
         view?.entries(prefix: Alert.prefix).compactMap { $0.value.flatMap { Alert(json: $0) } } ?? []
     }
 
+    /// Those that fire and are not silenced, in the order of their keys.
+    static func unsilenced(in view: RegistryView) -> [Alert] {
+        let silences = silences(in: view)
+        let firing = alerts(in: view).filter { $0.endedAt == nil }
+        return firing.filter { alert in !silences.contains { $0.covers(alert.key) } }.sorted { $0.key < $1.key }
+    }
+
     // MARK: For clients
 
     static func write(_ view: RegistryView, evaluator: String?, to json: inout JSONWriter) {

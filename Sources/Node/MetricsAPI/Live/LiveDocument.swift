@@ -27,6 +27,7 @@ struct LiveDocument {
             json.object("metrics", MetricsSummary(figures, breakers: nil).writeMetrics)
             json.object("cache", writeCache)
             json.array("queues", writeQueues)
+            json.member("queuesComplete", figures.hasAllQueues)
             json.array("breakers", writeBreakers)
             json.array("members") { json in for member in view.snapshot.members { write(member, to: &json) } }
             json.member("moving", view.partitions.census?.moving ?? 0)
@@ -42,7 +43,10 @@ struct LiveDocument {
                     json.object { json in
                         json.member("check", check.name)
                         json.member("state", check.state.rawValue)
-                        json.member("text", issue)
+                        json.member("text", issue.text)
+                        json.member("severity", issue.severity.rawValue)
+                        if let rule = issue.rule { json.member("rule", rule) }
+                        if let subject = issue.subject { json.member("subject", subject) }
                     }
                 }
             }
@@ -57,11 +61,15 @@ struct LiveDocument {
             guard let vitals = figures.nodes[member.id] else { return }
             json.member("memoryUsed", vitals.residentBytes)
             json.member("memoryLimit", vitals.memoryLimit)
+            guard let disk = vitals.disk else { return }
+            json.member("diskFree", disk.free)
+            json.member("diskTotal", disk.total)
         }
     }
 
     private func writeCache(to json: inout JSONWriter) {
         json.member("readsPerMinute", figures.cacheReads)
+        json.member("replicas", view.snapshot.roster.replicas)
         for (name, family) in [
             ("entries", "tribe_cache_entries"), ("memoryUsed", "tribe_cache_memory_used_bytes"),
             ("memoryBudget", "tribe_cache_memory_budget_bytes"), ("hits", "tribe_cache_hits_total"),

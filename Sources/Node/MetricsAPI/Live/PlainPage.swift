@@ -62,14 +62,15 @@ enum PlainPage {
             let wanted = samples.filter { state == nil || $0.labels.last?.1 == state }
             return Int(wanted.reduce(0) { $0 + $1.value.number })
         }
+        func jobs(_ state: String) -> String { figures.hasAllQueues ? "\(sum("tribe_jobs", state))" : "unknown" }
         return [
             ("Requests", "\(application.requests.count), of which \(application.requests.errors) failed"),
             ("Average response time", "\(Int(application.requests.average / 1_000)) ms"),
             ("Active users", "\(Int(application.users.estimate.rounded()))"),
             ("Cache hits", percent(figures.cacheHitRate)),
             ("Cache entries", "\(sum("tribe_cache_entries"))"),
-            ("Jobs waiting", "\(sum("tribe_jobs", "ready"))"),
-            ("Jobs failed for good", "\(sum("tribe_jobs", "dead"))"),
+            ("Jobs waiting", jobs("ready")),
+            ("Jobs failed for good", jobs("dead")),
         ]
     }
 

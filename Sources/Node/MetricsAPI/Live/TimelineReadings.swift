@@ -56,9 +56,11 @@ struct TimelineReadings {
             Timeline.Reading("cacheReads", Double(figures.cacheReads)),
             Timeline.Reading("cacheEntries", sum(samples("tribe_cache_entries"))),
             Timeline.Reading("cacheMemory", sum(samples("tribe_cache_memory_used_bytes"))),
-            Timeline.Reading("jobsReady", sum(ready)),
-            Timeline.Reading("jobsDead", sum(dead)),
         ]
+        // A gap in the plot, rather than a drop that looks like relief.
+        if figures.hasAllQueues {
+            readings += [Timeline.Reading("jobsReady", sum(ready)), Timeline.Reading("jobsDead", sum(dead))]
+        }
         if figures.cacheReads > 0 { readings.append(Timeline.Reading("cacheHitRate", figures.cacheHitRate)) }
         for (id, vitals) in figures.nodes.sorted(by: { $0.key < $1.key }).prefix(nodesMax) {
             readings.append(Timeline.Reading("memory:\(id)", vitals.memoryUsage))
@@ -92,6 +94,7 @@ struct TimelineReadings {
             enqueued: total("tribe_jobs_enqueued_total"),
             completed: total("tribe_jobs_completed_total"), failed: total("tribe_jobs_failed_total"))
         defer { former = totals }
+        guard figures.hasAllQueues else { return [] }
         guard let former, former.nodes == totals.nodes, former.led == totals.led, totals.time > former.time else {
             return []
         }

@@ -21,7 +21,8 @@ export class Problem extends Error {
 
   static async of(response) {
     const body = await response.json().catch(() => ({}))
-    return new Problem(response.status, body.title ?? `Status ${response.status}`, body.detail ?? body.error, body.errors)
+    const { title = `Status ${response.status}`, detail = body.error, errors, code } = body
+    return Object.assign(new Problem(response.status, title, detail, errors), { code })
   }
 }
 

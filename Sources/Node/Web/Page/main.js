@@ -11,16 +11,18 @@ import { onCursor } from './plot.js'
 import { ago } from './format.js'
 import { badge, newsLine, shape } from './parts.js'
 import { overview } from './views/overview.js'
+import { application } from './views/application.js'
 import { jobs } from './views/jobs.js'
 import { cache } from './views/cache.js'
 import { breakers } from './views/breakers.js'
 import { alerts } from './views/alerts.js'
 import { cluster } from './views/cluster.js'
 
-const views = { overview, jobs, cache, breakers, alerts, cluster }
+const views = { overview, application, jobs, cache, breakers, alerts, cluster }
 
 const icons = {
   overview: 'M2 12h4l2.5-7 4 13 2.5-8 1.5 2H22',
+  application: 'M3 5h18v14H3zM3 9h18M8 16v-2M12 16v-4M16 16v-3',
   jobs: 'M4 5h16M4 10h16M4 15h10M4 20h6M17 15l5 3-5 3z',
   cache: 'M4 6c0-4 16-4 16 0s-16 4-16 0zM4 6v12c0 4 16 4 16 0V6M4 12c0 4 16 4 16 0',
   breakers: 'M2 16h5l9-9M17 16h5M7 16a1.5 1.5 0 1 0 0 .1M18 16a1.5 1.5 0 1 0 0 .1',

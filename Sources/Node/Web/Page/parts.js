@@ -20,20 +20,23 @@ export const state = (tone, word) => h.span({ class: `state ${tone}` }, shape(to
 /** Looks a state up in a table of `[tone, word]`. A newer node may have states that this table lacks. */
 export const stateIn = (table, name) => state(...(table[name] ?? ['idle', name]))
 
+/** A share of failures, as a warning from the level on at which health checks warn. */
+export const share = (rate) => (rate > 0.05 ? state('warn', percent(rate)) : percent(rate))
+
 /** A bar with a label. From `warnAt` on it is shown as a warning. */
-export const meter = (share, label, warnAt = 0.9) =>
+export const meter = (part, label, warnAt = 0.9) =>
   h.span(
     { class: 'meter' },
     h.svg(
       { viewBox: '0 0 100 6', preserveAspectRatio: 'none', 'aria-hidden': 'true' },
       h.rect({ class: 'track', width: 100, height: 6 }),
       h.rect({
-        class: share >= warnAt ? 'fill warn' : 'fill',
-        width: Math.min(100, Math.max(0, share * 100)),
+        class: part >= warnAt ? 'fill warn' : 'fill',
+        width: Math.min(100, Math.max(0, part * 100)),
         height: 6
       })
     ),
-    h.span(label ?? percent(share))
+    h.span(label ?? percent(part))
   )
 
 /** A card with a heading and optional actions. */
@@ -52,21 +55,23 @@ export const empty = (...text) => h.p({ class: 'empty' }, text)
 
 const classOf = ({ number, class: more }) => [number && 'number', more].filter(Boolean).join(' ') || null
 
+const heading = (column) =>
+  h.th(
+    { scope: 'col', class: classOf(column), 'aria-sort': column.sort },
+    column.onSort
+      ? button(column.name, column.onSort, { class: 'sort' })
+      : column.name || h.span({ class: 'unseen' }, 'Actions')
+  )
+
 /**
- * columns: [{ name, number, class, cell }]. Columns with the class `more` are hidden on phones. `key` identifies a row
- * between updates.
+ * columns: [{ name, number, class, cell, sort, onSort }]. Columns with the class `more` are hidden on phones. `key`
+ * identifies a row between updates.
  */
 export const table = (title, columns, rows, key) =>
   h.div(
     { class: 'scroll', role: 'group', 'aria-label': title, tabindex: 0 },
     h.table(
-      h.thead(
-        h.tr(
-          columns.map((column) =>
-            h.th({ scope: 'col', class: classOf(column) }, column.name || h.span({ class: 'unseen' }, 'Actions'))
-          )
-        )
-      ),
+      h.thead(h.tr(columns.map(heading))),
       h.tbody(
         rows.map((row) =>
           h.tr(
@@ -87,7 +92,7 @@ export const problem = (error) =>
   h.p(
     { class: 'problem', role: 'alert' },
     shape('bad'),
-    error.status === 403 ? `${error.message} Sign in with another token to see this.` : error.message
+    error.code === 'forbidden' ? `${error.message} Sign in with another token to see this.` : error.message
   )
 
 export const badge = (number, tone) => number > 0 && h.span({ class: `badge ${tone}` }, count(number))

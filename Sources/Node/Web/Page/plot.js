@@ -39,8 +39,10 @@ const height = 100
  */
 export function plot({ title, times, lines, format, top = 1 }) {
   if (asTables) return plotTable({ title, times, lines, format })
-  const highest = Math.max(top, ...lines.flatMap((line) => line.values.map((value) => value ?? 0)))
-  const scale = nice(highest)
+  const all = lines.flatMap((line) => line.values.map((value) => value ?? 0))
+  const lowest = Math.min(...all)
+  const scale = { low: lowest < 0 ? -nice(-lowest) : 0, high: nice(Math.max(top, ...all)) }
+  const range = lowest < 0 ? `${format(scale.low)} to ${format(scale.high)}` : format(scale.high)
   const length = times.length
   const index = cursor.index != null && cursor.index < length ? cursor.index : null
   return h.figure(
@@ -77,7 +79,7 @@ export function plot({ title, times, lines, format, top = 1 }) {
           h.path({ class: `line ${line.tone ?? ''} ${place ? 'second' : ''}`, d: path(line.values, scale, false) })
         ])
       ),
-      h.span({ class: 'axis high', 'aria-hidden': 'true' }, format(scale)),
+      h.span({ class: 'axis high', 'aria-hidden': 'true' }, range),
       index != null && mark(times, lines, index, format)
     ),
     h.div({ class: 'times', 'aria-hidden': 'true' }, h.span(moments(times)(times[0])), legend(lines), h.span('now'))
@@ -119,7 +121,7 @@ function path(values, scale, isArea) {
   }
   values.forEach((value, index) => {
     if (value == null) return close(index - 1)
-    const y = (height - Math.min(1, value / scale) * height).toFixed(1)
+    const y = (height - Math.min(1, (value - scale.low) / (scale.high - scale.low)) * height).toFixed(1)
     text += `${start == null ? 'M' : 'L'}${(index * step).toFixed(1)} ${y}`
     start ??= index
   })

@@ -215,8 +215,11 @@ extension ProblemEntry {
             remedy: "Use the address of the node or its name in the roster, or add the name to hostNames."),
         ProblemEntry(
             .crossOrigin, 403, "Cross-origin change refused",
-            meaning: "A browser sent this change on behalf of another website.",
-            remedy: "Call the node from a server, or from a page that the node itself serves."),
+            meaning: "A browser sent this change on behalf of another website, or a proxy replaced its Host header.",
+            remedy: """
+                Call the node from a server, or from a page that the node itself serves. A proxy must pass on Host; \
+                for nginx, add: proxy_set_header Host $http_host;
+                """),
         ProblemEntry(
             .notFound, 404, "Not found",
             meaning: """

@@ -6,7 +6,7 @@ import { count, full, percent, plural, seconds, span } from '../format.js'
 import { live, line, Resource } from '../live.js'
 import { strip } from '../plot.js'
 import { ask, attempt, button, empty, meter, problem, section, state, stateIn } from '../parts.js'
-import { breakerStates } from './overview.js'
+import { breakerStates, toneOf } from './overview.js'
 
 let list = null
 
@@ -14,7 +14,7 @@ export const breakers = {
   title: 'Breakers',
   trouble: () => [
     live.now.breakers.filter((breaker) => ['open', 'forced_open', 'half_open'].includes(breaker.state)).length,
-    'bad'
+    toneOf('circuitBreakers')
   ],
   open() {
     list = new Resource((signal) => get('/v1/breakers?limit=1000', signal), 1_500)

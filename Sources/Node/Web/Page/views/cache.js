@@ -8,6 +8,7 @@ import { plot, tableSwitch } from '../plot.js'
 import { commands, describe, elementsOf, scan, stringOf, textOf, types } from '../redis.js'
 import { ask, attempt, button, empty, field, figure, meter, problem, section, table } from '../parts.js'
 import { contentOf } from '../value.js'
+import { without } from './overview.js'
 
 const pageSize = 25
 const rankingSize = 8
@@ -101,7 +102,7 @@ function summary({ cache, metrics }) {
     { class: 'card summary', 'aria-label': 'Figures' },
     h.dl(
       figure('Hit rate', cache.readsPerMinute > 0 ? percent(metrics.cacheHitRate) : '–', 'last minute'),
-      figure('Entries', count(cache.entries), 'copies included'),
+      figure('Entries', count(cache.entries), without(live.now) || 'copies included'),
       figure('Memory', bytes(cache.memoryUsed), `of ${bytes(cache.memoryBudget)}`),
       figure('Evicted', count(evicted), 'per minute')
     ),

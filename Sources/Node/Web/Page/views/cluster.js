@@ -6,13 +6,17 @@ import { bytes, count, exact, milliseconds, percent, plural, span } from '../for
 import { live, line, Resource } from '../live.js'
 import { plot, tableSwitch } from '../plot.js'
 import { ask, attempt, button, empty, figure, meter, problem, section, shape, state, table } from '../parts.js'
+import { nodeState, toneOf } from './overview.js'
 
 let status = null
 let partitions = null
 
 export const cluster = {
   title: 'Cluster',
-  trouble: () => [live.now.members.filter((member) => member.state !== 'alive' || !member.answers).length, 'bad'],
+  trouble: () => [
+    live.now.members.filter((member) => member.state !== 'alive' || !member.answers).length,
+    toneOf('nodes')
+  ],
   open() {
     let placement = null
     partitions = new Resource((signal) => get('/v1/cluster/partitions', signal), 60_000)
@@ -41,33 +45,31 @@ export const cluster = {
   }
 }
 
+/** These issues are only text, so the list as a whole gets the tone of the worst. */
 const issues = ({ issues: found }) =>
   found.length > 0 &&
-  h.ul(
+  h.div(
     { class: 'issues card' },
-    found.map((issue) => h.li({ key: issue }, state('warn', issue)))
+    state(toneOf('nodes', 'cluster', 'jobs'), 'The cluster needs attention'),
+    h.ul(found.map((issue) => h.li({ key: issue }, issue)))
   )
 
-const words = {
-  alive: ['good', 'Alive'],
-  suspect: ['warn', 'Silent'],
-  unreachable: ['bad', 'Unreachable'],
-  left: ['idle', 'Stopped']
+/** Nodes of older versions do not report their disk. */
+function disk({ diskFree, diskTotal } = {}) {
+  if (diskTotal == null) return figure('Disk', 'Unknown')
+  if (diskTotal === 0) return figure('Disk', 'None', 'no data directory')
+  return figure('Disk', meter(1 - diskFree / diskTotal), `${bytes(diskFree)} free of ${bytes(diskTotal)}`)
 }
 
 function node({ id, state: held, http, resp, figures, partitions: share }) {
   const member = live.now?.members.find((candidate) => candidate.id === id)
   const isDraining = figures?.reasons.some((reason) => /drain|leav/.test(reason)) || figures?.needing != null
   const word =
-    held !== 'alive'
-      ? (words[held] ?? ['idle', held])
-      : !figures
-        ? ['warn', 'No answer']
-        : isDraining
-          ? ['busy', 'Draining']
-          : figures.ready
-            ? words.alive
-            : ['warn', 'Not ready']
+    held !== 'alive' || !figures || (figures.ready && !isDraining)
+      ? nodeState(held, figures)
+      : isDraining
+        ? ['busy', 'Draining']
+        : ['warn', 'Not ready']
   const times = live.hour?.times ?? []
   return section(
     id,
@@ -98,6 +100,7 @@ function node({ id, state: held, http, resp, figures, partitions: share }) {
           : '–',
         member?.memoryLimit && `${bytes(member.memoryUsed)} of ${bytes(member.memoryLimit)}`
       ),
+      disk(member),
       figure('Keys', count(figures?.keys), figures && `${bytes(figures.memoryUsed)} of ${bytes(figures.memoryBudget)}`),
       figure('Connections', count(figures?.connections)),
       share && figure('Partitions', count(share.primary + share.copy), `primary of ${exact(share.primary)}`),
@@ -140,8 +143,8 @@ function drainButton(id, isDraining) {
 /** One cell per partition, so that missing ones stand out. */
 function map({ nodes, moving }) {
   const all = partitions.data?.partitions ?? []
-  if (all.length === 0 || nodes.length < 2) return null
-  const wanted = Math.max(...all.map((partition) => partition.copies.length))
+  if (all.length === 0 || nodes.length < 2 || !live.now) return null
+  const wanted = Math.min(nodes.length, live.now.cache.replicas)
   const groups = { bad: [], warn: [], good: [] }
   for (const partition of all) {
     groups[!partition.primary ? 'bad' : partition.moving || partition.complete.length < wanted ? 'warn' : 'good'].push(
@@ -153,12 +156,12 @@ function map({ nodes, moving }) {
     groups[tone].map((id) => `M${(id % columns) * 10 + 1} ${Math.floor(id / columns) * 10 + 1}h8v8h-8z`).join('')
   const legend = [
     ['good', 'complete'],
-    ['warn', 'being copied'],
+    ['warn', 'short of copies'],
     ['bad', 'without a node']
   ]
   return section(
     'Cache partitions',
-    { note: moving > 0 ? `${exact(moving)} being moved` : 'all in place' },
+    { note: moving > 0 ? `${exact(moving)} being moved` : groups.good.length === all.length && 'all in place' },
     h.svg(
       {
         class: 'map',
@@ -190,7 +193,7 @@ function jobs({ nodes }) {
   const columns = [
     { name: 'Leader', cell: (row) => row.leader ?? '–' },
     { name: 'State', cell: (row) => state(...groupStates[row.state]) },
-    { name: 'Copies', cell: (row) => row.copies },
+    { name: 'Copies', class: 'wide', cell: (row) => row.copies },
     { name: 'Partitions', class: 'more', cell: (row) => row.ids.join(', ') }
   ]
   const sorted = [...rows.values()].sort((one, other) => one.key.localeCompare(other.key))

@@ -5,17 +5,21 @@ import { get, query } from '../api.js'
 import { ago, bytes, count, exact, milliseconds, percent, plural, span } from '../format.js'
 import { live, line, page, perMinute, Resource, timeline } from '../live.js'
 import { plot, tableSwitch } from '../plot.js'
-import { empty, meter, problem, section, shape, state, stateIn, table } from '../parts.js'
+import { empty, meter, problem, section, shape, share, state, stateIn, table } from '../parts.js'
 
 const places = {
   nodes: 'cluster',
   memory: 'cluster',
   cluster: 'cluster',
+  errors: 'application',
+  responseTime: 'application',
   circuitBreakers: 'breakers',
   jobs: 'jobs',
-  alerts: 'alerts'
+  alerts: 'alerts',
+  firing: 'alerts'
 }
 const advice = {
+  application: 'View routes',
   cluster: 'View cluster',
   breakers: 'View breakers',
   jobs: 'View jobs',
@@ -64,40 +68,30 @@ export const overview = {
   }
 }
 
-/** Alert rules that report the same problem as a health check. */
-const checks = {
-  'breaker-open': 'circuitBreakers',
-  errors: 'errors',
-  'slow-responses': 'responseTime',
-  'member-unreachable': 'nodes',
-  memory: 'memory',
-  'jobs-no-quorum': 'jobs',
-  'jobs-late': 'jobs'
+/** Everything that needs attention as `{ text, tone, view, filter }`, worst first. Issues include alerts. */
+function troubles({ health }) {
+  return health.issues
+    .map(({ check, severity, text, rule = '', subject }) => ({
+      text: capital(text),
+      tone: severity === 'warning' ? 'warn' : 'bad',
+      view: rule.includes('jobs') ? 'jobs' : places[check],
+      filter: rule.includes('jobs') ? { queue: subject, state: rule === 'dead-jobs' ? 'dead' : null } : {}
+    }))
+    .sort((a, b) => (b.tone === 'bad') - (a.tone === 'bad'))
 }
 
-/** Everything that needs attention as `{ text, tone, view, filter }`, worst first. */
-function troubles({ health, alerts }) {
-  const issues = health.issues.map(({ check, state, text }) => ({
-    text: capital(text),
-    tone: state === 'failing' ? 'bad' : 'warn',
-    view: places[check]
-  }))
-  const others = alerts
-    .filter(({ state, silenced }) => state === 'firing' && !silenced)
-    .filter(({ rule }) => !health.issues.some((issue) => issue.check === checks[rule]))
-    .map(({ rule, summary, labels, severity }) => ({
-      text: [summary, Object.values(labels).join(', ')].filter(Boolean).join(': '),
-      tone: severity === 'critical' ? 'bad' : 'warn',
-      view: rule.includes('jobs') ? 'jobs' : 'alerts',
-      filter: { queue: labels.queue, state: rule === 'dead-jobs' ? 'dead' : null }
-    }))
-  return [...issues, ...others].sort((a, b) => (b.tone === 'bad') - (a.tone === 'bad'))
-}
+/** The tone of the worst issue that one of these health checks has found. */
+export const toneOf = (...checks) =>
+  live.now?.health.issues.some(({ check, severity }) => checks.includes(check) && severity !== 'warning')
+    ? 'bad'
+    : 'warn'
 
 function verdict(now) {
+  if (live.link === 'lost')
+    return h.section({ class: 'verdict idle', 'aria-label': 'Health' }, shape('idle'), h.h1('Health is unknown'))
   const found = troubles(now)
   const tone = found[0]?.tone ?? 'good'
-  const link = ({ view, filter = {} }) => view && h.a({ href: `#/${view}${query(filter)}` }, advice[view])
+  const link = ({ view, filter }) => view && h.a({ href: `#/${view}${query(filter)}` }, advice[view])
   const title =
     found.length === 0
       ? 'All is well'
@@ -126,10 +120,13 @@ function choose(wanted) {
   page.draw()
 }
 
-function charts({ metrics, queues, cache }, shown) {
+function charts({ metrics, queues, queuesComplete, cache }, shown) {
   const sum = (name) => queues.reduce((total, queue) => total + (queue[name] ?? 0), 0)
   const one = (name, key, tone) => ({ name, values: line(key, shown), tone })
-  const completed = perMinute((document) => document.queues.reduce((total, queue) => total + queue.completedTotal, 0))
+  const completed = perMinute((document) =>
+    document.queuesComplete ? document.queues.reduce((total, queue) => total + queue.completedTotal, 0) : null
+  )
+  const ofJobs = (value, note) => (queuesComplete ? { value, note } : { value: 'Unknown', note: 'not all queues answer' })
   return [
     {
       title: 'Requests per minute',
@@ -142,7 +139,7 @@ function charts({ metrics, queues, cache }, shown) {
     {
       title: 'Errors per minute',
       value: count(metrics.errorsPerMinute),
-      note: `${percent(metrics.errorRate)} of requests`,
+      note: metrics.requestsPerMinute ? `${percent(metrics.errorRate)} of requests` : 'no requests',
       lines: [one('errors', 'errors', 'bad')],
       format: count,
       top: 10
@@ -165,21 +162,25 @@ function charts({ metrics, queues, cache }, shown) {
     },
     {
       title: 'Jobs waiting',
-      value: count(sum('ready')),
-      note: `${count(sum('leased'))} running`,
+      ...ofJobs(count(sum('ready')), `${count(sum('leased'))} running`),
       lines: [one('waiting', 'jobsReady')],
       format: count,
       top: 10
     },
     {
       title: 'Jobs done per minute',
-      value: count(completed),
-      note: `${count(sum('dead'))} failed permanently`,
+      ...ofJobs(count(completed), `${count(sum('dead'))} failed permanently`),
       lines: [one('done', 'jobsCompleted'), one('failed', 'jobsFailed', 'bad')],
       format: count,
       top: 10
     }
   ]
+}
+
+/** Names the nodes whose figures are missing; false if there are none. */
+export function without({ members }) {
+  const silent = members.filter((member) => !member.answers).map((member) => member.id)
+  return silent.length > 0 && `without ${silent.join(', ')}`
 }
 
 function plots(now) {
@@ -195,6 +196,7 @@ function plots(now) {
       ),
       tableSwitch()
     ),
+    without(now) && h.p({ class: 'partial' }, `Counted ${without(now)}.`),
     charts(now, shown).map((chart) =>
       h.article(
         { class: 'card chart', key: chart.title },
@@ -206,13 +208,13 @@ function plots(now) {
   )
 }
 
+const nodeStates = { suspect: ['warn', 'Silent'], unreachable: ['bad', 'Unreachable'], left: ['warn', 'Stopped'] }
+
+/** `[tone, word]` of a node, the same in every view. */
+export const nodeState = (name, answers) =>
+  name !== 'alive' ? (nodeStates[name] ?? ['idle', name]) : answers ? ['good', 'Alive'] : ['warn', 'No answer']
+
 function nodes({ members }) {
-  const words = {
-    alive: ['good', 'Alive'],
-    suspect: ['warn', 'Silent'],
-    unreachable: ['bad', 'Unreachable'],
-    left: ['idle', 'Stopped']
-  }
   return section(
     'Nodes',
     { actions: h.a({ href: '#/cluster' }, 'Cluster') },
@@ -220,11 +222,7 @@ function nodes({ members }) {
       'Nodes',
       [
         { name: 'Node', cell: (member) => h.b(member.id) },
-        {
-          name: 'State',
-          cell: (member) =>
-            member.state === 'alive' && !member.answers ? state('warn', 'No answer') : stateIn(words, member.state)
-        },
+        { name: 'State', cell: (member) => state(...nodeState(member.state, member.answers)) },
         {
           name: 'Memory',
           cell: (member) =>
@@ -246,7 +244,8 @@ export const breakerStates = {
   observe: ['idle', 'Observing']
 }
 
-function breakers({ breakers }) {
+function breakers(now) {
+  const { breakers } = now
   const odd = breakers.filter((breaker) => breaker.state !== 'closed')
   return section(
     'Breakers',
@@ -255,7 +254,13 @@ function breakers({ breakers }) {
       actions: h.a({ href: '#/breakers' }, 'All')
     },
     odd.length === 0
-      ? empty(breakers.length === 0 ? 'No breakers yet.' : 'All calls go through.')
+      ? empty(
+          without(now)
+            ? 'None is open on the nodes that answer.'
+            : breakers.length === 0
+              ? 'No breakers yet.'
+              : 'All calls go through.'
+        )
       : table(
           'Breakers that are not closed',
           [
@@ -269,14 +274,15 @@ function breakers({ breakers }) {
   )
 }
 
-function queues({ queues }) {
+function queues({ queues, queuesComplete }) {
   const weight = (queue) => queue.oldestSeconds * 1e6 + queue.deadRecently * 1e3 + queue.ready
   const busiest = [...queues].sort((a, b) => weight(b) - weight(a)).slice(0, 6)
   return section(
     'Queues',
     { actions: h.a({ href: '#/jobs' }, 'Jobs') },
+    !queuesComplete && empty('Some job partitions do not answer, so their queues are not shown.'),
     queues.length === 0
-      ? empty('No jobs yet.')
+      ? queuesComplete && empty('No jobs yet.')
       : table(
           'Queues',
           [
@@ -314,9 +320,10 @@ function failures() {
   const groups = (errors.data?.items ?? []).slice(0, 6)
   return section(
     'Application errors',
-    {},
+    { note: without(live.now) },
+    problem(errors.problem),
     groups.length === 0
-      ? (problem(errors.problem) ?? empty(errors.data ? 'No errors reported.' : 'Loading…'))
+      ? !errors.problem && empty(errors.data ? 'No errors reported.' : 'Loading…')
       : h.ul(
           { class: 'errors' },
           groups.map((group) =>
@@ -340,20 +347,13 @@ function services({ metrics }) {
     rows.length > 0 &&
     section(
       'Calls to other services',
-      { note: 'last minute' },
+      { note: 'last minute', actions: h.a({ href: '#/application' }, 'All') },
       table(
         'Calls to other services',
         [
           { name: 'Service', cell: ([name]) => h.b(name) },
           { name: 'Calls', number: true, cell: ([, figures]) => count(figures.calls) },
-          {
-            name: 'Failed',
-            number: true,
-            cell: ([, figures]) =>
-              figures.errors / figures.calls > 0.05
-                ? state('warn', percent(figures.errors / figures.calls))
-                : percent(figures.errors / figures.calls)
-          },
+          { name: 'Failed', number: true, cell: ([, figures]) => share(figures.errors / figures.calls) },
           { name: 'Average', number: true, cell: ([, figures]) => milliseconds(figures.avgTime) }
         ],
         rows.slice(0, 8),
