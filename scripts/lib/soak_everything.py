@@ -29,7 +29,9 @@ JUDGED_MINUTES_MIN = 20
 SAMPLE_SECONDS = 5
 KILL_SECONDS, KILLS_MIN = 180, 2
 # A dead node's partitions get new copies after 30 s: some kills are shorter than that, and some longer.
-DOWN_SECONDS = [2, 2, 40]
+DOWN_SECONDS = [40, 2, 2]
+# No time is promised for moving partitions back. The next kill waits for it, or it would be a second failure.
+SETTLE_SECONDS = 300
 STALL_SECONDS_MAX = 30
 DRAIN_SECONDS = 60
 
@@ -81,7 +83,14 @@ class Run:
         wait_until(lambda: not any(node.get("/v1/cluster/status")["missing"] for node in self.cluster.nodes),
                    "all nodes answer each other", 15, 0.1)
         self.outages[-1].ended = time.monotonic()
-        wait_until_at_rest(self.cluster.nodes)
+        try:
+            wait_until_at_rest(self.cluster.nodes, SETTLE_SECONDS)
+        except TimeoutError:
+            for node in self.cluster.nodes:
+                moving = [each for each in node.get("/v1/cluster/partitions")["partitions"] if each["moving"]]
+                say(f"{node.id} sees {len(moving)} partitions move: {moving[:5]}\n{node.output()[-2_000:]}")
+            raise
+        say(f"  at rest {time.monotonic() - self.outages[-1].ended:.0f} s after its return")
 
 
 @contextmanager
