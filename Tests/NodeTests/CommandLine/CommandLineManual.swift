@@ -90,7 +90,8 @@ enum CommandLineManual {
             var explanation: String {
                 let parts = (discussion ?? "").split(separator: "EXAMPLES\n", omittingEmptySubsequences: false)
                 let words = ((abstract ?? "") + " " + (parts.first ?? "")).split(whereSeparator: \.isWhitespace)
-                return words.joined(separator: " ")
+                // The lead says this once.
+                return words.joined(separator: " ").replacing(" --json prints one object per line.", with: "")
             }
 
             var options: [Option] {

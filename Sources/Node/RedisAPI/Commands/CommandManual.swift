@@ -10,33 +10,54 @@ struct CommandManual {
         for group in CommandGroup.allCases {
             let commands = all.filter { $0.group == group && !$0.name.hasSuffix("|help") }
             guard !commands.isEmpty else { continue }
-            lines += ["", "## \(group.title)", "", "|command|words|what it does|cost|role|", "|-|-|-|-|-|"]
-            lines += commands.sorted { $0.name < $1.name }.map(row)
+            let sorted = commands.sorted { $0.name < $1.name }
+            lines += ["", "## \(group.title)", ""]
+            lines += Self.described.contains(group) ? oneByOne(sorted) : byCost(sorted)
         }
         return lines.joined(separator: "\n") + "\n"
     }
+
+    /// Many of their commands have a meaning of their own in Tribe. For the others, cost and role are all that is new.
+    private static let described: Set<CommandGroup> = [.generic, .connection, .server]
 
     private static let head = """
         # Commands
 
         Generated from the command table: `TRIBE_WRITE_MANUAL=1 swift test --filter CommandManual`.
 
-        Commands match those of Redis 7.0, except where [redis.md](redis.md) says otherwise. Each command with
-        subcommands also has `HELP`. *Words* includes the name, and `3+` means three or more. An empty *cost* is O(1).
-        *Role* is the role that a token needs: *any* means that every token will do, *open* that none is needed.
-        Commands marked † are not available over HTTP.
+        Commands match those of Redis 7.0, except where [redis.md](redis.md) says otherwise. `COMMAND DOCS` describes
+        each, and those with subcommands also have `HELP`. Most are listed by their cost in Tribe and the role that a
+        token needs: *any* means that every token will do, *open* that none is needed. *Words* includes the name, and an
+        empty *cost* is O(1). Commands marked † are not available over HTTP.
         """
 
-    private func row(of command: Command) -> String {
-        let name = command.name.uppercased().replacing("|", with: " ")
-        let cells = [
-            "`\(name)`" + (UpstashFront.isOffered(command) ? "" : "†"),
-            command.arity >= 0 ? "\(command.arity)" : "\(-command.arity)+",
-            String(command.summary.replacing("|", with: "\\|").dropLast()),
-            command.complexity == "O(1)" ? "" : command.complexity,
-            Self.role(of: command),
-        ]
-        return "|" + cells.joined(separator: "|") + "|"
+    private func byCost(_ commands: [Command]) -> [String] {
+        let roles = Set(commands.map(Self.role)).sorted()
+        let rows = Set(commands.map(\.complexity)).sorted().map { cost in
+            let cells = roles.map { role in
+                commands.filter { $0.complexity == cost && Self.role(of: $0) == role }.map(name).joined(separator: " ")
+            }
+            return [cost] + cells
+        }
+        return markdown(header: ["cost"] + roles, rows)
+    }
+
+    private func oneByOne(_ commands: [Command]) -> [String] {
+        let rows = commands.map { command -> [String] in
+            let words = command.arity >= 0 ? "\(command.arity)" : "\(-command.arity)+"
+            let summary = String(command.summary.replacing("|", with: "\\|").dropLast())
+            let cost = command.complexity == "O(1)" ? "" : command.complexity
+            return [name(of: command), words, summary, cost, Self.role(of: command)]
+        }
+        return markdown(header: ["command", "words", "what it does", "cost", "role"], rows)
+    }
+
+    private func name(of command: Command) -> String {
+        "`\(command.name.uppercased().replacing("|", with: " "))`" + (UpstashFront.isOffered(command) ? "" : "†")
+    }
+
+    private func markdown(header: [String], _ rows: [[String]]) -> [String] {
+        ([header, header.map { _ in "-" }] + rows).map { "|" + $0.joined(separator: "|") + "|" }
     }
 }
 
