@@ -64,7 +64,10 @@ const named = (name) => ({
   class: 'rest',
   value: (row) => row.name,
   cell: (row) => [
-    h.a({ href: `#/application/${segment(row.series)}`, 'aria-current': row.series === shown && 'true' }, row.name),
+    h.a(
+      { href: `#/application/${segment(row.series)}`, 'aria-current': row.series === shown && 'true' },
+      row.name.split(/(?=\/)/).map((part) => [h.wbr(), part])
+    ),
     labelsOf(row).map((label) => h.span({ class: 'tag' }, label))
   ]
 })

@@ -156,7 +156,7 @@ function map({ nodes, moving }) {
     groups[tone].map((id) => `M${(id % columns) * 10 + 1} ${Math.floor(id / columns) * 10 + 1}h8v8h-8z`).join('')
   const legend = [
     ['good', 'complete'],
-    ['warn', 'short of copies'],
+    ['warn', 'short of copies, or moving'],
     ['bad', 'without a node']
   ]
   return section(
