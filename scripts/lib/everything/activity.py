@@ -18,6 +18,8 @@ from everything.nodes import Authorized, Refused
 
 # Connections come and go too, so that what they leave behind shows.
 ROUNDS_PER_CONNECTION = 50
+# Slower activities keep no connection: it could reach `limits.idleTimeout` before its node is chosen again.
+KEEP_ALIVE_INTERVAL_MAX = 1
 # The longest wait for a message or an answer: `limits.requestTimeout`, and as much again.
 ANSWER_SECONDS = 10
 RETRY_SECONDS = 1
@@ -131,7 +133,7 @@ class Activity:
             if is_good:
                 self.stall = max(self.stall, time.monotonic() - good - self.interval)
                 self.rounds, good = self.rounds + 1, time.monotonic()
-            if number % ROUNDS_PER_CONNECTION == 0:
+            if number % ROUNDS_PER_CONNECTION == 0 or self.interval > KEEP_ALIVE_INTERVAL_MAX:
                 session.close()
         self.stall = max(self.stall, time.monotonic() - good - self.interval)
         session.close()
