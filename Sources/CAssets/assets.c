@@ -63,6 +63,15 @@ static const uint8_t views_job_js[] = {
 static const uint8_t views_jobs_js[] = {
 #embed "../Node/Web/Page/views/jobs.js"
 };
+static const uint8_t views_queues_js[] = {
+#embed "../Node/Web/Page/views/queues.js"
+};
+static const uint8_t views_sweeps_js[] = {
+#embed "../Node/Web/Page/views/sweeps.js"
+};
+static const uint8_t views_workers_js[] = {
+#embed "../Node/Web/Page/views/workers.js"
+};
 static const uint8_t views_schedules_js[] = {
 #embed "../Node/Web/Page/views/schedules.js"
 };
@@ -98,6 +107,9 @@ static const tribe_asset assets[] = {
     ASSET("views/cluster.js", views_cluster_js),
     ASSET("views/job.js", views_job_js),
     ASSET("views/jobs.js", views_jobs_js),
+    ASSET("views/queues.js", views_queues_js),
+    ASSET("views/sweeps.js", views_sweeps_js),
+    ASSET("views/workers.js", views_workers_js),
     ASSET("views/schedules.js", views_schedules_js),
     ASSET("views/overview.js", views_overview_js),
     ASSET("tribe.ts", tribe_ts),

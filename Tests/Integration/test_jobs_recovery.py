@@ -57,7 +57,7 @@ def test_jobs_begin_without_a_node_that_never_came_when_an_operator_says_so(clus
     done = run(second, "begin", "--without", "n3")
     assert done.returncode == 0 and done.stdout == "jobs have begun without n3\n", done.stderr
     all_take_jobs(cluster)
-    assert "have begun already" in run(first, "begin", "--without", "n3").stderr
+    assert "have already begun" in run(first, "begin", "--without", "n3").stderr
     absent.start()
     cluster.wait_until_well()
     wait_until(lambda: try_to_enqueue(absent, "mail").status == 202, "the late node takes jobs too")

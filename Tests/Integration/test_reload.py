@@ -127,9 +127,9 @@ def test_a_reload_applies_what_is_live_and_names_what_needs_a_restart(start):
 def test_a_reload_of_what_is_in_force_is_no_fault(start):
     node = start()
     result = reload(node)
-    assert result.returncode == 0 and result.stdout == "Generation 1 is in force already.\n"
+    assert result.returncode == 0 and result.stdout == "Generation 1 is already in force.\n"
     node.write(json.dumps(dict(reversed(node.members.items()))))
-    assert reload(node).stdout == "Generation 1 is in force already.\n"
+    assert reload(node).stdout == "Generation 1 is already in force.\n"
 
 
 def test_a_change_without_a_higher_generation_is_refused_with_the_number_to_write(start):
@@ -192,7 +192,7 @@ def test_a_file_that_comes_back_is_noticed(start):
 def test_a_hangup_reloads(start):
     node = start()
     node.process.send_signal(signal.SIGHUP)
-    line = wait_until(lambda: logged(node, "settings are in force already"), "the signal is answered")[-1]
+    line = wait_until(lambda: logged(node, "settings are already in force"), "the signal is answered")[-1]
     assert line["cause"] == "SIGHUP" and node.process.poll() is None
 
 

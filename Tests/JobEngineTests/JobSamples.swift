@@ -161,6 +161,8 @@ enum JobSamples {
                             JobAttempt(number: 2, worker: "web-2", startedAt: time + 9),
                         ]))
             ),
+            ("answer-found", .found([FoundJob(summary, lastError: JobError(kind: "E", message: "m"))], next: nil)),
+            ("answer-run-times", .runTimes([RunTimes(type: "send_email", times: [3, 1, 2])])),
             ("answer-jobs", .jobs([summary], next: JobPosition(rank: 5 << 48, id: id))),
             ("answer-queues", .queues([figures])),
             ("answer-changed", .changed(count: 1_000, hasMore: true)),
@@ -181,6 +183,8 @@ enum JobSamples {
         ("query-queue", .queue("mail")),
         ("query-schedules", .schedules(ScheduleFilter(queue: "mail", id: "nightly"))),
         ("query-timings", .timings(after: 7)),
+        ("query-search", .search(JobSearch(filter, text: "ann", after: JobPosition(rank: 1, id: id), limit: 100))),
+        ("query-run-times", .runTimes(queue: "mail")),
         ("query-key", .key("k", queue: "mail")),
     ]
 

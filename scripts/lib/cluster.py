@@ -67,7 +67,7 @@ class ClusterMember(Tribe):
     def changes(self, member: str) -> list[dict]:
         """What it has logged of a member: every change of its state, in order."""
         return [line for line in self.log()
-                if line["message"].startswith("member is ") and line.get("member") == member]
+                if line["message"].startswith(("member is ", "member has ")) and line.get("member") == member]
 
 
 class Cluster:

@@ -100,7 +100,7 @@ private struct SilenceAlerts: ParsableCommand {
                 throw CommandFailure(kind: .negative, message: "the answer cannot be read")
             }
             HostProcess.writeToStandardOutput(
-                options.json ? answer.line : Array("\(rule) is silent until \(until)\n".utf8))
+                options.json ? answer.line : Array("\(rule) is silenced until \(until)\n".utf8))
         }
     }
 }

@@ -111,7 +111,7 @@ struct BreakerReport {
     init(_ value: JSONValue) {
         name = value.member("name")?.string ?? "-"
         state = value.member("state")?.string ?? "-"
-        nextProbe = value.member("nextProbe")?.string
+        nextProbe = value.member("nextProbe")?.string.map { DurationText.approximate($0) }
         if let override = value.member("override") {
             reason = override.member("reason")?.string
         } else {

@@ -57,7 +57,7 @@ extension CacheCommand {
                     HostProcess.writeToStandardOutput(item.sourceText + "\n")
                 } else {
                     let key = item.member("key")?.string ?? "base64:" + (item.member("key64")?.string ?? "")
-                    let ttl = item.member("ttl")?.string ?? "-"
+                    let ttl = DurationText.approximate(item.member("ttl")?.string ?? "-")
                     let size = item.member("size")?.int64 ?? 0
                     HostProcess.writeToStandardOutput("\(key)\t\(size)\t\(ttl)\n")
                 }

@@ -6,12 +6,13 @@ extension JobsCommand {
         static let configuration = CommandConfiguration(
             abstract: "List jobs.",
             discussion: """
-                Newest first. With --state, waiting jobs are listed in the order they will run. --json prints one \
-                object per line.
+                Newest first. With --state, unfinished jobs are listed in the order they will run, and dead or \
+                retrying ones with their last error. --json prints one object per line.
 
                 EXAMPLES
                   tribe jobs list
                   tribe jobs list --queue mail --state dead --limit 100
+                  tribe jobs list --search user@example.com
                   tribe jobs list --state dead --json | jq -r .id | xargs tribe jobs retry
                 """)
 
@@ -20,7 +21,7 @@ extension JobsCommand {
 
         @Option(
             help: ArgumentHelp(
-                "Only jobs in this state: scheduled, ready, leased, retrying, completed, dead, cancelled.",
+                "Only jobs in this state: scheduled, ready, held, leased, retrying, completed, dead, cancelled.",
                 valueName: "state"))
         var state: String?
 
@@ -29,6 +30,9 @@ extension JobsCommand {
 
         @Option(help: ArgumentHelp("Only jobs with this tag.", valueName: "text"))
         var tag: String?
+
+        @Option(help: ArgumentHelp("Only jobs with this text in their payload or in an error.", valueName: "text"))
+        var search: String?
 
         @Option(help: ArgumentHelp("Maximum number of jobs. (default: 20)", valueName: "number"))
         var limit: Int?
@@ -41,17 +45,21 @@ extension JobsCommand {
 
         func run() throws {
             try reportingFailures {
-                let filters = [("queue", queue), ("state", state), ("type", type), ("tag", tag)].compactMap {
-                    name, value in value.map { "\(name)=\(NodeClient.percentEncoded($0))" }
+                let state = state.map(JobText.state(named:))
+                let given = [("queue", queue), ("state", state), ("type", type), ("tag", tag), ("search", search)]
+                let filters = given.compactMap { name, value in
+                    value.map { "\(name)=\(NodeClient.percentEncoded($0))" }
                 }
+                let extras = state == "dead" || state == "retrying" ? ["with=lastError"] : []
                 var rows = [["ID", "QUEUE", "TYPE", "STATE", "TRIES", "SINCE"]]
-                let missing = try options.client().list("/v1/jobs", filters, max: limit ?? 20) { job in
+                let missing = try options.client().list("/v1/jobs", filters, extras: extras, max: limit ?? 20) { job in
                     if options.json {
                         HostProcess.writeToStandardOutput(job.sourceText + "\n")
                     } else {
                         rows.append(JobText.row(job))
                     }
                 }
+                if rows.contains(where: { $0.count > rows[0].count }) { rows[0].append("LAST ERROR") }
                 if !options.json { HostProcess.writeToStandardOutput(Terminal.table(rows)) }
                 if let missing { HostProcess.writeToStandardError(missing) }
             }
@@ -65,15 +73,21 @@ extension NodeClient {
         try request(method, path, headers: [("Content-Type", "application/json")], body: json)
     }
 
-    /// Calls `body` with up to `max` items of a list, page by page. Not nil: a part of it could not be asked for, in
-    /// words for people.
+    /// Calls `body` with up to `max` items of a list, page by page. Returns a warning if the list is incomplete.
+    ///
+    /// - Parameter extras: parameters that only add detail. They are dropped if the node is too old to know them.
     func list(
-        _ path: String, _ parameters: [String], max: Int = .max, pageMax: Int = 1_000, _ body: (JSONValue) -> Void
+        _ path: String, _ parameters: [String], extras: [String] = [], max: Int = .max, pageMax: Int = 1_000,
+        _ body: (JSONValue) -> Void
     ) throws -> String? {
         var (left, cursor, missing): (Int, String?, String?) = (max, nil, nil)
         repeat {
             let query = parameters + ["limit=\(min(left, pageMax))"] + (cursor.map { ["cursor=\($0)"] } ?? [])
-            let answer = try request("GET", path + "?" + query.joined(separator: "&"))
+            var answer = try ask("GET", path + "?" + (query + extras).joined(separator: "&"))
+            if answer.status == 422, !extras.isEmpty {
+                answer = try ask("GET", path + "?" + query.joined(separator: "&"))
+            }
+            guard answer.status == 200 else { throw Self.failure(answer) }
             let page = try JSONDocument(answer.body, limits: .payloads)
             if var items = page.root.member("items")?.elements {
                 while let item = items.next() {
@@ -82,7 +96,8 @@ extension NodeClient {
                 }
             }
             if let parts = page.root.member("missing")?.elements {
-                missing = "not listed: \(parts.count) of 16 parts of the queues, whose nodes did not answer\n"
+                let noun = parts.count == 1 ? "job partition" : "job partitions"
+                missing = "this list is incomplete: \(parts.count) \(noun) did not answer; see tribe status\n"
             }
             cursor = page.root.member("next")?.string
         } while cursor != nil && left > 0
@@ -100,11 +115,25 @@ enum JobText {
         return document.root.member("id")?.string ?? ""
     }
 
+    /// The state that people mean by an everyday word. Other words stay as they are, for the node to judge.
+    static func state(named word: String) -> String {
+        ["waiting": "ready", "running": "leased", "done": "completed", "failed": "dead"][word] ?? word
+    }
+
     static func row(_ job: JSONValue) -> [String] {
         let state = job.member("state")?.string ?? ""
         let tries = "\(job.member("attempt")?.int64 ?? 0)/\(job.member("maxAttempts")?.int64 ?? 0)"
         let names = ["queue", "type"].map { Terminal.cut(job.member($0)?.string ?? "", to: 14) }
-        return [job.member("id")?.string ?? "", names[0], names[1], state, tries, time(job)]
+        return [job.member("id")?.string ?? "", names[0], names[1], state, tries, time(job)] + lastError(job)
+    }
+
+    private static let errorWidth = 60
+
+    /// One cell, or none if the job has no error.
+    private static func lastError(_ job: JSONValue) -> [String] {
+        let parts = ["class", "message"].compactMap { job.member("lastError")?.member($0)?.string }
+        let words = parts.filter { !$0.isEmpty }.joined(separator: ": ").split(whereSeparator: \.isWhitespace)
+        return words.isEmpty ? [] : [Terminal.cut(Terminal.plain(words.joined(separator: " ")), to: errorWidth)]
     }
 
     /// When its state began or ends, to the second.

@@ -4,7 +4,7 @@ import Reactor
 extension QueuesCommand {
     struct Purge: ParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Delete waiting jobs of a queue.",
+            abstract: "Delete jobs of a queue.",
             discussion: """
                 Deletes all unfinished jobs that no worker has, or only those in the given --state. Asks for \
                 confirmation unless --yes is given.
@@ -34,7 +34,7 @@ extension QueuesCommand {
                 var json = JSONWriter()
                 json.object { json in
                     guard !states.isEmpty else { return }
-                    json.array("states") { json in for state in states { json.string(state) } }
+                    json.array("states") { json in for state in states { json.string(JobText.state(named: state)) } }
                 }
                 try QueuesCommand.sweep(name, "purge", json.bytes, options, what: "deleted")
             }

@@ -23,8 +23,8 @@ extension QueuesCommand {
         static let configuration = CommandConfiguration(
             abstract: "List queues with job counts.",
             discussion: """
-                WAITING: jobs ready for a worker. LATER: scheduled jobs and retries. OLDEST: how long the first \
-                waiting job has been ready. --json prints one object per line.
+                LATER: scheduled, held and retrying jobs. OLDEST: how long the oldest ready job has waited. \
+                --json prints one object per line.
 
                 EXAMPLES
                   tribe queues list
@@ -35,7 +35,7 @@ extension QueuesCommand {
 
         func run() throws {
             try reportingFailures {
-                var rows = [["QUEUE", "WAITING", "RUNNING", "LATER", "DONE", "DEAD", "OLDEST", ""]]
+                var rows = [["QUEUE", "READY", "LEASED", "LATER", "COMPLETED", "DEAD", "OLDEST", ""]]
                 let missing = try options.client().list("/v1/queues", []) { queue in
                     if options.json {
                         HostProcess.writeToStandardOutput(queue.sourceText + "\n")

@@ -115,7 +115,8 @@ struct TopScreen {
         _ = rows(root, "queues") { queue in
             let oldest = number("oldestSeconds", of: queue)
             let cells = [
-                text("name", of: queue), count("ready", of: queue), "\(Int(oldest)) s", count("leased", of: queue),
+                text("name", of: queue), count("ready", of: queue), CountText.age(Int64(oldest * 1e3)),
+                count("leased", of: queue),
                 count("retrying", of: queue), count("dead", of: queue),
             ]
             found.append((oldest * 1e3 + number("ready", of: queue), cells))
@@ -123,7 +124,7 @@ struct TopScreen {
         }
         let unknown = root.member("queuesComplete")?.boolean == false ? [["(unknown)", "?", "?", "?", "?", "?"]] : []
         // The queues furthest behind come first.
-        return [["QUEUE", "WAITING", "OLDEST", "RUNNING", "RETRYING", "FAILED"]] + unknown
+        return [["QUEUE", "READY", "OLDEST", "LEASED", "RETRYING", "DEAD"]] + unknown
             + found.sorted { $0.weight > $1.weight }.map(\.cells)
     }
 

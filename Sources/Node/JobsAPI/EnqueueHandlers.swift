@@ -130,7 +130,7 @@ extension JobCall {
         let which = bodies.count == 1 ? "The payload" : "The payload of job \(place)"
         let length = bodies[place].job.payload.count
         exchange.respond(
-            .payloadTooLarge, "\(which) has \(length) bytes, of \(ByteSize.render(max)) at most (jobs.payloadMax).")
+            .payloadTooLarge, "\(which) has \(length) bytes; the limit is \(ByteSize.render(max)) (jobs.payloadMax).")
         return false
     }
 
@@ -146,7 +146,7 @@ extension JobCall {
         var query = QueryFields(head.query)
         let keptFor = query.duration("keyFor", in: JobRanges.keyKept)
         let key: String? = if let text = head[.idempotencyKey] { String(copying: text) } else { nil }
-        if key == nil, keptFor != nil { query.fault("keyFor", "Without an Idempotency-Key there is nothing to keep.") }
+        if key == nil, keptFor != nil { query.fault("keyFor", "This needs an Idempotency-Key header.") }
         guard query.finish(exchange) else { return nil }
         guard let key else { return Repetition() }
         guard JobName.isValid(key) else {

@@ -61,6 +61,26 @@ extension JobSummary {
     }
 }
 
+extension FoundJob {
+    func writeLastError(to json: inout JSONWriter) {
+        guard let lastError else { return json.nullMember("lastError") }
+        json.object("lastError") { json in
+            json.member("class", lastError.kind)
+            json.member("message", lastError.message)
+        }
+    }
+}
+
+extension RunTimes {
+    func write(to json: inout JSONWriter) {
+        json.member("type", type)
+        json.member("count", count)
+        json.member("median", duration: median)
+        json.member("p95", duration: p95)
+        json.member("longest", duration: longest)
+    }
+}
+
 extension JobDetails {
     func write(to json: inout JSONWriter) {
         summary.write(to: &json)

@@ -9,34 +9,35 @@ import Web
 /// Every job has one place in the order of its list, whichever partition it is in. So one position is cursor enough:
 /// each partition goes on behind it. A partition may look at a thousand rows, find few jobs that fit, and say how far
 /// it came: what the others found beyond that place waits for the next page.
-enum JobListing {
-    static let limitDefault = 100
+struct JobListing: Sendable {
+    private let call: JobCall
+    private let search: JobSearch
+    /// Whether items have `lastError`. Without it, no payload or error is read.
+    private let showsErrors: Bool
+
+    private static let limitDefault = 100
 
     static let handle: APIRoute.Handler = { service, exchange, _ in
         let call = JobCall(service, exchange)
         let head = exchange.head
         var query = QueryFields(head.query)
         let filter = JobFilter(reading: &query)
+        let text = query.text("search", max: JobLimits.nameBytesMax)
+        let showsErrors = query.word("with", of: [("lastError", true)]) ?? (text != nil)
         let limit = query.integer("limit", in: 1...JobLimits.rowsPerPageMax) ?? limitDefault
         let cursor = query.bytes("cursor")
         guard query.finish(exchange) else { return }
         if let queue = filter.queue, !call.admits([queue]) { return }
-        let secret = service.node.sharedCursorSecret
-        let position = cursor.flatMap { JobPosition(cursor: $0, of: filter, secret) }
-        guard cursor == nil || position != nil else {
-            return exchange.respond(.badCursor, "The cursor is none of this cluster, or of a list with other filters.")
+        // Where a page ends would tell what the payloads of other queues contain.
+        guard text == nil || filter.queue != nil || !call.isBound else {
+            return exchange.respond(.forbidden, "This token is limited to some queues: name the queue to search.")
         }
-        let partitions = filter.queue.map { [call.jobs.partition(of: $0)] } ?? call.jobs.partitions
-        let pages = Collected<Page>(from: partitions.count) { pages in
-            answer(call, pages, filter, limit, secret)
+        var search = JobSearch(filter, text: text, after: nil, limit: limit)
+        search.position = cursor.flatMap { JobPosition(cursor: $0, of: search, service.node.sharedCursorSecret) }
+        guard cursor == nil || search.position != nil else {
+            return exchange.respond(.badCursor, "This cursor belongs to another cluster or another search.")
         }
-        for partition in partitions {
-            call.jobs.ask(
-                .list(filter, after: position, limit: limit), in: partition, on: exchange.loop, time: call.time
-            ) { reply in
-                pages.add([Page(partition: partition, reply: reply)])
-            }
-        }
+        JobListing(call: call, search: search, showsErrors: showsErrors).gather()
     }
 
     private struct Page: Sendable {
@@ -44,30 +45,56 @@ enum JobListing {
         let reply: JobReply
     }
 
-    private static func answer(
-        _ call: JobCall, _ pages: [Page], _ filter: JobFilter, _ limit: Int, _ secret: HashSecret
+    private func gather() {
+        let partitions = search.filter.queue.map { [call.jobs.partition(of: $0)] } ?? call.jobs.partitions
+        let pages = Collected<Page>(from: partitions.count) { answer($0) }
+        for partition in partitions {
+            ask(partition, forErrors: showsErrors) { pages.add([Page(partition: partition, reply: $0)]) }
+        }
+    }
+
+    /// An older leader can still list its jobs, which then have no `lastError`. It cannot search them.
+    private func ask(
+        _ partition: JobPartitionID, forErrors: Bool, completion: @escaping @Sendable (JobReply) -> Void
     ) {
+        let query: JobQuery =
+            forErrors ? .search(search) : .list(search.filter, after: search.position, limit: search.limit)
+        call.jobs.ask(query, in: partition, on: call.exchange.loop, time: call.time) { reply in
+            guard forErrors, search.text == nil, reply.isFromOlderLeader else { return completion(reply) }
+            ask(partition, forErrors: false, completion: completion)
+        }
+    }
+
+    private func answer(_ pages: [Page]) {
         guard call.exchange.isAnswerable else { return }
-        var merging = JobMerging(filter)
+        guard !pages.contains(where: \.reply.isFromOlderLeader) else {
+            return call.exchange.respond(.upgradePending, "Searching jobs works once all nodes run this release.")
+        }
+        var merging = JobMerging(search.filter)
         var missing = MissingPartitions()
+        var searched: [JobID: FoundJob] = [:]
         for page in pages {
             if case .answer(.jobs(let jobs, let next)) = page.reply {
                 merging.add(jobs, next: next)
+            } else if case .answer(.found(let jobs, let next)) = page.reply {
+                merging.add(jobs.map(\.summary), next: next)
+                for job in jobs { searched[job.summary.id] = job }
             } else {
                 missing.add(page.partition, page.reply)
             }
         }
         if missing.count == pages.count { return missing.refuse(call) }
-        let (jobs, next) = merging.page(limit: limit)
+        let (jobs, next) = merging.page(limit: search.limit)
         call.answer { json in
             json.array("items") { json in
-                for job in jobs where call.permits(job.queue) { json.object { job.write(to: &$0) } }
+                for job in jobs where call.permits(job.queue) {
+                    json.object { json in
+                        job.write(to: &json)
+                        searched[job.id]?.writeLastError(to: &json)
+                    }
+                }
             }
-            if let next {
-                json.member("next", next.text(of: filter, secret))
-            } else {
-                json.nullMember("next")
-            }
+            json.member("next", orNull: next?.text(of: search, call.node.sharedCursorSecret))
             missing.write(to: &json)
         }
     }
@@ -139,32 +166,35 @@ extension JobFilter {
         from = query.time("from")
         to = query.time("to")
     }
+}
 
+extension JobSearch {
     /// So that a cursor fits only the list that it was made for.
     fileprivate var words: String {
-        let times = [from, to].map { $0.map(String.init) ?? "" }
-        return ([queue ?? "", state?.word ?? "", type ?? "", tag ?? ""] + times).joined(separator: "\u{0}")
+        let names = [filter.queue, filter.state?.word, filter.type, filter.tag].map { $0 ?? "" }
+        let times = [filter.from, filter.to].map { $0.map(String.init) ?? "" }
+        return (names + times + [text].compactMap(\.self)).joined(separator: "\u{0}")
     }
 }
 
 extension JobPosition {
     /// Opaque text: 16 hexadecimal digits of the rank, 16 of the id, and 16 of a keyed check.
-    fileprivate func text(of filter: JobFilter, _ secret: HashSecret) -> String {
+    fileprivate func text(of search: JobSearch, _ secret: HashSecret) -> String {
         let place = JobID(rawValue: rank).description + id.description
-        return place + Self.check(place, filter, secret)
+        return place + Self.check(place, search, secret)
     }
 
-    fileprivate init?(cursor: [UInt8], of filter: JobFilter, _ secret: HashSecret) {
+    fileprivate init?(cursor: [UInt8], of search: JobSearch, _ secret: HashSecret) {
         let text = String(decoding: cursor, as: UTF8.self)
         guard cursor.count == 48, let rank = JobID(String(text.prefix(16))),
             let id = JobID(String(text.dropFirst(16).prefix(16))),
-            text.hasSuffix(Self.check(String(text.prefix(32)), filter, secret))
+            text.hasSuffix(Self.check(String(text.prefix(32)), search, secret))
         else { return nil }
         self.init(rank: rank.rawValue, id: id)
     }
 
-    private static func check(_ place: String, _ filter: JobFilter, _ secret: HashSecret) -> String {
-        let words = place + filter.words
+    private static func check(_ place: String, _ search: JobSearch, _ secret: HashSecret) -> String {
+        let words = place + search.words
         return JobID(rawValue: secret.hash(words.utf8.span) >> 1).description
     }
 }

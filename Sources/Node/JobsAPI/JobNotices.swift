@@ -20,8 +20,8 @@ enum JobNotices {
     }
 
     static func rewound(by lead: UInt64) -> String {
-        "a wrong clock had moved the time of job partitions \(DurationText.render(.seconds(lead / 1_000))) ahead, and "
-            + "it was set back. Jobs that were delayed in that time may be as late: tribe jobs retry starts one now"
+        "a wrong clock had moved the time of job partitions \(DurationText.approximate(milliseconds: lead)) ahead, and "
+            + "it was set back. Jobs delayed meanwhile may start that much late: tribe jobs retry starts one now"
     }
 
     static let disputed =

@@ -14,7 +14,7 @@ extension Problem {
                 ? "If they are gone for good: tribe jobs recover \(outage.nodes.map(\.text).joined(separator: " "))"
                     + " --accept-loss"
                     + (outage.broken.isEmpty ? "" : ". For a damaged file try tribe jobs salvage first.")
-                : "It goes on when they are back; see tribe status."
+                : "The queue resumes when they are back; see tribe status."
             self.init(
                 outage.unreachable.isEmpty ? .storageFailed : .noQuorum,
                 "Too few copies of this queue are available: \(outage.text).\(Self.standing(mayStand)) \(advice)")
@@ -23,7 +23,7 @@ extension Problem {
         case .late(let mayStand):
             self.init(.deadline, "The nodes that keep these jobs did not answer in time.\(Self.standing(mayStand))")
         case .full:
-            self.init(.overloaded, "Too many requests wait for nodes that do not answer.")
+            self.init(.overloaded, "Too many requests are waiting for nodes that do not answer.")
         case .notBegun(let missing):
             let names =
                 missing.isEmpty
@@ -37,23 +37,23 @@ extension Problem {
     }
 
     private static func standing(_ mayStand: Bool) -> String {
-        mayStand ? " The change may have been made all the same." : ""
+        mayStand ? " The change may still have been made." : ""
     }
 
     init(_ refusal: JobRefusal) {
         switch refusal {
         case .notFound: self.init(.notFound, "There is no such job or queue.")
-        case .keyReused: self.init(.idempotencyKeyReused, "This Idempotency-Key came with another body before.")
-        case .conflict: self.init(.conflict, "The job's state does not allow it.")
+        case .keyReused: self.init(.idempotencyKeyReused, "This Idempotency-Key was already used with a different body.")
+        case .conflict: self.init(.conflict, "The job's current state does not allow this.")
         case .storageFull: self.init(.storageFull, "The disk has no room for more jobs (jobs.diskReserve).")
         case .storageFailed:
             self.init(.storageFailed, "These jobs cannot be read or written; the log of their node says why.")
-        case .tooManyQueues: self.init(.conflict, "There are as many queues as there may be.")
-        case .tooManySchedules: self.init(.conflict, "There are as many schedules as there may be: delete some.")
+        case .tooManyQueues: self.init(.conflict, "The maximum number of queues has been reached.")
+        case .tooManySchedules: self.init(.conflict, "The maximum number of schedules has been reached: delete some.")
         case .upgradePending:
             self.init(.upgradePending, "Limits, follow-ups, push and schedules begin once all nodes run this release.")
-        case .busy: self.init(.overloaded, "Too many requests wait for the disk.")
-        case .restoring: self.init(.overloaded, "A backup is being restored: jobs are taken again when that ends.")
+        case .busy: self.init(.overloaded, "Too many requests are waiting for the disk.")
+        case .restoring: self.init(.overloaded, "A backup is being restored. Try again when it has finished.")
         }
     }
 
@@ -61,7 +61,7 @@ extension Problem {
     init?(_ settled: Settled) {
         switch settled {
         case .done: return nil
-        case .leaseLost: self.init(.leaseLost, "Another lease of the job was given out, or it was settled otherwise.")
+        case .leaseLost: self.init(.leaseLost, "The job has been leased again, or was already settled.")
         case .cancelled: self.init(.jobCancelled, "The job was cancelled.")
         case .notFound: self.init(.notFound, "There is no such job.")
         }

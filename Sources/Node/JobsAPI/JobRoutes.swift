@@ -65,6 +65,7 @@ extension JobService {
     private static let queueRoutes: [APIRoute] = [
         APIRoute(Route(.get, "/v1/queues", .listQueues, .anywhere(QueueListing.handle))),
         APIRoute(Route(.get, "/v1/queues/{queue}", .getQueue, .anywhere(QueueHandlers.get))),
+        APIRoute(Route(.get, "/v1/queues/{queue}/times", .getRunTimes, .anywhere(QueueHandlers.runTimes))),
         APIRoute(Route(.put, "/v1/queues/{queue}", .putQueue, .anywhere(QueueHandlers.put))),
         APIRoute(Route(.post, "/v1/queues/{queue}/pause", .pauseQueue, .anywhere(QueueHandlers.pause))),
         APIRoute(Route(.post, "/v1/queues/{queue}/resume", .resumeQueue, .anywhere(QueueHandlers.resume))),

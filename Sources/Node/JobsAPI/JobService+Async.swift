@@ -79,7 +79,7 @@ extension JobReply {
 extension Problem {
     /// From a peer of another version.
     static let unexpectedAnswer = Problem(
-        .internalError, "The node that keeps these jobs gave an answer of another kind.")
+        .internalError, "The node that keeps these jobs gave an unexpected answer.")
 
     init(_ error: any Error) { self = error as? Problem ?? Problem(.internalError, "\(error)") }
 

@@ -55,7 +55,7 @@ extension JobService {
             "tribe_jobs_oldest_ready_seconds", .gauge, "How long the oldest ready job of a queue has been ready.",
             merging: .highest)
         var dead = MetricFamily(
-            "tribe_jobs_dead_recently", .gauge, "Jobs that failed for good in the last 5 minutes, up to 1,000.")
+            "tribe_jobs_dead_recently", .gauge, "Jobs that died in the last 5 minutes, up to 1,000.")
         var paused = MetricFamily("tribe_jobs_paused", .gauge, "1 while a queue is paused, else 0.", merging: .highest)
         for row in rows {
             paused.add(row.queues.allSatisfy(\.isPaused) ? 1 : 0, ("queue", row.name))

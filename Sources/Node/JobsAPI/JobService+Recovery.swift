@@ -22,7 +22,7 @@ extension JobService.Parts {
     /// Jobs begin although these nodes have never been up.
     func begin(without nodes: [NodeID], time: UInt64, completion: @escaping RecoveryCompletion) {
         guard keeper.plane == nil else {
-            let detail = "Jobs have begun already. If a node has lost its disk: tribe jobs recover."
+            let detail = "Jobs have already begun. If a node has lost its disk: tribe jobs recover."
             return completion(.failure(Problem(.conflict, detail)))
         }
         if let problem = objection(toGivingUp: nodes) { return completion(.failure(problem)) }
@@ -106,7 +106,7 @@ extension JobService.Parts {
     ) {
         let before = keeper.plane
         held.logger.warning(
-            "an operator restarts job partitions",
+            "an operator is restarting job partitions",
             metadata: [
                 "partitions": "\(recovery.partitions)", "empty": "\(recovery.empty)", "without": "\(nodes.phrase)",
             ])

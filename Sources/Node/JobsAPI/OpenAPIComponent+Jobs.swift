@@ -159,7 +159,15 @@ extension OpenAPIComponent {
         .required("tags", .array(.string), "Its tags."),
     ]
 
-    static let jobSummarySchema = Schema.object(summary)
+    static let jobSummarySchema = Schema.object(
+        summary + [
+            .optional(
+                "lastError", .nullable(.object(Array(error.prefix(2)))),
+                """
+                In lists that ask for it: why a dead or retrying job last failed, shortened; null for other jobs. \
+                Absent while an older release leads the job's queue.
+                """)
+        ])
 
     static let jobSchema = Schema.object(
         summary + [

@@ -7,6 +7,7 @@ extension OpenAPIComponent {
     static let queue = OpenAPIComponent("Queue") { queueSchema }
     static let queuePage = OpenAPIComponent("QueuePage") { queuePageSchema }
     static let queueSweep = OpenAPIComponent("QueueSweep") { queueSweepSchema }
+    static let runTimes = OpenAPIComponent("RunTimes") { runTimesSchema }
     static let workerPage = OpenAPIComponent("WorkerPage") { workerPageSchema }
 
     static func page(of item: OpenAPIComponent) -> Schema {
@@ -54,6 +55,16 @@ extension OpenAPIComponent {
         .optional("count", .integer, "Maximum number of jobs; the first limit reached applies."),
         .optional("age", .component(.duration), "Maximum age."),
         .optional("bytes", .oneOf([.integer, .string]), "Maximum size: bytes, or text like 64MiB."),
+    ]
+
+    static let runTimesSchema = Schema.object([.required("items", .array(.object(typeTimes)), "One for each type.")])
+
+    private static let typeTimes: [Schema.Member] = [
+        .required("type", .string, "The type of the jobs."),
+        .required("count", .integer, "How many jobs were measured."),
+        .required("median", .component(.duration), "Half of them took at most this long."),
+        .required("p95", .component(.duration), "95% of them took at most this long."),
+        .required("longest", .component(.duration), "The time of the slowest."),
     ]
 
     static let workerPageSchema = Schema.object([

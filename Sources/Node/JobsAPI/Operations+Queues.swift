@@ -7,8 +7,8 @@ extension Operation {
     static let listJobs = Operation(
         "listJobs", "List jobs",
         detail: """
-            With state, waiting jobs are listed in the order they will run and finished ones by their end, the latest \
-            first. Otherwise the newest jobs come first.
+            With state, unfinished jobs are listed in the order they will run and finished ones by their end, the \
+            latest first. Otherwise the newest jobs come first.
             """,
         tag: .jobs, role: [.read, .jobs],
         parameters: [
@@ -18,9 +18,13 @@ extension Operation {
             .query("tag", .string, "Only jobs with this tag."),
             .query("from", .formatted("date-time"), "Only jobs enqueued at or after this time."),
             .query("to", .formatted("date-time"), "Only jobs enqueued at or before this time."),
+            .query(
+                "search", .string,
+                "Only jobs with this text in their payload or in an error, ignoring the case of A to Z."),
+            .query("with", .words(["lastError"]), "Adds lastError to each job, as search does."),
         ] + page,
         answers: [
-            Answer(200, "A page; with filters it may be short before the end.", [.json(.component(.jobPage))])
+            Answer(200, "A page; with filters it may be short or empty before the end.", [.json(.component(.jobPage))])
         ],
         problems: [.badCursor] + jobProblems)
 
@@ -34,6 +38,13 @@ extension Operation {
         "getQueue", "Get a queue",
         tag: .jobs, role: [.read, .jobs], parameters: [queue],
         answers: [Answer(200, "Its figures and settings.", [.json(.component(.queue))])],
+        problems: [.invalidKey, .notFound] + jobProblems)
+
+    static let getRunTimes = Operation(
+        "getRunTimes", "Get the run times of a queue's jobs",
+        detail: "From lease to completion, for the last 1,000 completed jobs that the queue still keeps.",
+        tag: .jobs, role: [.read, .jobs], parameters: [queue],
+        answers: [Answer(200, "The run times by job type.", [.json(.component(.runTimes))])],
         problems: [.invalidKey, .notFound] + jobProblems)
 
     static let putQueue = Operation(

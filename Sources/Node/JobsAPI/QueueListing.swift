@@ -16,7 +16,7 @@ enum QueueListing {
         let secret = service.node.sharedCursorSecret
         let last = cursor.flatMap { name(in: $0, secret) }
         guard cursor == nil || last != nil else {
-            return exchange.respond(.badCursor, "The cursor is none of this cluster.")
+            return exchange.respond(.badCursor, "This cursor belongs to another cluster or another list.")
         }
         let partitions = call.jobs.partitions
         let pages = Collected<Page>(from: partitions.count) { pages in

@@ -60,7 +60,7 @@ enum RecoveryHandlers {
     ) {
         guard !call.isBound else {
             return call.exchange.respond(
-                .forbidden, "The token is bound to some queues, and this is about all of them.")
+                .forbidden, "This affects all queues, but the token is limited to some.")
         }
         call.exchange.expire(after: call.time + time)
         let (jobs, home) = (call.jobs, call.exchange.loop)

@@ -152,7 +152,7 @@ extension SettingsKeeper {
         }
         metadata["applied"] = "\(report.applied.joined(separator: " "))"
         metadata["needsRestart"] = "\(report.needsRestart.joined(separator: " "))"
-        logger.info(report.isUnchanged ? "settings are in force already" : "settings reloaded", metadata: metadata)
+        logger.info(report.isUnchanged ? "settings are already in force" : "settings reloaded", metadata: metadata)
         for warning in report.warnings where !report.isUnchanged { logger.warning("\(warning)") }
     }
 

@@ -62,7 +62,7 @@ package struct SettingsChange: Sendable {
         _ ruling: RosterKeeper.Ruling?, _ reading: SettingsReading, _ sources: SettingsSources
     ) {
         guard case .refused(let generation) = ruling else { return }
-        let message = "generation \(reading.settings.generation) is not above all that the cluster has seen"
+        let message = "generation \(reading.settings.generation) is not higher than every one the cluster has seen"
         faults.append(
             SettingFault(
                 reading.place(of: reading.table["generation"], sources), message,

@@ -78,7 +78,7 @@ package final class RedisClient: @unchecked Sendable {
 
     private func checkSilence() {
         guard let connection, connection.backlog > 0, connection.sentCount > sentCount else {
-            return fail("no answer within \(silenceMax) ms")
+            return fail("no answer within \(DurationText.approximate(milliseconds: silenceMax))")
         }
         sentCount = connection.sentCount
         timer?.start(after: silenceMax)

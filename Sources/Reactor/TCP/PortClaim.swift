@@ -21,7 +21,7 @@ package final class PortClaim: Sendable {
         package var description: String {
             switch holder {
             case nil: "cannot bind \(address): another process listens there"
-            case getpid(): "cannot bind \(address): this node listens there already"
+            case getpid(): "cannot bind \(address): this node already listens there"
             case let holder?: "cannot bind \(address): the node of process \(holder) listens there"
             }
         }

@@ -53,6 +53,12 @@ package enum DurationText {
         return "\(time / large.milliseconds)\(large.name)" + (rest > 0 ? " \(rest)\(small.name)" : "")
     }
 
+    /// The same for a duration as an API writes it: `87475ms` becomes `1m 27s`. Other text stays as it is.
+    package static func approximate(_ text: String) -> String {
+        guard let duration = try? parse(text.utf8.span) else { return text }
+        return duration == .zero ? "0s" : approximate(milliseconds: UInt64(duration.milliseconds))
+    }
+
     /// The shortest exact spelling: the largest unit that divides it. Parts of a millisecond round up, so that a wait
     /// that was rendered is never short. What is below zero or above `longest` is rendered as these: a difference of
     /// two clocks may be.

@@ -15,6 +15,9 @@ package enum JobAnswer: Hashable, Sendable {
     case schedules([ScheduleDetails])
     case timings([ScheduleTiming])
     case key(KeyFigures)
+    /// `next`: as in `jobs`.
+    case found([FoundJob], next: JobPosition?)
+    case runTimes([RunTimes])
 
     /// On how many disks its new jobs are.
     package var copies: Int {

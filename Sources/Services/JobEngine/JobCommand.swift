@@ -205,12 +205,14 @@ package enum JobQuery: Hashable, Sendable {
     /// Up to 1,000 schedules that were changed after this revision, in that order.
     case timings(after: UInt64)
     case key(String, queue: String)
+    indirect case search(JobSearch)
+    case runTimes(queue: String)
 
-    /// Whether only nodes of version 4 of the peer protocol know it.
+    /// Whether nodes before version 4 of the peer protocol lack it. Later ones refuse what they lack with `conflict`.
     package var needsRaise: Bool {
         switch self {
         case .job, .list, .queues, .queue, .filePart: false
-        case .schedules, .timings, .key: true
+        case .schedules, .timings, .key, .search, .runTimes: true
         }
     }
 }

@@ -4,6 +4,10 @@ package enum JobLimits {
     package static let jobsPerEntryMax = 1_000
     /// Rows that a page of a list looks at or returns (Job rule 26).
     package static let rowsPerPageMax = 1_000
+    /// Bytes of payloads and errors after which a page of a search ends. It always reads one job.
+    package static let searchBytesMax = 1 << 20
+    /// Unicode scalars of an error's class or message in a list.
+    package static let listedErrorLengthMax = 200
     /// Attempts that are kept of a job.
     package static let attemptsKeptMax = 10
     package static let tagsMax = 10
@@ -24,7 +28,7 @@ package enum JobLimits {
     package static let priorityMax: UInt8 = 9
     package static let typesPerLeaseMax = 100
     package static let queuesPerLeaseMax = 100
-    /// Of a queue, a type, a key, a tag or a worker, in bytes of UTF-8.
+    /// Of a queue, a type, a key, a tag, a worker or a search text, in bytes of UTF-8.
     package static let nameBytesMax = 512
     /// Of a result or of progress: JSON.
     package static let resultBytesMax = 64 << 10

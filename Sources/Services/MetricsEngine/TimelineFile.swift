@@ -93,7 +93,8 @@ private final class TimelineTable: @unchecked Sendable {
                 try database.prepare("DELETE FROM minutes WHERE minute < ?").bind(oldest).run()
                 try database.execute("COMMIT")
             } catch {
-                try database.execute("ROLLBACK")
+                // After a full disk SQLite has rolled back already, and a second try would hide the reason.
+                if database.isInTransaction { try? database.execute("ROLLBACK") }
                 throw error
             }
             if database.logBytes > Self.logBytesMax { try database.checkpoint() }

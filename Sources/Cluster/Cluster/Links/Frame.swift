@@ -161,14 +161,14 @@ extension GoodbyeReason {
         switch self {
         case .unknown: "it runs a later release, and gives a reason that this one does not know"
         case .leaving: "it is stopping"
-        case .replaced: "a newer connection takes the place of this one"
-        case .wrongCluster: "it belongs to a cluster of another name; compare the two cluster.json files"
+        case .replaced: "a newer connection replaces this one"
+        case .wrongCluster: "it belongs to a cluster with another name; compare the two cluster.json files"
         case .version: "the two releases are too far apart; upgrade through the releases in between"
         case .uidConflict: "another running node has this node's id; stop one of them"
         case .bootSuperseded:
             "a process that started later has a copy of this node's data directory; stop one of the two"
         case .notInRoster: "this node is not in its roster; add it there with a higher generation"
-        case .wrongIdentity: "another node than the expected one is at this address; check the roster"
+        case .wrongIdentity: "a different node answers at this address; check the roster"
         case .noControl: "the control link is down"
         case .closed: "it has not heard from this node, or no longer has this secret"
         case .malformed: "it could not read a message of this node"

@@ -186,7 +186,7 @@ extension LinkTable {
     ) {
         switch connection.phase {
         case .dialling: break
-        case .greeting, .accepted: reject(id, .closed, "no HELLO has come", at: now, using: &random)
+        case .greeting, .accepted: reject(id, .closed, "no HELLO arrived", at: now, using: &random)
         case .open(let session):
             // Silent or outdated, or the connection that was to take its place has not come.
             let evidence: LinkEvidence = session.hasHeardGoodbye ? .replaced : .closed

@@ -15,7 +15,7 @@ extension LinkTable {
             case .goodbye: refused(id, GoodbyeReason(frame), at: now, using: &random)
             case .ping, .pong, .membership, .request, .response, .cancel, .replication, .records, .exchange, .state,
                 .tags, .publish, .jobs:
-                reject(id, .malformed, "\(frame.type) stands before HELLO", at: now, using: &random)
+                reject(id, .malformed, "\(frame.type) arrived before HELLO", at: now, using: &random)
             }
         case .open(let session):
             received(id, frame, session, connection, at: now, using: &random)

@@ -72,7 +72,7 @@ extension LinkTable {
         }
         guard before.boot <= peer.boot else { return (.bootSuperseded, "\(peer.id) has restarted since") }
         guard hello.kind == .control || before.boot == peer.boot else {
-            return (.noControl, "there is no control link to this start of \(peer.id)")
+            return (.noControl, "there is no control link to the current process of \(peer.id)")
         }
         return nil
     }

@@ -184,7 +184,7 @@ extension SnapshotKeeper {
         }
         guard !loading.isWhole else { return }
         logger.warning(
-            "the snapshot of the cache is damaged: what could be read was",
+            "the snapshot of the cache is damaged: the readable entries were loaded",
             metadata: ["damagedBytes": "\(loading.damagedBytes)"])
     }
 

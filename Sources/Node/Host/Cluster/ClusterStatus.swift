@@ -21,7 +21,7 @@ package struct ClusterStatus {
         var issues: [String] = []
         for member in snapshot.members {
             let id = member.id
-            if member.state != .alive { issues.append("\(id) is \(member.state.word)") }
+            if member.state != .alive { issues.append("\(id) \(member.state.phrase)") }
             guard let figures = figures[id] else {
                 if member.state == .alive { issues.append("\(id) did not answer") }
                 continue

@@ -70,6 +70,9 @@ extension MemberState {
         case .left: "left"
         }
     }
+
+    /// Follows the name of a member in a sentence.
+    package var phrase: String { self == .left ? "has left" : "is \(word)" }
 }
 
 extension NodeUID {

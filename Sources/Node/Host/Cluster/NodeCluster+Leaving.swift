@@ -30,7 +30,7 @@ extension NodeCluster {
             timer = nil
             if let needing = watch.summary.needing, needing > 0 {
                 logger.warning(
-                    "partitions were left to their copies: the drain took too long",
+                    "the drain took too long: copies take over the remaining partitions",
                     metadata: ["partitions": "\(needing)"])
             }
             completion()

@@ -294,7 +294,7 @@ extension NodeCluster: ClusterObserver {
     private func log(_ event: MemberEvent) {
         let level: Logger.Level = event.state == .suspect || event.state == .unreachable ? .warning : .info
         logger.log(
-            level: level, "member is \(event.state.word)",
+            level: level, "member \(event.state.phrase)",
             metadata: ["member": "\(event.id)", "before": "\(event.previous.word)", "cause": "\(event.cause.rawValue)"])
     }
 

@@ -39,7 +39,7 @@ package struct NodeReadiness {
                     name: "members",
                     detail: absent.isEmpty
                         ? "\(snapshot.members.count) present"
-                        : absent.map { "\($0.id) is \($0.state.word)" }.joined(separator: ", "),
+                        : absent.map { "\($0.id) \($0.state.phrase)" }.joined(separator: ", "),
                     isMet: absent.isEmpty, decides: false),
             ] + [isolation].compactMap(\.self)
     }

@@ -50,7 +50,7 @@ package final class JobBackup: BackupSource {
             case .answer(.refused(.notFound)), .answer(.refused(.busy)), .late, .full:
                 loop.monotonicNow < since + Self.patience
                     ? nil : Problem(.deadline, "A job partition keeps changing its leader, or is being copied.")
-            default: Problem(reply) ?? Problem(.internalError, "A node gave an answer of another kind.")
+            default: Problem(reply) ?? Problem(.internalError, "A node gave an unexpected answer.")
             }
         if let problem { return completion(.failure(problem)) }
         if case .answer = reply { offset = 0 }

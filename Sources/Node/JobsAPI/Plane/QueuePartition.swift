@@ -291,10 +291,11 @@ extension JobCommand {
 extension JobQuery {
     fileprivate var answerWithoutJobs: JobAnswer {
         switch self {
-        case .job, .queue, .key: .refused(.notFound)
+        case .job, .queue, .key, .runTimes: .refused(.notFound)
         case .schedules: .schedules([])
         case .timings: .timings([])
         case .list: .jobs([], next: nil)
+        case .search: .found([], next: nil)
         case .queues: .queues([])
         case .filePart: .filePart(JobFilePart())
         }

@@ -102,7 +102,7 @@ final class ScheduleRunner {
             ticks += done.count { $0.tick != nil }
             if case let count = done.count(where: { $0.through < $0.last }), count > 0 {
                 held.logger.warning(
-                    "schedules had fired ahead of time by a wrong clock: they go on from now",
+                    "a wrong clock made schedules fire early: they continue from now",
                     metadata: ["schedules": "\(count)"])
             }
             finish(timetable, isRefused: false)

@@ -28,7 +28,10 @@ enum PageFiles {
     }()
 
     private static let views = scripts(
-        ["overview", "application", "jobs", "job", "schedules", "cache", "breakers", "alerts", "cluster"], in: "views/")
+        [
+            "overview", "application", "jobs", "job", "queues", "schedules", "sweeps", "workers", "cache", "breakers",
+            "alerts", "cluster",
+        ], in: "views/")
 
     private static func scripts(_ names: [String], in folder: String) -> [String: EmbeddedFile] {
         names.reduce(into: [:]) { files, name in

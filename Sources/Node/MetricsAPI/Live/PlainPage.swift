@@ -69,8 +69,8 @@ enum PlainPage {
             ("Active users", "\(Int(application.users.estimate.rounded()))"),
             ("Cache hits", percent(figures.cacheHitRate)),
             ("Cache entries", "\(sum("tribe_cache_entries"))"),
-            ("Jobs waiting", jobs("ready")),
-            ("Jobs failed for good", jobs("dead")),
+            ("Ready jobs", jobs("ready")),
+            ("Dead jobs", jobs("dead")),
         ]
     }
 

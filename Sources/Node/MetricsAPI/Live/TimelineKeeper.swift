@@ -25,7 +25,8 @@ final class TimelineKeeper: @unchecked Sendable {
         let logger = start.logger
         file = start.dataDirectory.flatMap { directory in
             try? TimelineFile("\(directory.path)/timeline.sqlite") { fault in
-                logger.warning("the history of metrics could not be saved or read", metadata: ["reason": "\(fault)"])
+                let trouble = fault.kind == .full ? "saved: the disk is full" : "saved or read"
+                logger.warning("the history of metrics could not be \(trouble)", metadata: ["reason": "\(fault)"])
             }
         }
     }

@@ -63,7 +63,7 @@ final class BackupService: NodeService, @unchecked Sendable {
         guard let token = exchange.caller as? Token, !token.hasAllKeys || token.queues?.meansAll == false else {
             return true
         }
-        exchange.respond(.forbidden, "The token is bound to some keys or queues, and a backup is about all of them.")
+        exchange.respond(.forbidden, "A backup covers all keys and queues, but the token is limited to some.")
         return false
     }
 
@@ -73,7 +73,7 @@ final class BackupService: NodeService, @unchecked Sendable {
     ) {
         guard offset == 0 else {
             guard let restore, restore.expects(offset) else {
-                let detail = "No restore at this node waits for this offset: begin again at offset 0."
+                let detail = "No restore on this node expects this offset: start again at offset 0."
                 return completion(.failure(Problem(.conflict, detail)))
             }
             return restore.take(bytes, completion: completion)

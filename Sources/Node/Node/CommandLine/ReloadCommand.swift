@@ -54,7 +54,7 @@ struct ReloadCommand: ParsableCommand {
         let root = document.root
         let generation = root.member("generation")?.sourceText ?? "?"
         let (applied, waiting) = (names(root.member("applied")), names(root.member("needsRestart")))
-        guard !applied.isEmpty || !waiting.isEmpty else { return "Generation \(generation) is in force already.\n" }
+        guard !applied.isEmpty || !waiting.isEmpty else { return "Generation \(generation) is already in force.\n" }
         var text = "Generation \(generation) is in force."
         if !applied.isEmpty { text += " Applied: \(applied.joined(separator: ", "))." }
         if !waiting.isEmpty { text += " After a restart: \(waiting.joined(separator: ", "))." }
@@ -108,9 +108,9 @@ struct RosterSpread {
     var isAlone: Bool { known + behind.count + absent.count == 1 }
 
     var text: String {
-        let missing = absent.isEmpty ? "" : " Not there: \(absent.joined(separator: ", "))."
+        let missing = absent.isEmpty ? "" : " Not reachable: \(absent.joined(separator: ", "))."
         guard isComplete else {
-            return "the roster is not known yet to \(behind.joined(separator: ", ")), only to \(known) nodes.\(missing)"
+            return "\(known) nodes have the roster, but not yet \(behind.joined(separator: ", ")).\(missing)"
         }
         return "All \(known) reachable nodes have the roster.\(missing)\n"
     }

@@ -51,7 +51,7 @@ enum SystemHandlers {
                     exchange.respond(.noSettingsFile, "This node was started without a settings file.")
                 }
             }
-            keeper.reload(cause: "asked for by HTTP") { report in
+            keeper.reload(cause: "requested over HTTP") { report in
                 home.executeHereOrThere { answer(exchange, report) }
             }
         }

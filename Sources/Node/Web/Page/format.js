@@ -18,6 +18,7 @@ export function percent(rate) {
 
 export function milliseconds(value) {
   if (value == null) return '–'
+  if (value >= 120_000) return span(value / 1000)
   if (value >= 10_000) return `${Math.round(value / 1000)} s`
   if (value >= 1_000) return `${(value / 1000).toFixed(1)} s`
   return value >= 10 ? `${Math.round(value)} ms` : `${Math.round(value * 100) / 100} ms`

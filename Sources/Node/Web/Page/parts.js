@@ -193,7 +193,7 @@ export const field = ({
           { name, value, ...more },
           options.map((option) => {
             const [word, text] = Array.isArray(option) ? option : [option, option]
-            return h.option({ value: word }, text)
+            return h.option({ key: word, value: word }, text)
           })
         )
       : h.input({ name, type, value, required, autocomplete: 'off', spellcheck: 'false', ...more }),

@@ -19,6 +19,8 @@ extension JobMachine {
         case .schedules(let filter): return .schedules(try automation?.schedules.page(filter) ?? [])
         case .timings(let revision): return .timings(try automation?.schedules.timings(after: revision) ?? [])
         case .key(let key, let queue): return try figures(of: key, in: queue)
+        case .search(let asked): return try search(asked)
+        case .runTimes(let queue): return try runTimes(in: queue)
         }
     }
 
@@ -83,7 +85,7 @@ extension JobMachine {
         return .jobs(jobs, next: positions.count == rowsMax ? positions.last : nil)
     }
 
-    private func positions(
+    func positions(
         _ filter: JobFilter, after position: JobPosition?, max: Int
     ) throws(DatabaseFault) -> [JobPosition] {
         let above = filter.to.map { JobID(firstAfter: $0) } ?? JobID.highest
@@ -120,12 +122,12 @@ extension JobMachine {
 
 extension JobFilter {
     /// The jobs that it admits lie side by side in an index, but for its times.
-    fileprivate var isOneRange: Bool {
+    var isOneRange: Bool {
         let isTypeIndexed = type == nil || (queue != nil && (state == .ready || state == .dead))
         return tag == nil && isTypeIndexed && (state == nil ? queue == nil : from == nil && to == nil)
     }
 
-    fileprivate func admits(_ job: JobSummary) -> Bool {
+    func admits(_ job: JobSummary) -> Bool {
         (queue == nil || queue == job.queue) && (state == nil || state == job.state)
             && (type == nil || type == job.type) && (tag.map(job.tags.contains) ?? true)
             && (from.map { job.enqueuedAt >= $0 } ?? true) && (to.map { job.enqueuedAt <= $0 } ?? true)

@@ -8,6 +8,7 @@ final class JobNotes {
     private let setResult: Statement
     private let deleteNotes: Statement
     private let selectAttempts: Statement
+    private let selectLastFailure: Statement
     private let insertAttempt: Statement
     private let setError: Statement
     private let deleteAttempt: Statement
@@ -26,6 +27,11 @@ final class JobNotes {
         deleteNotes = try database.prepare("DELETE FROM notes WHERE id = ?")
         selectAttempts = try database.prepare(
             "SELECT number, worker, started, ended, ending, error FROM attempts WHERE job = ? ORDER BY token")
+        selectLastFailure = try database.prepare(
+            """
+            SELECT number, worker, started, ended, ending, error FROM attempts
+            WHERE job = ? AND (ending = 2 OR ending = 3) ORDER BY token DESC LIMIT 1
+            """)
         insertAttempt = try database.prepare(
             """
             INSERT OR REPLACE INTO attempts (job, token, number, worker, started, ended, ending, error)
@@ -88,13 +94,19 @@ extension JobNotes {
     func deleteAttempts(of id: JobID) throws(DatabaseFault) { try deleteAttempts.bind(id.rawValue).run() }
 
     func attempts(of id: JobID) throws(DatabaseFault) -> [JobAttempt] {
-        try selectAttempts.bind(id.rawValue).all { row in
-            JobAttempt(
-                number: UInt32(truncatingIfNeeded: row.int(0)), worker: row.text(1), startedAt: row.uint(2),
-                endedAt: row.uint(3),
-                ending: JobAttempt.Ending(rawValue: UInt8(truncatingIfNeeded: row.int(4))) ?? .lost,
-                error: row.isNull(5) ? nil : Self.error(row.blob(5)))
-        }
+        try selectAttempts.bind(id.rawValue).all { Self.attempt($0) }
+    }
+
+    /// The latest attempt that failed or lost its lease.
+    func lastFailure(of id: JobID) throws(DatabaseFault) -> JobAttempt? {
+        try selectLastFailure.bind(id.rawValue).first { Self.attempt($0) }
+    }
+
+    private static func attempt(_ row: borrowing DatabaseRow) -> JobAttempt {
+        JobAttempt(
+            number: UInt32(truncatingIfNeeded: row.int(0)), worker: row.text(1), startedAt: row.uint(2),
+            endedAt: row.uint(3), ending: JobAttempt.Ending(rawValue: UInt8(truncatingIfNeeded: row.int(4))) ?? .lost,
+            error: row.isNull(5) ? nil : error(row.blob(5)))
     }
 
     private static func bytes(of error: JobError) -> [UInt8] {

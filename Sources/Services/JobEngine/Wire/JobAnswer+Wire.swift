@@ -22,6 +22,8 @@ extension JobAnswer {
         case schedules = 12
         case timings = 13
         case key = 14
+        case found = 15
+        case runTimes = 16
     }
 
     package var bytes: [UInt8] {
@@ -90,6 +92,13 @@ extension JobAnswer {
             writer.append(Kind.key.rawValue)
             figures.limit.write(to: &writer)
             for count in [figures.running, figures.waiting, figures.recent] { writer.append(count: count) }
+        case .found(let jobs, let next):
+            writer.append(Kind.found.rawValue)
+            writer.append(list: jobs) { $1.write(to: &$0) }
+            writer.append(optional: next) { $1.write(to: &$0) }
+        case .runTimes(let types):
+            writer.append(Kind.runTimes.rawValue)
+            writer.append(list: types) { $1.write(to: &$0) }
         }
     }
 
@@ -135,6 +144,10 @@ extension JobAnswer {
                 KeyFigures(
                     limit: try JobLimit(reading: &reader), running: try reader.count(), waiting: try reader.count(),
                     recent: try reader.count()))
+        case .found:
+            let jobs = try reader.list(max: JobLimits.rowsPerPageMax, FoundJob.init(reading:))
+            self = .found(jobs, next: try reader.optional(JobPosition.init(reading:)))
+        case .runTimes: self = .runTimes(try reader.list(max: JobLimits.rowsPerPageMax, RunTimes.init(reading:)))
         }
         try reader.finish()
     }

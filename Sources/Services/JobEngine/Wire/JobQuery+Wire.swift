@@ -15,6 +15,8 @@ extension JobQuery {
         case schedules = 6
         case timings = 7
         case key = 8
+        case search = 9
+        case runTimes = 10
     }
 
     package var bytes: [UInt8] {
@@ -46,6 +48,12 @@ extension JobQuery {
         case .key(let key, let queue):
             writer.append(Kind.key.rawValue)
             for text in [key, queue] { writer.append(text: text) }
+        case .search(let search):
+            writer.append(Kind.search.rawValue)
+            search.write(to: &writer)
+        case .runTimes(let queue):
+            writer.append(Kind.runTimes.rawValue)
+            writer.append(text: queue)
         }
         return writer.bytes
     }
@@ -65,19 +73,21 @@ extension JobQuery {
         case .schedules: self = .schedules(try ScheduleFilter(reading: &reader))
         case .timings: self = .timings(after: try reader.number())
         case .key: self = .key(try reader.text(), queue: try reader.text())
+        case .search: self = .search(try JobSearch(reading: &reader))
+        case .runTimes: self = .runTimes(queue: try reader.text())
         }
         try reader.finish()
     }
 }
 
 extension JobFilter {
-    fileprivate func write(to writer: inout WireWriter) {
+    func write(to writer: inout WireWriter) {
         for text in [queue, type, tag] { writer.append(optional: text) { $0.append(text: $1) } }
         writer.append(optional: state) { $0.append($1.rawValue) }
         for time in [from, to] { writer.append(optional: time) { $0.append($1) } }
     }
 
-    fileprivate init(reading reader: inout WireReader) throws(WireFault) {
+    init(reading reader: inout WireReader) throws(WireFault) {
         self.init()
         queue = try reader.optionalText()
         type = try reader.optionalText()

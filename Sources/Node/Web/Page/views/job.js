@@ -2,20 +2,23 @@
 
 import { h } from '../dom.js'
 import { post, query } from '../api.js'
-import { ago, bytes, full, span } from '../format.js'
+import { ago, bytes, full, milliseconds } from '../format.js'
 import { attempt, button, empty, problem, section, state, stateIn } from '../parts.js'
 import { valueOf } from '../value.js'
 
 export const jobStates = {
-  ready: ['idle', 'Waiting'],
-  leased: ['busy', 'Running'],
+  ready: ['idle', 'Ready'],
+  leased: ['busy', 'Leased'],
   scheduled: ['idle', 'Scheduled'],
-  retrying: ['warn', 'Will retry'],
+  retrying: ['warn', 'Retrying'],
   held: ['idle', 'Held'],
   completed: ['good', 'Completed'],
-  dead: ['bad', 'Failed'],
+  dead: ['bad', 'Dead'],
   cancelled: ['idle', 'Cancelled']
 }
+
+export const isOver = (name) => ['completed', 'dead', 'cancelled'].includes(name)
+export const canRetry = (name) => isOver(name) || name === 'scheduled' || name === 'retrying'
 
 /** job: a `Resource`. back: the address of the list. changed: called after the job was retried or cancelled. */
 export function jobDetails(job, back, changed) {
@@ -30,8 +33,7 @@ export function jobDetails(job, back, changed) {
     job.refresh()
     changed()
   }
-  const isOver = ['completed', 'dead', 'cancelled'].includes(found.state)
-  const canRetry = isOver || ['scheduled', 'retrying'].includes(found.state)
+  const over = isOver(found.state)
   const attempts = [...found.attempts].reverse()
   return section(
     found.type,
@@ -42,9 +44,9 @@ export function jobDetails(job, back, changed) {
       when(found),
       h.span(
         { class: 'actions' },
-        canRetry &&
-          button(isOver ? 'Retry' : 'Run now', () => act('retry', `${found.type} will run again.`), { class: 'main' }),
-        !isOver && button('Cancel', () => act('cancel', `${found.type} was cancelled.`), { class: 'danger' })
+        canRetry(found.state) &&
+          button(over ? 'Retry' : 'Run now', () => act('retry', `${found.type} will run again.`), { class: 'main' }),
+        !over && button('Cancel', () => act('cancel', `${found.type} was cancelled.`), { class: 'danger' })
       )
     ),
     h.dl(
@@ -87,14 +89,14 @@ const outcomes = {
 }
 
 function attemptItem({ number, outcome, startedAt, endedAt, worker, error }) {
-  const took = endedAt && (Date.parse(endedAt) - Date.parse(startedAt)) / 1000
+  const took = endedAt && Date.parse(endedAt) - Date.parse(startedAt)
   return h.li(
     { key: number },
     h.p(
       h.b(`${number}.`),
       stateIn(outcomes, outcome),
       h.time({ datetime: startedAt, title: full(startedAt) }, ago(startedAt)),
-      took != null && h.span(`took ${took < 1 ? `${Math.round(took * 1000)} ms` : span(took)}`),
+      took != null && h.span(`took ${milliseconds(took)}`),
       worker && h.span(`by ${worker}`)
     ),
     error &&

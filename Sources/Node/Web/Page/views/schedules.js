@@ -19,6 +19,13 @@ export function rulesOf({ push, concurrency, rate, ordered, breaker }) {
 
 const when = (time) => (time ? h.time({ datetime: time, title: full(time) }, ago(time)) : '–')
 
+/** The error of a list, or a warning if some job partitions did not answer it. Null if the list is complete. */
+export const gaps = (list, what) =>
+  problem(
+    list.problem ??
+      (list.data?.missing && { message: `Some ${what} may be missing: the nodes that keep them do not answer.` })
+  ) ?? null
+
 /** Nothing while there are no schedules. */
 export function scheduleTable(schedules) {
   const rows = schedules.data?.items ?? []
@@ -28,7 +35,7 @@ export function scheduleTable(schedules) {
     section(
       'Schedules',
       { note: schedules.data.next ? `the first ${rows.length}` : plural(rows.length, 'schedule') },
-      problem(schedules.problem),
+      gaps(schedules, 'schedules'),
       table(
         'Schedules',
         [

@@ -1,0 +1,20 @@
+/// A page of a list that also reads the payloads and errors of its jobs (Job rule 26).
+package struct JobSearch: Hashable, Sendable {
+    package var filter: JobFilter
+    /// Only jobs with this text in their payload or in an error. Nil: all that the filter admits.
+    package var text: String?
+    package var position: JobPosition?
+    package var limit: Int
+
+    package init(_ filter: JobFilter, text: String?, after position: JobPosition?, limit: Int) {
+        (self.filter, self.text, self.position, self.limit) = (filter, text, position, limit)
+    }
+}
+
+package struct FoundJob: Hashable, Sendable {
+    package var summary: JobSummary
+    /// Why a dead or retrying job last failed: shortened, and without its detail.
+    package var lastError: JobError?
+
+    package init(_ summary: JobSummary, lastError: JobError?) { (self.summary, self.lastError) = (summary, lastError) }
+}

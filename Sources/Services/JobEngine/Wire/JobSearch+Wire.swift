@@ -1,0 +1,48 @@
+import Cluster
+
+// The fields of searches and run times.
+
+extension JobSearch {
+    func write(to writer: inout WireWriter) {
+        filter.write(to: &writer)
+        writer.append(optional: text) { $0.append(text: $1) }
+        writer.append(optional: position) { $1.write(to: &$0) }
+        writer.append(count: limit)
+    }
+
+    init(reading reader: inout WireReader) throws(WireFault) {
+        filter = try JobFilter(reading: &reader)
+        text = try reader.optionalText()
+        if let text, !(1...JobLimits.nameBytesMax).contains(text.utf8.count) { throw .invalid }
+        position = try reader.optional(JobPosition.init(reading:))
+        limit = try reader.count()
+    }
+}
+
+extension FoundJob {
+    func write(to writer: inout WireWriter) {
+        summary.write(to: &writer)
+        writer.append(optional: lastError) { $1.write(to: &$0) }
+    }
+
+    init(reading reader: inout WireReader) throws(WireFault) {
+        summary = try JobSummary(reading: &reader)
+        lastError = try reader.optional(JobError.init(reading:))
+    }
+}
+
+extension RunTimes {
+    func write(to writer: inout WireWriter) {
+        writer.append(text: type)
+        writer.append(count: count)
+        for time in [median, p95, longest] { writer.append(time) }
+    }
+
+    init(reading reader: inout WireReader) throws(WireFault) {
+        type = try reader.text()
+        count = try reader.count()
+        median = try reader.number()
+        p95 = try reader.number()
+        longest = try reader.number()
+    }
+}
