@@ -120,7 +120,7 @@ def test_a_stopped_node_hands_over_first(cluster):
         node.process.send_signal(signal.SIGTERM)
         assert node.process.wait(EXIT_SECONDS) == 0
         print(f"{node.id} ended after {time.monotonic() - began:.2f} s")
-        assert node.has_logged("drained") and not node.has_logged("copies take over the remaining partitions")
+        assert node.has_logged("drained") and "the drain took too long" not in node.output()
     assert missing(cluster["n1"]) == []
 
 

@@ -96,7 +96,7 @@ struct JobSearchTests {
         let jobs = try RaisedMachine()
         var hidden = Self.job("secret")
         hidden.plan = JobPlan()
-        hidden.plan?.message = MESSAGE
+        hidden.plan?.message = PushMessage(.text, method: "POST", PushTarget(url: "http://a/", origin: "http://a"))
         hidden.plan?.message?.isRedacted = true
         let ids = try jobs.enqueue([hidden, Self.job("secret")])
         #expect(try jobs.pages("secret") == [[ids[1]]])

@@ -50,7 +50,8 @@ extension JobsCommand {
 
         func validate() throws {
             guard acceptLoss else {
-                throw ValidationError("jobs that only \(nodes.joined(separator: ", ")) had will be lost: confirm with --accept-loss")
+                throw ValidationError(
+                    "jobs that only \(nodes.joined(separator: ", ")) had will be lost: confirm with --accept-loss")
             }
         }
 

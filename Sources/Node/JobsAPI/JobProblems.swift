@@ -43,7 +43,8 @@ extension Problem {
     init(_ refusal: JobRefusal) {
         switch refusal {
         case .notFound: self.init(.notFound, "There is no such job or queue.")
-        case .keyReused: self.init(.idempotencyKeyReused, "This Idempotency-Key was already used with a different body.")
+        case .keyReused:
+            self.init(.idempotencyKeyReused, "This Idempotency-Key was already used with a different body.")
         case .conflict: self.init(.conflict, "The job's current state does not allow this.")
         case .storageFull: self.init(.storageFull, "The disk has no room for more jobs (jobs.diskReserve).")
         case .storageFailed:

@@ -36,7 +36,7 @@ package final class WorkerService: NodeService, @unchecked Sendable {
     private static let list: APIRoute.Handler = { service, exchange, _ in
         let (call, workers) = (JobCall(service, exchange), WorkerService.of(service.node))
         guard !call.isBound else {
-            return exchange.respond(.forbidden, "This lists the workers of all queues, but the token is limited to some.")
+            return exchange.respond(.forbidden, "This lists workers of all queues; the token is limited to some.")
         }
         workers.gatherOwn(on: exchange.loop) { own in
             workers.askOthers(on: exchange.loop) { others, missing in

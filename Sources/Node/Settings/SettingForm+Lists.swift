@@ -9,7 +9,7 @@ extension SettingForm where Value == [RosterNode] {
             noun: "a list of nodes",
             phrase: #"nodes: {"id", "host", "peer", "http", "resp"} and, if wanted, "zone" and "weight""#,
             bounds: "1 to \(Roster.nodesMax) nodes", kinds: [.array],
-            parse: { _, _ in .failure(SettingProblem(.invalidValue, "nodes can only be listed in the settings file")) },
+            parse: { _, _ in .failure(SettingProblem(.invalidValue, "nodes belong in the settings file")) },
             show: { .list($0.map(show)) },
             readJSON: { value, _, faults, _ in RosterReading(faults).read(value) })
     }
@@ -31,7 +31,7 @@ extension SettingForm where Value == [String] {
         SettingForm(
             noun: "a list of webhooks", phrase: #"a list of {"url": "https://…"}"#, bounds: "at most \(webhooksMax)",
             kinds: [.array],
-            parse: { _, _ in .failure(SettingProblem(.invalidValue, "webhooks can only be listed in the settings file")) },
+            parse: { _, _ in .failure(SettingProblem(.invalidValue, "webhooks belong in the settings file")) },
             show: { .list($0.map { .record([.init(name: "url", value: .text($0))]) }) },
             readJSON: { value, _, faults, _ in
                 // No excerpt of what is wrong: the URL of a webhook is a secret.

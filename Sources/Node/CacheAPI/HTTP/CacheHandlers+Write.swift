@@ -66,7 +66,7 @@ extension CacheHandlers {
         case .leaseVoid:
             exchange.respond(
                 .refreshStale,
-                "The refresh lease is no longer valid: it has expired, was settled or given up, or the key or one of its "
+                "The refresh lease is no longer valid: it expired, was settled or given up, or the key or one of its "
                     + "tags was changed or invalidated since. Nothing was stored.")
         }
     }

@@ -43,7 +43,8 @@ export function sweeps(rows, filter, changed) {
   }
   if (isSweeping) return line(state('busy', 'Working…'))
   const chosen = rows.filter(({ id }) => selection.has(id))
-  if (chosen.length > 0) {
+  if (chosen.length === 0) selection.clear()
+  else {
     const offers = changes.map((change) => {
       const some = chosen.filter((row) => change.fits(row.state))
       const jobs = plural(some.length, 'job')
@@ -54,8 +55,9 @@ export function sweeps(rows, filter, changed) {
   }
   if (!filter.state) return line('Select jobs or choose a state to retry or cancel several.')
   const { type, queue, tag, search } = filter
-  const parts = [type && ` of type ${type}`, queue && ` in ${queue}`, tag && ` tagged ${tag}`, search && ` with “${search}”`]
-  const text = `Every ${filter.state} job${parts.filter(Boolean).join(',')}, up to ${exact(sweepMax)} of them.`
+  const parts = Object.entries({ 'of type': type, in: queue, tagged: tag, containing: search })
+  const which = parts.map(([words, value]) => (value ? ` ${words} “${value}”` : '')).join('')
+  const text = `Every ${filter.state} job${which}, up to ${exact(sweepMax)} of them.`
   const fitting = changes.filter((change) => change.fits(filter.state))
   return line(
     'All that match:',
@@ -92,5 +94,6 @@ async function perform({ word, done }, work) {
   }).catch((error) => (trouble = error))
   isSweeping = false
   const others = skipped > 0 ? `; ${exact(skipped)} had changed meanwhile` : ''
-  tell(`${plural(changed, 'job')} ${done}${others}. ${trouble?.message ?? ''}`, trouble ? 'bad' : others ? 'warn' : 'good')
+  const tone = trouble ? 'bad' : others ? 'warn' : 'good'
+  tell(`${plural(changed, 'job')} ${done}${others}. ${trouble?.message ?? ''}`, tone)
 }

@@ -39,7 +39,10 @@ export function workerTable(workers) {
   return card('Workers', 'in the last minute', workers, gaps(workers, 'workers'), rows, nothing, [
     {
       name: 'Worker',
-      cell: (row) => [h.b(row.name || 'Unnamed'), h.small({ class: 'rules' }, `${row.queues.join(', ')} from ${row.host}`)]
+      cell: ({ name, host, queues }) => [
+        h.b(name || 'Unnamed'),
+        h.small({ class: 'rules' }, `on ${host}, for ${queues.join(', ')}`)
+      ]
     },
     { name: 'Jobs', number: true, cell: (row) => count(row.jobs) },
     { name: 'Last asked', cell: (row) => ago(row.seenAt) }

@@ -1,0 +1,139 @@
+"""The dashboard's view of jobs: searching, selecting, workers, run times, and what it says when things go wrong."""
+import json
+
+import pytest
+import test_page
+from browser import Page
+from busy_shop import MARKUP
+from expectations import post_json
+from http_client import Connection
+from job_client import enqueue, lease, settle, state
+from job_clusters import fill, running
+from test_page import click, judge, open_page, show
+
+pytestmark = pytest.mark.full
+axe, browser, close_pages = test_page.axe, test_page.browser, test_page.close_pages
+
+ERROR = {"class": "SMTPError", "message": f"550 mailbox unavailable {MARKUP}", "detail": "at send (smtp.js:7)"}
+PATIENCE = 60
+
+
+@pytest.fixture
+def node(start_node):
+    return start_node()
+
+
+def rows(table: str) -> str:
+    return f"[...document.querySelectorAll('[role=group][aria-label=\"{table}\"] tbody tr')]"
+
+
+def wait_for_jobs(page: Page, ids: list[str]):
+    shown = f"{rows('Jobs')}.map((row) => row.querySelector('code').textContent).sort().join()"
+    page.wait(f"{shown} === {','.join(sorted(ids))!r}", "the jobs are listed", PATIENCE)
+
+
+def wait_for_text(page: Page, text: str, within: str = "main"):
+    page.wait(f"document.querySelector({json.dumps(within)}).textContent.includes({json.dumps(text)})", text, PATIENCE)
+
+
+def bury(client: Connection, queue: str, payload: object = None, type: str = "send_email") -> str:
+    job = enqueue(client, queue, type, payload=payload)
+    assert settle(client, lease(client, queue, worker="mailer-1")[0], "fail", error=ERROR, retry=False).status == 200
+    return job
+
+
+def confirm(page: Page, name: str):
+    click(page, name)
+    page.wait("document.querySelector('dialog .main')", "the dialog is open", PATIENCE)
+    page.evaluate("document.querySelector('dialog .main').click()")
+
+
+def test_errors_workers_and_run_times_are_readable_and_stay_text(browser, node, client, axe):
+    for queue, name in (("mail", "send_email"), ("mail", "send_email"), ("reports", MARKUP)):
+        enqueue(client, queue, name)
+        settle(client, lease(client, queue, worker=MARKUP)[0])
+    dead = [bury(client, "mail", {"to": "ann@example.com", "name": MARKUP}), bury(client, "mail", type=MARKUP)]
+    page = open_page(browser, node.port)
+    page.evaluate(f"{axe}; 0")
+    show(page, "jobs")
+    for card in ("Workers", "Run times", "Find jobs"):
+        wait_for_text(page, MARKUP, f"section[aria-label='{card}']")
+    wait_for_text(page, f"SMTPError: {ERROR['message']}")
+    judge(page, "jobs-all")
+    show(page, "jobs?state=dead&search=mailbox")
+    wait_for_jobs(page, dead)
+    page.evaluate("document.querySelector('tbody input').click()")
+    wait_for_text(page, "1 selected")
+    judge(page, "jobs-selected")
+    show(page, f"jobs/{dead[0]}?search=ann")
+    wait_for_text(page, MARKUP, ".details pre.value")
+    judge(page, "jobs-found")
+    assert page.evaluate("document.querySelectorAll('main img, main script').length") == 0
+    assert page.errors == []
+
+
+def test_a_search_goes_on_through_pages_without_a_match(browser, node, client):
+    wanted = enqueue(client, "mail", payload={"to": "ann@example.com"})
+    for _ in range(2):
+        assert post_json(client, "/v1/jobs/batch", {"jobs": [{"type": "t", "queue": "mail"}] * 1_000}).status == 202
+    page = open_page(browser, node.port, "jobs")
+    page.tab_to(lambda name: name == "Text in payload or error")
+    page.type("Ann@")
+    page.press("Enter")
+    wait_for_jobs(page, [wanted])
+    show(page, "jobs?search=nobody")
+    wait_for_text(page, "No jobs match.")
+    assert page.errors == []
+
+
+def test_only_selected_or_matching_jobs_are_changed(browser, node, client):
+    dead = [bury(client, "mail", name) for name in ("ann", "bob", "cyd", "dee")]
+    page = open_page(browser, node.port, "jobs?queue=mail")
+    wait_for_jobs(page, dead)
+    for job in (dead[1], dead[0]):
+        page.tab_to(lambda name, job=job: name == f"Select {job}")
+        page.press(" ")
+    wait_for_text(page, "2 selected")
+    # Somebody else is quicker with one of them.
+    post_json(client, f"/v1/jobs/{dead[0]}/retry", {})
+    settle(client, lease(client, "mail")[0])
+    confirm(page, "Retry 2 jobs")
+    wait_for_text(page, "1 job will run again; 1 had changed meanwhile.", ".news")
+    assert [state(client, job) for job in dead] == ["completed", "ready", "dead", "dead"]
+
+    wait_for_text(page, "Ready", "[aria-label=Jobs] [aria-label=Jobs] tbody")
+    page.evaluate("document.querySelector('thead input').click()")
+    confirm(page, "Cancel 1 job")
+    wait_for_text(page, "1 job cancelled.", ".news")
+    show(page, "jobs?state=dead&search=cyd")
+    wait_for_jobs(page, [dead[2]])
+    confirm(page, "Retry all")
+    wait_for_text(page, "1 job will run again.", ".news")
+    assert [state(client, job) for job in dead] == ["completed", "cancelled", "ready", "dead"]
+
+
+def test_a_shared_address_keeps_its_queue_and_a_dying_queue_is_not_ok(browser, node, client):
+    enqueue(client, "default")
+    bury(client, "default-2")
+    dead = bury(client, "mail")
+    page = open_page(browser, node.port, "jobs?queue=mail&state=dead")
+    wait_for_jobs(page, [dead])
+    page.wait("document.querySelector('[name=queue]').options.length === 4", "the queues are known", PATIENCE)
+    assert page.evaluate("document.querySelector('[name=queue]').value") == "mail"
+    page.wait(f"{rows('Queues')}[2].cells[1].textContent === 'Jobs are dying'", "the queue says so", PATIENCE)
+
+
+def test_without_a_quorum_nothing_claims_that_there_are_no_jobs(browser, axe):
+    with running() as cluster:
+        first = cluster["n1"]
+        fill(first)
+        page = open_page(browser, first.port, "jobs")
+        page.evaluate(f"{axe}; 0")
+        wait_for_text(page, "16 queues")
+        for other in cluster.others(first):
+            other.kill()
+        for card in ("Queues", "Find jobs", "Run times"):
+            wait_for_text(page, "Too few copies", f"section[aria-label='{card}']")
+        text = page.evaluate("document.querySelector('main').textContent")
+        assert [claim for claim in ("No jobs", "No completed", "Queues appear", "OK") if claim in text] == []
+        judge(page, "jobs-without-quorum")
