@@ -56,6 +56,8 @@ def test_errors_workers_and_run_times_are_readable_and_stay_text(browser, node, 
     page = open_page(browser, node.port)
     page.evaluate(f"{axe}; 0")
     show(page, "jobs")
+    # Workers are listed for only a minute after they ask.
+    lease(client, "reports", worker=MARKUP)
     for card in ("Workers", "Run times", "Find jobs"):
         wait_for_text(page, MARKUP, f"section[aria-label='{card}']")
     wait_for_text(page, f"SMTPError: {ERROR['message']}")
@@ -77,7 +79,7 @@ def test_a_search_goes_on_through_pages_without_a_match(browser, node, client):
     for _ in range(2):
         assert post_json(client, "/v1/jobs/batch", {"jobs": [{"type": "t", "queue": "mail"}] * 1_000}).status == 202
     page = open_page(browser, node.port, "jobs")
-    page.tab_to(lambda name: name == "Text in payload or error")
+    page.tab_to(lambda name: name == "Payload or error")
     page.type("Ann@")
     page.press("Enter")
     wait_for_jobs(page, [wanted])
@@ -120,7 +122,7 @@ def test_a_shared_address_keeps_its_queue_and_a_dying_queue_is_not_ok(browser, n
     wait_for_jobs(page, [dead])
     page.wait("document.querySelector('[name=queue]').options.length === 4", "the queues are known", PATIENCE)
     assert page.evaluate("document.querySelector('[name=queue]').value") == "mail"
-    page.wait(f"{rows('Queues')}[2].cells[1].textContent === 'Jobs are dying'", "the queue says so", PATIENCE)
+    page.wait(f"{rows('Queues')}[2].cells[1].textContent === 'Jobs dying'", "the queue says so", PATIENCE)
 
 
 def test_without_a_quorum_nothing_claims_that_there_are_no_jobs(browser, axe):

@@ -171,7 +171,7 @@ function form() {
   const states = Object.entries(jobStates).map(([word, [, text]]) => [word, text])
   return h.form(
     { class: 'search', role: 'search', onsubmit: change },
-    input('search', 'Text in payload or error', { type: 'search' }),
+    input('search', 'Payload or error', { type: 'search' }),
     input('text', 'Job id or type', { type: 'search', value: filter.type ?? '' }),
     input('queue', 'Queue', { options: [['', 'All queues'], ...names] }),
     input('state', 'State', { options: [['', 'All states'], ...states] }),

@@ -50,7 +50,7 @@ export function queueTable(queues) {
             { class: 'more', ...of('scheduled') },
             of('dead'),
             { name: 'In / min', number: true, class: 'more', cell: shownRate('enqueuedTotal') },
-            { name: 'Done / min', number: true, class: 'more', cell: shownRate('completedTotal') },
+            { name: 'Completed / min', number: true, class: 'more', cell: shownRate('completedTotal') },
             { name: 'Ready, last hour', class: 'wide more', cell: (queue) => spark(queue.name) },
             { name: '', class: 'actions', cell: (queue) => queueActions(queue, queues) }
           ],
@@ -70,10 +70,10 @@ function queueState(queue, figures) {
   const oldest = figures.oldestSeconds
   if (queue.counts.ready > 0 && queue.counts.leased === 0 && !figures.waitingWorkers && oldest > 30)
     return state('bad', 'No workers')
-  if (figures.deadRecently > 0) return state('bad', 'Jobs are dying')
+  if (figures.deadRecently > 0) return state('bad', 'Jobs dying')
   if (queue.counts.ready > 0 && oldest > 300) return state('warn', `${span(oldest)} behind`)
-  if (queue.counts.retrying > 0 && !rate(queue.name, 'completedTotal')) return state('warn', 'Jobs are failing')
-  return queue.counts.dead > 0 ? state('warn', 'Has dead jobs') : state('good', 'OK')
+  if (queue.counts.retrying > 0 && !rate(queue.name, 'completedTotal')) return state('warn', 'Jobs failing')
+  return queue.counts.dead > 0 ? state('warn', 'Dead jobs') : state('good', 'OK')
 }
 
 function spark(name) {

@@ -23,7 +23,7 @@ const when = (time) => (time ? h.time({ datetime: time, title: full(time) }, ago
 export const gaps = (list, what) =>
   problem(
     list.problem ??
-      (list.data?.missing && { message: `Some ${what} may be missing: the nodes that keep them do not answer.` })
+      (list.data?.missing && { message: `Some ${what} may be missing: not all nodes answer.` })
   ) ?? null
 
 /** Nothing while there are no schedules. */

@@ -53,7 +53,7 @@ export function sweeps(rows, filter, changed) {
     })
     return line(`${chosen.length} selected:`, offers)
   }
-  if (!filter.state) return line('Select jobs or choose a state to retry or cancel several.')
+  if (!filter.state) return line('Select jobs to retry or cancel them.')
   const { type, queue, tag, search } = filter
   const parts = Object.entries({ 'of type': type, in: queue, tagged: tag, containing: search })
   const which = parts.map(([words, value]) => (value ? ` ${words} “${value}”` : '')).join('')
