@@ -104,7 +104,7 @@ def test_the_command_line_searches_and_knows_failed_as_dead(node, client):
 
 def test_the_command_line_writes_durations_for_people(node, client, key):
     assert client.request("PUT", f"/v1/cache/{key}?ttl=90m", body=b"x").status < 300
-    listed = tribe("cache", "list", "--prefix", key, "--url", f"http://127.0.0.1:{node.port}").stdout
+    listed = tribe("cache", "scan", "--prefix", key, "--url", f"http://127.0.0.1:{node.port}").stdout
     assert re.fullmatch(rf"{key}\t\d+\t1h \d+m\n", listed), listed
 
 

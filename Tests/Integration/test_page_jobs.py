@@ -1,26 +1,34 @@
 """The dashboard's view of jobs: searching, selecting, workers, run times, and what it says when things go wrong."""
 import json
+from functools import partial
 
 import pytest
 import test_page
-from browser import Page
+from browser import Browser, Page
 from busy_shop import MARKUP
 from expectations import post_json
 from http_client import Connection
 from job_client import enqueue, lease, settle, state
 from job_clusters import fill, running
-from test_page import click, judge, open_page, show
+from test_page import click, judge, show
 
 pytestmark = pytest.mark.full
 axe, browser, close_pages = test_page.axe, test_page.browser, test_page.close_pages
 
 ERROR = {"class": "SMTPError", "message": f"550 mailbox unavailable {MARKUP}", "detail": "at send (smtp.js:7)"}
-PATIENCE = 60
 
 
 @pytest.fixture
 def node(start_node):
     return start_node()
+
+
+def open_page(browser: Browser, port: int, view: str = "overview") -> Page:
+    """Its waits are long enough for a busy machine."""
+    page = browser.open(f"http://127.0.0.1:{port}/#/{view}")
+    page.wait = partial(page.wait, seconds=60)
+    page.wait("document.querySelector('.link small')", "figures have come")
+    return page
 
 
 def rows(table: str) -> str:
@@ -29,11 +37,11 @@ def rows(table: str) -> str:
 
 def wait_for_jobs(page: Page, ids: list[str]):
     shown = f"{rows('Jobs')}.map((row) => row.querySelector('code').textContent).sort().join()"
-    page.wait(f"{shown} === {','.join(sorted(ids))!r}", "the jobs are listed", PATIENCE)
+    page.wait(f"{shown} === {','.join(sorted(ids))!r}", "the jobs are listed")
 
 
 def wait_for_text(page: Page, text: str, within: str = "main"):
-    page.wait(f"document.querySelector({json.dumps(within)}).textContent.includes({json.dumps(text)})", text, PATIENCE)
+    page.wait(f"document.querySelector({json.dumps(within)}).textContent.includes({json.dumps(text)})", text)
 
 
 def bury(client: Connection, queue: str, payload: object = None, type: str = "send_email") -> str:
@@ -44,7 +52,7 @@ def bury(client: Connection, queue: str, payload: object = None, type: str = "se
 
 def confirm(page: Page, name: str):
     click(page, name)
-    page.wait("document.querySelector('dialog .main')", "the dialog is open", PATIENCE)
+    page.wait("document.querySelector('dialog .main')", "the dialog is open")
     page.evaluate("document.querySelector('dialog .main').click()")
 
 
@@ -79,6 +87,7 @@ def test_a_search_goes_on_through_pages_without_a_match(browser, node, client):
     for _ in range(2):
         assert post_json(client, "/v1/jobs/batch", {"jobs": [{"type": "t", "queue": "mail"}] * 1_000}).status == 202
     page = open_page(browser, node.port, "jobs")
+    page.wait("document.querySelector('.pages')", "the first page is there")
     page.tab_to(lambda name: name == "Payload or error")
     page.type("Ann@")
     page.press("Enter")
@@ -120,9 +129,9 @@ def test_a_shared_address_keeps_its_queue_and_a_dying_queue_is_not_ok(browser, n
     dead = bury(client, "mail")
     page = open_page(browser, node.port, "jobs?queue=mail&state=dead")
     wait_for_jobs(page, [dead])
-    page.wait("document.querySelector('[name=queue]').options.length === 4", "the queues are known", PATIENCE)
+    page.wait("document.querySelector('[name=queue]').options.length === 4", "the queues are known")
     assert page.evaluate("document.querySelector('[name=queue]').value") == "mail"
-    page.wait(f"{rows('Queues')}[2].cells[1].textContent === 'Jobs dying'", "the queue says so", PATIENCE)
+    page.wait(f"{rows('Queues')}[2].cells[1].textContent === 'Jobs dying'", "the queue says so")
 
 
 def test_without_a_quorum_nothing_claims_that_there_are_no_jobs(browser, axe):
