@@ -60,18 +60,18 @@ def test_dead_nodes_are_critical_in_every_view_and_their_jobs_are_unknown(browse
         busy_shop.post(client, "/v1/jobs", {"queue": "mail", "type": "receipt"})
     page = open_page(browser, first.port)
     add_axe(page)
-    wait_for(page, ".chart", "Jobs waiting1")
+    wait_for(page, ".chart", "Ready jobs1")
     cluster["n3"].kill()
     wait_for(page, ".verdict.bad h1, .verdict li .bad", "n3 does not answer")
     wait_for(page, "[aria-label=Nodes] .state.bad", "Unreachable")
     wait_for(page, "nav a[href='#/cluster'] .badge.bad", "1")
     cluster["n2"].kill()
     wait_for(page, ".verdict", "job partitions have stopped")
-    wait_for(page, ".chart", "Jobs waitingUnknown")
+    wait_for(page, ".chart", "Ready jobsUnknown")
     assert "No jobs yet" not in page.evaluate("document.querySelector('main').textContent")
     judge(page, "overview/no-quorum")
     with Connection(first.port) as client:
-        assert b"Jobs waiting<td>unknown" in client.request("GET", "/?plain").body
+        assert b"Ready jobs<td>unknown" in client.request("GET", "/?plain").body
     assert "(unknown)" in tribe("top", "--url", first.url).stdout
     show(page, "application")
     wait_for(page, ".issues", "Not included (no answer, or an older version): n2, n3")

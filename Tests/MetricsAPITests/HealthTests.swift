@@ -39,7 +39,7 @@ struct HealthTests {
         #expect(
             health.issues == [
                 "n2 does not answer", "n1 uses 92% of its memory", "10% of all requests fail",
-                "requests take 2000 ms on average", "the circuit breaker stripe is open",
+                "requests take 2.0 s on average", "the circuit breaker stripe is open",
                 "a job of the queue mail has been waiting for 17 minutes",
             ])
         #expect(health.score == 100 - 15 - 15 - 20 - 15 - 10 - 15)

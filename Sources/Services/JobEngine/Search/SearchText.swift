@@ -84,7 +84,7 @@ struct SearchText {
         }
         var unit: UInt32 = 0
         for index in place + 2..<place + 6 {
-            guard let digit = Hex.value(json[index]) else { return nil }
+            guard let digit = Hex.value(folded(json[index])) else { return nil }
             unit = unit << 4 | UInt32(digit)
         }
         return unit

@@ -161,16 +161,16 @@ function charts({ metrics, queues, queuesComplete, cache }, shown) {
       top: 1
     },
     {
-      title: 'Jobs waiting',
-      ...ofJobs(count(sum('ready')), `${count(sum('leased'))} running`),
-      lines: [one('waiting', 'jobsReady')],
+      title: 'Ready jobs',
+      ...ofJobs(count(sum('ready')), `${count(sum('leased'))} leased`),
+      lines: [one('ready', 'jobsReady')],
       format: count,
       top: 10
     },
     {
-      title: 'Jobs done per minute',
-      ...ofJobs(count(completed), `${count(sum('dead'))} failed permanently`),
-      lines: [one('done', 'jobsCompleted'), one('failed', 'jobsFailed', 'bad')],
+      title: 'Jobs completed per minute',
+      ...ofJobs(count(completed), `${count(sum('dead'))} dead`),
+      lines: [one('completed', 'jobsCompleted'), one('failed', 'jobsFailed', 'bad')],
       format: count,
       top: 10
     }
@@ -290,7 +290,7 @@ function queues({ queues, queuesComplete }) {
               name: 'Queue',
               cell: (queue) => h.a({ href: `#/jobs?queue=${encodeURIComponent(queue.name)}` }, queue.name)
             },
-            { name: 'Waiting', number: true, cell: (queue) => count(queue.ready) },
+            { name: 'Ready', number: true, cell: (queue) => count(queue.ready) },
             {
               name: 'Oldest',
               number: true,
@@ -302,7 +302,7 @@ function queues({ queues, queuesComplete }) {
                   : '–'
             },
             {
-              name: 'Failed',
+              name: 'Dead',
               number: true,
               cell: (queue) =>
                 queue.dead > 0
