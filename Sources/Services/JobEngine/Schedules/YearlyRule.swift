@@ -34,6 +34,10 @@ struct YearlyRule: Sendable {
     private let standard: Int
     private let summer: (offset: Int, start: Change, end: Change)?
 
+    /// An offset is at most a day, as in POSIX. Only the time of a change may be up to a week (RFC 8536 §3.3.1).
+    private static let offsetHoursMax = 24
+    private static let changeHoursMax = 167
+
     func offset(at time: Int) -> Int { changes(around: time).last { $0.time <= time }?.offset ?? standard }
 
     func transition(after time: Int) -> Int? { changes(around: time).first { $0.time > time }?.time }
@@ -52,13 +56,15 @@ struct YearlyRule: Sendable {
 
     init?(_ text: ArraySlice<UInt8>) {
         var text = text
-        guard text.skipName(), let west = text.takeClock() else { return nil }
+        guard text.skipName(), let west = text.takeClock(hoursMax: Self.offsetHoursMax) else { return nil }
         standard = -west
         guard !text.isEmpty else {
             summer = nil
             return
         }
-        guard text.skipName(), let summerWest = text.first == UInt8(ascii: ",") ? west - 3_600 : text.takeClock(),
+        guard text.skipName(),
+            let summerWest = text.first == UInt8(ascii: ",")
+                ? west - 3_600 : text.takeClock(hoursMax: Self.offsetHoursMax),
             let start = Self.change(&text), let end = Self.change(&text), text.isEmpty
         else { return nil }
         summer = (-summerWest, start, end)
@@ -74,7 +80,7 @@ struct YearlyRule: Sendable {
         } else {
             day = text.skip("J") ? text.takeNumber(1...365).map(Day.julian) : text.takeNumber(0...365).map(Day.ofYear)
         }
-        guard let day, let time = text.skip("/") ? text.takeClock() : 7_200 else { return nil }
+        guard let day, let time = text.skip("/") ? text.takeClock(hoursMax: changeHoursMax) : 7_200 else { return nil }
         return Change(day: day, time: time)
     }
 }
@@ -102,9 +108,9 @@ extension ArraySlice<UInt8> {
     }
 
     /// `[+-]h[:mm[:ss]]`, in seconds.
-    fileprivate mutating func takeClock() -> Int? {
+    fileprivate mutating func takeClock(hoursMax: Int) -> Int? {
         let sign = skip("+") || !skip("-") ? 1 : -1
-        guard let hours = takeNumber(0...167), let minutes = skip(":") ? takeNumber(0...59) : 0,
+        guard let hours = takeNumber(0...hoursMax), let minutes = skip(":") ? takeNumber(0...59) : 0,
             let seconds = skip(":") ? takeNumber(0...59) : 0
         else { return nil }
         return sign * (hours * 3_600 + minutes * 60 + seconds)
