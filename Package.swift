@@ -65,6 +65,21 @@ func tests(
         swiftSettings: cold, linkerSettings: linking)
 }
 
+/// `scripts/soak fuzz` sets TRIBE_FUZZ.
+let isFuzzing = Context.environment["TRIBE_FUZZ"] != nil
+
+/// Tests/Fuzz is a program only for libFuzzer, which brings its own main. Otherwise it is a test of the fuzzers' seeds.
+func fuzzers(of subjects: [Target.Dependency]) -> Target {
+    guard isFuzzing else {
+        return .testTarget(
+            name: "FuzzTests", dependencies: subjects, path: "Tests/Fuzz", exclude: ["StockLua", "FuzzMain.swift"],
+            swiftSettings: cold)
+    }
+    return .executableTarget(
+        name: "Fuzz", dependencies: subjects, path: "Tests/Fuzz", exclude: ["StockLua", "FuzzSubjectTests.swift"],
+        swiftSettings: strict + [.unsafeFlags(["-parse-as-library"])])
+}
+
 let package = Package(
     name: "tribe",
     products: [.executable(name: "tribe", targets: ["Tribe"])],
@@ -137,6 +152,9 @@ let package = Package(
         tests(of: "JobsAPI"),
         tests(of: "MetricsAPI"),
         tests(of: "Node"),
+
+        .target(name: "StockLua", path: "Tests/Fuzz/StockLua", linkerSettings: [.linkedLibrary("lua5.1")]),
+        fuzzers(of: ["Host", "JobEngine", "RedisCommands", "StockLua"]),
     ]
 )
 
@@ -161,25 +179,13 @@ if let wanted = Context.environment["TEST_TARGETS"]?.split(separator: " ") {
     package.targets.removeAll { $0.isTest && !wanted.contains($0.name[...]) }
 }
 
-// libFuzzer brings its own main, which breaks a plain build: these targets exist only when TRIBE_FUZZ is set.
-//
-//     TRIBE_FUZZ=1 swift build -c release --sanitize=fuzzer --sanitize=address --scratch-path .build-fuzz \
-//         --product FuzzHTTPGate
-//     mkdir -p .build-fuzz/corpus
-//     .build-fuzz/release/FuzzHTTPGate -runs=10000000 -max_len=1024 .build-fuzz/corpus \
-//         Tests/Corpus/http/valid Tests/Corpus/http/smuggling
-if Context.environment["TRIBE_FUZZ"] != nil {
-    func fuzz(_ name: String) -> Target {
-        .executableTarget(
-            name: "Fuzz\(name)",
-            dependencies: ["Cluster", "Reactor"],
-            path: "Tests/Fuzz/\(name)",
-            swiftSettings: strict + [.unsafeFlags(["-parse-as-library"])])
-    }
-    package.targets += [fuzz("Frames"), fuzz("HTTPGate"), fuzz("JSON"), fuzz("RESP")]
-    // Of several `-sanitize` flags the compiler obeys the last, and the package manager passes them in random order:
-    // one flag that names both comes behind them.
+// Of several `-sanitize` flags the compiler obeys the last, and the package manager passes them in random order: one
+// flag that names both comes behind them. Undefined behaviour in our C is a finding too.
+if isFuzzing {
     for target in package.targets where target.type == .regular || target.type == .executable {
         target.swiftSettings = (target.swiftSettings ?? []) + [.unsafeFlags(["-sanitize=fuzzer,address"])]
+        if target.name == "CLua" {
+            target.cSettings = [.unsafeFlags(["-fsanitize=undefined", "-fsanitize-trap=undefined"])]
+        }
     }
 }

@@ -4,8 +4,14 @@
 
 #include <stdlib.h>
 
+#if __has_feature(address_sanitizer)
+// Rounded sizes would hide overruns from the sanitizer, and spare blocks would hide uses after free.
+enum { GRAIN = 1 };
+static const size_t SPARE_BYTES_MAX = 0;
+#else
 enum { GRAIN = 16 };
 static const size_t SPARE_BYTES_MAX = 256 << 10;
+#endif
 
 // Blocks of a class have `class * GRAIN` bytes. Larger sizes have no list.
 static size_t class_of(size_t size) { return (size + GRAIN - 1) / GRAIN; }

@@ -7,6 +7,8 @@ AREAS = [line.split("|") for line in (TESTS / "areas").read_text().splitlines() 
 
 def test_the_areas_have_all_unit_test_targets():
     targets = {folder.name for folder in TESTS.glob("*Tests") if any(folder.rglob("*.swift"))}
+    # Its folder is Tests/Fuzz, which is also a program.
+    targets.add("FuzzTests")
     assert {target for _, listed, _ in AREAS for target in listed.split()} == targets
 
 

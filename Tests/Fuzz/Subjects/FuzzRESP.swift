@@ -39,11 +39,11 @@ private func decode(_ bytes: [UInt8], cuts: [Int], budget: Budget) -> Outcome {
             while try decoder.next(kept.span, budget: budget) {
                 outcome.commands.append(words(of: decoder, kept))
                 let count = decoder.advance()
-                precondition(count > 0 && count <= kept.count, "\(count) consumed of \(kept.count)")
+                check(count > 0 && count <= kept.count, "\(count) consumed of \(kept.count)")
                 kept.removeFirst(count)
             }
             let count = decoder.kept(of: kept.span)
-            precondition(count >= 0 && count <= kept.count, "\(count) kept of \(kept.count)")
+            check(count >= 0 && count <= kept.count, "\(count) kept of \(kept.count)")
             kept.removeLast(kept.count - count)
         }
     } catch {
@@ -58,7 +58,7 @@ private func words(of decoder: RESPDecoder, _ bytes: [UInt8]) -> [[UInt8]] {
     for index in 0..<arguments.count {
         words.append([UInt8](span: arguments[index]))
     }
-    precondition(words.reduce(0) { $0 + $1.count } == arguments.byteCount)
+    check(words.reduce(0) { $0 + $1.count } == arguments.byteCount)
     return words
 }
 
@@ -94,17 +94,19 @@ private func cuts(of bytes: [UInt8], _ source: [UInt8]) -> [Int] {
     return cuts
 }
 
-@_cdecl("LLVMFuzzerTestOneInput")
-func fuzzRESP(_ start: UnsafePointer<UInt8>?, _ count: Int) -> CInt {
-    let source = unsafe Array(UnsafeBufferPointer(start: start, count: count))
-    let bytes = expand(source)
-    let cuts = cuts(of: bytes, source)
-    let whole = decode(bytes, cuts: [], budget: Budget(bytesMax: .max))
-    let inPieces = decode(bytes, cuts: cuts, budget: Budget(bytesMax: .max))
-    precondition(whole == inPieces, "whole: \(whole)\nin pieces: \(inPieces)")
-    let withoutMemory = decode(bytes, cuts: cuts, budget: Budget(bytesMax: 0))
-    precondition(
-        whole.commands.count == withoutMemory.commands.count && whole.fault == withoutMemory.fault,
-        "whole: \(whole)\nwithout memory: \(withoutMemory)")
-    return 0
+struct FuzzRESP: FuzzSubject {
+    static let name = "resp"
+
+    func run(_ source: [UInt8]) -> Bool {
+        let bytes = expand(source)
+        let cuts = cuts(of: bytes, source)
+        let whole = decode(bytes, cuts: [], budget: Budget(bytesMax: .max))
+        let inPieces = decode(bytes, cuts: cuts, budget: Budget(bytesMax: .max))
+        check(whole == inPieces, "whole: \(whole)\nin pieces: \(inPieces)")
+        let withoutMemory = decode(bytes, cuts: cuts, budget: Budget(bytesMax: 0))
+        check(
+            whole.commands.count == withoutMemory.commands.count && whole.fault == withoutMemory.fault,
+            "whole: \(whole)\nwithout memory: \(withoutMemory)")
+        return !whole.commands.isEmpty
+    }
 }

@@ -21,12 +21,12 @@ private func decode(_ bytes: [UInt8], cuts: [Int]) -> Outcome {
             decoder.append(bytes.span.extracting(position..<cut))
             position = cut
             while let frame = try decoder.next() { outcome.frames.append(frame) }
-            precondition(
+            check(
                 decoder.pendingCount < FrameCodec.headerSize + LinkKind.bulk.payloadMax + Frame.messageMax)
         }
     } catch {
         outcome.fault = error
-        precondition(decoder.pendingCount == 0)
+        check(decoder.pendingCount == 0)
     }
     return outcome
 }
@@ -83,27 +83,29 @@ private func join(_ frames: [Frame]) -> [Frame] {
 private func read(_ frame: Frame) {
     if let hello = try? Hello(frame) {
         let again = hello.frame
-        precondition(frame.payload.starts(with: again.payload) && again.flags == frame.flags, "\(hello)")
+        check(frame.payload.starts(with: again.payload) && again.flags == frame.flags, "\(hello)")
     }
     if let message = try? MembershipCodec.decode(frame.payload.span) {
         let again = MembershipCodec.encode(message)
-        precondition((try? MembershipCodec.decode(again.span)) == message, "\(message)")
+        check((try? MembershipCodec.decode(again.span)) == message, "\(message)")
     }
     _ = GoodbyeReason(frame)
 }
 
-@_cdecl("LLVMFuzzerTestOneInput")
-func fuzzFrames(_ start: UnsafePointer<UInt8>?, _ count: Int) -> CInt {
-    let source = unsafe Array(UnsafeBufferPointer(start: start, count: count))
-    let raw = decode(source, cuts: [])
-    precondition(raw == decode(source, cuts: cuts(of: count, source)), "\(raw)")
-    let built = frames(source)
-    for frame in built { read(frame) }
-    let bytes = built.flatMap(FrameCodec.encode)
-    let whole = decode(bytes, cuts: [])
-    precondition(whole == decode(bytes, cuts: cuts(of: bytes.count, source)), "\(whole)")
-    let joined = join(built)
-    precondition(whole.frames == Array(joined.prefix(whole.frames.count)), "\(whole)")
-    precondition(whole.fault != nil || whole.frames.count == joined.count, "\(whole)")
-    return 0
+struct FuzzFrames: FuzzSubject {
+    static let name = "frames"
+
+    func run(_ source: [UInt8]) -> Bool {
+        let raw = decode(source, cuts: [])
+        check(raw == decode(source, cuts: cuts(of: source.count, source)), "\(raw)")
+        let built = frames(source)
+        for frame in built { read(frame) }
+        let bytes = built.flatMap(FrameCodec.encode)
+        let whole = decode(bytes, cuts: [])
+        check(whole == decode(bytes, cuts: cuts(of: bytes.count, source)), "\(whole)")
+        let joined = join(built)
+        check(whole.frames == Array(joined.prefix(whole.frames.count)), "\(whole)")
+        check(whole.fault != nil || whole.frames.count == joined.count, "\(whole)")
+        return whole.fault == nil && !whole.frames.isEmpty
+    }
 }

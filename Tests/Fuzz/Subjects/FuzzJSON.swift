@@ -3,19 +3,23 @@ import Reactor
 // Any bytes: a document or a fault inside it, never a trap. A document that was accepted, written anew without blanks
 // from the spans of its values, is the same document; so is each of its values on its own.
 
-@_cdecl("LLVMFuzzerTestOneInput")
-public func fuzzJSON(_ start: UnsafePointer<UInt8>, _ count: Int) -> CInt {
-    let source = unsafe Span(_unsafeStart: start, count: count)
-    var reader = JSONReader()
-    do throws(JSONFault) {
-        let document = try reader.read(source)
-        checkPlaces(of: document, in: source)
-        checkRewriting(of: document)
-    } catch {
-        precondition((0...count).contains(error.offset), "a fault outside of the document: \(error)")
-        precondition(error.line > 0 && error.column > 0, "a fault without a place: \(error)")
+struct FuzzJSON: FuzzSubject {
+    static let name = "json"
+
+    func run(_ input: [UInt8]) -> Bool {
+        let source = input.span
+        var reader = JSONReader()
+        do throws(JSONFault) {
+            let document = try reader.read(source)
+            checkPlaces(of: document, in: source)
+            checkRewriting(of: document)
+            return true
+        } catch {
+            check((0...input.count).contains(error.offset), "a fault outside of the document: \(error)")
+            check(error.line > 0 && error.column > 0, "a fault without a place: \(error)")
+            return false
+        }
     }
-    return 0
 }
 
 private func checkRewriting(of document: JSONValue) {
@@ -25,10 +29,10 @@ private func checkRewriting(of document: JSONValue) {
     var scratch: (one: [UInt8], other: [UInt8]) = ([], [])
     do throws(JSONFault) {
         let again = try reader.read(written.span)
-        precondition(isSame(document, again, &scratch.one, &scratch.other), "written anew, the document differs")
-        precondition(isEqual(again.span, written.span), "the source of the root is not the document")
+        check(isSame(document, again, &scratch.one, &scratch.other), "written anew, the document differs")
+        check(isEqual(again.span, written.span), "the source of the root is not the document")
     } catch {
-        preconditionFailure("written anew, the document is refused: \(error)")
+        fatalError("written anew, the document is refused: \(error)")
     }
 }
 
@@ -37,13 +41,13 @@ private func checkPlaces(of document: JSONValue, in source: Span<UInt8>) {
     let faults = JSONFaults()
     JSONFields(of: document, faults).finish()
     for fault in faults.report(in: document) {
-        precondition((0..<source.count).contains(fault.offset), "a fault outside of the document: \(fault)")
+        check((0..<source.count).contains(fault.offset), "a fault outside of the document: \(fault)")
     }
     guard var members = document.members else { return }
     while let member = members.next() {
         let (pointer, position) = (member.value.pointer, member.name.position)
-        precondition(member.name.pointer == pointer, "a name and its value differ in pointer: \(pointer)")
-        precondition(position.line > 0 && position.column > 0, "a name without a place: \(pointer)")
+        check(member.name.pointer == pointer, "a name and its value differ in pointer: \(pointer)")
+        check(position.line > 0 && position.column > 0, "a name without a place: \(pointer)")
     }
 }
 

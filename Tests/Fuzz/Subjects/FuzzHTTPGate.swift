@@ -27,7 +27,7 @@ private func decode(_ bytes: [UInt8], cuts: [Int]) -> Outcome {
                 let input = bytes.span.extracting(start..<cut)
                 let consumed: Int
                 (event, consumed) = try decoder.next(input, into: head)
-                precondition(consumed >= 0 && consumed <= input.count, "\(consumed) consumed of \(input.count)")
+                check(consumed >= 0 && consumed <= input.count, "\(consumed) consumed of \(input.count)")
                 switch event {
                 case .incomplete:
                     break
@@ -35,7 +35,7 @@ private func decode(_ bytes: [UInt8], cuts: [Int]) -> Outcome {
                     outcome.heads.append(flatten(head))
                     outcome.bodies.append([])
                 case .body(let range):
-                    precondition(!range.isEmpty && range.upperBound <= consumed, "body \(range) of \(consumed)")
+                    check(!range.isEmpty && range.upperBound <= consumed, "body \(range) of \(consumed)")
                     let piece = bytes[start...].dropFirst(range.lowerBound).prefix(range.count)
                     outcome.bodies[outcome.bodies.count - 1] += piece
                 case .end:
@@ -90,11 +90,13 @@ private func cuts(of bytes: [UInt8]) -> [Int] {
     return cuts
 }
 
-@_cdecl("LLVMFuzzerTestOneInput")
-func fuzzHTTPGate(_ start: UnsafePointer<UInt8>?, _ count: Int) -> CInt {
-    let bytes = unsafe Array(UnsafeBufferPointer(start: start, count: count))
-    let whole = decode(bytes, cuts: [])
-    let inPieces = decode(bytes, cuts: cuts(of: bytes))
-    precondition(whole == inPieces, "whole: \(whole)\nin pieces: \(inPieces)")
-    return 0
+struct FuzzHTTPGate: FuzzSubject {
+    static let name = "http"
+
+    func run(_ bytes: [UInt8]) -> Bool {
+        let whole = decode(bytes, cuts: [])
+        let inPieces = decode(bytes, cuts: cuts(of: bytes))
+        check(whole == inPieces, "whole: \(whole)\nin pieces: \(inPieces)")
+        return !whole.ended.isEmpty
+    }
 }

@@ -1,0 +1,107 @@
+import Cluster
+import Structures
+
+@testable import Replication
+
+/// The messages by which nodes copy the cache and forward requests. Every decoder gets every input.
+struct FuzzReplication: FuzzSubject {
+    static let name = "replication"
+    /// Digests have 256 words.
+    static let lengthMax = 2_200
+
+    func run(_ input: [UInt8]) -> Bool {
+        let message = roundTrip(input, read: { try ReplicationCodec.decode($0.span) }, write: ReplicationCodec.encode)
+        check(message == nil || ReplicationCodec.partition(of: input.span) == message?.partition)
+        checkTiling(ReplicationCodec.messages(in: input.span).map { $0.lowerBound - 4..<$0.upperBound }, of: input)
+        return [
+            message != nil, readsExchange(input),
+            roundTrip(input, read: { try RecordMessage(decoding: $0.span) }, write: { $0.encoded() }) != nil,
+            roundTrip(input, read: { try StateMessage(decoding: $0.span) }, write: { $0.encoded() }) != nil,
+            roundTrip(input, read: { try TagMessage(decoding: $0.span) }, write: { $0.encoded() }) != nil,
+        ].contains(true)
+    }
+
+    private func readsExchange(_ input: [UInt8]) -> Bool {
+        guard let messages = try? ExchangeCodec.decode(input.span) else { return false }
+        checkTiling(messages.map(\.range), of: input)
+        for message in messages {
+            check(message.content.clamped(to: message.range) == message.content, "\(message)")
+            guard case .request(let head, let kind) = message.body else { continue }
+            var writer = WireWriter()
+            ExchangeCodec.write(message.number, head, kind, to: &writer) {
+                $0.append(raw: Array(input[message.content]))
+            }
+            check(writer.bytes[...] == input[message.range], "\(message)")
+        }
+        return true
+    }
+
+    /// The ranges follow each other without a gap, and stay within the input.
+    private func checkTiling(_ ranges: [Range<Int>], of input: [UInt8]) {
+        var end = 0
+        for range in ranges {
+            check(range.lowerBound == end && range.upperBound <= input.count, "\(ranges)")
+            end = range.upperBound
+        }
+    }
+}
+
+// MARK: - Seeds
+
+extension FuzzReplication {
+    private static let partition = PartitionID(rawValue: 9)
+    private static let copy = CopyID(node: NodeID("a")!, boot: BootID(rawValue: 1))
+    private static let record = PartitionRecord(
+        reign: Reign(rawValue: 7), edit: 3, primary: copy,
+        complete: [copy, CopyID(node: NodeID("b")!, boot: BootID(rawValue: 2))], missed: [NodeID("c")!],
+        base: Edition(reign: Reign(rawValue: 5), primary: copy, edit: 2))
+
+    var seeds: [[UInt8]] {
+        let messages = bodies.map { ReplicationMessage(partition: Self.partition, reign: Reign(rawValue: 7), body: $0) }
+        let hashes = [UInt64](repeating: 1, count: RecordTable.groupCount)
+        let digest = TagDigest(floor: 1, words: Array(repeating: 1, count: TagDigest.groupCount))
+        return messages.map(ReplicationCodec.encode) + [
+            RecordMessage.told([.init(partition: Self.partition, record: Self.record)]).encoded(),
+            RecordMessage.hashes(hashes).encoded(), StateMessage.ask(round: 1, hashes: hashes).encoded(),
+            StateMessage.answer(round: 1, isSound: true, time: 2).encoded(),
+            TagMessage.ask(round: 1, first: 0, digest).encoded(),
+            TagMessage.told(round: 1, TagExcerpt(next: 1, floor: 2, stamps: [TagStamp(tag: 3, time: 4)])).encoded(),
+            exchange,
+        ]
+    }
+
+    private var bodies: [ReplicationMessage.Body] {
+        let version = Version(time: 99, node: 4)
+        let mark = WriteMark(id: WriteID(high: 1, low: 2), executedAt: 3, outcome: [4])
+        let long = WriteMark(id: mark.id, executedAt: 3, outcome: Array(repeating: 4, count: 1_025))
+        let contents: [ReplicaEntry.Content] = [
+            .put([1]), .drop(.evicted, leavesMark: true), .clear, .stub,
+            .edit(base: Journal.Base(keyHash: 0, version: version), [1]),
+        ]
+        let entries = contents.map { ReplicaEntry(keyHash: 0, version: version, content: $0) }
+        let records = [ReplicaRecord(entries: entries, mark: mark)]
+        let held = [HeldVersion(keyHash: 5, version: version, isMark: true)]
+        return [
+            .record(Self.record), .acknowledge(stream: 1, sequence: 2, pressure: 3), .marks([mark]), .marks([long]),
+            .replicate(.init(stream: 1, first: 2, isStart: true, records: records, upkeep: .forget(through: 3))),
+            .compare(.init(session: 1, mode: .pull, time: 2, floor: 3, root: 4, buckets: Array(0..<256))),
+            .versions(.init(session: 1, parts: [.init(from: 4, through: 6, held: held)], root: 2, isVacant: false)),
+            .exchange(.init(session: 1, entries: entries, wanted: [2])), .exchanged(session: 1, entries),
+            .offer(.init(session: 1, root: 2, time: 3, leavesMarks: true)), .pull(number: 1, keyHash: 2, start: 3),
+            .part(.init(number: 1, version: version, bytes: [2], next: 3)), .poll(number: 1, until: 2),
+            .polled(.init(number: 1, until: 2, tenure: 3, othersUntil: 4)),
+        ]
+    }
+
+    private var exchange: [UInt8] {
+        let number = ForwardNumber(rawValue: 1)
+        let head = RequestHead(
+            partition: Self.partition, id: WriteID(high: 1, low: 2), issuedAt: 3, deadline: 4, isRead: false, acks: 1,
+            hops: 1)
+        var writer = WireWriter()
+        ExchangeCodec.write(number, head, .commands, to: &writer) { $0.append(raw: [1, 2]) }
+        ExchangeCodec.write(number, .refused(.late), to: &writer)
+        ExchangeCodec.declineReads(number, count: 2, to: &writer)
+        return writer.bytes
+    }
+}
