@@ -23,6 +23,7 @@ NAP = "try await Task.sl" + "eep(for: .milliseconds(1))"
 POLLING = f"func waitUntil(_ what: String) async {{\n    {NAP}\n}}\n"
 
 BREAKS = [
+    (rules.the_manual_has_at_most_230_kb, [File("docs/a.md", "a" * 229_999), File("docs/more/b.md", "µ")]),
     (rules.targets_have_at_most_15000_lines, [
         *swift("\n" * 8_000, "Sources/Node/Web/A.swift"), *swift("\n" * 8_000, "Sources/Node/Web/Access/B.swift")]),
     (rules.files_have_at_most_500_lines, swift("\n" * 501)),
@@ -49,6 +50,7 @@ BREAKS = [
 ] + [(rules.nothing_is_left_for_later, swift(f"// {word}: later")) for word in rules.DEBT_WORDS]
 
 KEEPS = [
+    (rules.the_manual_has_at_most_230_kb, [File("docs/a.md", "a" * 230_000), File("README.md", "a")]),
     (rules.targets_have_at_most_15000_lines, [
         *swift("\n" * 8_000, "Sources/Node/Web/A.swift"), *swift("\n" * 8_000, "Sources/Node/Host/B.swift")]),
     (rules.files_have_at_most_500_lines, swift("\n" * 500)),
