@@ -21,6 +21,11 @@ struct CacheSimulationTests {
         #expect(ClusterSimulation(seed: 875, plane: .structures).run().violation == nil)
     }
 
+    /// The base of the edit is in an exchange that the follower ignores, since a newer comparison has overtaken it.
+    @Test func aFollowerDoesNotConfirmAnEditWithoutItsBase() {
+        #expect(ClusterSimulation(seed: 3_633, nodes: 3, plane: .structures).run().violation == nil)
+    }
+
     @Test(arguments: Mutant.allCases.filter { $0.plane == .structures })
     func aMutantOfStructuresIsKilled(_ mutant: Mutant) {
         let outcomes = (1...40).lazy.map { ClusterSimulation(seed: $0, plane: .structures, mutant: mutant).run() }

@@ -156,9 +156,11 @@ extension PartitionReplica {
 
     private mutating func replay(_ backlog: Backlog, _ store: inout some ReplicaStore & ~Copyable) {
         isReviewDue = true
+        var ended = backlog.pulled
         for (keyHash, pulled) in backlog.pulled.sorted(by: { $0.key < $1.key }) {
             let stub = ReplicaEntry(keyHash: keyHash, version: pulled.version, content: .stub)
             guard let tree = pulled.tree, store.install(tree, as: stub) else { continue }
+            ended[keyHash] = nil
             outbox.append(.merge(time: pulled.version.time))
             source?.isReady = false
             guard let session = reigning?.session(with: backlog.sender.node) else { continue }
@@ -166,8 +168,14 @@ extension PartitionReplica {
             reigning?.sessions[session].pulled += 1
         }
         isReplaying = true
-        for message in backlog.messages { handle(message, from: backlog.sender, &store) }
-        isReplaying = false
+        defer { isReplaying = false }
+        for message in backlog.messages {
+            // The base of an edit may have been in an earlier message that was ignored, such as a stale exchange.
+            if message.body.needsTrees, !lacking(message.body.records, pulled: ended, store).isEmpty {
+                return giveUpBacklog(of: backlog.sender.node)
+            }
+            handle(message, from: backlog.sender, &store)
+        }
     }
 
     /// A follower has then missed a part of its stream.
