@@ -298,7 +298,19 @@ final class CacheInvariants {
         }
         guard let record, record.complete.count == roots.count else { return nil }
         let isEqual = roots.allSatisfy { $0 == roots[0] } || areEqual(place, on: record.complete.map(\.node), world)
-        return isEqual ? roots.count : nil
+        return isEqual && !isAnythingNewer(than: record, place, world) ? roots.count : nil
+    }
+
+    /// Whether a node that served a part of a split still has writes that the primary has not read.
+    private func isAnythingNewer(than record: PartitionRecord, _ place: Int, _ world: CacheWorld) -> Bool {
+        let caches = world.machines.compactMap { $0.process?.cache }.filter { $0.replicas.count > place }
+        guard let primary = caches.first(where: { $0.own == record.primary })?.stores[place] else { return false }
+        return caches.contains { cache in
+            !record.complete.contains(cache.own)
+                && cache.stores[place].held.values.contains { entry in
+                    primary.version(of: entry.keyHash).map { $0 < entry.version } ?? false
+                }
+        }
     }
 }
 

@@ -93,7 +93,9 @@ final class ListInvariants {
         // A primary that began while the last holder was away stays ignorant after that holder has made new copies.
         let settledAt = cache.settled[cache.place(of: place.partition)].last?.time
         if let weakenedAt = history.weakenedAt, settledAt.map({ $0 <= weakenedAt }) ?? true { return true }
-        let holders = holders(of: version, history, place, world).count
+        // A simulated node that is removed gets no time to hand over what it holds, so it counts as failed.
+        let roster = cache.cluster.watches[Int(change.made.version.node) - 1].roster
+        let holders = holders(of: version, history, place, world).count { roster?.contains($0) ?? true }
         let size = world.machines.map { $0.process?.cache?.core.view?.order.nodes.count ?? 0 }.max() ?? 0
         return holders < 2 || size < 3 || size >= 5 && change.hearsMajority || cache.hasSurrendered(world)
             || cache.troubles.areClocksApart(at: world.now)

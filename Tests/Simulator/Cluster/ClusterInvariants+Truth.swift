@@ -150,7 +150,9 @@ extension ClusterInvariants {
         let wait = ClusterBounds.detectionMax
         if hasLasted(silentSince, wait, at: world.now), isWell(observer.index, for: wait, world),
             areLinked(observer.index, subject.index, for: wait, world),
-            hasLasted(watches[observer.index].rosterSince, wait, at: world.now)
+            hasLasted(watches[observer.index].rosterSince, wait, at: world.now),
+            // The first news of a member may be an old rumour.
+            member.identity == nil || hasLasted(watches[observer.index].knownSince[member.id], wait, at: world.now)
         {
             fail(
                 .detection, world,
