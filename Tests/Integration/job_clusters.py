@@ -1,5 +1,6 @@
 """Clusters with jobs in every partition, and what an operator does to them."""
 import shutil
+import time
 from contextlib import contextmanager
 from pathlib import Path
 
@@ -11,6 +12,8 @@ from waiting import wait_until
 # Few partitions make a start quick; these queues reach all of them.
 SETTINGS = {"jobPartitions": 4}
 QUEUES = [f"q{number}" for number in range(16)]
+# Leaders report how far their copies are once a second, so a single look may show the state before the last write.
+REPORT_SECONDS = 1.2
 
 
 @contextmanager
@@ -68,8 +71,15 @@ def count(node, state: str) -> int:
 
 def wait_until_copied(cluster):
     wait_until_settled(cluster.running())
-    wait_until(lambda: not any(copy["behind"] for group in groups(cluster.running()[0]) for copy in group["copies"]),
-               "all copies are complete")
+    behind_at = time.monotonic()
+
+    def is_copied():
+        nonlocal behind_at
+        if any(copy["behind"] for node in cluster.running() for group in groups(node) for copy in group["copies"]):
+            behind_at = time.monotonic()
+        return time.monotonic() - behind_at > REPORT_SECONDS
+
+    wait_until(is_copied, "all copies are complete", 30, 0.1)
 
 
 def status_says(node, words: str) -> str:

@@ -69,10 +69,18 @@ def test_a_copy_whose_tables_differ_is_found_and_replaced(leads):
         wait_until_copied(cluster)
         leader = cluster[groups(cluster["n1"])[0]["leader"]]
         victim = leader if leads else cluster.others(leader)[0]
-        assert victim.stop() == 0
-        with closing(sqlite3.connect(data(victim) / "jobs-00.sqlite")) as database, database:
-            assert database.execute("UPDATE jobs SET attempt = 7").rowcount == len(ids)
-        victim.start()
+
+        def damage():
+            """A follower applies entries only once it hears that they are committed, which no report shows."""
+            assert victim.stop() == 0
+            with closing(sqlite3.connect(data(victim) / "jobs-00.sqlite")) as database, database:
+                has_all = database.execute("SELECT count(*) FROM jobs").fetchone() == (len(ids),)
+                if has_all:
+                    database.execute("UPDATE jobs SET attempt = 7")
+            victim.start()
+            return has_all or wait_until_copied(cluster)
+
+        wait_until(damage, "its tables hold all jobs", 60)
         status_says(cluster.others(victim)[0], f"{victim.id}: 1 of its job files differed")
         wait_until_settled(cluster.nodes)
         assert {job["attempt"] for job in all_jobs(victim).values()} == {0}

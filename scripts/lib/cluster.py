@@ -50,6 +50,10 @@ class ClusterMember(Tribe):
             assert response.status == 200, response
             return response.json()
 
+    def takes_traffic(self) -> bool:
+        with Connection(self.port, self.entry["host"]) as client:
+            return client.request("GET", "/readyz").status == 200
+
     def states(self) -> dict[str, str]:
         """How it sees each member."""
         return {member["id"]: member["state"] for member in self.get("/v1/cluster")["members"]}
@@ -102,6 +106,7 @@ class Cluster:
         # A member may be known to be alive from gossip, before there is a link to it.
         wait_until(lambda: not any(node.get("/v1/cluster/status")["missing"] for node in self.nodes),
                    "all nodes answer each other", 15)
+        wait_until(lambda: all(node.takes_traffic() for node in self.nodes), "all nodes are ready", 60)
         return self
 
     def running(self) -> list[ClusterMember]:

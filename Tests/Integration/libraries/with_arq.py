@@ -6,6 +6,8 @@ from typing import ClassVar
 
 from arq import Retry, create_pool
 from arq.connections import RedisSettings
+from arq.jobs import JobStatus
+from arq.utils import poll
 
 
 async def add(_context, left, right):
@@ -23,6 +25,13 @@ class Settings:
     redis_settings = RedisSettings.from_dsn(os.environ["REDIS_URL"])
 
 
+async def result(job):
+    """`Job.result` reads two keys without a transaction, and raises if the job ends between them. `status` has one."""
+    async for waited in poll(0.05):
+        if await job.status() == JobStatus.complete or waited > 30:
+            return await job.result(timeout=0)
+
+
 async def produce():
     pool = await create_pool(Settings.redis_settings)
     jobs = {
@@ -31,7 +40,7 @@ async def produce():
         "attempts": await pool.enqueue_job("fail_once"),
     }
     again = await pool.enqueue_job("add", 2, 3, _job_id="once")
-    values = {name: await job.result(timeout=30, poll_delay=0.05) for name, job in jobs.items()}
+    values = {name: await result(job) for name, job in jobs.items()}
     print(json.dumps(values | {"again": again}))
     await pool.aclose()
 
