@@ -1,8 +1,7 @@
+import Reactor
+
 /// About how many different things were seen, in 16 KiB whatever their number: HyperLogLog (Flajolet and others, 2007)
 /// with 2^14 registers and hashes of 64 bits, a standard error of 0.8 %.
-///
-/// The estimate is the one of Otmar Ertl ("New cardinality estimation algorithms for HyperLogLog sketches", 2017),
-/// which is unbiased from none to billions and needs no table of corrections.
 package struct HyperLogLog: Equatable, Sendable {
     static let registerCount = 1 << indexBits
     private static let indexBits = 14
@@ -36,38 +35,7 @@ package struct HyperLogLog: Equatable, Sendable {
     package var estimate: Double {
         var ranks = [Int](repeating: 0, count: Self.rankMax + 1)
         for register in registers { ranks[Int(register)] += 1 }
-        let registerCount = Double(Self.registerCount)
-        var sum = registerCount * Self.tau(1 - Double(ranks[Self.rankMax]) / registerCount)
-        for rank in (1..<Self.rankMax).reversed() { sum = (sum + Double(ranks[rank])) / 2 }
-        sum += registerCount * Self.sigma(Double(ranks[0]) / registerCount)
-        let halfOverLogarithmOfTwo = 0.721_347_520_444_481_7
-        return halfOverLogarithmOfTwo * registerCount * registerCount / sum
-    }
-
-    /// Corrects for empty registers. Infinite when all are, which makes the estimate 0.
-    private static func sigma(_ share: Double) -> Double {
-        guard share < 1 else { return .infinity }
-        var (power, weight, sum, previous) = (share, 1.0, share, -1.0)
-        while sum != previous {
-            power *= power
-            previous = sum
-            sum += power * weight
-            weight += weight
-        }
-        return sum
-    }
-
-    /// Corrects for registers that can count no further.
-    private static func tau(_ share: Double) -> Double {
-        guard share > 0, share < 1 else { return 0 }
-        var (root, weight, sum, previous) = (share, 1.0, 1 - share, -1.0)
-        while sum != previous {
-            root = root.squareRoot()
-            previous = sum
-            weight /= 2
-            sum -= (1 - root) * (1 - root) * weight
-        }
-        return sum / 3
+        return Cardinality.estimate(ranks: ranks[...], registers: Self.registerCount)
     }
 }
 

@@ -71,19 +71,16 @@ struct HyperLogLog {
         return copy.dense
     }
 
-    /// The improved estimator of Ertl, "New cardinality estimation algorithms for HyperLogLog sketches" (2017).
     var count: Int64 {
-        var histogram = InlineArray<64, Int>(repeating: 0)
+        var histogram = [Int](repeating: 0, count: 64)
         histogram[0] = Self.registerCount
         forEachRegister { _, value in
             histogram[0] -= 1
             histogram[Int(value)] += 1
         }
-        let registers = Double(Self.registerCount)
-        var sum = registers * Self.tau((registers - Double(histogram[Self.rankBits + 1])) / registers)
-        for rank in (1...Self.rankBits).reversed() { sum = (sum + Double(histogram[rank])) * 0.5 }
-        sum += registers * Self.sigma(Double(histogram[0]) / registers)
-        return Int64(exactly: (0.721_347_520_444_481_7 * registers * registers / sum).rounded()) ?? .max
+        // A string that a client wrote may hold ranks that no hash gives. Redis leaves them out of the sum too.
+        let estimate = Cardinality.estimate(ranks: histogram[...(Self.rankBits + 1)], registers: Self.registerCount)
+        return Int64(exactly: estimate.rounded()) ?? .max
     }
 
     /// Shows the registers that are not zero.
@@ -155,30 +152,6 @@ struct HyperLogLog {
         } else if zeros > 0 {
             string.append(UInt8(zeros - 1))
         }
-    }
-
-    private static func sigma(_ share: Double) -> Double {
-        guard share != 1 else { return .infinity }
-        var (power, weight, sum, previous) = (share, 1.0, share, -1.0)
-        while sum != previous {
-            power *= power
-            previous = sum
-            sum += power * weight
-            weight += weight
-        }
-        return sum
-    }
-
-    private static func tau(_ share: Double) -> Double {
-        guard share != 0, share != 1 else { return 0 }
-        var (root, weight, sum, previous) = (share, 1.0, 1 - share, -1.0)
-        while sum != previous {
-            root = root.squareRoot()
-            previous = sum
-            weight *= 0.5
-            sum -= (1 - root) * (1 - root) * weight
-        }
-        return sum / 3
     }
 
     /// Appleby's MurmurHash64A, with the seed that Redis uses.
