@@ -28,7 +28,7 @@ package struct WireReader: ~Escapable {
     package var remaining: Int { bytes.count &- place }
 
     // Generic functions are inlinable, because other targets would otherwise run them unspecialised.
-    @inlinable
+    @inlinable @inline(__always)
     package mutating func number<Number: FixedWidthInteger & UnsignedInteger>(
         _ type: Number.Type = Number.self
     ) throws(WireFault) -> Number {

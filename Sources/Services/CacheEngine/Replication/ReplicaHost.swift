@@ -287,7 +287,9 @@ extension ReplicaHost {
         commitDrops()
         let partition = partition(at: place)
         let step = run(body, on: &replicas[place])
-        for directive in step.directives { perform(directive, of: partition) }
+        // Iterating over the array would copy each directive.
+        let directives = step.directives.span
+        for index in directives.indices { perform(directives[index], of: partition) }
         deadlines.set(place, at: step.deadline)
         if step.hasReviewed { noteReview(at: place) }
         if step.hasReviewed || step.deadline < timerAt { setTimer(now: ranAt) }
