@@ -64,6 +64,7 @@ final class LoopBreakers: @unchecked Sendable {
 
     /// The breaker of that name, which the first loop will hear was used.
     private func find(_ name: String) -> LoopBreaker? {
+        loop.assertInLoop()
         if let breaker = breakers[name] {
             note(breaker, within: Self.tellTime)
             return breaker
@@ -87,6 +88,7 @@ final class LoopBreakers: @unchecked Sendable {
     }
 
     private func tellChanges() {
+        loop.assertInLoop()
         let news = changed.compactMap { name in breakers[name].map { (name: name, news: $0.takeNews()) } }
         changed.removeAll(keepingCapacity: true)
         tell?(news)

@@ -1,7 +1,10 @@
+import Reactor
+
 /// Collects the answers of so many loops or nodes. Used on one loop.
 package final class Collected<Element: Sendable>: @unchecked Sendable {
     // Only the loop that waits touches it.
 
+    private var oneLoop = OneLoop()
     private var elements: [Element] = []
     private var missing: Int
     private let completion: @Sendable ([Element]) -> Void
@@ -13,6 +16,7 @@ package final class Collected<Element: Sendable>: @unchecked Sendable {
     }
 
     package func add(_ more: [Element]) {
+        oneLoop.assertSame()
         elements += more
         missing -= 1
         if missing == 0 { completion(elements) }

@@ -1,7 +1,10 @@
+import Reactor
+
 /// Does something when so many have arrived. Used on one loop.
 package final class Countdown: @unchecked Sendable {
     // Only the loop that waits touches it.
 
+    private var oneLoop = OneLoop()
     private var missing: Int
     private let action: () -> Void
 
@@ -12,6 +15,7 @@ package final class Countdown: @unchecked Sendable {
     }
 
     package func arrive() {
+        oneLoop.assertSame()
         missing -= 1
         if missing == 0 { action() }
     }

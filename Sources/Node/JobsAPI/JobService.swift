@@ -113,6 +113,7 @@ package final class JobService: NodeService, @unchecked Sendable {
     // MARK: The cluster
 
     package func clusterChanged(_ view: ClusterView) {
+        loop.assertInLoop()
         guard let parts else { return }
         let snapshot = view.snapshot
         let present = Set((snapshot.members + snapshot.departing).filter(\.isPresent).map(\.id))
@@ -126,11 +127,13 @@ package final class JobService: NodeService, @unchecked Sendable {
     package func answer(
         _ question: PeerQuestion, _ payload: [UInt8], from peer: PeerIdentity, completion: @escaping ([UInt8]) -> Void
     ) {
+        loop.assertInLoop()
         guard let parts else { return completion([]) }
         parts.keeper.answer(payload, completion: completion)
     }
 
     package func lost(_ peer: NodeID) {
+        loop.assertInLoop()
         guard let parts else { return }
         parts.lost(peer, isReset: true)
         for node in parts.held.peers.behind(peer) { parts.lost(node, isReset: false) }

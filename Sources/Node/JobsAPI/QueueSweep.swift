@@ -6,6 +6,7 @@ import Reactor
 final class QueueSweep: @unchecked Sendable {
     // Used on the loop of the exchange.
 
+    private var oneLoop = OneLoop()
     private let call: JobCall
     private let queue: String
     /// `max`: how many jobs the step may touch.
@@ -21,6 +22,7 @@ final class QueueSweep: @unchecked Sendable {
     }
 
     func step() {
+        oneLoop.assertSame()
         let share = min(max - count, JobLimits.jobsPerEntryMax)
         call.run(command(share), in: call.jobs.partition(of: queue)) { [self] answer in
             guard case .changed(let changed, let hasMore) = answer else { return call.unexpected(answer) }
@@ -39,6 +41,7 @@ final class QueueSweep: @unchecked Sendable {
 final class DeadCount: @unchecked Sendable {
     // Used on the loop of the exchange.
 
+    private var oneLoop = OneLoop()
     private let call: JobCall
     private let filter: JobFilter
     private let max: Int
@@ -54,6 +57,7 @@ final class DeadCount: @unchecked Sendable {
     }
 
     func step(after position: JobPosition?) {
+        oneLoop.assertSame()
         guard let queue = filter.queue else { preconditionFailure("dead jobs of no queue") }
         call.ask(
             .list(filter, after: position, limit: JobLimits.rowsPerPageMax), in: call.jobs.partition(of: queue)

@@ -6,6 +6,7 @@ import Web
 final class WorkerRegister: @unchecked Sendable {
     // Only its loop touches it.
 
+    private var oneLoop = OneLoop()
     private var workers: [Name: Worker] = [:]
 
     private struct Name: Hashable {
@@ -28,6 +29,7 @@ final class WorkerRegister: @unchecked Sendable {
 
     /// A worker asks, or has got `jobs`.
     func note(_ request: LeaseRequest, from address: String, jobs: Int, at now: UInt64) {
+        oneLoop.assertSame()
         let name = Name(text: request.worker, address: address)
         if workers[name] == nil, workers.count >= Self.workersMax {
             forget(before: now)
@@ -42,6 +44,7 @@ final class WorkerRegister: @unchecked Sendable {
 
     /// One JSON object each, the last seen first.
     func list(node: String, at now: UInt64) -> [[UInt8]] {
+        oneLoop.assertSame()
         forget(before: now)
         let sorted = workers.sorted { ($0.value.seenAt, $0.key.text) > ($1.value.seenAt, $1.key.text) }
         return sorted.map { name, worker in

@@ -91,6 +91,7 @@ package final class MetricsService: NodeService, @unchecked Sendable {
 
     /// Gathers the figures of all nodes, judges them, and tells those who watch.
     private func look(forViewers: Bool, completion: @escaping @Sendable () -> Void) {
+        loop.assertInLoop()
         guard let node else { preconditionFailure("health of a node that has not started") }
         disk.maybeMeasure()
         ClusterFigures.gather(node, parts: forViewers ? .users : []) { [self] figures in
@@ -126,6 +127,7 @@ package final class MetricsService: NodeService, @unchecked Sendable {
 
     /// This node's own. On the first loop.
     func report(_ parts: NodeReport.Parts, completion: @escaping (NodeReport) -> Void) {
+        loop.assertInLoop()
         guard let node else { return completion(NodeReport()) }
         let others = node.services.all.filter { $0 !== self }
         let families = FamilyCollector(of: others.count) { [self] families in
@@ -160,6 +162,7 @@ package final class MetricsService: NodeService, @unchecked Sendable {
     package func answer(
         _ question: PeerQuestion, _ payload: [UInt8], from peer: PeerIdentity, completion: @escaping ([UInt8]) -> Void
     ) {
+        loop.assertInLoop()
         switch shelf.answer(payload) {
         case nil: completion([])
         case .page(let page): completion(page)
@@ -189,6 +192,7 @@ package final class MetricsService: NodeService, @unchecked Sendable {
 private final class FamilyCollector: @unchecked Sendable {
     // Services call back on the loop that asked them.
 
+    private var oneLoop = OneLoop()
     private var families: [[MetricFamily]]
     private var missing: Int
     private let completion: ([MetricFamily]) -> Void
@@ -200,6 +204,7 @@ private final class FamilyCollector: @unchecked Sendable {
     }
 
     func add(_ more: [MetricFamily], at index: Int) {
+        oneLoop.assertSame()
         families[index] = more
         missing -= 1
         if missing == 0 { completion(families.flatMap(\.self)) }

@@ -55,6 +55,7 @@ final class NodeTLS: @unchecked Sendable {
     }
 
     private func publish(_ next: TLSContext?) {
+        loop.assertInLoop()
         context = next
         server.use(next)
         for loop in group.loops {

@@ -33,6 +33,7 @@ final class TagInvalidator: @unchecked Sendable {
     /// Voids all entries with this tag that were written before this call, and calls `completion` with the members that
     /// could not be told. False: too many wait already.
     func invalidate(_ tag: UInt64, completion: @escaping @Sendable (_ pending: [NodeID]) -> Void) -> Bool {
+        loop.assertInLoop()
         latest += 1
         guard let directives = core.begin(latest, tag: tag) else { return false }
         completions[latest] = completion
@@ -41,6 +42,7 @@ final class TagInvalidator: @unchecked Sendable {
     }
 
     private func perform(_ directives: [TagInvalidations.Directive]) {
+        loop.assertInLoop()
         for directive in directives {
             switch directive {
             case .readClocks: readClocks()

@@ -35,6 +35,7 @@ final class ExchangePort: @unchecked Sendable {
 
     /// A frame of type `exchange` has come. Throws what makes it none.
     func received(_ payload: [UInt8], from peer: NodeID) throws(WireFault) {
+        first.assertInLoop()
         late.heard(peer)
         let (messages, count) = (try ExchangeCodec.decode(payload.span), group.loops.count)
         for loop in group.loops {
@@ -49,6 +50,7 @@ final class ExchangePort: @unchecked Sendable {
     /// A frame was not sent, for want of a link or of room: its requests are routed again, its answers are sent again
     /// soon.
     func unsent(_ payload: [UInt8], to peer: NodeID) {
+        first.assertInLoop()
         guard let messages = try? ExchangeCodec.decode(payload.span) else { return }
         var byLoop = [[ForwardNumber]](repeating: [], count: group.loops.count)
         for message in messages {

@@ -95,6 +95,7 @@ final class BatchResults: @unchecked Sendable {
     }
 
     func add(_ rendered: [CacheBatch.Rendered]) {
+        exchange.loop.assertInLoop()
         for result in rendered { results[result.number] = result.json }
         missing -= 1
         if missing == 0 { answer() }

@@ -63,6 +63,7 @@ final class CacheListing: @unchecked Sendable {
     }
 
     private func take(_ rows: [WalkRow]) {
+        exchange.loop.assertInLoop()
         items += rows
         if let position = walk.position {
             guard items.count >= limit || walk.stepCount == Self.stepsMax else { return step() }

@@ -40,6 +40,7 @@ final class PrefixSurvey: @unchecked Sendable {
     }
 
     private func step() {
+        exchange.loop.assertInLoop()
         walk.step(filter, WalkLimits(rows: Self.keysMax - groups.count)) { [self] result in
             guard exchange.isAnswerable else { return }
             switch result {

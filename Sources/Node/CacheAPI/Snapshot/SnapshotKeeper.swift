@@ -34,6 +34,7 @@ final class SnapshotKeeper: @unchecked Sendable {
 
     /// The setting has changed. Without it there is nothing on the disk that a later start could take for recent.
     func adopt(_ interval: UInt64?) {
+        loop.assertInLoop()
         guard interval != self.interval else { return }
         let isNew = self.interval == nil
         self.interval = interval
@@ -50,6 +51,7 @@ final class SnapshotKeeper: @unchecked Sendable {
 
     /// Writes the last snapshot, if there are to be any, and calls `completion`. Nothing changes any more.
     func finish(completion: @escaping () -> Void) {
+        loop.assertInLoop()
         timer?.close()
         timer = nil
         guard interval != nil else { return completion() }
@@ -75,6 +77,7 @@ final class SnapshotKeeper: @unchecked Sendable {
     }
 
     private func write(isLast: Bool, completion: @escaping () -> Void) {
+        loop.assertInLoop()
         let began = EventLoop.nanoseconds
         let header = SnapshotHeader(
             seed: node.settings.placementSeed, boot: node.identity.boot, time: loop.now, isLast: isLast,
@@ -93,6 +96,7 @@ final class SnapshotKeeper: @unchecked Sendable {
     }
 
     private func note(_ outcome: SnapshotRun.Outcome, _ header: SnapshotHeader, nanoseconds: UInt64) {
+        loop.assertInLoop()
         switch outcome {
         case .written(let bytes):
             statistics.time = header.time

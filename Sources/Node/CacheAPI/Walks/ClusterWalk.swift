@@ -45,6 +45,7 @@ final class ClusterWalk: EntryWalk, @unchecked Sendable {
         _ filter: KeyFilter, _ limits: WalkLimits,
         received: @escaping @Sendable (Result<WalkFindings, WalkFault>) -> Void
     ) {
+        home.assertInLoop()
         stepCount += 1
         let forRows = Double(min(limits.rows, Self.stepEntries)) / max(yield, 1e-3)
         let wanted = min(limits.entries, Int(min(forRows, Double(Self.stepEntries))))
@@ -63,6 +64,7 @@ final class ClusterWalk: EntryWalk, @unchecked Sendable {
     }
 
     private func take(_ answers: [WalkAnswer], _ limits: WalkLimits, wanted: Int) -> WalkFindings {
+        home.assertInLoop()
         var (answers, room) = (answers, limits.rows)
         for index in answers.indices where plan.isOrdered {
             answers[index].cut(rowsMax: room)

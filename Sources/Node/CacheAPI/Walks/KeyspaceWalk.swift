@@ -54,6 +54,7 @@ package final class KeyspaceWalk: EntryWalk, @unchecked Sendable {
         _ filter: KeyFilter, _ limits: WalkLimits,
         received: @escaping @Sendable (Result<WalkFindings, WalkFault>) -> Void
     ) {
+        home.assertInLoop()
         guard let position else { preconditionFailure("a step behind the end") }
         let shard = shards[position.loop]
         let limits = ScanLimits(entries: min(limits.rows, limits.entries, entriesMax), visits: Self.stepVisits)

@@ -68,6 +68,7 @@ package enum PartitionQuestions {
     private final class LoopReplies: @unchecked Sendable {
         // Only its loop touches it.
 
+        private var oneLoop = OneLoop()
         private var replies: [Answered] = []
         private let count: Int
         private let completion: @Sendable ([Answered]) -> Void
@@ -78,6 +79,7 @@ package enum PartitionQuestions {
         }
 
         func add(_ number: Int, _ result: Result<WalkAnswer, WalkFault>) {
+            oneLoop.assertSame()
             replies.append((number, result))
             if replies.count == count { completion(replies) }
         }
@@ -87,6 +89,7 @@ package enum PartitionQuestions {
     private final class Gathering: @unchecked Sendable {
         // Only the home loop touches it.
 
+        private var oneLoop = OneLoop()
         private var answers: [WalkAnswer]
         private var fault: WalkFault?
         private var missing: Int
@@ -100,6 +103,7 @@ package enum PartitionQuestions {
         }
 
         func add(_ replies: [Answered]) {
+            oneLoop.assertSame()
             for (number, result) in replies {
                 switch result {
                 case .success(let answer): answers[number] = answer

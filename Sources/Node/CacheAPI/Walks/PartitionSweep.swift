@@ -40,6 +40,7 @@ package final class PartitionSweep: @unchecked Sendable {
 
     /// Calls the completion at home, later, once. After a fault the rest is left as it is.
     package func run() {
+        home.assertInLoop()
         let works = plan.step(wanted: Self.stepEntries).map { place in
             WalkWork(
                 partition: PartitionID(rawValue: UInt16(place.partition)), task: task(from: place.hash),

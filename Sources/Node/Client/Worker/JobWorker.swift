@@ -58,6 +58,7 @@ final class JobWorker: @unchecked Sendable {
     }
 
     private func take(_ jobs: [WorkerJob]) {
+        loop.assertInLoop()
         pause = Self.pauseMin
         guard !isStopping else {
             // It was told to stop while the node answered.
@@ -143,6 +144,7 @@ final class JobWorker: @unchecked Sendable {
     }
 
     private func ended(_ run: JobRun, _ how: ChildProcess.End) {
+        loop.assertInLoop()
         run.heartbeat?.close()
         run.timeout?.close()
         (run.heartbeat, run.timeout, run.command) = (nil, nil, nil)
@@ -167,6 +169,7 @@ final class JobWorker: @unchecked Sendable {
     }
 
     private func finish(_ run: JobRun, _ outcome: String) {
+        loop.assertInLoop()
         runs.removeAll { $0 === run }
         let job = run.job
         if plan.printsJSON {

@@ -102,6 +102,7 @@ package final class NodeCluster: @unchecked Sendable {
 
     /// Calls `completion` when `roster`, or a newer one, is in force, or with the reason why it is not.
     package func whenInForce(_ roster: Roster, completion: @escaping (_ failure: String?) -> Void) {
+        loop.assertInLoop()
         guard let shell else {
             publish(view.snapshot.with(roster), rosterChanged: roster.mark != view.snapshot.roster.mark)
             return completion(nil)
@@ -113,6 +114,7 @@ package final class NodeCluster: @unchecked Sendable {
 
     /// Lets every loop have a snapshot that has changed, with what happened in between.
     func publish(_ snapshot: ClusterSnapshot, members: [MemberEvent] = [], rosterChanged: Bool = false) {
+        loop.assertInLoop()
         let time = loop.now
         var events: [ClusterEventLog.Entry] = []
         if rosterChanged { events.append(.init(number: number(), snapshot.roster, time: time)) }
@@ -134,6 +136,7 @@ package final class NodeCluster: @unchecked Sendable {
 
     /// Lets every loop know how it stands with the partitions.
     func publish(_ partitions: PartitionSummary, _ progress: MigrationProgress.News?) {
+        loop.assertInLoop()
         view.partitions = partitions
         spread(progress.map { [.init(number: number(), $0, time: loop.now)] } ?? [])
     }
@@ -151,6 +154,7 @@ package final class NodeCluster: @unchecked Sendable {
     }
 
     private func spread(_ events: [ClusterEventLog.Entry]) {
+        loop.assertInLoop()
         let view = view
         for loop in node.group.loops {
             loop.executeHereOrThere { LoopParts.of(loop).cluster.adopt(view, events) }
@@ -163,6 +167,7 @@ package final class NodeCluster: @unchecked Sendable {
 
     /// Asks every member how it is; `completion` is called on this loop with what has come in time.
     package func gatherFigures(completion: @escaping @Sendable (ClusterStatus) -> Void) {
+        loop.assertInLoop()
         let members = view.snapshot.members
         let answers = Collected<(NodeID, NodeFigures)>(from: members.count) { [self] answers in
             let figures = Dictionary(uniqueKeysWithValues: answers)
@@ -207,6 +212,7 @@ package final class NodeCluster: @unchecked Sendable {
 
     /// Answers what another node asks; an empty answer says that this one does not know the question.
     private func answer(_ payload: [UInt8], from peer: PeerIdentity, completion: @escaping ([UInt8]) -> Void) {
+        loop.assertInLoop()
         let question = PeerQuestion(payload: payload)
         if let question, let service = node.services.service(answering: question) {
             return service.answer(question, Array(payload.dropFirst()), from: peer, completion: completion)
@@ -227,6 +233,7 @@ package final class NodeCluster: @unchecked Sendable {
 
     /// Learns which version a member runs that has come.
     func meet(_ id: NodeID) {
+        loop.assertInLoop()
         guard let member = view.snapshot[id], id != view.snapshot.own.id else { return }
         askFigures(of: member) { _ in }
     }

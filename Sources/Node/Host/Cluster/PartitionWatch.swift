@@ -14,6 +14,7 @@ final class PartitionWatch: @unchecked Sendable {
         let unfilled: Int?
     }
 
+    private var oneLoop = OneLoop()
     private let group: LoopGroup
     private let services: NodeServices
     private let replication: any ReplicatedPartitions
@@ -59,6 +60,7 @@ final class PartitionWatch: @unchecked Sendable {
 
     /// The node is told to own nothing, or no longer to.
     func setLeaving(_ isLeaving: Bool) {
+        oneLoop.assertSame()
         guard summary.isLeaving != isLeaving else { return }
         round += 1
         summary.isLeaving = isLeaving
@@ -70,6 +72,7 @@ final class PartitionWatch: @unchecked Sendable {
     func whenNeedless(_ completion: @escaping () -> Void) { waiters.append(completion) }
 
     private func look() {
+        oneLoop.assertSame()
         let before = summary
         let start = Self.now
         if start >= nextCensusAt, revisionSeen != replication.revision, let states = replication.partitions {
@@ -106,6 +109,7 @@ final class PartitionWatch: @unchecked Sendable {
     }
 
     private func take(_ holdings: ReplicaHoldings, of round: Int) {
+        oneLoop.assertSame()
         let before = summary
         var unfilled: Int?
         if !gate.isOpen {

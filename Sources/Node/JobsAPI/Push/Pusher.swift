@@ -68,6 +68,7 @@ final class Pusher: @unchecked Sendable {
 
     /// Leaders or the rules of queues may have changed.
     func review() {
+        loop.assertInLoop()
         queues = [:]
         for partition in held.all where partition.isLeader && draining == nil {
             guard let status = partition.store?.replica.status.automation, !status.isSuspended else { continue }
@@ -89,6 +90,7 @@ final class Pusher: @unchecked Sendable {
     }
 
     private func finishDraining() {
+        loop.assertInLoop()
         if flights.isEmpty, outbox.isEmpty, unanswered == 0 { draining?.completion.take()?() }
     }
 }

@@ -79,6 +79,7 @@ package final class AlertService: NodeService, @unchecked Sendable {
 
     /// A new rule counts at once.
     package func registryChanged(_ view: RegistryView) {
+        loop.assertInLoop()
         let versions = view.entries(prefix: "alerts/").map(\.version)
         guard versions != self.versions else { return }
         self.versions = versions
@@ -87,6 +88,7 @@ package final class AlertService: NodeService, @unchecked Sendable {
 
     /// So does the end of the node that evaluated before.
     package func clusterChanged(_ view: ClusterView) {
+        loop.assertInLoop()
         let ids = view.snapshot.members.filter(\.isPresent).map(\.id)
         if ids != present.ids { present = (ids, loop.monotonicNow) }
         let isEvaluator = Self.evaluator(in: view) == view.snapshot.own.id
@@ -114,6 +116,7 @@ package final class AlertService: NodeService, @unchecked Sendable {
     // MARK: Evaluating
 
     private func evaluate() {
+        loop.assertInLoop()
         guard let node, let cluster, !isEvaluating, isEvaluator else { return }
         // A node that was away still has the alerts of that time, and would tell of their end again.
         guard cluster.registry.peers?.isComparing != true else {
@@ -133,6 +136,7 @@ package final class AlertService: NodeService, @unchecked Sendable {
     }
 
     private func judge(_ answers: ClusterFigures, _ node: NodeContext, _ cluster: NodeCluster) {
+        loop.assertInLoop()
         let (now, view) = (Moment(monotonic: loop.monotonicNow, wall: loop.now), cluster.registry.view)
         var random = SystemRandom()
         // During an election nobody reports the partition's queues.
@@ -265,6 +269,7 @@ package final class AlertService: NodeService, @unchecked Sendable {
     /// Sends an alert to each target at once, within the time that a request has, and then its end, so that no incident
     /// stays open. `completion` is called on the first loop.
     func test(by author: String, completion: @escaping @Sendable ([TestResult]) -> Void) {
+        loop.assertInLoop()
         guard let node, let client else { return completion([]) }
         var random = SystemRandom()
         let messages = [Alert.Notice.Kind.firing, .resolved].map { kind in

@@ -6,6 +6,7 @@ import Reactor
 final class LiveStreams: @unchecked Sendable {
     // Used on the first loop only; each of `streams` on its own loop.
 
+    private var oneLoop = OneLoop()
     private let loops: [EventLoop]
     private let streams: [EventStreams]
     /// Indexes of loops with clients. One whose last client has left is removed with the next event.
@@ -23,6 +24,7 @@ final class LiveStreams: @unchecked Sendable {
     var isWatched: Bool { !watched.isEmpty }
 
     func send(_ text: String) {
+        oneLoop.assertSame()
         count += 1
         let event = ClusterEventLog.Entry(number: count, name: "figures", data: text)
         for (index, loop) in loops.enumerated() {

@@ -46,6 +46,7 @@ final class TimelineKeeper: @unchecked Sendable {
     }
 
     func record(_ figures: ClusterFigures, _ health: Health) {
+        loop.assertInLoop()
         guard isRestored else { return }
         let readings = readings.take(figures, health, at: loop.monotonicNow)
         if let minute = timeline.record(readings, at: loop.now) { file?.keep(minute) }
@@ -53,6 +54,7 @@ final class TimelineKeeper: @unchecked Sendable {
 
     /// `completion` gets JSON, on the first loop.
     func plot(of range: TimelineRange, completion: @escaping @Sendable ([UInt8]) -> Void) {
+        loop.assertInLoop()
         guard let file, let minutes = range.minutes else { return completion(hour) }
         if let plot = plots[range], plot.expiry > loop.monotonicNow { return completion(plot.json) }
         waiting[range, default: []].append(completion)
@@ -72,6 +74,7 @@ final class TimelineKeeper: @unchecked Sendable {
 
     /// One point for each minute of `line` from `time` on, or of the last hour. `completion` is called on any thread.
     func history(of line: String, from time: UInt64?, completion: @escaping @Sendable ([HistoryPoint]) -> Void) {
+        loop.assertInLoop()
         let recent = timeline.latestMinutes(file == nil ? 60 : 1)
         guard let file else { return completion(recent.compactMap { HistoryPoint.of(line, in: $0) }) }
         let first = (time ?? loop.now - min(loop.now, 3_600_000)) / 60_000

@@ -35,6 +35,7 @@ final class BackupStream: @unchecked Sendable {
     }
 
     private func send(_ block: BackupBlock) {
+        exchange.loop.assertInLoop()
         let bytes = writer.bytes(of: block)
         stream?.pass(bytes.span)
         switch block {

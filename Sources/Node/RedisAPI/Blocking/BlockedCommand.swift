@@ -107,11 +107,13 @@ final class BlockedCommand: @unchecked Sendable {
 
     /// Ends the command with `reply`, unless a try that is under way finds something.
     func interrupt(with reply: Reply) {
+        executor.loop.assertInLoop()
         interruption = interruption ?? reply
         if state != .trying { finish(reply) }
     }
 
     private func finish(_ reply: Reply) {
+        executor.loop.assertInLoop()
         guard state != .finished else { return }
         state = .finished
         isBlocked = false

@@ -58,6 +58,7 @@ final class KeySearch: @unchecked Sendable {
 
     /// `attempt`: how far the first of them was compared.
     private func take(_ rows: ArraySlice<WalkRow>, _ attempt: GlobPattern.Attempt) {
+        home.assertInLoop()
         var (rows, attempt, work) = (rows, attempt, KeyspaceWalk.compareMax)
         while let row = rows.first {
             let isMatch = row.isDecided ? true : filter.matches(row.key.span, &attempt, work: &work)

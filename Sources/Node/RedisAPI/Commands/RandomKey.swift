@@ -11,6 +11,7 @@ import Reactor
 final class RandomKey: @unchecked Sendable {
     // Only the home loop touches it; other loops carry the reference back.
 
+    private var oneLoop = OneLoop()
     private let context: CommandContext
     private let hasOthers: Bool
     /// What was drawn by may have changed.
@@ -35,6 +36,7 @@ final class RandomKey: @unchecked Sendable {
     }
 
     private func count() {
+        oneLoop.assertSame()
         isByRecentSizes = false
         let (loop, askedAt) = (context.loop, context.loop.now)
         context.node.countEntries(of: context.database, home: loop) { [self] result in
@@ -81,6 +83,7 @@ final class RandomKey: @unchecked Sendable {
     }
 
     private func take(_ result: Result<[UInt8]?, WalkFault>) {
+        oneLoop.assertSame()
         guard case .success(nil) = result else { return completion(result) }
         guard !isByRecentSizes else { return count() }
         takeFirst(context.node.walk(home: context.loop, in: context.database, isOrdered: false))

@@ -119,6 +119,7 @@ final class Transaction: @unchecked Sendable {
     }
 
     private func finish(_ outcome: Outcome) {
+        home.assertInLoop()
         let completion = completion
         self.completion = nil
         completion?(outcome)

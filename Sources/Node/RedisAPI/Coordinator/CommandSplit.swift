@@ -103,6 +103,7 @@ struct CommandSplit {
 final class SplitReplies: @unchecked Sendable {
     // Only the loop that waits touches it.
 
+    private var oneLoop = OneLoop()
     private let split: CommandSplit
     private var replies: [Reply]
     private var missing: Int
@@ -116,6 +117,7 @@ final class SplitReplies: @unchecked Sendable {
     }
 
     func add(_ reply: Reply, of share: Int) {
+        oneLoop.assertSame()
         replies[share] = reply
         missing -= 1
         if missing == 0 { completion(split.join(replies)) }

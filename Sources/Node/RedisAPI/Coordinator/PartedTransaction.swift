@@ -67,6 +67,7 @@ final class PartedTransaction: @unchecked Sendable {
     }
 
     private func received(_ reply: Reply, of part: TransactionPlan.Part) {
+        executor.loop.assertInLoop()
         switch reply {
         case .array(let found) where found.count == part.places.count:
             hasBegun = true

@@ -11,6 +11,7 @@ import RedisCommands
 final class DatabaseSwap: @unchecked Sendable {
     // Only the home loop touches it; other loops carry the reference back.
 
+    private var oneLoop = OneLoop()
     private let databases: [DatabaseID]
     private let context: CommandContext
     private let completion: @Sendable (Reply) -> Void
@@ -57,6 +58,7 @@ final class DatabaseSwap: @unchecked Sendable {
     }
 
     private func swapBatch() {
+        oneLoop.assertSame()
         if let fault = faults.first {
             guard failure == nil, !faults.contains(where: \.leavesOutcomeOpen) else {
                 return completion(.error(.doneInPart(fault)))

@@ -18,6 +18,7 @@ final class TransferRun: @unchecked Sendable {
         let encoded: [UInt8]
     }
 
+    private var oneLoop = OneLoop()
     private let transfer: Transfer
     private let context: CommandContext
     /// A missing source is an error, as in RENAME.
@@ -66,6 +67,7 @@ final class TransferRun: @unchecked Sendable {
     }
 
     private func write(_ index: Int, versionOfFirst: [UInt8]?) {
+        oneLoop.assertSame()
         guard index < writes.count else { return completion(.flag(index > 0)) }
         let step = writes[index]
         let expected = step.old?.version ?? TransferCommands.word(for: nil)
@@ -83,6 +85,7 @@ final class TransferRun: @unchecked Sendable {
 
     /// Starts over after a conflict, and passes errors on.
     private func fail(_ reply: Reply) {
+        oneLoop.assertSame()
         if case .null = reply { return run() }
         if case .error = reply { completion(reply) } else { completion(.error(.peerUnreadable)) }
     }

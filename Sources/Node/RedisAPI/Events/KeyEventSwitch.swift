@@ -21,6 +21,7 @@ final class KeyEventSwitch: @unchecked Sendable {
     /// Nodes of this process with events on. Handlers do not know their node, and finding it would slow every write.
     private static let nodesOn = Atomic<Int>(0)
 
+    private var oneLoop = OneLoop()
     private let group: LoopGroup
     private let active = Atomic<UInt16>(0)
     private var ofSettings: KeyEventTypes
@@ -56,6 +57,7 @@ final class KeyEventSwitch: @unchecked Sendable {
     }
 
     private func update() {
+        oneLoop.assertSame()
         let (old, new) = (types, isStopped ? [] : ofRegistry ?? ofSettings)
         guard old != new else { return }
         active.store(new.rawValue, ordering: .relaxed)

@@ -46,6 +46,7 @@ final class PubSubRelay: @unchecked Sendable {
     }
 
     private func flush() {
+        loop.assertInLoop()
         guard !outbox.isEmpty else { return }
         let payload = outbox.bytes
         outbox = PublishedFrame(number: outbox.number + 1)
@@ -55,6 +56,7 @@ final class PubSubRelay: @unchecked Sendable {
     // MARK: From others
 
     func received(_ payload: [UInt8], from peer: PeerIdentity) {
+        loop.assertInLoop()
         let budget = node.redis.pubsub.backlog
         guard let (number, messages) = try? PublishedFrame.decode(payload.span, budget: budget) else { return }
         if let last = heard[peer.id], last.boot == peer.boot, last.number >= number { return }

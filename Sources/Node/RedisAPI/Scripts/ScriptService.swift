@@ -40,6 +40,7 @@ package final class ScriptService: NodeService, @unchecked Sendable {
     }
 
     private func forgetAll(completion: @escaping () -> Void) {
+        loop.assertInLoop()
         flushCount += 1
         onEveryLoop({ $0.forgetAll() }, completion: completion)
     }
@@ -56,6 +57,7 @@ package final class ScriptService: NodeService, @unchecked Sendable {
     }
 
     package func clusterChanged(_ view: ClusterView) {
+        loop.assertInLoop()
         let before = links
         links = view.snapshot.links
         for (peer, link) in links where before[peer] != link { sendAll(ScriptRunner.current.allLoaded[...], to: peer) }
@@ -64,6 +66,7 @@ package final class ScriptService: NodeService, @unchecked Sendable {
     package func answer(
         _ question: PeerQuestion, _ payload: [UInt8], from peer: PeerIdentity, completion: @escaping ([UInt8]) -> Void
     ) {
+        loop.assertInLoop()
         guard let question = try? ScriptQuestion(payload) else { return completion([]) }
         switch question {
         case .kill: completion([cluster.node.redis.scripts.kill() ? 1 : 0])

@@ -107,6 +107,7 @@ final class UpstashPipeline: @unchecked Sendable {
     }
 
     private func received(_ reply: Reply, _ number: Int) {
+        exchange.loop.assertInLoop()
         replies[number] = reply
         weight += reply.weight
         underWay -= 1
