@@ -40,6 +40,10 @@ extension CacheTable {
         let record = arena.record(ref)
         guard record.version == base.version, record.flags.hasTree, record.hasKey(parts.key), record.kind == parts.kind
         else { return false }
+        // `book` does not write a stale deadline, and the record may have no room for one.
+        guard record.staleUntil == parts.deadlines.staleUntil else {
+            return install(TreeEntry(record), as: entry, at: place, now: now)
+        }
         var isApplied = false
         record.tree.elements.journal = nil
         _ = editTree(ref) { isApplied = $0.apply(splices: parts.value) }
