@@ -100,6 +100,21 @@ struct ReplicaReignTests {
         #expect(network.published.allSatisfy { !$0.record.isPartial || $0.at < 11_500 })
     }
 
+    @Test func anIdlePartitionGoesToAnHeirThatMissedTheStartOfItsStream() throws {
+        let network = try ReplicaNetwork.settled()
+        network.kill(0)
+        network.run(for: 500)
+        var isLost = false
+        network.loses = { message, to in
+            guard !isLost, case .replicate = message.body, to == network[0].id else { return false }
+            isLost = true
+            return true
+        }
+        network.start(0)
+        #expect(network.run(atMost: 4_000) { network[0].replica.record?.primary == network[0].copy })
+        #expect(isLost)
+    }
+
     /// Cache rule 6 ◆: a primary that retook on waking repeated increments.
     @Test func anUnconfirmedHandoverStands() throws {
         let network = try ReplicaNetwork.settled()

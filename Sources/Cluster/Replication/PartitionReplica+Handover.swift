@@ -58,7 +58,10 @@ extension PartitionReplica {
     ) {
         _ = store.expire(through: offer.time >> 16, leavesMarks: offer.leavesMarks)
         guard store.digestRoot == offer.root, source?.primary == primary, !isMistrusted else {
-            return send(.differs(session: offer.session), to: primary.node, in: reign)
+            send(.differs(session: offer.session), to: primary.node, in: reign)
+            // The start of the stream was lost. In an idle partition no write would bring that to light.
+            if source?.primary != primary { send(.gap, to: primary.node, in: reign) }
+            return
         }
         outbox.append(.merge(time: offer.time))
         source?.isReady = true
