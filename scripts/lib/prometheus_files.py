@@ -68,7 +68,7 @@ ALERTS = [
           " unless sum by (queue) (increase(tribe_jobs_failed_total[2m])) > 0" + NOT_PAUSED, "10m",
           "critical", "No worker takes the jobs of {{ $labels.queue }}"),
     Alert("TribeJobsFailed", "sum by (queue) (tribe_jobs_dead_recently) > 0", "0s",
-          "warning", "{{ $value }} jobs of {{ $labels.queue }} failed permanently in the last 5 minutes"),
+          "warning", "{{ $value }} jobs of {{ $labels.queue }} died in the last 5 minutes"),
     Alert("TribeAlertTargetFailing", "max by (target) (tribe_alert_target_failing) > 0", "0s",
           "warning", "Tribe's own alerts do not reach {{ $labels.target }}"),
 ]

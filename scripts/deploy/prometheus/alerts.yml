@@ -71,7 +71,7 @@ groups:
         expr: "sum by (queue) (tribe_jobs_dead_recently) > 0"
         for: 0s
         labels: {severity: warning}
-        annotations: {summary: "{{ $value }} jobs of {{ $labels.queue }} failed permanently in the last 5 minutes"}
+        annotations: {summary: "{{ $value }} jobs of {{ $labels.queue }} died in the last 5 minutes"}
       - alert: TribeAlertTargetFailing
         expr: "max by (target) (tribe_alert_target_failing) > 0"
         for: 0s

@@ -86,7 +86,7 @@ extension AlertRule {
         AlertRule(
             "breaker-open", "A circuit breaker is open", series: "tribe_breaker_open", threshold: 0),
         AlertRule(
-            "dead-jobs", "Jobs are failing permanently", series: "tribe_jobs_dead_recently", threshold: 0),
+            "dead-jobs", "There are new dead jobs", series: "tribe_jobs_dead_recently", threshold: 0),
         AlertRule(
             "errors", "Applications report many errors", severity: .critical,
             series: "tribe_app_errors_per_minute", threshold: 10, for: 30_000, endLevel: 5),
