@@ -287,9 +287,7 @@ extension ReplicaHost {
         commitDrops()
         let partition = partition(at: place)
         let step = run(body, on: &replicas[place])
-        // Iterating over the array would copy each directive.
-        let directives = step.directives.span
-        for index in directives.indices { perform(directives[index], of: partition) }
+        for directive in step.directives { perform(directive, of: partition) }
         deadlines.set(place, at: step.deadline)
         if step.hasReviewed { noteReview(at: place) }
         if step.hasReviewed || step.deadline < timerAt { setTimer(now: ranAt) }
