@@ -129,7 +129,7 @@ import Testing
         let silent = try server("")
         client.send("first", "http://127.0.0.1:\(silent.port)/")
         client.send("second", "http://127.0.0.1:\(silent.port)/")
-        #expect(client.outcome("second") == "1 requests are under way already")
+        #expect(client.outcome("second") == "1 requests are already under way")
     }
 
     @Test func aCertificateThatNobodyVouchesForIsRefused() throws {

@@ -176,7 +176,7 @@ import Testing
     @Test func aPortIsClaimedOnce() throws {
         let first = try PortClaim(SocketAddress(host: "127.0.0.1", port: 0))
         let fault = #expect(throws: PortClaim.Taken.self) { try PortClaim(first.address) }
-        #expect(fault?.description == "cannot bind \(first.address): this node listens there already")
+        #expect(fault?.description == "cannot bind \(first.address): this node already listens there")
         let elsewhere = try PortClaim(SocketAddress(host: "127.0.0.2", port: first.address.port))
         #expect(elsewhere.address.port == first.address.port)
     }

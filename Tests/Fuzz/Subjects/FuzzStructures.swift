@@ -22,11 +22,12 @@ struct FuzzStructures: FuzzSubject {
     private let types = RedisType.all
     /// Only lends its memory account.
     private let cache: CacheDirectory
-
-    init() throws {
-        cache = try CacheDirectory(
-            group: try LoopGroup(count: 1), memory: 64 << 20, seed: PlacementSeed(rawValue: 7), node: 0)
+    /// A cache has a timer on its loop, so it must live as long as the process.
+    private static let shared = Result {
+        try CacheDirectory(group: try LoopGroup(count: 1), memory: 64 << 20, seed: PlacementSeed(rawValue: 7), node: 0)
     }
+
+    init() throws { cache = try Self.shared.get() }
 
     /// For each command, the value that the commands before it have built; and the layouts of large structures.
     var seeds: [[UInt8]] {

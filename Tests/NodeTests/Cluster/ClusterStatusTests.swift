@@ -37,14 +37,15 @@ private func text(_ status: ClusterStatus) -> [UInt8] {
         #expect(report.text.contains("all is well"))
     }
 
-    @Test(arguments: [MemberState.suspect, .unreachable, .left])
-    func aMemberThatIsNotAliveIsNamed(state: MemberState) throws {
+    @Test(arguments: [
+        (MemberState.suspect, "n2 is suspect"), (.unreachable, "n2 is unreachable"), (.left, "n2 has left"),
+    ])
+    func aMemberThatIsNotAliveIsNamed(state: MemberState, issue: String) throws {
         let status = status(try makeView([.alive, state, .alive])) { $0[NodeID("n2")!] = nil }
-        #expect(status.issues == ["n2 is \(state.word)"])
+        #expect(status.issues == [issue])
         #expect(status.missing == [NodeID("n2")])
         let report = try #require(StatusReport(text(status)))
-        #expect(
-            !report.isWell && report.nodes[1].figures == nil && report.text.contains("degraded: n2 is \(state.word)"))
+        #expect(!report.isWell && report.nodes[1].figures == nil && report.text.contains("degraded: \(issue)"))
     }
 
     @Test func aLivingMemberThatDoesNotAnswerIsNamed() throws {
@@ -72,7 +73,7 @@ private func text(_ status: ClusterStatus) -> [UInt8] {
     @Test func whoIsNotThereIsNotWaitedFor() throws {
         let status = status(try makeView([.alive, .alive, .unreachable])) { $0[NodeID("n3")!] = nil }
         let spread = RosterSpread(try #require(StatusReport(text(status))))
-        #expect(spread.isComplete && spread.absent == ["n3"] && spread.text.contains("Not there: n3."))
+        #expect(spread.isComplete && spread.absent == ["n3"] && spread.text.contains("Not reachable: n3."))
     }
 
     @Test func aConditionIsAnIssue() throws {
