@@ -31,6 +31,8 @@ def count(nodes, name, depth):
 def test_requests_allocate_no_more_than_is_committed(size):
     with CountedCluster(size) as nodes:
         found = {kind: count(nodes, *kind) for kind in LIMITS[size]}
+        # A timer that fires during a count adds to it, and nothing can take away from it.
+        found |= {kind: count(nodes, *kind) for kind, limit in LIMITS[size].items() if found[kind] > limit}
     assert {kind: found[kind] for kind, limit in LIMITS[size].items() if found[kind] > limit} == {}
     # The probe counts at all.
     assert found["enqueue", 1] > 10

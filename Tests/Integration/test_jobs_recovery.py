@@ -84,7 +84,7 @@ def test_the_survivor_of_two_nodes_goes_on_with_its_copies_and_the_other_joins_i
     assert 0 < len(refused) < len(QUEUES)
     assert all("n2 cannot be reached" in problem["detail"] for problem in refused)
     assert not any("--accept-loss" in problem["detail"] for problem in refused), "waiting is still the better advice"
-    assert "say --accept-loss" in run(survivor, "recover", "n2").stderr
+    assert "confirm with --accept-loss" in run(survivor, "recover", "n2").stderr
     recover(survivor, "n2")
     all_take_jobs(cluster)
     victim.start()

@@ -80,7 +80,13 @@ def test_random_members_are_distinct_or_repeat_evenly(db, kind, command):
 
 def test_a_reply_past_the_limit_is_refused(db):
     assert db.call("SADD", "k", "x" * 500_000) == 1
-    assert db.call("SRANDMEMBER", "k", -1_000).text.startswith(b"ERR the strings of a reply have at most")
+
+    def refusal():
+        """On a busy machine the primary may take longer to reach the limit than another node waits for it."""
+        text = db.call("SRANDMEMBER", "k", -1_000).text
+        return not text.startswith(b"CLUSTERDOWN") and text
+
+    assert wait_until(refusal, "the primary answers", 60).startswith(b"ERR the strings of a reply have at most")
 
 
 def test_replies_name_keys_without_their_database(db):

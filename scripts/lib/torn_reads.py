@@ -7,6 +7,7 @@ import multiprocessing
 import random
 import re
 import socket
+import time
 from dataclasses import dataclass
 
 from resp_client import encode
@@ -19,6 +20,7 @@ BATCH = 20
 CONNECTIONS = 64
 WRITE_BATCH = 25
 RECEIVE_SECONDS = 60
+CHANGES_MIN = 50
 
 VALUES = rb"\*4\r\n(\$8\r\n[0-9]{8}\r\n)\1\1\1"
 QUEUED = rb"\+OK\r\n(?:\+QUEUED\r\n){4}"
@@ -95,7 +97,9 @@ def read(port: int, kind: str, count: int, seed: int, results):
     batches = [read_command(kind, group) * BATCH for group in GROUPS]
     last = b""
     connections = [connect(port) for _ in range(CONNECTIONS)]
-    while reading.reads < count:
+    # The writers may start later than the readers.
+    deadline = time.monotonic() + RECEIVE_SECONDS
+    while reading.reads < count or reading.changes < CHANGES_MIN and time.monotonic() < deadline:
         for connection in connections:
             connection.sendall(numbers.choice(batches))
         for connection in connections:
