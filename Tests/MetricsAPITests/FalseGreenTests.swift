@@ -65,10 +65,24 @@ struct FalseGreenTests {
     func jobsArePlottedOnlyIfAllPartitionsReport(partitions: [String: Int], isNodeMissing: Bool, isKnown: Bool) {
         var figures = Self.figures()
         figures.families = partitions.map { MetricFamily("tribe_jobs_partitions_\($0.key)", .gauge, "", $0.value) }
+        figures.jobPartitionsReported = ClusterFigures.jobPartitions(reportedIn: [figures.families])
         figures.missing = isNodeMissing ? [Self.other] : []
         var readings = TimelineReadings()
         #expect(figures.hasAllQueues == isKnown)
         #expect(readings.take(figures, Health(figures), at: 0).contains { $0.line == "jobsReady" } == isKnown)
+    }
+
+    @Test func aPartitionThatIsReportedTwiceDoesNotStandInForAMissingOne() {
+        func node(leading count: Int, reporting partitions: [String]?) -> [MetricFamily] {
+            let led = MetricFamily("tribe_jobs_partitions_led", .gauge, "", count)
+            var reported = MetricFamily("tribe_jobs_partition_reported", .gauge, "")
+            for partition in partitions ?? [] { reported.add(1, ("partition", partition)) }
+            return partitions == nil ? [led] : [led, reported]
+        }
+        let first = node(leading: 2, reporting: ["0", "1"])
+        #expect(ClusterFigures.jobPartitions(reportedIn: [first, node(leading: 2, reporting: ["1", "2"])]) == 3)
+        #expect(ClusterFigures.jobPartitions(reportedIn: [first, node(leading: 2, reporting: [])]) == 2)
+        #expect(ClusterFigures.jobPartitions(reportedIn: [first, node(leading: 2, reporting: nil)]) == 4)
     }
 
     @Test(arguments: [nil, DiskSpace(free: 3, total: 1 << 52)])

@@ -24,6 +24,9 @@ extension RaftCore {
     /// It leads, and no change of the members is under way.
     package var isSettled: Bool { role == .leader && membersRecords.count == 1 && committed >= leadership.firstIndex }
 
+    /// The last entry that a leader has from earlier terms. Nil: it doesn't lead.
+    package var lastInherited: LogIndex? { role == .leader ? leadership.firstIndex.previous : nil }
+
     /// Whether new entries reach any follower.
     package var hasLiveFollower: Bool {
         leadership.followers.contains { $0.phase == .replicating && $0.isActive(at: now, settings) }

@@ -17,45 +17,65 @@ extension JobService {
 
     package func gather(on home: EventLoop, completion: @escaping @Sendable ([MetricFamily]) -> Void) {
         loop.execute { [self] in
-            // At the same moment as the queues, so that readers can tell whether all partitions are among them.
             let storage = storage + automation
-            collectFigures { [self] queues in
-                let families = self.families(of: queues) + storage
+            collectFigures { [self] queues, partitions in
+                let families = self.families(of: queues) + [Self.reported(partitions)] + storage
                 home.executeHereOrThere { completion(families) }
             }
         }
     }
 
-    /// Asks the partitions that this node leads for their queues, so that the cluster counts each once.
-    private func collectFigures(completion: @escaping ([QueueFigures]) -> Void) {
-        let partitions = parts?.held.all.filter(\.isLeader).compactMap(\.store) ?? []
-        var (queues, missing): ([QueueFigures], Int) = ([], partitions.count)
-        guard missing > 0 else { return completion([]) }
-        for partition in partitions {
-            partition.peek(.queues) { answer in
-                if case .queues(let more) = answer { queues += more }
+    /// Asks the partitions that this node leads for their queues. A leader that is still catching up says nothing,
+    /// because its figures would go back in time.
+    private func collectFigures(completion: @escaping ([QueueFigures], _ from: [JobPartitionID]) -> Void) {
+        let led = parts?.held.all.filter(\.isLeader) ?? []
+        let current = led.filter { $0.store?.replica.hasCaughtUp == true }
+        var (queues, missing): ([QueueFigures], Int) = ([], current.count)
+        // Those without a file have had no job yet.
+        var answered = led.filter { $0.store == nil }.map(\.id)
+        guard missing > 0 else { return completion([], answered) }
+        for partition in current {
+            partition.store?.peek(.queues) { answer in
+                if case .queues(let more) = answer {
+                    queues += more
+                    answered.append(partition.id)
+                }
                 missing -= 1
-                if missing == 0 { completion(queues) }
+                if missing == 0 { completion(queues, answered) }
             }
         }
     }
 
+    private static func reported(_ partitions: [JobPartitionID]) -> MetricFamily {
+        var family = MetricFamily(
+            "tribe_jobs_partition_reported", .gauge, "1 for each job partition whose queues are among these metrics.",
+            merging: .highest)
+        for number in partitions.map(\.rawValue).sorted() { family.add(1, ("partition", String(number))) }
+        return family
+    }
+
+    /// During a handover two nodes may report one queue, so its figures must not add up. Those of `(others)` must, and
+    /// come in a second family of the same name.
     private func families(of queues: [QueueFigures]) -> [MetricFamily] {
         let ranked = queues.sorted { ($1.weight, $0.name) < ($0.weight, $1.name) }
         let (named, others) = (ranked.prefix(Self.queuesMax), ranked.dropFirst(Self.queuesMax))
-        var rows = named.map { Row(name: $0.name, queues: [$0]) }
-        if !others.isEmpty { rows.append(Row(name: "(others)", queues: Array(others))) }
-        return Self.sizes(rows, now: loop.now) + Self.totals(rows) + [waiting(Set(named.map(\.name)))]
+        let rows = named.map { Row(name: $0.name, queues: [$0]) }
+        var families = Self.sizes(rows, .highest, now: loop.now) + Self.totals(rows, .highest)
+        if !others.isEmpty {
+            let rest = [Row(name: "(others)", queues: Array(others))]
+            families += Self.sizes(rest, .sum, now: loop.now) + Self.totals(rest, .sum)
+        }
+        return families + [waiting(Set(named.map(\.name)))]
     }
 
-    private static func sizes(_ rows: [Row], now: UInt64) -> [MetricFamily] {
+    private static func sizes(_ rows: [Row], _ merging: MetricFamily.Merging, now: UInt64) -> [MetricFamily] {
         var jobs = MetricFamily(
-            "tribe_jobs", .gauge, "Jobs of the partitions that this node leads, by queue and state.")
+            "tribe_jobs", .gauge, "Jobs of the partitions that this node leads, by queue and state.", merging: merging)
         var ages = MetricFamily(
             "tribe_jobs_oldest_ready_seconds", .gauge, "How long the oldest ready job of a queue has been ready.",
             merging: .highest)
         var dead = MetricFamily(
-            "tribe_jobs_dead_recently", .gauge, "Jobs that died in the last 5 minutes, up to 1,000.")
+            "tribe_jobs_dead_recently", .gauge, "Jobs that died in the last 5 minutes, up to 1,000.", merging: merging)
         var paused = MetricFamily("tribe_jobs_paused", .gauge, "1 while a queue is paused, else 0.", merging: .highest)
         for row in rows {
             paused.add(row.queues.allSatisfy(\.isPaused) ? 1 : 0, ("queue", row.name))
@@ -70,9 +90,9 @@ extension JobService {
         return [jobs, ages, dead, paused]
     }
 
-    private static func totals(_ rows: [Row]) -> [MetricFamily] {
+    private static func totals(_ rows: [Row], _ merging: MetricFamily.Merging) -> [MetricFamily] {
         func counter(_ name: String, _ help: String, _ value: (QueueFigures) -> UInt64) -> MetricFamily {
-            var family = MetricFamily(name, .counter, help)
+            var family = MetricFamily(name, .counter, help, merging: merging)
             for row in rows { family.add(row.queues.reduce(0) { $0 + value($1) }, ("queue", row.name)) }
             return family
         }

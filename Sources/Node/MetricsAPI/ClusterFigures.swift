@@ -17,6 +17,8 @@ struct ClusterFigures: Sendable {
     var alerts: [Alert] = []
     /// Job partitions in the settings.
     var jobPartitions = 0
+    /// Those of them whose queues are among `families`.
+    var jobPartitionsReported = 0
     /// The last minute of all applications.
     var application = ApplicationFigures()
     /// The values of each metric, merged as its family says. Those of applications are among them.
@@ -54,10 +56,24 @@ struct ClusterFigures: Sendable {
     /// Only the leader of a job partition reports its queues. Without one, sums over queues are too low.
     var hasAllQueues: Bool {
         func value(_ name: String) -> Double { MetricFamily.value(name, in: families) ?? 0 }
-        let led = value("tribe_jobs_partitions_led")
         guard value("tribe_jobs_partitions_without_quorum") == 0 else { return false }
-        let haveJobsBegun = led > 0 || value("tribe_jobs_partitions_at_risk") > 0
-        return haveJobsBegun ? led >= Double(jobPartitions) : missing.isEmpty
+        let haveJobsBegun = value("tribe_jobs_partitions_led") > 0 || value("tribe_jobs_partitions_at_risk") > 0
+        return haveJobsBegun ? jobPartitionsReported >= jobPartitions : missing.isEmpty
+    }
+
+    /// Counts different job partitions: while leaders change, one may be reported twice and another not at all.
+    static func jobPartitions(reportedIn nodes: [[MetricFamily]]) -> Int {
+        var (named, unnamed): (Set<String>, Int) = ([], 0)
+        for families in nodes {
+            if let reported = families.first(where: { $0.name == "tribe_jobs_partition_reported" }) {
+                named.formUnion(reported.samples.map(\.firstLabel))
+            } else {
+                // Older versions only count theirs.
+                let led = MetricFamily.value("tribe_jobs_partitions_led", in: families) ?? 0
+                unnamed += Int(UInt16(exactly: led) ?? 0)
+            }
+        }
+        return named.count + unnamed
     }
 
     /// Of a node, or of the fullest.
@@ -93,6 +109,7 @@ extension ClusterFigures {
         // In the order of their ids, so that sums are the same at every node to the last digit.
         let ordered = reports.sorted { $0.key < $1.key }.map(\.value)
         for report in ordered { application += report.application }
+        jobPartitionsReported = Self.jobPartitions(reportedIn: ordered.map(\.families))
         families = MetricFamily.merged(ordered.map(\.families))
         families += ApplicationFamilies(application, SeriesFigures.merged(ordered.map(\.series))).all
         families.append(Self.memory(nodes.values.map(\.memoryUsage).max() ?? 0))

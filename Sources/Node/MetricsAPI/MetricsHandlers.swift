@@ -51,7 +51,9 @@ enum MetricsHandlers {
         let (node, home) = (service.node, service.loop)
         LoopReading.gather(node, on: home) { readings in
             guard isOfCluster else {
-                return node.services.gather(on: home) { answerPage(exchange, node, readings, $0) }
+                return node.services.gather(on: home) {
+                    answerPage(exchange, node, readings, MetricFamily.merged([$0]))
+                }
             }
             ClusterFigures.gather(node) { figures in
                 home.executeHereOrThere { answerPage(exchange, node, readings, figures.families) }

@@ -139,13 +139,11 @@ package final class AlertService: NodeService, @unchecked Sendable {
         loop.assertInLoop()
         let (now, view) = (Moment(monotonic: loop.monotonicNow, wall: loop.now), cluster.registry.view)
         var random = SystemRandom()
-        // During an election nobody reports the partition's queues.
-        let led = answers.families.first { $0.name == "tribe_jobs_partitions_led" }?.samples.first?.value.number ?? 0
-        let hasAllQueues = led == 0 || led >= Double(node.settings.jobPartitions)
+        let isSettled = now.monotonic >= present.since + Self.settlingTime
         let input = AlertBook.Input(
             rules: AlertDocument.rules(in: view).map(\.rule),
             figures: figures.read(answers.families, cluster.view.snapshot.members),
-            isComplete: answers.missing.isEmpty && hasAllQueues && now.monotonic >= present.since + Self.settlingTime,
+            isComplete: answers.missing.isEmpty && answers.hasAllQueues && isSettled,
             silences: AlertDocument.silences(in: view),
             targets: targets.map(\.name), repeatInterval: settings.repeatInterval,
             message: UUIDText.v4(using: &random).text, own: node.identity.peer.id, now: now)

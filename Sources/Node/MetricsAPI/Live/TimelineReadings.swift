@@ -16,8 +16,8 @@ struct TimelineReadings {
     /// Counters since the nodes started, and the nodes that they cover.
     private struct Totals {
         let nodes: [NodeID]
-        /// Job partitions with a leader.
-        let led: Double
+        /// Job partitions that are counted.
+        let partitions: Int
         /// Monotonic milliseconds.
         let time: UInt64
         let enqueued: Double
@@ -90,14 +90,14 @@ struct TimelineReadings {
             figures.families.first { $0.name == name }?.samples.reduce(0) { $0 + $1.value.number } ?? 0
         }
         let totals = Totals(
-            nodes: figures.nodes.keys.sorted(), led: total("tribe_jobs_partitions_led"), time: monotonic,
+            nodes: figures.nodes.keys.sorted(), partitions: figures.jobPartitionsReported, time: monotonic,
             enqueued: total("tribe_jobs_enqueued_total"),
             completed: total("tribe_jobs_completed_total"), failed: total("tribe_jobs_failed_total"))
         defer { former = totals }
         guard figures.hasAllQueues else { return [] }
-        guard let former, former.nodes == totals.nodes, former.led == totals.led, totals.time > former.time else {
-            return []
-        }
+        guard let former, former.nodes == totals.nodes, former.partitions == totals.partitions,
+            totals.time > former.time
+        else { return [] }
         let minutes = Double(totals.time - former.time) / 60_000
         return [
             Timeline.Reading("jobsEnqueued", max(0, totals.enqueued - former.enqueued) / minutes),

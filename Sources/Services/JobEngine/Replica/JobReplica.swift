@@ -81,6 +81,8 @@ package struct JobReplica: Sendable {
     private var hasOthers: Bool { !raft.followers.isEmpty }
 
     package var isDiskHung: Bool { disk.isHung(settings) }
+    /// It leads, and has applied all that earlier leaders may have shown to anybody.
+    package var hasCaughtUp: Bool { raft.lastInherited.map { status.applied >= $0 } ?? false }
     /// It leads, the copies differ, and no majority says which is right.
     package var isDisputed: Bool { comparison.isDisputed }
     /// Milliseconds by which the partition's time is ahead of the cluster's, if this copy leads and that is much.

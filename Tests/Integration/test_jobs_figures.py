@@ -1,0 +1,39 @@
+"""Cluster-wide figures of queues while their leaders change. Alerts begin and end on a single reading of them."""
+import re
+import threading
+from concurrent.futures import ThreadPoolExecutor
+
+from http_client import Connection
+from job_client import settle
+from job_clusters import QUEUES, fill, running
+from job_groups import wait_until_settled
+from test_cluster_jobs import lease
+
+
+def dead_counts(node, stop: threading.Event) -> set[int]:
+    """Every number of dead jobs that the node gives for any queue, until `stop`."""
+    seen = set()
+    with Connection(node.port) as client:
+        while not stop.wait(0.002):
+            page = client.request("GET", "/metrics?scope=cluster").body.decode()
+            seen.update(map(int, re.findall(r"^tribe_jobs_dead_recently\S* (\d+)$", page, re.MULTILINE)))
+    return seen
+
+
+def test_a_queue_is_neither_counted_twice_nor_from_an_old_state_when_its_leader_changes():
+    with running() as cluster, ThreadPoolExecutor(1) as pool:
+        for deaths, victim in enumerate(cluster.nodes, 1):
+            witness, stop = cluster.others(victim)[0], threading.Event()
+            fill(witness)
+            jobs = [job for queue in QUEUES for job in lease(witness, queue)]
+            with Connection(witness.port) as client:
+                assert [settle(client, job, "fail", retry=False).status for job in jobs] == [200] * len(QUEUES)
+            # Followers have yet to apply the last of these.
+            victim.kill()
+            seen = pool.submit(dead_counts, witness, stop)
+            try:
+                victim.start()
+                wait_until_settled(cluster.nodes)
+            finally:
+                stop.set()
+            assert seen.result() == {deaths}
