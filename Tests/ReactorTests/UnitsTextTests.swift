@@ -72,6 +72,11 @@ struct UnitsDurationTests {
         #expect(DurationText.approximate(milliseconds: UInt64(milliseconds)) == text)
     }
 
+    @Test(arguments: [(0.44, "0.4 ms"), (2_450.1, "2.5 s"), (87_475, "1m 27s"), (1e300, "36500d")])
+    func aMeasuredTimeHasAUnitThatFitsIt(milliseconds: Double, text: String) {
+        #expect(DurationText.measured(milliseconds: milliseconds) == text)
+    }
+
     @Test func faultsSayWhatIsExpected() {
         #expect(DurationText.Fault.malformed.detail.contains(#""500ms", "30s", "5m", "24h" or "7d""#))
         #expect(DurationText.Fault.tooLong.detail.contains("36500d"))

@@ -56,7 +56,9 @@ struct MetricsReport {
         else { return nil }
         func number(_ name: String, of value: JSONValue) -> Double { value.member(name)?.double ?? 0 }
         func count(_ name: String, of value: JSONValue) -> String { "\(Int(number(name, of: value)))" }
-        func time(_ name: String, of value: JSONValue) -> String { Self.tenths(number(name, of: value)) + " ms" }
+        func time(_ name: String, of value: JSONValue) -> String {
+            DurationText.measured(milliseconds: number(name, of: value))
+        }
         func percent(_ name: String, of value: JSONValue) -> String {
             Self.tenths(number(name, of: value) * 100) + " %"
         }
@@ -93,7 +95,7 @@ struct MetricsReport {
         self.text = text + "\n" + Terminal.coloured("health \(score): \(verdict)", colour) + "\n"
     }
 
-    static func tenths(_ value: Double) -> String { "\((value * 10).rounded() / 10)" }
+    private static func tenths(_ value: Double) -> String { "\((value * 10).rounded() / 10)" }
 
     /// Names come from applications: no control character of theirs gets to a terminal.
     static func printable(_ text: String) -> String {

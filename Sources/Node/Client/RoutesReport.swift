@@ -27,7 +27,7 @@ struct RoutesReport {
             value?.member(name)?.integer(as: UInt64.self).map { "\($0)" } ?? "-"
         }
         func time(_ name: String) -> String {
-            route.member(name)?.double.map { MetricsReport.tenths($0) + " ms" } ?? "-"
+            route.member(name)?.double.map(DurationText.measured) ?? "-"
         }
         return [
             count("count", of: route), count("errors", of: route), time("median"), time("p95"),

@@ -89,7 +89,8 @@ struct TopScreen {
             ["REQUESTS/MIN", "ERRORS/MIN", "AVERAGE", "95% WITHIN", "USERS", "CACHE HITS"],
             [
                 count("requestsPerMinute", of: metrics), count("errorsPerMinute", of: metrics),
-                count("avgResponseTime", of: metrics) + " ms", count("p95ResponseTime", of: metrics) + " ms",
+                DurationText.measured(milliseconds: number("avgResponseTime", of: metrics)),
+                DurationText.measured(milliseconds: number("p95ResponseTime", of: metrics)),
                 count("activeUsers", of: metrics), "\(Int((number("cacheHitRate", of: metrics) * 100).rounded()))%",
             ],
         ]

@@ -53,7 +53,15 @@ package enum DurationText {
         return "\(time / large.milliseconds)\(large.name)" + (rest > 0 ? " \(rest)\(small.name)" : "")
     }
 
-    /// The same for a duration as an API writes it: `87475ms` becomes `1m 27s`. Other text stays as it is.
+    /// A measured time for people: `0.4 ms`, `2.5 s`, `1m 27s`.
+    package static func measured(milliseconds: Double) -> String {
+        func tenths(_ value: Double) -> String { "\((value * 10).rounded() / 10)" }
+        guard milliseconds >= 1_000 else { return tenths(milliseconds) + " ms" }
+        guard milliseconds >= 60_000 else { return tenths(milliseconds / 1_000) + " s" }
+        return approximate(milliseconds: UInt64(min(milliseconds, Double(longest.milliseconds))))
+    }
+
+    /// `approximate` for a duration as an API writes it: `87475ms` becomes `1m 27s`. Other text stays as it is.
     package static func approximate(_ text: String) -> String {
         guard let duration = try? parse(text.utf8.span) else { return text }
         return duration == .zero ? "0s" : approximate(milliseconds: UInt64(duration.milliseconds))

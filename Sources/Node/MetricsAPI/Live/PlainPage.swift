@@ -65,7 +65,7 @@ enum PlainPage {
         func jobs(_ state: String) -> String { figures.hasAllQueues ? "\(sum("tribe_jobs", state))" : "unknown" }
         return [
             ("Requests", "\(application.requests.count), of which \(application.requests.errors) failed"),
-            ("Average response time", "\(Int(application.requests.average / 1_000)) ms"),
+            ("Average response time", DurationText.measured(milliseconds: application.requests.average / 1_000)),
             ("Active users", "\(Int(application.users.estimate.rounded()))"),
             ("Cache hits", percent(figures.cacheHitRate)),
             ("Cache entries", "\(sum("tribe_cache_entries"))"),
