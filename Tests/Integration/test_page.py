@@ -76,9 +76,7 @@ def judge(page: Page, view: str):
     for width, dark in ((1280, False), (1280, True), (390, False), (390, True)):
         page.look(width, 800, dark)
         assert page.evaluate("document.documentElement.scrollWidth") <= width, f"{view} is wider than the screen"
-        # Each theme and each width is judged once: that takes longest.
-        if (width == 390) == dark:
-            assert page.evaluate(JUDGE) == [], view
+        assert page.evaluate(JUDGE) == [], (view, width, dark)
         if PICTURES:
             name = view.split("?")[0].replace("/", "-").replace(":", "")
             page.screenshot(Path(PICTURES) / f"{name}-{width}-{'dark' if dark else 'light'}.png")

@@ -9,7 +9,7 @@ import pytest
 from browser import Browser, Page
 from busy_shop import MARKUP
 from http_client import Connection
-from test_page import JUDGE, click, judge, open_page, show
+from test_page import click, judge, open_page, show
 
 pytestmark = pytest.mark.full
 
@@ -41,14 +41,6 @@ def request(route: str, duration: str, status: int = 200) -> dict[str, object]:
     return {"kind": "request", "route": route, "status": status, "duration": duration}
 
 
-def judge_all(page: Page, view: str) -> None:
-    """Also with the two pairs of width and theme that `judge` leaves out."""
-    judge(page, view)
-    for width, dark in ((1280, True), (390, False)):
-        page.look(width, 800, dark)
-        assert page.evaluate(JUDGE) == [], view
-
-
 def wait_for_routes(page: Page, *names: str) -> None:
     found = """[...document.querySelectorAll('[aria-label="Routes"] tbody a')].map((link) => link.textContent)"""
     page.wait(f"{found}.join() === {json.dumps(','.join(names))}", f"the routes are {names}", SECONDS)
@@ -68,7 +60,7 @@ def test_everybody_can_use_it_and_markup_stays_text(page, port):
     show(page, "application")
     page.wait("document.querySelectorAll('main table').length === 6", "every kind has its table", SECONDS)
     assert page.evaluate("document.querySelector('main').textContent").count(MARKUP) == 3
-    judge_all(page, "application")
+    judge(page, "application")
     assert page.evaluate("[...document.querySelectorAll('.scroll')].every((box) => box.scrollWidth <= box.clientWidth)")
     for series, name, plots in ((f"request:{MARKUP}", "route", 3), ("counter:orders", "counter", 1),
                                 ("gauge:balance", "gauge", 1), ("queries", "queries", 3)):
@@ -79,7 +71,7 @@ def test_everybody_can_use_it_and_markup_stays_text(page, port):
             && document.querySelector('.details .line').getAttribute('d')""", f"{series} is plotted", SECONDS)
         assert page.evaluate("document.querySelectorAll('main img, main script').length") == 0
         if name in ("route", "gauge"):
-            judge_all(page, f"application/{name}")
+            judge(page, f"application/{name}")
 
 
 def test_routes_are_sorted_and_plotted_by_keyboard_alone(page, port):

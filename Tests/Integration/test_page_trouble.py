@@ -68,6 +68,7 @@ def test_dead_nodes_are_critical_in_every_view_and_their_jobs_are_unknown(browse
     cluster["n2"].kill()
     wait_for(page, ".verdict", "job partitions have stopped")
     wait_for(page, ".chart", "Ready jobsUnknown")
+    wait_for(page, "nav a[href='#/jobs'] .badge.bad", "1")
     assert "No jobs yet" not in page.evaluate("document.querySelector('main').textContent")
     judge(page, "overview/no-quorum")
     with Connection(first.port) as client:

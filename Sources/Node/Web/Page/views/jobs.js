@@ -6,6 +6,7 @@ import { ago, full } from '../format.js'
 import { live, page, Resource } from '../live.js'
 import { button, empty, field, section, stateIn, table } from '../parts.js'
 import { jobDetails, jobStates } from './job.js'
+import { toneOf } from './overview.js'
 import { queueTable } from './queues.js'
 import { gaps, scheduleTable } from './schedules.js'
 import { selection, selectionColumn, sweeps } from './sweeps.js'
@@ -38,9 +39,9 @@ let shownItem = null
 export const jobs = {
   title: 'Jobs',
   trouble: () => {
-    const late = live.now.queues.filter((queue) => queue.oldestSeconds > 300).length
+    const issues = live.now.health.issues.filter(({ check }) => check === 'jobs').length
     const dead = live.now.queues.reduce((sum, queue) => sum + queue.deadRecently, 0)
-    return [late + dead, dead > 0 ? 'bad' : 'warn']
+    return [issues + dead, toneOf('jobs')]
   },
   open(here) {
     adopt(here)
