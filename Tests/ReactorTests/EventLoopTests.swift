@@ -37,6 +37,14 @@ private final class Counter: Sendable {
         #expect(seen.withLock { $0 } == Array(0..<10_000))
     }
 
+    @Test func aShellThatIsUsedOffItsLoopTraps() async {
+        await #expect(processExitsWith: .failure) { try? EventLoop(index: 0).assertInLoop() }
+        await #expect(processExitsWith: .failure) {
+            let shell = Mutex(OneLoop())
+            for index in 0..<2 { try? EventLoop(index: index).wait { shell.withLock { $0.assertSame() } } }
+        }
+    }
+
     @Test func noCallOfManyThreadsIsLostWhileTheLoopFallsAsleepAgainAndAgain() async throws {
         let loop = try EventLoop(index: 0)
         defer { loop.stopAndJoin() }

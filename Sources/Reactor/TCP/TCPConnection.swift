@@ -149,6 +149,7 @@ package final class TCPConnection: @unchecked Sendable {
 
 extension TCPConnection {
     package func startReading() {
+        loop.assertInLoop()
         guard !isReading, !hasInputEnded else { return }
         switch life {
         case .open, .finishing, .lingering: break

@@ -15,6 +15,7 @@ final class HotKeyReport: @unchecked Sendable {
     private var items: [HotKeys.Item] = []
     private var missing: [NodeID] = []
     private var awaited: Int
+    private var home = OneLoop()
     private let completion: Completion
 
     private init(awaited: Int, completion: @escaping Completion) {
@@ -82,6 +83,7 @@ final class HotKeyReport: @unchecked Sendable {
     }
 
     private func add(_ found: [HotKeys.Item]) {
+        home.assertSame()
         items += found
         awaited -= 1
         if awaited == 0 { completion(HotKeys.ranking(items), missing.sorted()) }

@@ -120,6 +120,7 @@ final class CommandExecutor: @unchecked Sendable {
         _ command: Command, _ list: ArgumentList, scriptsReachAll: Bool = false,
         completion: @escaping @Sendable (Reply) -> Void
     ) {
+        loop.assertInLoop()
         let transaction = Transaction(
             [QueuedCommand(command: command, list: list)], watched: [], Requester(caller: .anybody), executor: self,
             scriptsReachAll: scriptsReachAll)

@@ -47,6 +47,7 @@ final class BorrowingRun: @unchecked Sendable {
 
     /// Calls the completion at home, now or later, once.
     func run() {
+        executor.loop.assertInLoop()
         guard unread.count <= Self.keysMax else { return completion(.error(.tooMuchToCopy)) }
         guard let key = unread.popLast() else { return send() }
         let call = Self.lend.call([key, Array(String(bytesLeft).utf8)])

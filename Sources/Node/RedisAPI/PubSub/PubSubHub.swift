@@ -60,6 +60,7 @@ extension PubSubHub {
     func subscribe(
         _ subscriber: any Subscriber, to name: [UInt8], as kind: Subscriptions.Kind
     ) throws(CommandError) {
+        loop.assertInLoop()
         let cost = Subscriptions.cost(of: name)
         guard node.cache.account.reserve(cost) else { throw .outOfMemory }
         var isNew = false
@@ -131,6 +132,7 @@ extension PubSubHub {
     /// Delivers `message` on every loop, sends it to the other nodes, and calls `completion` here, now or later, once,
     /// with how many got it on this node.
     func publish(_ message: PublishedMessage, completion: @escaping @Sendable (Receipt) -> Void) {
+        loop.assertInLoop()
         statistics.messages &+= 1
         let others = redis.pubsub.subscribedLoops(besides: loop.index)
         let receipt = deliver(message)
@@ -183,6 +185,7 @@ extension PubSubHub {
 
     /// Delivers to those of this loop.
     private func deliver(_ message: PublishedMessage) -> Receipt {
+        loop.assertInLoop()
         do throws(Subscriptions.Fault) {
             var count = 0
             for audience in try subscriptions.audiences(of: message.channel, isSharded: message.isSharded) {

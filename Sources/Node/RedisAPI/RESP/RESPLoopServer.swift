@@ -128,6 +128,7 @@ extension RESPLoopServer {
     }
 
     func didClose(_ connection: RESPConnection) {
+        executor.loop.assertInLoop()
         clients[connection.session.id] = nil
         bytesSentBefore &+= connection.connection.sentCount
         held[connection.session.id] = nil
@@ -142,6 +143,7 @@ extension RESPLoopServer {
     /// Stops accepting, lets commands under way finish, and calls `completion` once when the last connection is closed
     /// or `time` (ms) is over.
     func drain(time: UInt64, completion: @escaping (_ cut: Int) -> Void) {
+        executor.loop.assertInLoop()
         guard onDrained == nil else { return }
         onDrained = completion
         listener?.close()
