@@ -30,7 +30,7 @@ struct TopScreenTests {
         #expect(lines[1] == "!  n2 does not answer")
         // No command of a terminal gets through.
         #expect(lines[2] == "!! ?[2J60% of all requests fail")
-        #expect(lines[4].split(separator: " ") == ["1200", "9", "80", "ms", "190", "ms", "31", "93%"])
+        #expect(lines[4].split(separator: " ") == ["1200", "9", "80.4", "ms", "190.2", "ms", "31", "93%"])
         let queues = try #require(lines.firstIndex { $0.hasPrefix("QUEUE") })
         #expect(lines[queues + 1].hasPrefix("reports") && lines[queues + 2].hasPrefix("mail"))
         #expect(lines.contains { $0.hasPrefix("stripe") } && !lines.contains { $0.hasPrefix("mail     closed") })
