@@ -40,6 +40,9 @@ let standalone: [LinkerSetting] = [
         ], .when(configuration: .release))
 ]
 
+/// `scripts/soak tsan` sets TRIBE_TSAN. Static linking would hide the sanitizer's `pthread_create` from libuv.
+let programLinking = Context.environment["TRIBE_TSAN"] == nil ? standalone : []
+
 let deque: Target.Dependency = .product(name: "DequeModule", package: "swift-collections")
 let heap: Target.Dependency = .product(name: "HeapModule", package: "swift-collections")
 let logging: Target.Dependency = .product(name: "Logging", package: "swift-log")
@@ -128,7 +131,7 @@ let package = Package(
         module("Node", "MetricsAPI", ["Host", "MetricsEngine"], front),
         module("Node", "Client", ["Host", argumentParser], cold),
         module("Node", "Node", ["RedisAPI", "JobsAPI", "BreakersAPI", "MetricsAPI", "Client"], cold),
-        .executableTarget(name: "Tribe", dependencies: ["Node"], swiftSettings: strict, linkerSettings: standalone),
+        .executableTarget(name: "Tribe", dependencies: ["Node"], swiftSettings: strict, linkerSettings: programLinking),
 
         .target(name: "TestSupport", path: "Tests/TestSupport", swiftSettings: strict),
         .target(

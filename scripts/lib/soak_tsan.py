@@ -13,12 +13,14 @@ from servers import REPOSITORY
 
 SCRATCH = ".build-tsan"
 WARNING = "WARNING: ThreadSanitizer"
-# Swift 6.3.1 emits invalid code when it compiles some files of the engines for this sanitizer in one batch.
-FLAGS = ["--sanitize=thread", "--scratch-path", SCRATCH, "-Xswiftc", "-disable-batch-mode"]
-# Pure cores: values of one thread, which take ten times as long when each of their accesses is watched.
-CORES = "|".join([
-    r"ClusterTests\.(JobPlacement|Placement|RendezvousScores|Membership|Roster|ClusterCore|LocalHealth|LinkTable)",
-    "SimulatorTests"])
+# Optimised: a debug build with this sanitizer is too slow for the deadlines between nodes.
+FLAGS = ["-c", "release", "--sanitize=thread", "--scratch-path", SCRATCH, "-debug-info-format", "none",
+         "-Xswiftc", "-gline-tables-only", "-Xswiftc", "-enable-testing"]
+# A test can have a second thread only through one of these.
+THREADED = {"EventLoop", "LoopGroup", "WorkThread", "NodeRuntime", "TimelineFile", "Thread", "Task", "withTaskGroup",
+            "pthread_create"}
+# A node with four loops takes every way that a node with one takes. Browsers and packages add no threads.
+INTEGRATION = ["-m", "not memory and not release and not full", "-k", "not 1-loop"]
 
 
 @dataclass
@@ -38,6 +40,8 @@ def add_arguments(parser: argparse.ArgumentParser):
 
 def prove(arguments: argparse.Namespace) -> tuple[str, bool]:
     names = [arguments.part] if arguments.part else list(SUITES)
+    os.environ["TRIBE_TSAN"] = "1"
+    subprocess.run(["swift", "build", *FLAGS, "--build-tests"], cwd=REPOSITORY, stdout=sys.stderr, check=True)
     outcomes = {name: SUITES[name]() for name in names}
     rows = [[f"{name} tests", outcome.tests, str(outcome.races),
              "clean" if outcome.is_clean else f"exit {outcome.exit_code}"] for name, outcome in outcomes.items()]
@@ -45,20 +49,33 @@ def prove(arguments: argparse.Namespace) -> tuple[str, bool]:
     return report.table(["suite", "tests passed", "data races", "result"], rows), is_clean
 
 
+def threaded_suites() -> list[str]:
+    """The suites that use threads, directly or through helpers. The others test pure cores, which cannot race."""
+    suites = []
+    for target in (REPOSITORY / "Tests").glob("*Tests"):
+        texts, names = [file.read_text() for file in target.rglob("*.swift")], set(THREADED)
+        while found := [text for text in texts if names & set(re.findall(r"\w+", re.sub(r"//.*", "", text)))]:
+            texts = [text for text in texts if text not in found]
+            declaration = r"^(?:@\S+ )?(?:final )?(?:struct|class|enum|actor|func) (\w+)"
+            names.update(re.findall(declaration, "".join(found), re.MULTILINE))
+        suites += [f"{target.name}.{name}/" for name in names if name.endswith("Tests")]
+    return sorted(suites)
+
+
 def run_unit_tests() -> Outcome:
-    log, exit_code = run(["swift", "test", *FLAGS, "--skip", CORES], "unit")
+    log, exit_code = run(
+        ["swift", "test", *FLAGS, "--skip-build", "--no-parallel", "--filter", "|".join(threaded_suites())], "unit")
     passed = re.search(r"Test run with (\d+) tests?.* passed", log)
     return Outcome(passed[1] if passed else "0", log.count(WARNING), exit_code)
 
 
 def run_integration_tests() -> Outcome:
-    subprocess.run(["swift", "build", *FLAGS, "--product", "tribe"], cwd=REPOSITORY, stdout=sys.stderr, check=True)
     reports = REPOSITORY / SCRATCH / "races"
     # A server that saw a race ends with 66 instead of 0, and its test fails.
     log, exit_code = run(
-        [str(REPOSITORY / ".build-python/bin/python"), "-m", "pytest", "-q", "-m", "not memory and not release",
-         "Tests/Integration"], "integration",
-        TRIBE_BINARY=str(REPOSITORY / SCRATCH / "debug/tribe"), TSAN_OPTIONS=f"exitcode=66 log_path={reports}")
+        [str(REPOSITORY / ".build-python/bin/python"), "-m", "pytest", "-q", *INTEGRATION,
+         "-n", str(os.cpu_count() + 1), "--dist", "loadfile", "Tests/Integration"], "integration",
+        TRIBE_BINARY=str(REPOSITORY / SCRATCH / "release/tribe"), TSAN_OPTIONS=f"exitcode=66 log_path={reports}")
     races = sum(file.read_text(errors="replace").count(WARNING) for file in reports.parent.glob("races.*"))
     passed = re.search(r"(\d+) passed", log)
     return Outcome(passed[1] if passed else "0", races, exit_code)

@@ -26,7 +26,9 @@ extension JobMachine {
 
     func figures(_ place: Int) throws(DatabaseFault) -> QueueFigures {
         let row = queues.rows[place]
-        var figures = QueueFigures(name: row.name, retention: row.retention ?? defaultRetention, counts: row.counts)
+        // A copy, because the figures go to another thread and ThreadSanitizer cannot see copy-on-write at work.
+        let counts = row.counts.map(\.self)
+        var figures = QueueFigures(name: row.name, retention: row.retention ?? defaultRetention, counts: counts)
         figures.isPaused = row.isPaused
         if row[.ready] > 0 { figures.oldestReadyAt = try tables.oldestReady(in: row.id) }
         if row[.dead] > 0 {
