@@ -50,6 +50,17 @@ struct RosterKeeperTests {
         #expect(keeper.pending == nil)
     }
 
+    @Test func fileIsAcceptedWhileTheSameRosterIsFetchedFromAPeer() {
+        let (new, rival) = Self.rivals(3)
+        var (keeper, source) = (Self.keeper(Self.roster(2)), Self.keeper(new))
+        let asked = keeper.heard(new.mark, from: Self.n2, at: 0)
+        #expect(keeper.rule(rival) == .refused(write: 4))
+        let (ruling, directives) = keeper.read(new)
+        #expect(ruling == .accepted && directives == [.persist(new), .condition(.rosterStaleChange, text: nil)])
+        #expect(Self.fetch(asked, into: &keeper, from: &source).last == [])
+        #expect(keeper.kept(new.mark).contains(.adopted(new)))
+    }
+
     @Test func behindTheLastGenerationNothingIsTakenOver() {
         let last = Roster.generationMax
         var keeper = Self.keeper(Self.roster(last))

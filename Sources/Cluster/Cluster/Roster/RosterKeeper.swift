@@ -23,6 +23,8 @@ package struct RosterKeeper: Sendable {
     private var file: RosterMark
     /// The highest generation that was in force here, or that anybody has named within `generationLeap`.
     private var generationSeen: Int
+    /// The best roster that a peer has named within `generationLeap`.
+    private var named: RosterMark?
     private var fetch: Fetch?
     /// Nodes that named a roster and did not deliver it, and until when they are not asked.
     private var doubted: [NodeID: UInt64] = [:]
@@ -117,6 +119,8 @@ package struct RosterKeeper: Sendable {
     /// What would come of the operator's file if it were read now.
     package func rule(_ roster: Roster) -> Ruling {
         if roster.mark == file || roster.mark == newest.mark { return .unchanged }
+        // The same file was put on all nodes, and a peer has read its copy first.
+        if roster.mark == named, roster.mark.supersedes(newest.mark) { return .accepted }
         return roster.generation < generationToWrite ? .refused(write: generationToWrite) : .accepted
     }
 
@@ -165,6 +169,7 @@ package struct RosterKeeper: Sendable {
     package mutating func heard(_ mark: RosterMark, from peer: NodeID, at now: UInt64) -> [Directive] {
         if mark.generation <= newest.generation + Self.generationLeap {
             generationSeen = max(generationSeen, mark.generation)
+            if named.map(mark.supersedes) ?? true { named = mark }
         }
         if mark.conflicts(with: newest.mark) {
             let used = mark.supersedes(newest.mark) ? mark.hash : newest.mark.hash
