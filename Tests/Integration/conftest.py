@@ -32,6 +32,7 @@ def pytest_configure(config):
     config.addinivalue_line("markers", "clustered: these tests run against three nodes too (of a file: pytestmark)")
     config.addinivalue_line("markers", "alone: but not this one, for the reason it gives")
     config.addinivalue_line("markers", "memory: weighs the node, which means nothing of an instrumented one")
+    config.addinivalue_line("markers", "heavy: gives nodes more work than instrumented ones do within their deadlines")
     config.addinivalue_line("markers", "release: looks into the program as it is shipped, which no instrumented one is")
 
 

@@ -14,6 +14,7 @@ from resp_client import OK, RESPConnection
 pytestmark = pytest.mark.clustered
 
 SIZES = [0] + [1 << power for power in range(27)]
+MARKED_SIZES = [pytest.param(size, marks=[pytest.mark.heavy] if size >= 16 << 20 else []) for size in SIZES]
 UPSTASH_BODY_MAX = 10_000_000
 
 
@@ -40,7 +41,7 @@ def upstash_get(client: Connection, key: bytes) -> bytes | None:
     return None if result is None else base64.b64decode(result)
 
 
-@pytest.mark.parametrize("size", SIZES)
+@pytest.mark.parametrize("size", MARKED_SIZES)
 def test_a_value_by_resp_is_read_by_all(client, resp, key, size):
     value = random.Random(size).randbytes(size)
     assert resp.call("SET", key, value) == OK
@@ -50,7 +51,7 @@ def test_a_value_by_resp_is_read_by_all(client, resp, key, size):
     resp.call("DEL", key)
 
 
-@pytest.mark.parametrize("size", SIZES)
+@pytest.mark.parametrize("size", MARKED_SIZES)
 def test_a_value_by_http_is_read_by_all(client, resp, key, path, size):
     value = random.Random(size).randbytes(size)
     assert put(client, path, value).status == 201

@@ -95,6 +95,7 @@ def test_writes_by_each_front_are_seen_by_each_front(cluster):
                 assert client.call("MSET", f"resp-{turn}", "v", f"upstash-{turn}", "v") == OK
 
 
+@pytest.mark.heavy
 def test_a_pipeline_over_http_keeps_the_order_of_each_key(cluster):
     """Its commands are at several nodes at the same time; a long one and one over many keys wait for the others."""
     long = "v" * 40_000
@@ -111,6 +112,7 @@ def test_a_pipeline_over_http_keeps_the_order_of_each_key(cluster):
         assert [answer.get("result") for answer in answers] == expected
 
 
+@pytest.mark.heavy
 def test_a_pipeline_over_http_of_many_commands_is_answered_in_time(cluster):
     commands = [["SET", f"many-{number}", number] for number in range(20_000)]
     for node in cluster.nodes:
@@ -134,6 +136,7 @@ def test_nodes_count_together(cluster):
         assert client.call("MGET", *(f"count-{key}" for key in range(10))) == [b"600"] * 10
 
 
+@pytest.mark.heavy
 def test_one_counter_is_raised_through_all_nodes_as_fast_as_it_goes(cluster):
     """Pipelines to one partition, whose memory of outcomes must reach back further than clocks may differ."""
     replies = []

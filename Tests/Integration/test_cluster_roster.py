@@ -23,7 +23,8 @@ def test_a_fourth_node_is_added_by_editing_one_file(cluster):
     cluster.give_settings(cluster["n2"])
     result = tribe("reload", "--url", cluster["n2"].url)
     assert result.returncode == 0, result.stderr
-    assert "Generation 2 is in force" in result.stdout
+    # The node also watches its file, and may have been quicker.
+    assert result.stdout.startswith(("Generation 2 is in force", "Generation 2 is already in force"))
     assert "reachable nodes have the roster" in result.stdout
     cluster.wait_until_well()
     for node in cluster.nodes:

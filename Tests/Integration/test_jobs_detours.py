@@ -110,6 +110,7 @@ def test_with_one_link_cut_jobs_go_through_the_third_node():
         assert takes_jobs(first) and takes_jobs(second)
 
 
+@pytest.mark.heavy
 def test_the_largest_job_causes_no_election():
     with running(jobs={"payloadMax": "64MiB"}, cache={"memory": "1GiB"}, limits={"requestTimeout": "20s"}) as cluster:
         first = cluster["n1"]

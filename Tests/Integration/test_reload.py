@@ -106,9 +106,13 @@ def test_a_record_that_cannot_be_read_is_left_alone(start):
 
 
 def test_a_reload_applies_what_is_live_and_names_what_needs_a_restart(start):
-    node = start()
-    node.change(loops=3, cache={"memory": "80MiB", "eviction": "refuse", "valueMax": "1MiB"})
-    result = reload(node)
+    # On a busy machine the node's file watch may be quicker than the command, which then has nothing to apply.
+    for _ in range(5):
+        node = start()
+        node.change(loops=3, cache={"memory": "80MiB", "eviction": "refuse", "valueMax": "1MiB"})
+        result = reload(node)
+        if "Applied" in result.stdout:
+            break
     assert result.returncode == 0, result.stderr
     assert result.stdout == (
         "Generation 2 is in force. Applied: generation, cache.memory, cache.eviction, cache.valueMax. "

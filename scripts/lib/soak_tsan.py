@@ -1,5 +1,5 @@
 """ThreadSanitizer: the unit tests, then the integration tests against an instrumented server, but for those that weigh
-its memory, most of which is then the sanitizer's, or that look into the program as it is shipped."""
+its memory, most of which is then the sanitizer's, that need its full speed, or that look into the shipped program."""
 import argparse
 import os
 import re
@@ -20,7 +20,7 @@ FLAGS = ["-c", "release", "--sanitize=thread", "--scratch-path", SCRATCH, "-debu
 THREADED = {"EventLoop", "LoopGroup", "WorkThread", "NodeRuntime", "TimelineFile", "Thread", "Task", "withTaskGroup",
             "pthread_create"}
 # A node with four loops takes every way that a node with one takes. Browsers and packages add no threads.
-INTEGRATION = ["-m", "not memory and not release and not full", "-k", "not 1-loop"]
+INTEGRATION = ["-m", "not memory and not release and not heavy and not full", "-k", "not 1-loop"]
 
 
 @dataclass
