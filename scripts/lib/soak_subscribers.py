@@ -47,6 +47,9 @@ def prove(arguments: argparse.Namespace) -> tuple[str, bool]:
             return [stack.enter_context(RESPConnection(server.resp_port)) for _ in range(count)]
 
         publisher, = connect(1)
+        room = int(publisher.call("CONFIG", "GET", "maxclients")[1])
+        if room < arguments.connections:
+            sys.exit(f"the limit of open files allows {room} connections: raise ulimit -Hn, or give --connections")
         others = connect(arguments.connections - arguments.subscribers - 1)
         readers = connect(arguments.subscribers - arguments.silent)
         silent = connect(arguments.silent)
