@@ -199,6 +199,17 @@ def test_strings_under_way_take_a_part_of_the_memory(start_node):
     wait_until(is_served, "one who tries again is served")
 
 
+def test_a_full_cache_makes_room_for_a_large_value_that_it_has_refused(start_node):
+    node = start_node(memory="256MiB")
+    with RESPConnection(node.resp_port) as client:
+        filled(client, 4_200)
+        value = b"x" * (32 * MEBIBYTE)
+        if (reply := client.call("SET", "a", value)) != OK:
+            assert reply.code == "OOM"
+            wait_until(lambda: memory_used(client) < 232 * MEBIBYTE, "entries make room")
+            assert client.call("SET", "a", value) == OK
+
+
 def test_a_pipeline_goes_on_while_no_memory_is_left_for_input(start_node):
     """Each read ends within a command, so the next one is joined to its rest."""
     node = start_node(memory="32MiB")

@@ -111,7 +111,9 @@ extension RESPConnection {
             let (consumed, kept) = decode(bytes)
             if kept > 0 { keep(bytes.extracting(consumed..<consumed + kept)) }
         } else {
-            keep(bytes)
+            // A read on top of a short rest is charged only for what is left after decoding. Otherwise the reads of a
+            // refused value would use up the room that is being made for its retry.
+            if input.count <= Self.unchargedInputMax { input.append(span: bytes) } else { keep(bytes) }
             decodeKeptInput()
         }
         if connection.isStuck { leftUnread() }
