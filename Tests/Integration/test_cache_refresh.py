@@ -226,7 +226,9 @@ def test_waiters_past_the_memory_for_them_are_told_so(start_node):
         assert settle(client, "/v1/cache/wanted", token).status == 201
         # A busy node may have refused some after they were looked at.
         answers = [waiter.read_response() for waiter in set(waiters) - set(refused)]
-        served = [answer for answer in answers if answer.status != 503]
-        assert len(served) > 10
-        for answer in served:
-            expect_value(answer, b"loaded")
+        assert sum(answer.status == 200 for answer in answers) > 10
+        for answer in answers:
+            if answer.status == 200:
+                expect_value(answer, b"loaded")
+            else:
+                expect_problem(answer, 503, "overloaded")

@@ -7,7 +7,8 @@ from http_client import Connection
 from job_client import settle
 from job_clusters import QUEUES, fill, running
 from job_groups import wait_until_settled
-from test_cluster_jobs import lease
+from test_cluster_jobs import lease, post
+from waiting import wait_until
 
 
 def dead_counts(node, stop: threading.Event) -> set[int]:
@@ -37,3 +38,20 @@ def test_a_queue_is_neither_counted_twice_nor_from_an_old_state_when_its_leader_
             finally:
                 stop.set()
             assert seen.result() == {deaths}
+
+
+def test_queues_beyond_those_with_a_label_add_up_over_nodes_in_one_family():
+    def page(node, query: str = "") -> str:
+        with Connection(node.port) as client:
+            return client.request("GET", f"/metrics{query}").body.decode()
+
+    def ready(text: str) -> int:
+        return sum(map(int, re.findall(r'^tribe_jobs\{.*state="ready"\} (\d+)$', text, re.MULTILINE)))
+
+    with running() as cluster:
+        jobs = [{"type": "t", "queue": f"many-{number}"} for number in range(600)]
+        results = post(cluster["n1"], "/v1/jobs/batch", {"jobs": jobs}).json()["results"]
+        assert {result["status"] for result in results} == {202}
+        wait_until(lambda: sum('"(others)"' in page(node) for node in cluster.nodes) > 1, "nodes have other queues", 30)
+        assert [page(node).count("# TYPE tribe_jobs gauge") for node in cluster.nodes] == [1, 1, 1]
+        wait_until(lambda: ready(page(cluster["n1"], "?scope=cluster")) == len(jobs), "each job counts once", 30)
