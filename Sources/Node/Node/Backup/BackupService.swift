@@ -71,6 +71,7 @@ final class BackupService: NodeService, @unchecked Sendable {
         _ bytes: [UInt8], at offset: Int, isPaused: Bool, _ node: NodeContext,
         completion: @escaping (Result<[UInt8], Problem>) -> Void
     ) {
+        node.group.loops[0].assertInLoop()
         guard offset == 0 else {
             guard let restore, restore.expects(offset) else {
                 let detail = "No restore on this node expects this offset: start again at offset 0."

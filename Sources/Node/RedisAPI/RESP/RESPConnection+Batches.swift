@@ -32,6 +32,7 @@ extension RESPConnection {
 
     /// The replies of a batch have come.
     fileprivate func received(_ batch: RemoteBatch, from owner: Int) {
+        connection.loop.assertInLoop()
         isBatchUnderWay[owner] = false
         if batches[owner] != nil { sendBatches() }
         batch.note(on: self)

@@ -56,6 +56,7 @@ extension RESPConnection {
 
     /// Replies to commands of a batch.
     func received(_ replies: PrimaryBatch.Replies) {
+        connection.loop.assertInLoop()
         for failure in replies.failures { server.statistics.countFailure(failure.error, of: failure.place) }
         guard connection.isOpen else { return }
         for part in replies.parts {
@@ -143,6 +144,7 @@ final class PrimaryBatch: CommandAsker, @unchecked Sendable {
 
     /// Sees to all commands, on the loop of their keys.
     func run(by executor: CommandExecutor) {
+        loop.assertInLoop()
         guard let coordinator = executor.coordinator, let commandPool = executor.commandPool else {
             preconditionFailure("loop \(loop.index) has no replicas")
         }

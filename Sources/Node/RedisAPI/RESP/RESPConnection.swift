@@ -423,6 +423,7 @@ extension RESPConnection {
 
     /// The reply of the command that is waited for. On the loop of the connection.
     func answerAwaited(_ write: (RESPWriter) -> Void) {
+        connection.loop.assertInLoop()
         precondition(isWaiting && !hasOrder, "a reply that nobody waits for")
         isWaiting = false
         guard connection.isOpen else { return }

@@ -163,6 +163,7 @@ extension ReplicationHub {
     }
 
     private func perform(_ directives: [ReplicationCore.Directive]) {
+        loop.assertInLoop()
         guard !directives.isEmpty else { return }
         for directive in directives {
             switch directive {
