@@ -1,5 +1,6 @@
 """Jobs go on while nodes leave, a link is cut, or one job is as large as it may be."""
 import sqlite3
+import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 
@@ -28,7 +29,8 @@ from waiting import wait_until
 
 
 @pytest.mark.parametrize("restarted", [["n1"], ["n2", "n3"], ["n1", "n2", "n3"]], ids="+".join)
-def test_a_cluster_goes_on_shrinking_after_restarts(restarted):
+@pytest.mark.parametrize("pause", [0, 1.5], ids=["together", "apart"])
+def test_a_cluster_goes_on_shrinking_after_restarts(restarted, pause):
     with running() as cluster:
         first, *removed = everybody = list(cluster.nodes)
         ids = fill(first, each=10, payload="x" * 10_000)
@@ -41,6 +43,9 @@ def test_a_cluster_goes_on_shrinking_after_restarts(restarted):
         for node in victims:
             node.kill()
         for node in victims:
+            if node.id == "n3":
+                # Long enough for the other two to elect leaders and change members without it.
+                time.sleep(pause)
             node.start()
         wait_until_settled([first])
         for node in removed:

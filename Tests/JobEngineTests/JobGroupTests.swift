@@ -85,6 +85,20 @@ struct JobGroupTests {
         #expect(reports.group.target.leader == nil && !reports.group.needs(a) && !reports.group.needs(c))
     }
 
+    @Test func aRemovedVoterIsNeededUntilItsRemovalIsCommitted() {
+        var reports = Reports()
+        reports.homes = [a]
+        reports.copies[a]?.members = RaftMembers(voters: [a, c])
+        reports.copies[a]?.last = LogPosition(index: LogIndex(rawValue: 9), term: Term(rawValue: 1))
+        reports.copies[a]?.isSettled = false
+        #expect(reports.group.needs(b))
+        reports.copies[a]?.isLeader = false
+        #expect(reports.group.needs(b))
+        reports.copies[a]?.isLeader = true
+        reports.copies[a]?.isSettled = true
+        #expect(!reports.group.needs(b))
+    }
+
     @Test func aFileGoesOnlyOnceItsRemovalIsCommitted() {
         var reports = Reports()
         reports.homes = [a, b]

@@ -94,6 +94,18 @@ struct RaftMembershipTests {
         #expect(bench.leaders == ["n2"])
     }
 
+    /// With n1 and n3 as its voters the group would stand still.
+    @Test func aNewLeaderRemovesADeadVoterBeforeALiveOne() {
+        var bench = RaftBench(voters: ["n1", "n2", "n3"])
+        bench.crash("n3")
+        let target = bench.target("n1")
+        bench.with("n1") { $0.adopt(target, at: $1) }
+        bench.timeOut("n1")
+        bench.deliver()
+        #expect(changes(&bench, to: target).last == "n1")
+        #expect(bench.leaders == ["n1"])
+    }
+
     @Test func thePreferredLeaderLeadsOnceItHasAllEntries() {
         var bench = RaftBench.led(by: "n2")
         _ = changes(&bench, to: bench.target("n1", "n2", "n3", leader: "n1"))

@@ -65,6 +65,12 @@ extension RaftCore {
         follower.phase == .replicating && follower.next > log.lastIndex && follower.isActive(at: now, settings)
     }
 
+    /// Stricter than `hasActiveQuorum`, for which a new leader takes all followers to be active, dead ones too.
+    private func hasHeardQuorum(_ members: RaftMembers) -> Bool {
+        let heard = leadership.followers.filter { $0.answered > 0 && $0.isActive(at: now, settings) }.map(\.member)
+        return members.hasQuorum { $0 == own || heard.contains($0) }
+    }
+
     /// Makes the next change that leads to the target, if one can be made now.
     mutating func pursueTarget() {
         guard leadership.transfer == nil, isSettled else { return }
@@ -77,7 +83,7 @@ extension RaftCore {
             forgetful.map { [members.demoting($0.member)] }
             ?? target?.changes(of: members, leader: own, caughtUp: caughtUp) ?? []
         // A majority must be there to agree to it, and for all that follows.
-        if let change = changes.first(where: hasActiveQuorum) {
+        if let change = changes.first(where: hasHeardQuorum) {
             _ = appendOwn(.members(change))
             noteMembers()
         } else if changes.isEmpty, let heir = target?.heir(of: own, in: members), caughtUp.contains(heir),

@@ -125,12 +125,18 @@ extension JobGroup {
     package func needs(_ own: RaftMember) -> Bool {
         // Until its file is open, the members may be a guess.
         if leader == nil, copies[own]?.state == .opening { return true }
-        guard members.voters.contains(own) else { return false }
+        guard members.voters.contains(own) else { return mayVoteAgain(own) }
         if leader == own, let heir = preferredLeader, heir != own.id { return true }
         let canSettle = homes.allSatisfy { node in member(on: node).map { copies[$0]?.trouble == nil } ?? false }
         guard homes.contains(own.id) else { return canSettle || dependsOn(own) }
         guard homes.contains(where: { $0 != own.id && report(of: $0)?.mayLead == true }) else { return false }
         return leader == nil ? route == .awaited : members.voters.count < 3 && canSettle
+    }
+
+    /// The entry that removed it may be uncommitted, and another leader would then undo it.
+    private func mayVoteAgain(_ own: RaftMember) -> Bool {
+        !homes.contains(own.id) && copies[own]?.members.voters.contains(own) == true
+            && leader.flatMap { copies[$0] }?.isSettled != true
     }
 
     /// Whether the group would have no majority without this member.
