@@ -1,6 +1,5 @@
 """Jobs go on while nodes leave, a link is cut, or one job is as large as it may be."""
 import sqlite3
-import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 
@@ -28,9 +27,9 @@ from test_jobs_membership import set_roster
 from waiting import wait_until
 
 
-@pytest.mark.parametrize("restarted", [["n1"], ["n2", "n3"], ["n1", "n2", "n3"]], ids="+".join)
-@pytest.mark.parametrize("pause", [0, 1.5], ids=["together", "apart"])
-def test_a_cluster_goes_on_shrinking_after_restarts(restarted, pause):
+@pytest.mark.parametrize("restarted, late", [
+    ("n1", None), ("n2+n3", None), ("n2+n3", "n3"), ("n1+n2+n3", None), ("n1+n2+n3", "n3")])
+def test_a_cluster_goes_on_shrinking_after_restarts(restarted, late):
     with running() as cluster:
         first, *removed = everybody = list(cluster.nodes)
         ids = fill(first, each=10, payload="x" * 10_000)
@@ -43,9 +42,9 @@ def test_a_cluster_goes_on_shrinking_after_restarts(restarted, pause):
         for node in victims:
             node.kill()
         for node in victims:
-            if node.id == "n3":
-                # Long enough for the other two to elect leaders and change members without it.
-                time.sleep(pause)
+            if node.id == late:
+                wait_until(lambda: all(copy["node"] != "n2" for group in groups(first) for copy in group["copies"]),
+                           "the other two have changed members without it", 30)
             node.start()
         wait_until_settled([first])
         for node in removed:
