@@ -130,7 +130,7 @@ extension RaftCore {
         pursueTarget()
     }
 
-    /// Whether most voters have answered lately. `members`: those that the group has, or might have.
+    /// Whether most voters have answered lately. A new leader gives all of them time to answer.
     func hasActiveQuorum(_ members: RaftMembers) -> Bool {
         members.hasQuorum { voter in
             voter == own
