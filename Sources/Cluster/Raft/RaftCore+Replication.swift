@@ -122,7 +122,7 @@ extension RaftCore {
     /// Upkeep of a leader, at each heartbeat.
     mutating func lead() {
         guard leadership.beatAt <= now else { return }
-        guard hasActiveQuorum(members) else { return stepDown() }
+        guard hasActiveQuorum else { return stepDown() }
         leadership.beatAt = now + settings.heartbeat
         leadership.isBeatDue = true
         for place in leadership.followers.indices { leadership.followers[place].beat(at: now, settings) }
@@ -131,7 +131,7 @@ extension RaftCore {
     }
 
     /// Whether most voters have answered lately. A new leader gives all of them time to answer.
-    func hasActiveQuorum(_ members: RaftMembers) -> Bool {
+    private var hasActiveQuorum: Bool {
         members.hasQuorum { voter in
             voter == own
                 || leadership.place(of: voter).map { leadership.followers[$0].isActive(at: now, settings) } ?? false
