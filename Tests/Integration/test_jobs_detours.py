@@ -52,6 +52,22 @@ def test_a_cluster_goes_on_shrinking_after_restarts(restarted, late):
         assert set(all_jobs(first)) == ids and takes_jobs(first)
 
 
+def test_new_leaders_shrink_a_cluster_whose_third_node_stays_dead():
+    """A new leader that removed the live voter first would be left with the dead one, and no majority."""
+    with running() as cluster:
+        first, second, _ = everybody = list(cluster.nodes)
+        ids = fill(first)
+        for node in everybody:
+            node.kill()
+        cluster.generation += 1
+        first.write(cluster.members([first]))
+        first.start()
+        second.start()
+        wait_until_settled([first])
+        second.kill()
+        assert set(all_jobs(first)) == ids and takes_jobs(first)
+
+
 def test_a_node_with_the_only_copies_is_not_drained_but_can_be_removed():
     with running(jobReplicas=1) as cluster:
         ids = fill(cluster["n1"])
