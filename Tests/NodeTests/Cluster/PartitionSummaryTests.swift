@@ -3,6 +3,16 @@ import Testing
 @testable import Host
 
 @Suite struct PartitionSummaryTests {
+    /// A primary may drop the node from a partition's copies just as it departs, and it never hears the dismissal.
+    @Test func noPartitionNeedsANodeThatHasDeparted() {
+        var summary = PartitionSummary(isLeaving: true)
+        summary.note(needing: 2)
+        #expect(summary.needing == 2)
+        summary.hasDeparted = true
+        summary.note(needing: 2)
+        #expect(summary.needing == 0)
+    }
+
     @Test func aNodeIsFilledOnceItHoldsAllThatIsItsOwn() {
         var gate = FillingGate(now: 0)
         #expect(gate.look(lacking: 600, now: 100) == .closed && !gate.isOpen)

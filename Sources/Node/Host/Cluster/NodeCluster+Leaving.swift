@@ -49,12 +49,12 @@ extension NodeCluster {
         self.isRemoved = isRemoved
         replication.setLeaving(isRemoved)
         watch.setLeaving(isRemoved)
-        watch.hasDeparted = false
+        watch.setDeparted(false)
         guard isRemoved else { return }
         watch.whenNeedless { [self] in
             guard self.isRemoved else { return }
             logger.info("removed from the roster: all data has been handed over")
-            watch.hasDeparted = true
+            watch.setDeparted(true)
             depart()
         }
     }

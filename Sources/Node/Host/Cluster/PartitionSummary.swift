@@ -11,6 +11,11 @@ package struct PartitionSummary: Equatable, Sendable {
     /// Partitions that would lose something, or a copy that they can have, if it were gone. Nil: it does not leave, or
     /// nobody has looked yet.
     var needing: Int?
+    /// Removed from the roster, it has handed everything over and closed its links.
+    var hasDeparted = false
+
+    /// A node that has departed no longer learns who has its data, and can hand nothing over: waiting is of no use.
+    mutating func note(needing count: Int) { needing = hasDeparted ? 0 : count }
 }
 
 /// When a node that has started may be asked: once it has held everything whose home it is. From then on for good. A

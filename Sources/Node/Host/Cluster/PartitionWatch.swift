@@ -20,8 +20,6 @@ final class PartitionWatch: @unchecked Sendable {
     private let replication: any ReplicatedPartitions
     private let tell: (News) -> Void
     private(set) var summary = PartitionSummary(isFilled: false)
-    /// It has left the cluster, so its services no longer see who has their data.
-    var hasDeparted = false
     private var gate: FillingGate
     private var progress = MigrationProgress()
     private var revisionSeen: UInt64?
@@ -67,6 +65,8 @@ final class PartitionWatch: @unchecked Sendable {
         summary.needing = nil
         tell(News(summary: summary, progress: nil, unfilled: nil))
     }
+
+    func setDeparted(_ hasDeparted: Bool) { summary.hasDeparted = hasDeparted }
 
     /// Calls `completion` once no partition needs this node, which leaves.
     func whenNeedless(_ completion: @escaping () -> Void) { waiters.append(completion) }
@@ -118,7 +118,7 @@ final class PartitionWatch: @unchecked Sendable {
             summary.isFilled = gate.isOpen
         }
         if summary.isLeaving, round == self.round {
-            summary.needing = holdings.needing + (hasDeparted ? 0 : services.needing)
+            summary.note(needing: holdings.needing + services.needing)
         }
         if summary != before { tell(News(summary: summary, progress: nil, unfilled: unfilled)) }
         guard summary.needing == 0 else { return }
