@@ -64,6 +64,14 @@ def test_a_hello_that_is_wrong_changes_nothing(connect_redis):
     assert redis.call("CLIENT", "GETNAME") is None
 
 
+@pytest.mark.parametrize("words, error", [
+    (["HELLO", 2, b"a\0b"], b"ERR Syntax error in HELLO option 'a'"),
+    (["CLIENT", "LIST", "TYPE", b"a\0b"], b"ERR Unknown client type 'a'"),
+    (["CLIENT", "SETINFO", b"a\0b", "c"], b"ERR Unrecognized option 'a'")])
+def test_an_error_repeats_a_word_up_to_its_zero_byte(redis, words, error):
+    assert redis.call(*words) == Error(error)
+
+
 def test_reset_takes_back_all_that_was_said(connect_redis):
     redis = connect_redis(protocol=3)
     redis.call("CLIENT", "SETNAME", "me")

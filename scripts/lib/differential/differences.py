@@ -71,7 +71,8 @@ def refuses_compiled_lua(name: str, call: list[bytes], ours, theirs) -> bool:
 
 def refuses_a_malformed_key_count(name: str, call: list[bytes], ours, theirs) -> bool:
     is_refused = name.startswith("command|getkeys") and ours == Error(b"ERR Invalid arguments specified for command")
-    return is_refused and any(word.strip()[:1].isdigit() and not word.isdigit() for word in call[3:5])
+    counts = [word for word in call[3:5] if word.strip()[:1].isdigit()]
+    return is_refused and any(not word.isdigit() or word != b"%d" % int(word) for word in counts)
 
 
 def lacks_a_subcommand(name: str, call: list[bytes], ours, theirs) -> bool:

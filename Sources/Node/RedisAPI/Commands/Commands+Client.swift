@@ -108,7 +108,7 @@ enum ClientCommands {
         } else if arguments.has("lib-ver", at: 2) {
             session.libraryVersion = try ClientSession.checked(arguments[3], "lib-ver")
         } else {
-            throw CommandError("ERR Unrecognized option '\(arguments.text(2))'")
+            throw CommandError("ERR Unrecognized option '\(CommandError.repeated(arguments[2], max: .max))'")
         }
         return .ok
     }

@@ -163,7 +163,7 @@ struct ClientFilter: Sendable {
         if arguments.has("pubsub", at: index) { return .pubsub }
         if arguments.has("master", at: index) { return .master }
         if arguments.has("replica", at: index) || arguments.has("slave", at: index) { return .replica }
-        throw CommandError("ERR Unknown client type '\(arguments.text(index))'")
+        throw CommandError("ERR Unknown client type '\(CommandError.repeated(arguments[index], max: .max))'")
     }
 
     func matches(_ connection: RESPConnection) -> Bool {

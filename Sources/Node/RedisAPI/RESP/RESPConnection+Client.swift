@@ -30,7 +30,8 @@ extension RESPConnection {
                 name = try ClientSession.name(arguments[index + 1])
                 index += 2
             } else {
-                throw CommandError("ERR Syntax error in HELLO option '\(arguments.text(index))'")
+                let option = CommandError.repeated(arguments[index], max: .max)
+                throw CommandError("ERR Syntax error in HELLO option '\(option)'")
             }
         }
         if let auth {
