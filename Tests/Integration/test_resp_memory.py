@@ -96,10 +96,10 @@ def test_counting_keys_of_several_loops_copies_no_values(start_node, command):
 
 def test_a_thing_is_not_named_as_often_as_a_client_likes(roomy):
     with RESPConnection(roomy.resp_port) as client:
-        assert client.call("SETBIT", "long", 8 * 60 * MIB - 1, 1) == 0
-        refused = client.call("BITOP", "OR", "all", *["long"] * 20)
+        assert client.call("SETBIT", "long", 8 * 4 * MIB - 1, 1) == 0
+        refused = client.call("BITOP", "OR", "all", *["long"] * 257)
         assert refused == Error(b"ERR BITOP takes sources of 1024 MB together at most")
-        assert client.call("BITOP", "OR", "all", *["long"] * 2) == 60 * MIB
+        assert client.call("BITOP", "OR", "all", *["long"] * 2) == 4 * MIB
         for question in ("INFO", "DOCS"):
             refused = client.call("COMMAND", question, *["get"] * 10_000)
             assert refused == Error(b"ERR more names than there are commands")

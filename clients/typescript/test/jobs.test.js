@@ -90,7 +90,8 @@ test('a long job keeps its lease, and hears that it was cancelled', async test =
     path.endsWith('/extend') && ++extensions === 3 ? { status: 409, body: { code: 'job_cancelled' } } : {})
   await connect(node).processQueue('greet', (_, { signal }) =>
     new Promise(resolve => signal.addEventListener('abort', resolve)), { lease: '60ms' })
-  assert.equal(extensions, 3)
+  // Only the third is refused, so the job has heard that one. A fourth may have left before that answer came.
+  assert(extensions >= 3, `aborted after ${extensions} extensions`)
 })
 
 test('what is done is noted, though the node is away for a moment', async test => {
