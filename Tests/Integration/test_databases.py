@@ -4,7 +4,7 @@ from contextlib import ExitStack
 from urllib.parse import quote
 
 import pytest
-from resp_client import OK, Error, NullArray, RESPConnection
+from resp_client import OK, Error, NullArray, RESPConnection, encode
 from upstash import command, error, run
 from waiting import wait_until
 
@@ -96,6 +96,20 @@ def test_only_one_of_several_moves_gets_the_key(node, db, select):
         moved = list(pool.map(lambda to: movers[to].pipeline(["MOVE", name, to] for name in names), movers))
     assert [sum(replies) for replies in zip(*moved, strict=True)] == [1] * 30
     assert [db[number].pipeline(["EXISTS", name] for name in names) for number in movers] == moved
+
+
+@pytest.mark.parametrize("write", ["SET", "RPUSH"])
+def test_renames_that_lose_a_race_leave_no_copy(node, db, select, write):
+    """Most targets are the first key of their partition, which therefore has no lease for structures yet."""
+    movers = [select(node, 0) for _ in range(3)]
+    for number in range(60):
+        source, targets = f"source:{number}", [f"target:{number}:{place}" for place in range(3)]
+        db[0].call(write, source, "a")
+        for mover, target in zip(movers, targets, strict=True):
+            mover.send(encode("RENAME", source, target))
+        replies = [mover.read() for mover in movers]
+        assert sorted(replies, key=lambda reply: reply != OK) == [OK] + [Error(b"ERR no such key")] * 2
+        assert db[0].pipeline(["EXISTS", name] for name in targets) == [int(reply == OK) for reply in replies]
 
 
 @pytest.mark.parametrize("first, second", PAIRS)

@@ -77,6 +77,9 @@ final class StructureGate {
         switch command.group {
         case .list, .hash, .set, .sortedSet, .stream, .geo: return .certain
         case .string, .bitmap, .hyperloglog: break
+        case .generic where command === TransferCommands.replace:
+            // It must not run on copies: its reply is the new version, and only the shard gives versions.
+            if let entry = try? StoredEntry(decoding: arguments[3]), entry.kind != .bytes { return .certain }
         case .generic, .connection, .server, .pubsub, .transactions, .scripting, .cluster:
             // Commands that nodes send each other have no version of Redis, and may carry a structure.
             if command.isScript || command.since.isEmpty || command.name == "sort" { return .possible }
