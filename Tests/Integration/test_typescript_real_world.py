@@ -89,7 +89,10 @@ def test_returned_failures_open_a_breaker(application, name, result):
 def test_the_callers_own_mistakes_count_as_no_call(shared, application, name, members):
     application.run("""
         const call = error => tribe.breaker(name).call(() => { throw error }, null)
-        await Promise.all(Array.from({ length: 25 }, () => call(Object.assign(new Error('no'), members))))
+        const mistake = () => call(Object.assign(new Error('no'), members))
+        // One goes first: 25 new connections may take too long, and a node that seems dead gets no reports.
+        await mistake()
+        await Promise.all(Array.from({ length: 24 }, mistake))
         await call(new Error('down'))""", name=name, members=members)
     window = wait_until(lambda: (seen := shared.get(f"/v1/breakers/{name}")["window"])["calls"] and seen, "reports")
     assert (window["calls"], window["failures"]) == (1, 1)
