@@ -88,10 +88,20 @@ test('a long job keeps its lease, and hears that it was cancelled', async test =
   let extensions = 0
   const node = await startQueue(test, ['long'], ({ path }) =>
     path.endsWith('/extend') && ++extensions === 3 ? { status: 409, body: { code: 'job_cancelled' } } : {})
+  // A beat waits until the last one is answered, so that the count does not depend on the machine's speed.
+  let underWay = 0
+  const { fetch, setInterval } = globalThis
+  test.mock.method(globalThis, 'setInterval', (beat, time) => setInterval(() => underWay || beat(), time))
+  test.mock.method(globalThis, 'fetch', async (...request) => {
+    underWay++
+    const response = await fetch(...request)
+    const text = await response.text()
+    setImmediate(() => underWay--)
+    return Object.assign(response, { text: async () => text })
+  })
   await connect(node).processQueue('greet', (_, { signal }) =>
     new Promise(resolve => signal.addEventListener('abort', resolve)), { lease: '60ms' })
-  // Only the third is refused, so the job has heard that one. A fourth may have left before that answer came.
-  assert(extensions >= 3, `aborted after ${extensions} extensions`)
+  assert.equal(extensions, 3)
 })
 
 test('what is done is noted, though the node is away for a moment', async test => {
