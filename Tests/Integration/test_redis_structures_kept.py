@@ -127,6 +127,9 @@ def test_a_lone_survivor_serves_strings_and_changes_no_structure(start_cluster):
         for command in (("LPOP", "queue"), ("DEL", "queue"), ("EXPIRE", "queue", 5), ("RENAME", "queue", "other"),
                         ("SET", "queue", "string"), ("EVAL", script, 0)):
             assert redis.call(*command).code == "CLUSTERDOWN", command
+        # These write only to another partition, where no key tells that a structure is coming.
+        assert redis.call("COPY", "id", "target", "DB", 0) == 1
+        assert redis.call("COPY", "queue", "target", "DB", 0, "REPLACE").code == "CLUSTERDOWN"
         replies = redis.pipeline([("MULTI",), ("INCR", "id"), ("RPUSH", "queue", "c"), ("EXEC",)])
         assert replies[-1].code == "CLUSTERDOWN"
         assert redis.call("LRANGE", "queue", 0, -1) == [b"a", b"b"]
