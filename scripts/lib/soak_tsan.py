@@ -71,10 +71,11 @@ def run_unit_tests() -> Outcome:
 
 def run_integration_tests() -> Outcome:
     reports = REPOSITORY / SCRATCH / "races"
-    # A server that saw a race ends with 66 instead of 0, and its test fails.
+    # A server that saw a race ends with 66 instead of 0, and its test fails. Instrumented nodes are busy, so more
+    # workers than cores would stall them for longer than a node may be silent.
     log, exit_code = run(
         [str(REPOSITORY / ".build-python/bin/python"), "-m", "pytest", "-q", *INTEGRATION,
-         "-n", str(os.cpu_count() + 1), "--dist", "loadfile", "Tests/Integration"], "integration",
+         "-n", str(os.cpu_count()), "--dist", "loadfile", "Tests/Integration"], "integration",
         TRIBE_BINARY=str(REPOSITORY / SCRATCH / "release/tribe"), TSAN_OPTIONS=f"exitcode=66 log_path={reports}")
     races = sum(file.read_text(errors="replace").count(WARNING) for file in reports.parent.glob("races.*"))
     passed = re.search(r"(\d+) passed", log)
