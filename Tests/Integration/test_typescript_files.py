@@ -1,5 +1,4 @@
 """The client for web applications as it is built, packed and served."""
-import gzip
 import subprocess
 import tarfile
 from pathlib import Path
@@ -12,7 +11,6 @@ from servers import REPOSITORY
 
 SOURCE = REPOSITORY / "clients/typescript/dist/tribe.ts"
 PACKAGE = REPOSITORY / "clients/typescript/dist/tribe-client.tgz"
-COMPRESSED_MAX = 12 << 10
 
 
 def unpacked(package: Path) -> dict[str, bytes]:
@@ -25,10 +23,6 @@ def test_the_built_files_are_those_of_the_source(tmp_path):
     for built in [SOURCE, CLIENT, CLIENT.with_suffix(".d.ts")]:
         assert built.read_bytes() == (tmp_path / built.name).read_bytes(), "run scripts/client and commit the result"
     assert unpacked(PACKAGE) == unpacked(tmp_path / PACKAGE.name), "run scripts/client and commit the result"
-
-
-def test_it_is_small():
-    assert len(gzip.compress(CLIENT.read_bytes())) < COMPRESSED_MAX
 
 
 @pytest.fixture

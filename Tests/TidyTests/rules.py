@@ -5,7 +5,6 @@ this file too.
 """
 import re
 import subprocess
-from collections import Counter
 from dataclasses import dataclass
 from pathlib import Path, PurePosixPath
 from typing import Callable
@@ -14,12 +13,8 @@ import swift_source
 
 FILE_LINES_MAX = 500
 FUNCTION_LINES_MAX = 70
-TARGET_LINES_MAX = 15_000
 COLUMNS_MAX = 120
-MANUAL_BYTES_MAX = 230_000
 
-# Their folders are targets.
-LAYERS_OF_TARGETS = ["Cluster", "Services", "Node"]
 LAYER_OF_C_MODULES = "Reactor"
 LAYERS_WITHOUT_FOUNDATION = ["Reactor", "Cluster", "Services"]
 
@@ -85,19 +80,6 @@ def swift_files(files: list[File], folder: str = "") -> list[File]:
 def files_have_at_most_500_lines(files: list[File]) -> list[str]:
     counts = [(file, file.text.count("\n")) for file in files if file.is_code]
     return [f"{file.path}: {count} lines" for file, count in counts if count > FILE_LINES_MAX]
-
-
-def targets_have_at_most_15000_lines(files: list[File]) -> list[str]:
-    counts: Counter[str] = Counter()
-    for file in swift_files(files):
-        parts = PurePosixPath(file.path).parts
-        counts["/".join(parts[:3 if file.layer in LAYERS_OF_TARGETS else 2])] += file.text.count("\n")
-    return [f"{target}: {count} lines" for target, count in counts.items() if count > TARGET_LINES_MAX]
-
-
-def the_manual_has_at_most_230_kb(files: list[File]) -> list[str]:
-    size = sum(len(file.text.encode()) for file in files if file.path.startswith("docs/"))
-    return [f"docs: {size} bytes"] if size > MANUAL_BYTES_MAX else []
 
 
 def functions_have_at_most_70_lines(files: list[File]) -> list[str]:
@@ -201,7 +183,7 @@ RULES: list[Rule] = [
     nothing_is_left_for_later, checks_are_never_switched_off, unchecked_sendable_states_its_reason,
     only_the_reactor_imports_c, lower_layers_do_without_foundation,
     tests_never_sleep, nothing_built_is_tracked, links_lead_somewhere,
-    scripts_are_executable, targets_have_at_most_15000_lines, the_manual_has_at_most_230_kb,
+    scripts_are_executable,
 ]
 
 

@@ -23,9 +23,6 @@ NAP = "try await Task.sl" + "eep(for: .milliseconds(1))"
 POLLING = f"func waitUntil(_ what: String) async {{\n    {NAP}\n}}\n"
 
 BREAKS = [
-    (rules.the_manual_has_at_most_230_kb, [File("docs/a.md", "a" * 229_999), File("docs/more/b.md", "µ")]),
-    (rules.targets_have_at_most_15000_lines, [
-        *swift("\n" * 8_000, "Sources/Node/Web/A.swift"), *swift("\n" * 8_000, "Sources/Node/Web/Access/B.swift")]),
     (rules.files_have_at_most_500_lines, swift("\n" * 501)),
     (rules.functions_have_at_most_70_lines, swift(function(71))),
     (rules.functions_have_at_most_70_lines, swift("let handle: Handler = { exchange in\n" + "\n" * 70 + "}\n")),
@@ -50,9 +47,6 @@ BREAKS = [
 ] + [(rules.nothing_is_left_for_later, swift(f"// {word}: later")) for word in rules.DEBT_WORDS]
 
 KEEPS = [
-    (rules.the_manual_has_at_most_230_kb, [File("docs/a.md", "a" * 230_000), File("README.md", "a")]),
-    (rules.targets_have_at_most_15000_lines, [
-        *swift("\n" * 8_000, "Sources/Node/Web/A.swift"), *swift("\n" * 8_000, "Sources/Node/Host/B.swift")]),
     (rules.files_have_at_most_500_lines, swift("\n" * 500)),
     (rules.functions_have_at_most_70_lines, swift(function(70))),
     (rules.functions_have_at_most_70_lines, swift('let text = "{ \\(word("}")) {"\n// {\n' + "\n" * 80)),
