@@ -169,10 +169,9 @@ struct ReplicaHealingTests {
         let network = try ReplicaNetwork.settled { $0.compareInterval = 1_000 }
         _ = try network.write(.put(1))
         network[0].isLeaving = true
-        func isNeeded(_ place: Int) -> Bool { network[place].replica.isNeeded(network[place].store) }
-        #expect(isNeeded(0))
+        #expect(network.isNeeded(0))
         // Cache rule 18: who may go has left as many copies behind as there can be.
-        #expect(network.run(atMost: 10_000) { !isNeeded(0) })
+        #expect(network.run(atMost: 10_000) { !network.isNeeded(0) })
         #expect(network[1].store.value(1) == 1 && network[2].store.value(1) == 1)
         #expect(network.run(atMost: 10_000) { network[0].store.entryCount == 0 })
         #expect(network[1].store.value(1) == 1 && network[2].store.value(1) == 1)

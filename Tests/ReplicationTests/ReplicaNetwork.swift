@@ -42,6 +42,7 @@ final class ReplicaNetwork {
         /// What its wall clock is ahead of the others', milliseconds.
         var clockAhead = 0
         var isLeaving = false
+        var isStopping = false
         /// The roster has it no longer.
         var isRemoved = false
         var view: ReplicaView?
@@ -377,7 +378,8 @@ final class ReplicaNetwork {
                 isLeaving: self.node(id).isLeaving)
         }
         let roster = order.filter { !self.node($0).isRemoved }
-        let view = ReplicaView(order: roster, copies: copies, peers: peers, isLeaving: node.isLeaving)
+        let view = ReplicaView(
+            order: roster, copies: copies, peers: peers, isLeaving: node.isLeaving, isStopping: node.isStopping)
         let before = node.view
         guard view != before else { return }
         node.view = view

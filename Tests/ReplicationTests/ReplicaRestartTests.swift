@@ -19,6 +19,15 @@ extension ReplicaNetwork {
                 confirmedAt: standing.confirmedAt, floor: standing.floor, isOvertaken: isOvertaken))
     }
 
+    func isNeeded(_ place: Int) -> Bool { nodes[place].replica.isNeeded(nodes[place].store) }
+
+    /// Begins to stop a node, and runs until its copy has been dismissed.
+    func release(_ place: Int) throws {
+        (nodes[place].isLeaving, nodes[place].isStopping) = (true, true)
+        run(for: 3_000)
+        try #require(!isNeeded(place) && nodes[place].replica.record?.isComplete(nodes[place].copy) == false)
+    }
+
     /// All end, and begin with what they had then, or had written down before.
     func restartAll(from kept: [Kept]) {
         for place in nodes.indices { kill(place) }
@@ -46,6 +55,33 @@ struct ReplicaRestartTests {
         #expect((1...5).map { network[0].store.value($0) } == [1, 2, nil, 4, 5])
         #expect(try network.write(.put(9), key: 1).version > Version(time: 0, node: 0))
         #expect(network[1].store.value(1) == 9)
+    }
+
+    /// Cache rule 34.
+    @Test(arguments: [0, 1]) func aStoppingNodeHandsOverAndKeepsItsCopy(place: Int) throws {
+        let network = try ReplicaNetwork.settled { $0.compareInterval = 1_000 }
+        _ = try network.write(.put(1))
+        try network.release(place)
+        network.loses = { message, _ in
+            if case .holding = message.body { Issue.record("a released copy asks to be dismissed") }
+            return false
+        }
+        network.run(for: 3_000)
+        #expect((0..<3).map { network[$0].store.value(1) } == [1, 1, 1])
+    }
+
+    /// Cache rules 18, 34: the writes of its new reign are nowhere else.
+    @Test func aReleasedCopyThatReignsAgainIsNeededAgain() throws {
+        let network = try ReplicaNetwork.settled { $0.compareInterval = 1_000 }
+        _ = try network.write(.put(1))
+        try network.release(0)
+        for other in [1, 2] { network.cut(0, other) }
+        try #require(network.run(atMost: 10_000) { network[0].replica.isServing })
+        _ = try network.write(.put(2))
+        network.heal()
+        try #require(network.run(atMost: 5_000) { network.isNeeded(0) })
+        #expect(network.run(atMost: 10_000) { !network.isNeeded(0) })
+        #expect((0..<3).map { network[$0].store.value(1) } == [2, 2, 2])
     }
 
     /// They are not stopped in the same moment: who goes on for longer knows better.

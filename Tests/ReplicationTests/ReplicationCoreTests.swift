@@ -92,6 +92,15 @@ struct ReplicationCoreTests {
         #expect(later.contains(true) && !later.contains(false))
     }
 
+    /// Cache rule 34.
+    @Test(arguments: [false, true]) func aStoppingNodeKeepsItsCopiesUnlessItWasDrained(wasDrained: Bool) throws {
+        var core = makeCore()
+        _ = core.adopt(Self.snapshot(linked: [1, 2]))
+        #expect(toldToLeave(core.setLeaving(wasDrained) + core.beginStopping()) == true)
+        let view = try #require(core.view).view(of: PartitionID(rawValue: 0))
+        #expect(view.isLeaving && view.isStopping == !wasDrained)
+    }
+
     @Test func whoIsNoLongerTakenTrustsNothing() {
         var core = makeCore()
         _ = core.adopt(Self.snapshot(linked: [1, 2]))

@@ -7,7 +7,7 @@ extension PartitionReplica {
 
     /// A node that holds what is not its own says so, until it is dismissed.
     mutating func tellHolding(_ store: inout some ReplicaStore & ~Copyable) {
-        guard reigning == nil, now >= nextHoldingAt, let record, !store.isVacant, !record.isComplete(own),
+        guard reigning == nil, now >= nextHoldingAt, let record, !store.isVacant, !isReleased, !record.isComplete(own),
             isSurrendering || !owners.contains(own.node), view.isAlive(record.primary),
             view.peer(record.primary.node)?.isLinked ?? false
         else { return }
@@ -32,6 +32,10 @@ extension PartitionReplica {
         guard let record, !record.isComplete(own), isSurrendering || !owners.contains(own.node) else { return }
         guard store.digestRoot == root, !isMistrusted else {
             nextHoldingAt = min(nextHoldingAt, now)
+            return
+        }
+        guard !view.isStopping else {
+            isReleased = true
             return
         }
         dropAll(&store)

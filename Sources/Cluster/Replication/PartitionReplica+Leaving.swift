@@ -10,7 +10,7 @@ extension PartitionReplica {
         let heirs = owners.filter { $0 != own.node }
         guard !heirs.isEmpty else { return false }
         if reigning != nil { return true }
-        guard !store.isVacant else { return false }
+        guard !store.isVacant, !isReleased else { return false }
         guard !isMistrusted, let record, record.isComplete(own) else { return true }
         // Not these very ones: an owner without room is stood in for.
         let staying = record.complete.count { copy in

@@ -124,7 +124,7 @@ extension PartitionReplica {
     private mutating func begin(since: Reign) {
         (reigning, writes) = (Reigning(since: since), WriteStream())
         (source, backlogs, structureGrant) = (nil, [:], StructureGrant())
-        isSurrendering = false
+        (isSurrendering, isReleased) = (false, false)
     }
 
     private mutating func beginFetching() {

@@ -74,6 +74,8 @@ package struct PartitionReplica: Sendable {
     var nextHoldingAt: UInt64 = 0
     /// This copy has no room here: it may be dismissed though it is an owner.
     var isSurrendering = false
+    /// This copy was dismissed while its node stops. No peer needs it; it stays for the last snapshot (Cache rule 34).
+    var isReleased = false
     /// Nodes that as many other partitions of this loop are being compared with as may be (Cache rule 21): but for a
     /// takeover, which is not to wait, no comparison with them begins. Set by the shell before a step.
     package var busy: Set<NodeID> = []

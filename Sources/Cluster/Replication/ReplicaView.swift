@@ -10,6 +10,8 @@ package struct ReplicaView: Hashable, Sendable {
     package var peers: [Peer]
     /// This node is being drained: it holds what it must and owns nothing.
     package var isLeaving: Bool
+    /// This node leaves because its process stops, so it keeps its copy for the last snapshot (Cache rule 34).
+    package var isStopping: Bool
 
     package struct Peer: Hashable, Sendable {
         package let id: NodeID
@@ -41,11 +43,12 @@ package struct ReplicaView: Hashable, Sendable {
     }
 
     /// - Parameter peers: sorted by id.
-    package init(order: [NodeID], copies: Int, peers: [Peer], isLeaving: Bool = false) {
+    package init(order: [NodeID], copies: Int, peers: [Peer], isLeaving: Bool = false, isStopping: Bool = false) {
         self.order = order
         self.copies = copies
         self.peers = peers
         self.isLeaving = isLeaving
+        self.isStopping = isStopping
     }
 
     package func peer(_ id: NodeID) -> Peer? { peers.first { $0.id == id } }

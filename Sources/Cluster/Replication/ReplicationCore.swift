@@ -37,6 +37,7 @@ package struct ReplicationCore: Sendable {
     private var snapshot: ClusterSnapshot?
     private var suspectSince: [NodeID: UInt64] = [:]
     private var isLeaving = false
+    private var isStopping = false
     /// Members that are being drained, each in that start of it.
     private var leaving: Set<CopyID> = []
     /// The links on which hashes were sent.
@@ -138,11 +139,20 @@ extension ReplicationCore {
         return take()
     }
 
+    /// The process is about to end: the node leaves, but keeps its copies (Cache rule 34). A node that was drained or
+    /// removed before still drops them. Peers hear only that it leaves.
+    package mutating func beginStopping() -> [Directive] {
+        guard !isLeaving else { return [] }
+        isStopping = true
+        return setLeaving(true)
+    }
+
     private mutating func changeView() {
         guard let snapshot else { return }
         leaving = leaving.filter { copy in snapshot[copy.node]?.identity?.boot == copy.boot }
         let new = ReplicationView(
-            snapshot, suspectSince: suspectSince, leaving: Set(leaving.map(\.node)), isLeaving: isLeaving, now: now)
+            snapshot, suspectSince: suspectSince, leaving: Set(leaving.map(\.node)), isLeaving: isLeaving,
+            isStopping: isStopping, now: now)
         suspectSince = Dictionary(
             uniqueKeysWithValues: new.peers.compactMap { peer in peer.suspectSince.map { (peer.id, $0) } })
         guard new != view else { return openGate() }

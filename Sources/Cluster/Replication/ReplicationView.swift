@@ -10,19 +10,22 @@ package struct ReplicationView: Equatable, Sendable {
     package let peers: [ReplicaView.Peer]
     /// This node is being drained.
     package let isLeaving: Bool
+    /// See `ReplicaView.isStopping`.
+    package let isStopping: Bool
     /// This node is not of the cluster, or its clock is not: what it did alone would take the place of what others
     /// hold.
     package let isRefused: Bool
 
     package init(
         own: CopyID, order: PlacementOrder, copies: Int, peers: [ReplicaView.Peer], isLeaving: Bool,
-        isRefused: Bool = false
+        isStopping: Bool = false, isRefused: Bool = false
     ) {
         self.own = own
         self.order = order
         self.copies = copies
         self.peers = peers
         self.isLeaving = isLeaving
+        self.isStopping = isStopping
         self.isRefused = isRefused
     }
 
@@ -30,7 +33,8 @@ package struct ReplicationView: Equatable, Sendable {
     ///   - suspectSince: of those that were suspect before, monotonic milliseconds.
     ///   - leaving: who has said that it is being drained.
     package init(
-        _ snapshot: ClusterSnapshot, suspectSince: [NodeID: UInt64], leaving: Set<NodeID>, isLeaving: Bool, now: UInt64
+        _ snapshot: ClusterSnapshot, suspectSince: [NodeID: UInt64], leaving: Set<NodeID>, isLeaving: Bool,
+        isStopping: Bool = false, now: UInt64
     ) {
         own = CopyID(node: snapshot.own.id, boot: snapshot.own.boot)
         order = snapshot.placement.order
@@ -45,11 +49,14 @@ package struct ReplicationView: Equatable, Sendable {
                 isLeaving: leaving.contains(member.id) || roster.index(of: member.id) == nil)
         }.sorted { $0.id < $1.id }
         self.isLeaving = isLeaving || roster.index(of: own.node) == nil
+        self.isStopping = isStopping
         isRefused = snapshot.isStranger || snapshot.isAstray
     }
 
     package func view(of partition: PartitionID) -> ReplicaView {
-        ReplicaView(order: order.nodes(of: partition), copies: copies, peers: peers, isLeaving: isLeaving)
+        ReplicaView(
+            order: order.nodes(of: partition), copies: copies, peers: peers, isLeaving: isLeaving,
+            isStopping: isStopping)
     }
 
     package func peer(_ id: NodeID) -> ReplicaView.Peer? { peers.first { $0.id == id } }

@@ -66,6 +66,8 @@ final class NodeReplication: ReplicatedPartitions, @unchecked Sendable {
     /// This node is to own nothing, or no longer so.
     func setLeaving(_ isLeaving: Bool) { hub.setLeaving(isLeaving) }
 
+    func beginStopping() { hub.beginStopping() }
+
     /// Somebody else can take what this node has.
     var hasHeirs: Bool { hub.hasHeirs }
 

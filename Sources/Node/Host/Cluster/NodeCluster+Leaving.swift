@@ -37,7 +37,7 @@ extension NodeCluster {
         }
         timer = LoopTimer(loop: loop, action: end)
         timer?.start(after: limit)
-        replication.setLeaving(true)
+        replication.beginStopping()
         watch.setLeaving(true)
         watch.whenNeedless(end)
     }

@@ -18,5 +18,7 @@ package protocol ReplicatedPartitions: AnyObject, Sendable {
     func adopt(_ snapshot: ClusterSnapshot)
     /// Starts or stops handing all partitions to other nodes.
     func setLeaving(_ isLeaving: Bool)
+    /// Hands all partitions over, and keeps their copies unless the node was leaving already.
+    func beginStopping()
     func close()
 }

@@ -109,6 +109,9 @@ extension ReplicationHub {
     /// This node is being drained: it is to hold what it must and to own nothing. Or it is so no longer.
     package func setLeaving(_ isLeaving: Bool) { perform(core.setLeaving(isLeaving)) }
 
+    /// See `ReplicationCore.beginStopping`.
+    package func beginStopping() { perform(core.beginStopping()) }
+
     /// A message of the types `replication`, `records`, `tags` and `state`.
     package func received(_ type: FrameType, _ payload: [UInt8], from peer: PeerIdentity) {
         guard !isClosed else { return }
