@@ -1,5 +1,6 @@
 """With `cache.snapshot`, a clean restart keeps the data (Cache rules 34 to 36)."""
 import pytest
+from cluster import tribe
 from test_snapshot import client, folder
 from waiting import wait_until
 
@@ -54,3 +55,17 @@ def test_the_copy_of_a_stopped_node_brings_no_deleted_list_back(cluster):
     cluster.wait_until_well()
     cluster.wait_until_copied()
     assert ask_each_list(node, "EXISTS") == [0] * COUNT
+
+
+def test_a_drained_node_saves_once_it_is_filled_again(cluster):
+    for node in cluster.nodes:
+        assert tribe("drain", node.id, "--url", node.url).returncode == 0
+        assert node.stop() == 0 and saved_lists(node) == 0
+        node.start()
+        wait_until(lambda node=node: saved_lists(node) > COUNT / 3, f"{node.id} has saved its lists", 30)
+        cluster.wait_until_copied()
+    assert cluster["n1"].output().count("cache written to disk") == 1
+    for node in cluster.nodes:
+        node.kill()
+    cluster.start().wait_until_copied()
+    assert ask_each_list(cluster["n2"], "LLEN") == [LENGTH] * COUNT

@@ -56,6 +56,11 @@ def metric(node: ClusterMember, name: str) -> float:
     return next(float(line.rpartition(" ")[2]) for line in text.splitlines() if line.startswith(name + " "))
 
 
+def wait_until_saved(node: ClusterMember):
+    """Waits for the snapshot that follows a start, so that its draft is not mistaken for the next one."""
+    wait_until(lambda: "cache written to disk" in node.output(), "the first snapshot is written", 30)
+
+
 def stop_all(cluster: Cluster):
     """As a supervisor does: SIGTERM to all, then their ends."""
     for node in cluster.nodes:
@@ -115,6 +120,7 @@ def test_a_node_that_is_killed_while_it_writes_has_the_snapshot_before(node):
     fill(node, 100, "old")
     assert node.stop() == 0
     node.start()
+    wait_until_saved(node)
     with client(node) as redis:
         for number in range(400):
             redis.call("SET", f"large-{number}", "x" * 100_000)
@@ -123,6 +129,7 @@ def test_a_node_that_is_killed_while_it_writes_has_the_snapshot_before(node):
     node.kill()
     node.start()
     assert held(node, 100, "old") == 100
+    wait_until_saved(node)
     assert files(node) == ["snapshot"]
 
 
@@ -137,6 +144,7 @@ def test_a_node_that_is_ended_while_it_writes_ends_at_once(start_cluster):
     draft = folder(node) / "snapshot.new"
     for part in range(8):
         node.start()
+        wait_until_saved(node)
         node.process.send_signal(signal.SIGTERM)
         wait_until(lambda: draft.exists() and draft.stat().st_size >= part * size // 8, "it writes", interval=0.0001)
         node.process.send_signal(signal.SIGTERM)

@@ -71,6 +71,10 @@ package final class CacheService: NodeService, @unchecked Sendable {
         snapshots?.adopt(settings.snapshotInterval)
     }
 
+    package func clusterChanged(_ view: ClusterView) {
+        if view.partitions.isFilled { snapshots?.noteFilled() }
+    }
+
     package func answer(
         _ question: PeerQuestion, _ payload: [UInt8], from peer: PeerIdentity, completion: @escaping ([UInt8]) -> Void
     ) {

@@ -6,8 +6,8 @@ import Reactor
 import Replication
 import Settings
 
-/// Keeps the cache on disk (`cache.snapshot`): reads it before the node serves, writes it now and then, and a last time
-/// when nothing changes any more.
+/// Keeps the cache on disk (`cache.snapshot`): reads it before the node serves, writes it once the node is filled, then
+/// at each interval, and a last time when nothing changes any more.
 final class SnapshotKeeper: @unchecked Sendable {
     // Used on the first loop only; other threads at most carry the reference back to it.
 
@@ -19,6 +19,7 @@ final class SnapshotKeeper: @unchecked Sendable {
     private var run: SnapshotRun?
     /// To be called when the run has ended.
     private var afterRun: (() -> Void)?
+    private var isFilled = false
     private(set) var statistics = SnapshotStatistics()
 
     private var loop: EventLoop { node.group.loops[0] }
@@ -47,6 +48,17 @@ final class SnapshotKeeper: @unchecked Sendable {
             } completion: {
             }
         }
+    }
+
+    /// The node has received its partitions. The first call saves them, since the file may be empty or old (Cache rule
+    /// 35). A run that began earlier may have missed some, so it starts over.
+    func noteFilled() {
+        loop.assertInLoop()
+        guard !isFilled else { return }
+        isFilled = true
+        // There is no timer while snapshots are off, or after the last one has begun.
+        guard timer != nil else { return }
+        whenIdle { [self] in write(isLast: false) {} }
     }
 
     /// Writes the last snapshot, if there are to be any, and calls `completion`. Nothing changes any more.

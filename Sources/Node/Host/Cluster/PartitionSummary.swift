@@ -5,7 +5,7 @@ package struct PartitionSummary: Equatable, Sendable {
     /// Nil: nothing is known yet, or this node has no others beside it.
     package var census: PartitionCensus?
     /// Since its start this node has once held everything whose home it is.
-    var isFilled = true
+    package var isFilled = true
     /// It was told to own nothing: it is being drained.
     package var isLeaving = false
     /// Partitions that would lose something, or a copy that they can have, if it were gone. Nil: it does not leave, or
