@@ -17,6 +17,8 @@ package final class MemoryAccount: MemoryBudget {
     static let arrivingFraction = 4
     /// Groups and structures may keep this much of the budget, so that the rest can still work as a cache.
     private static let keptPercentMax = 75
+    /// While a snapshot loads, never-evicted entries may raise the use to this much of the budget.
+    private static let loadingPercentMax = 125
     /// An arrival that was refused is made room for up to this multiple of what it has: the rest of what it expects is
     /// a claim, and no entry goes for that.
     private static let wantedFactor = 8
@@ -64,7 +66,7 @@ package final class MemoryAccount: MemoryBudget {
 
     package var used: Int { usedBytes.load(ordering: .relaxed) }
 
-    /// What use must never exceed.
+    /// The most that requests may raise the use to.
     package var limit: Int {
         let budget = budget
         return budget + max(budget / Self.overdraftFraction, Self.overdraftMin)
@@ -170,6 +172,12 @@ package final class MemoryAccount: MemoryBudget {
 
     package func hasRoomToKeep(_ growth: Int) -> Bool {
         growth <= 0 || keptBytes.load(ordering: .relaxed) + growth <= budget / 100 * Self.keptPercentMax
+    }
+
+    /// Whether an entry of a snapshot fits. A full cache is saved slightly over its budget, and evictable entries may
+    /// come first in the file, so never-evicted ones may overdraw. Eviction pays that back (Cache rule 36).
+    func hasRoomToLoad(_ bytes: Int, isKept: Bool) -> Bool {
+        isKept ? used + bytes <= budget / 100 * Self.loadingPercentMax : !isShort(of: bytes)
     }
 
     /// Whether `extra` more would exceed the budget, or take room that is kept for somebody.

@@ -97,7 +97,9 @@ extension CacheTable {
         }
         let ref = locate(key)
         guard ref == 0 || arena.record(ref).version < version else { return .outdone }
-        guard !account.isShort(of: CacheArena.pageCost + (elements?.footprint ?? entry.count)) else { return .full }
+        let bytes = CacheArena.pageCost + (elements?.footprint ?? entry.count)
+        let isKept = Self.isKept(parts.kind.rawValue, expiresAt: deadlines.expiresAt, in: key.database)
+        guard account.hasRoomToLoad(bytes, isKept: isKept) else { return .full }
         hasReservedRoom = true
         defer { hasReservedRoom = false }
         let metadata = CacheMetadata(

@@ -39,8 +39,6 @@ final class SnapshotIntake: @unchecked Sendable {
     private let isOvertaken: Bool
     private(set) var tally = SnapshotTally()
     private(set) var standings: [PartitionID: ReplicaStanding] = [:]
-    /// Nothing more is tried once something did not fit.
-    private var isFull = false
     /// Structures whose last part has not come yet.
     private var trees: [PartitionID: TreeEntry] = [:]
 
@@ -56,10 +54,7 @@ final class SnapshotIntake: @unchecked Sendable {
         case .tags: takeTags(block)
         case .standing:
             standings[block.partition] = try? ReplicaStanding(block, isOvertaken: isOvertaken)
-        case .entries:
-            noteStanding(of: block.partition)
-            if isFull { tally.unfitting += block.count } else { takeThings(block) }
-        case .marks:
+        case .entries, .marks:
             noteStanding(of: block.partition)
             takeThings(block)
         }
@@ -85,11 +80,7 @@ final class SnapshotIntake: @unchecked Sendable {
         var latest: UInt64 = 0
         while reader.remaining > 0 {
             guard let (version, outcome) = try? takeThing(&reader, block) else { break }
-            switch outcome {
-            case .taken: latest = max(latest, version.time)
-            case .full: isFull = true
-            case .expired, .outdone, .ahead, .foreign, .unfinished: break
-            }
+            if outcome == .taken { latest = max(latest, version.time) }
             if block.kind == .entries { tally.count(outcome) }
         }
         shard.merge(time: latest)
@@ -108,14 +99,13 @@ final class SnapshotIntake: @unchecked Sendable {
         let length = Int(try reader.number(UInt32.self))
         let version = Version(time: try reader.number(), node: try reader.number())
         let entry = try reader.span(length)
-        guard !isFull else { return (version, .full) }
         guard EntryCodec.isPart(entry) else {
             return (version, shard.box.contents.table.restore(entry, version, at: place, now: now))
         }
         // A structure that has lost a part to damage is left out.
         var tree = trees.removeValue(forKey: block.partition) ?? TreeEntry()
         guard tree.add(part: entry) else { return (version, .foreign) }
-        guard !shard.account.isShort(of: tree.footprint) else { return (version, .full) }
+        guard shard.account.hasRoomToLoad(tree.footprint, isKept: tree.isKept) else { return (version, .full) }
         guard tree.isWhole else {
             trees[block.partition] = tree
             return (version, .unfinished)
