@@ -1,7 +1,10 @@
 """With `cache.snapshot`, a clean restart keeps the data (Cache rules 34 to 36)."""
+import json
+
 import pytest
 from cluster import tribe
 from resp_client import OK
+from servers import REPOSITORY
 from test_snapshot import client, folder, said
 from waiting import wait_until
 
@@ -109,3 +112,13 @@ def test_never_evicted_entries_overdraw_by_a_quarter_at_most(start_cluster):
     lengths = ask_each_list(node, "LLEN")
     assert set(lengths) == {0, 64} and 32 < lengths.count(64) <= 40
     assert int(said(node, "cache read from disk")["unfitting"]) == lengths.count(0)
+
+
+@pytest.mark.parametrize("file", ["cluster.json", "scripts/deploy/debian/cluster.json"])
+def test_the_shipped_settings_keep_lists_across_a_restart(start_cluster, file):
+    cluster = start_cluster(1, settings={"cache": json.loads((REPOSITORY / file).read_text())["cache"]})
+    node = cluster["n1"]
+    assert ask_each_list(node, "RPUSH", "job") == [1] * COUNT
+    assert node.stop() == 0
+    cluster.start()
+    assert ask_each_list(node, "LLEN") == [1] * COUNT

@@ -121,10 +121,33 @@ def test_the_debian_package_installs_serves_and_goes_but_leaves_its_jobs(debian)
     install(debian)
     with serving(debian) as client:
         assert ask(client, "GET", f"/v1/jobs/{job}", "application/json", b"").json()["state"] == "ready"
+        assert client.request("GET", "/v1/cache/greeting").body == b"hello"
 
     shutil.rmtree(debian / "var/lib/tribe/n1")
     assert "kept" not in apt(debian, "purge", "tribe")
     assert not (debian / "var/lib/tribe").exists()
+
+
+def test_an_upgrade_keeps_edited_settings_without_a_question(debian):
+    """The package of 0.1.0 has them as a conffile."""
+    for name, text in {
+        "DEBIAN/control": "Package: tribe\nVersion: 0.1.0\nArchitecture: all\nMaintainer: Tribe\nDescription: old\n",
+        "DEBIAN/conffiles": "/etc/tribe/cluster.json\n",
+        "etc/tribe/cluster.json": "{}",
+    }.items():
+        (debian / "old" / name).parent.mkdir(parents=True, exist_ok=True)
+        (debian / "old" / name).write_text(text)
+    assert inside(debian, "dpkg-deb", "--build", "old").returncode == 0
+    apt(debian, "install", "./old.deb")
+    settings = debian / "etc/tribe/cluster.json"
+    settings.write_text('{"cluster": "shop"}')
+    for options in ([], ["--reinstall"]):
+        install(debian, *options)
+        assert {file: file.read_text() for file in settings.parent.iterdir()} == {settings: '{"cluster": "shop"}'}
+    apt(debian, "remove", "tribe")
+    assert settings.exists()
+    apt(debian, "purge", "tribe")
+    assert not settings.parent.exists()
 
 
 def test_installing_again_starts_the_nodes_that_are_enabled(debian):

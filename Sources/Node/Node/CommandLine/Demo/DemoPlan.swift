@@ -56,7 +56,7 @@ struct DemoPlan: Equatable {
             \(lines.joined(separator: ",\n"))
                 ],
                 "loops": \(loops),
-                "cache": {"memory": "\(Self.memory)"},
+                "cache": {"memory": "\(Self.memory)", "snapshot": {"every": "15m"}},
                 "jobs": {"push": {"keysFile": "\(Self.keysFile)", "allow": ["127.0.0.0/8", "::1"]}}
             }
 
