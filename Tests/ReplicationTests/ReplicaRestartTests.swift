@@ -25,7 +25,7 @@ extension ReplicaNetwork {
     func release(_ place: Int) throws {
         (nodes[place].isLeaving, nodes[place].isStopping) = (true, true)
         run(for: 3_000)
-        try #require(!isNeeded(place) && nodes[place].replica.record?.isComplete(nodes[place].copy) == false)
+        try #require(!isNeeded(place) && nodes[place].replica.record?.complete.contains(nodes[place].copy) == false)
     }
 
     /// All end, and begin with what they had then, or had written down before.
