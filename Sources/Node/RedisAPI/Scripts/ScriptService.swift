@@ -27,6 +27,12 @@ package final class ScriptService: NodeService, @unchecked Sendable {
 
     private var cluster: NodeCluster { LoopParts.of(loop).nodeCluster }
 
+    /// Members that only other nodes may reach: a node that starts gets its links one by one, and one link can fail.
+    private var unlinked: [NodeID] {
+        let snapshot = cluster.view.snapshot
+        return snapshot.roster.nodes.map(\.id).filter { $0 != snapshot.own.id && links[$0] == nil }
+    }
+
     func load(_ script: Script, completion: @escaping () -> Void) {
         let countdown = Countdown(from: links.count + 1, action: completion)
         for peer in links.keys { send(script, to: peer) { _ in countdown.arrive() } }
@@ -34,8 +40,12 @@ package final class ScriptService: NodeService, @unchecked Sendable {
     }
 
     func flush(completion: @escaping () -> Void) {
-        let countdown = Countdown(from: links.count + 1, action: completion)
-        for peer in links.keys { ask(peer, .flush) { _ in countdown.arrive() } }
+        flush(on: Array(links.keys), unlinked: unlinked, completion: completion)
+    }
+
+    private func flush(on peers: [NodeID], unlinked: [NodeID], completion: @escaping () -> Void) {
+        let countdown = Countdown(from: 2, action: completion)
+        ask(peers, .order(.flush, unlinked: unlinked)) { _ in countdown.arrive() }
         forgetAll(completion: countdown.arrive)
     }
 
@@ -46,14 +56,7 @@ package final class ScriptService: NodeService, @unchecked Sendable {
     }
 
     func killOnPeers(completion: @escaping (_ wasRunning: Bool) -> Void) {
-        var wasRunning = false
-        let countdown = Countdown(from: links.count) { completion(wasRunning) }
-        for peer in links.keys {
-            ask(peer, .kill) { answer in
-                if answer == true { wasRunning = true }
-                countdown.arrive()
-            }
-        }
+        ask(Array(links.keys), .order(.kill, unlinked: unlinked), completion: completion)
     }
 
     package func clusterChanged(_ view: ClusterView) {
@@ -69,8 +72,14 @@ package final class ScriptService: NodeService, @unchecked Sendable {
         loop.assertInLoop()
         guard let question = try? ScriptQuestion(payload) else { return completion([]) }
         switch question {
-        case .kill: completion([cluster.node.redis.scripts.kill() ? 1 : 0])
-        case .flush: forgetAll { completion([1]) }
+        case .order(let order, let unlinked):
+            let peers = unlinked.filter { links[$0] != nil }
+            switch order {
+            case .flush: flush(on: peers, unlinked: []) { completion([1]) }
+            case .kill:
+                let wasRunning = cluster.node.redis.scripts.kill()
+                ask(peers, .order(.kill, unlinked: [])) { completion([wasRunning || $0 ? 1 : 0]) }
+            }
         case .load(let part):
             guard let script = assemble(part) else { return completion([arriving[part.digits] == nil ? 0 : 1]) }
             guard ScriptRunner.current.hasRoom(for: script) else { return completion([0]) }
@@ -110,9 +119,22 @@ package final class ScriptService: NodeService, @unchecked Sendable {
             text: Array(script.text[offset..<end]))
         ask(peer, .load(part)) { [self, flushCount] wantsMore in
             // A flush from a third node may have reached the peer before this part did.
-            guard flushCount == self.flushCount else { return ask(peer, .flush) { _ in completion(false) } }
+            guard flushCount == self.flushCount else {
+                return ask(peer, .order(.flush, unlinked: [])) { _ in completion(false) }
+            }
             guard wantsMore == true, !part.isLast else { return completion(wantsMore != nil) }
             send(script, from: end, to: peer, completion: completion)
+        }
+    }
+
+    private func ask(_ peers: [NodeID], _ question: ScriptQuestion, completion: @escaping (_ anyYes: Bool) -> Void) {
+        var anyYes = false
+        let countdown = Countdown(from: peers.count) { completion(anyYes) }
+        for peer in peers {
+            ask(peer, question) { answer in
+                if answer == true { anyYes = true }
+                countdown.arrive()
+            }
         }
     }
 
