@@ -16,7 +16,7 @@ enum BreakerHandlers {
     static let acquire: Handler = { service, exchange, body in
         guard let name = BreakerName.read(exchange) else { return }
         guard body.isEmpty || exchange.readJSON(body, { _ in true }) != nil else { return }
-        answer(exchange, loopBreakers(service.node, service.loop).acquire(name).span)
+        answer(exchange, LoopBreakers.of(service.loop).acquire(name).span)
     }
 
     /// `POST /v1/breakers/{name}/report`
@@ -26,7 +26,7 @@ enum BreakerHandlers {
             fields.required("reports", .array(of: CallReport.shape, countMax: reportsMax))
         }
         guard let reports else { return }
-        let breaker = loopBreakers(service.node, service.loop).take(
+        let breaker = LoopBreakers.of(service.loop).take(
             reports, of: name, by: caller(of: exchange, service))
         let loop = service.loop
         var json = JSONWriter(capacity: 64)
@@ -53,7 +53,7 @@ enum BreakerHandlers {
     /// `GET /v1/breakers/{name}`
     static let show: Handler = { service, exchange, _ in
         guard let name = BreakerName.read(exchange) else { return }
-        guard let breaker = loopBreakers(service.node, service.loop)[name] else {
+        guard let breaker = LoopBreakers.of(service.loop)[name] else {
             return exchange.respond(.notFound, "No caller has used a breaker of this name, and it has no settings.")
         }
         var json = JSONWriter(capacity: 1_024)
@@ -63,12 +63,8 @@ enum BreakerHandlers {
 
     /// `GET /v1/breakers/stream`
     static let stream: Handler = { service, exchange, _ in
-        let breakers = loopBreakers(service.node, service.loop)
+        let breakers = LoopBreakers.of(service.loop)
         breakers.events.answer(exchange, isDraining: service.node.isDraining, snapshot: breakers.statesText)
-    }
-
-    static func loopBreakers(_ node: NodeContext, _ loop: EventLoop) -> LoopBreakers {
-        BreakerService.of(node).loops[loop.index]
     }
 
     static func answer(_ exchange: HTTPExchange, _ json: Span<UInt8>) {

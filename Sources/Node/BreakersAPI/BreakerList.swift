@@ -22,7 +22,7 @@ enum BreakerList {
             }
             last = name
         }
-        let rest = BreakerHandlers.loopBreakers(service.node, service.loop).all.drop { $0.status.name <= last }
+        let rest = LoopBreakers.of(service.loop).all.drop { $0.status.name <= last }
         var json = JSONWriter(capacity: 1_024)
         json.object { json in
             json.array("items") { json in

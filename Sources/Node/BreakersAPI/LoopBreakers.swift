@@ -2,11 +2,9 @@ import BreakerEngine
 import Host
 import Reactor
 
-/// The breakers on one loop. Callers are answered here, without waiting for anything; what they did goes to the first
-/// loop a moment later.
-final class LoopBreakers: @unchecked Sendable {
-    // Used on its loop only; other threads at most carry the reference there.
-
+/// The breakers on one loop. Callers are answered here, without waiting for anything; what they did goes to the
+/// `BreakerRegistry` a moment later.
+final class LoopBreakers: LoopPart {
     private let loop: EventLoop
     let events: EventStreams
     private var breakers: [String: LoopBreaker] = [:]
@@ -14,17 +12,18 @@ final class LoopBreakers: @unchecked Sendable {
     /// Those that the first loop has to hear of.
     private var changed: [String] = []
     private var timer: LoopTimer?
-    /// Takes what the callers did.
-    var tell: (@Sendable ([(name: String, news: BreakerNews)]) -> Void)?
+    private let registry: BreakerRegistry
 
     /// Milliseconds.
     private static let tellTime: UInt64 = 50
 
     /// `start`: names this start of the node.
-    init(_ loop: EventLoop, countMax: Int, start: UInt64) {
-        (self.loop, self.countMax) = (loop, countMax)
+    init(_ loop: EventLoop, registry: BreakerRegistry, countMax: Int, start: UInt64) {
+        (self.loop, self.registry, self.countMax) = (loop, registry, countMax)
         events = EventStreams(loop: loop, start: start)
     }
+
+    static func of(_ loop: EventLoop) -> LoopBreakers { LoopParts.of(loop)[LoopBreakers.self] }
 
     // MARK: Reading
 
@@ -64,7 +63,6 @@ final class LoopBreakers: @unchecked Sendable {
 
     /// The breaker of that name, which the first loop will hear was used.
     private func find(_ name: String) -> LoopBreaker? {
-        loop.assertInLoop()
         if let breaker = breakers[name] {
             note(breaker, within: Self.tellTime)
             return breaker
@@ -88,13 +86,12 @@ final class LoopBreakers: @unchecked Sendable {
     }
 
     private func tellChanges() {
-        loop.assertInLoop()
         let news = changed.compactMap { name in breakers[name].map { (name: name, news: $0.takeNews()) } }
         changed.removeAll(keepingCapacity: true)
-        tell?(news)
+        registry.tell { $0.take(news) }
     }
 
-    // MARK: The first loop
+    // MARK: The registry
 
     func adopt(countMax: Int) { self.countMax = countMax }
 

@@ -14,11 +14,11 @@ enum OperatorHandlers {
         guard let settings = exchange.readJSON(body, BreakerSettings.read) else { return }
         let text = [UInt8](span: body)
         let isEmpty = text.filter { !" \t\r\n".utf8.contains($0) } == Array("{}".utf8)
-        let (node, loop) = (service.node, service.loop)
-        let isNew = BreakerHandlers.loopBreakers(node, loop)[name] == nil
-        service.changeRegistry(BreakerRegistry.settingsKey(name), to: isEmpty ? nil : text, for: exchange) { _ in
+        let loop = service.loop
+        let isNew = LoopBreakers.of(loop)[name] == nil
+        service.changeRegistry(BreakerRecords.settingsKey(name), to: isEmpty ? nil : text, for: exchange) { _ in
             var json = JSONWriter(capacity: 1_024)
-            if let breaker = BreakerHandlers.loopBreakers(node, loop)[name] {
+            if let breaker = LoopBreakers.of(loop)[name] {
                 BreakerDocument(breaker, loop).write(to: &json, isNew: isNew)
             } else {
                 json.object { json in
@@ -49,11 +49,11 @@ enum OperatorHandlers {
                 return (reason: reason, time: time)
             }
             guard let (reason, time) = read else { return }
-            let (node, loop) = (service.node, service.loop)
-            let isNew = BreakerHandlers.loopBreakers(node, loop)[name] == nil
+            let loop = service.loop
+            let isNew = LoopBreakers.of(loop)[name] == nil
             change(name, to: state, for: time, reason, service, exchange) {
                 var json = JSONWriter(capacity: 1_024)
-                guard let breaker = BreakerHandlers.loopBreakers(node, loop)[name] else {
+                guard let breaker = LoopBreakers.of(loop)[name] else {
                     return exchange.respond(
                         .overloaded, "The maximum number of breakers has been reached (breakers.max).")
                 }
@@ -67,9 +67,9 @@ enum OperatorHandlers {
         _ name: String, to state: BreakerState, for time: UInt64? = nil, _ reason: String, _ service: APIService,
         _ exchange: HTTPExchange, completion: @escaping @Sendable () -> Void
     ) {
-        let (value, until) = BreakerRegistry.change(to: state, for: time, now: service.loop.now)
+        let (value, until) = BreakerRecords.change(to: state, for: time, now: service.loop.now)
         service.changeRegistry(
-            BreakerRegistry.stateKey(name), to: value, reason: reason, until: until, for: exchange
+            BreakerRecords.stateKey(name), to: value, reason: reason, until: until, for: exchange
         ) { _ in completion() }
     }
 
@@ -88,7 +88,7 @@ enum OperatorHandlers {
         }
         guard let (name, reason) = read else { return }
         let (node, loop) = (service.node, service.loop)
-        change(name ?? BreakerRegistry.all, to: .closed, reason, service, exchange) {
+        change(name ?? BreakerRecords.all, to: .closed, reason, service, exchange) {
             answerStates(node, loop, exchange)
         }
     }
@@ -96,7 +96,7 @@ enum OperatorHandlers {
     private enum Action: String, CaseIterable { case reset }
 
     private static func answerStates(_ node: NodeContext, _ loop: EventLoop, _ exchange: HTTPExchange) {
-        let states = BreakerService.of(node).section("circuitBreakers", on: loop) ?? []
+        let states = BreakerRegistry.of(node).section("circuitBreakers", on: loop) ?? []
         BreakerHandlers.answer(exchange, states.span)
     }
 }

@@ -83,7 +83,7 @@ package final class CacheService: NodeService, @unchecked Sendable {
         } else if question == .invalidate {
             invalidate(question.payload + payload, completion: completion)
         } else {
-            let box = LoopBox(completion)
+            let box = LoopBound(completion, on: cluster.loop)
             cluster.node.readClocks(on: cluster.loop) { box.value(ClockAnswer.encode($0)) }
         }
     }
@@ -94,7 +94,7 @@ package final class CacheService: NodeService, @unchecked Sendable {
         guard let question = try? TagQuestion(decoding: payload.span),
             question.time >> 16 <= loop.now + HybridClock.aheadMax
         else { return completion([]) }
-        let box = LoopBox(completion)
+        let box = LoopBound(completion, on: loop)
         node.invalidate(question, on: loop) { box.value([TagQuestion.done]) }
     }
 

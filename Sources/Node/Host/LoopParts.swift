@@ -24,6 +24,7 @@ extension LoopPart {
     package func adopt(_ tls: TLSContext?) {}
     package func tokensChanged() {}
     package func look(lateness: UInt64) {}
+    package func add(to reading: inout LoopReading) {}
     package func drain(time: UInt64, completion: @escaping (_ cut: Int) -> Void) { completion(0) }
 }
 
@@ -98,6 +99,7 @@ package final class LoopParts {
     }
 
     package static func of(_ loop: EventLoop) -> LoopParts {
+        loop.assertInLoop()
         guard let parts = loop.occupant as? LoopParts else { preconditionFailure("loop \(loop.index) has no parts") }
         return parts
     }

@@ -42,7 +42,7 @@ extension JobService {
 extension JobCall {
     /// Runs `body` on the connection's loop. The client gets the problem that it throws.
     func perform(_ body: @escaping @Sendable () async throws -> Void) {
-        Task(executorPreference: exchange.loop) {
+        exchange.loop.run {
             do {
                 try await body()
             } catch {

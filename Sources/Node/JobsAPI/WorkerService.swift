@@ -81,7 +81,7 @@ package final class WorkerService: NodeService, @unchecked Sendable {
         _ question: PeerQuestion, _ payload: [UInt8], from peer: PeerIdentity, completion: @escaping ([UInt8]) -> Void
     ) {
         let first = begin.group.loops[0]
-        let box = LoopBox(completion)
+        let box = LoopBound(completion, on: first)
         gatherOwn(on: first) { box.value(WorkerRegister.answer($0)) }
     }
 }

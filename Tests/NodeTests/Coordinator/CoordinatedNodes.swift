@@ -178,7 +178,7 @@ final class BoardReplicas: ReplicaService {
             state.demands.append(demand)
             return state.ends.isEmpty ? WriteEnd.held(copies: copiesWanted) : state.ends.removeFirst()
         }
-        let box = LoopBox(self)
+        let box = LoopBound(self, on: loop)
         loop.execute { box.value.observer?.ended(token, end) }
     }
 

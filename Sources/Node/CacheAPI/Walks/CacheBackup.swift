@@ -91,7 +91,8 @@ extension NodeContext {
     fileprivate func ask(
         _ works: [WalkWork], attempts: Int = 3, completion: @escaping (Result<[WalkAnswer], Problem>) -> Void
     ) {
-        let (first, box) = (group.loops[0], LoopBox(completion))
+        let first = group.loops[0]
+        let box = LoopBound(completion, on: first)
         PartitionQuestions.ask(works, self, home: first) { [self] result in
             first.execute { [self] in
                 if case .failure = result, attempts > 1 {

@@ -227,7 +227,7 @@ package final class NodeCluster: @unchecked Sendable {
     }
 
     private func gatherOwnFigures(completion: @escaping (NodeFigures) -> Void) {
-        let box = LoopBox(completion)
+        let box = LoopBound(completion, on: loop)
         NodeFigures.gather(node, on: loop) { box.value($0) }
     }
 
@@ -340,13 +340,4 @@ extension NodeCluster: ClusterObserver {
         if repeats > 0 { metadata["repeats"] = "\(repeats)" }
         logger.warning(rejection.isByPeer ? "refused by a peer" : "peer refused", metadata: metadata)
     }
-}
-
-/// Carries what belongs to one loop through a call that comes back to it.
-package final class LoopBox<Value>: @unchecked Sendable {
-    // Made and used on one loop.
-
-    package let value: Value
-
-    package init(_ value: Value) { self.value = value }
 }

@@ -44,7 +44,7 @@ final class QStashFront: HTTPFallback {
 
     func respond(to exchange: HTTPExchange, body: Span<UInt8>) {
         let request = QStashRequest(JobCall(service, exchange), body: Array(span: body))
-        Task(executorPreference: exchange.loop) {
+        exchange.loop.run {
             do {
                 let (status, json) = try await request.answer()
                 exchange.respond(status, json: json)

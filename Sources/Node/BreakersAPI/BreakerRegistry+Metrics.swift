@@ -2,14 +2,14 @@ import BreakerEngine
 package import Reactor
 package import Web
 
-extension BreakerService {
+extension BreakerRegistry {
     /// Breakers that have samples of their own: first those that are not closed, then by name.
     private static let sampledMax = 200
 
-    package func gather(on loop: EventLoop, completion: @escaping @Sendable ([MetricFamily]) -> Void) {
-        let statuses = loops[loop.index].all.map(\.status)
+    package nonisolated func gather(on loop: EventLoop, completion: @escaping @Sendable ([MetricFamily]) -> Void) {
+        let statuses = LoopBreakers.of(loop).all.map(\.status)
         group.gather(on: loop) { [self] loop in
-            (figures: loops[loop.index].figures, openings: loop.index == 0 ? openings : [:])
+            (figures: LoopBreakers.of(loop).figures, openings: loop.index == 0 ? assumeIsolated { $0.openings } : [:])
         } completion: { readings in
             completion(Self.families(statuses, readings.map(\.figures), readings[0].openings))
         }

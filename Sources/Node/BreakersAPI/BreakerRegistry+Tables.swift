@@ -5,7 +5,7 @@ package import Settings
 import Web
 
 // Its rows of the tables of the node.
-extension BreakerService {
+extension BreakerRegistry {
     package static let routes: [APIRoute] = [
         APIRoute(Route(.get, "/v1/breakers", .listBreakers, .anywhere(BreakerList.handle))),
         APIRoute(Route(.put, "/v1/breakers/{name}", .setBreaker, .anywhere(OperatorHandlers.set))),
@@ -33,11 +33,11 @@ extension BreakerService {
     ]
 
     /// The states of all breakers, for documents of the whole node.
-    package func section(_ name: String, on loop: EventLoop) -> [UInt8]? {
+    package nonisolated func section(_ name: String, on loop: EventLoop) -> [UInt8]? {
         guard name == "circuitBreakers" else { return nil }
         var json = JSONWriter(capacity: 1_024)
         json.object { json in
-            for breaker in loops[loop.index].all {
+            for breaker in LoopBreakers.of(loop).all {
                 json.object(breaker.status.name) { json in
                     json.member("state", breaker.status.state.word.uppercased())
                     json.member("failures", Int(breaker.status.verdict.counts.failures))
