@@ -190,9 +190,15 @@ package struct NodeServices: Sendable {
         for service in all { service.stop { countdown.arrive() } }
     }
 
-    /// The figures of all services. On any loop; `completion` is called there.
-    package func gather(on loop: EventLoop, completion: @escaping @Sendable ([MetricFamily]) -> Void) {
-        let collected = Collected<[MetricFamily]>(from: all.count) { completion($0.flatMap { $0 }) }
-        for service in all { service.gather(on: loop) { collected.add([$0]) } }
+    /// Asks the services for their figures on `loop`, all at once. The result is in the order of the services.
+    package func gather(on loop: EventLoop, except asker: (any NodeService)? = nil) async -> [MetricFamily] {
+        let tasks = all.filter { $0 !== asker }.map { service in
+            Task(executorPreference: loop) {
+                await withCheckedContinuation { waiter in service.gather(on: loop) { waiter.resume(returning: $0) } }
+            }
+        }
+        var families: [MetricFamily] = []
+        for task in tasks { families += await task.value }
+        return families
     }
 }

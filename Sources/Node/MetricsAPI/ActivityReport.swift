@@ -14,14 +14,12 @@ struct ActivityReport: Sendable {
         let head = exchange.head
         var query = QueryFields(head.query)
         guard query.finish(exchange) else { return }
-        let home = service.loop
-        MemberDocuments.gather(service.node, .init(kind: .activity)) { own, others, missing in
-            home.executeHereOrThere {
-                guard exchange.isAnswerable else { return }
-                var json = JSONWriter()
-                ActivityReport(documents: [own] + others, missing: missing).write(to: &json)
-                MetricsHandlers.answer(exchange, json.span)
-            }
+        service.loop.run { [node = service.node] in
+            let (documents, missing) = await Metrics.of(node).documents(.init(kind: .activity))
+            guard exchange.isAnswerable else { return }
+            var json = JSONWriter()
+            ActivityReport(documents: documents, missing: missing).write(to: &json)
+            MetricsHandlers.answer(exchange, json.span)
         }
     }
 

@@ -29,30 +29,6 @@ struct ClusterFigures: Sendable {
     /// How long (ms) members have to answer.
     static let answerTime: UInt64 = 300
 
-    /// Asks all members at once. `completion` is called on the first loop, once all have answered or after `time`
-    /// milliseconds. From any loop. `parts`: without `.series` there are no metrics of single routes, operations and
-    /// names; without `.users` there is no number of active users.
-    static func gather(
-        _ node: NodeContext, parts: NodeReport.Parts = .everything, time: UInt64 = answerTime,
-        completion: @escaping @Sendable (ClusterFigures) -> Void
-    ) {
-        let first = node.group.loops[0]
-        first.executeHereOrThere {
-            let cluster = LoopParts.of(first).nodeCluster
-            let both = Both { own, others in
-                var figures = ClusterFigures(of: cluster.view.snapshot, own: own, others: others)
-                figures.alerts = AlertDocument.unsilenced(in: LoopParts.of(first).registry.view)
-                figures.jobPartitions = node.settings.jobPartitions
-                completion(figures)
-            }
-            MetricsService.of(node).report(parts) { both.own = $0 }
-            MemberDocuments(cluster: cluster)
-                .fetch(.init(kind: .report, argument: [parts.rawValue]), time: time) { documents in
-                    both.others = documents.compactMapValues { try? NodeReport(reading: $0) }
-                }
-        }
-    }
-
     /// Only the leader of a job partition reports its queues. Without one, sums over queues are too low.
     var hasAllQueues: Bool {
         func value(_ name: String) -> Double { MetricFamily.value(name, in: families) ?? 0 }
@@ -82,19 +58,6 @@ struct ClusterFigures: Sendable {
             "tribe_memory_usage_ratio", .gauge, "Memory use relative to the limit of the machine or container, 0 to 1.",
             usage,
             merging: .highest)
-    }
-
-    /// Waits for this node's own report and for those of the others. Used on the first loop.
-    private final class Both {
-        var own: NodeReport? { didSet { finish() } }
-        var others: [NodeID: NodeReport]? { didSet { finish() } }
-        private let completion: (NodeReport, [NodeID: NodeReport]) -> Void
-
-        init(completion: @escaping (NodeReport, [NodeID: NodeReport]) -> Void) { self.completion = completion }
-
-        private func finish() {
-            if let own, let others { completion(own, others) }
-        }
     }
 }
 

@@ -12,26 +12,22 @@ struct ErrorReport: Sendable {
     let missing: [NodeID]
 
     static let handle: APIRoute.Handler = { service, exchange, _ in
-        let home = service.loop
-        gather(service.node) { report in
-            home.executeHereOrThere {
-                guard exchange.isAnswerable else { return }
-                var json = JSONWriter()
-                report.write(to: &json)
-                MetricsHandlers.answer(exchange, json.span)
-            }
+        service.loop.run { [node = service.node] in
+            let report = await gather(Metrics.of(node))
+            guard exchange.isAnswerable else { return }
+            var json = JSONWriter()
+            report.write(to: &json)
+            MetricsHandlers.answer(exchange, json.span)
         }
     }
 
-    /// `completion` is called on the first loop.
-    private static func gather(_ node: NodeContext, completion: @escaping @Sendable (ErrorReport) -> Void) {
-        MemberDocuments.gather(node, .init(kind: .errors)) { own, others, missing in
-            var groups = ErrorGroups()
-            for document in [own] + others {
-                for group in (try? Self.groups(reading: document)) ?? [] { groups.add(group) }
-            }
-            completion(ErrorReport(groups: groups.all, missing: missing))
+    private static func gather(_ metrics: Metrics) async -> ErrorReport {
+        let (documents, missing) = await metrics.documents(.init(kind: .errors))
+        var groups = ErrorGroups()
+        for document in documents {
+            for group in (try? Self.groups(reading: document)) ?? [] { groups.add(group) }
         }
+        return ErrorReport(groups: groups.all, missing: missing)
     }
 
     private static func groups(reading bytes: [UInt8]) throws(WireFault) -> [ErrorGroup] {

@@ -5,13 +5,11 @@ import Web
 /// `GET /api/health`. Everybody may ask, and balancers do so often: the answer is ready, and asks nobody.
 enum HealthHandlers {
     static let health: APIRoute.Handler = { service, exchange, _ in
-        let home = service.loop
         let showsDetails = mayKnowDetails(service, exchange)
-        MetricsService.of(service.node).health { health in
-            home.executeHereOrThere {
-                guard exchange.isAnswerable else { return }
-                answer(exchange, health, showsDetails: showsDetails)
-            }
+        service.loop.run { [node = service.node] in
+            let health = await Metrics.of(node).health()
+            guard exchange.isAnswerable else { return }
+            answer(exchange, health, showsDetails: showsDetails)
         }
     }
 
@@ -32,7 +30,7 @@ enum HealthHandlers {
         let isUnhealthy = health.status == .unhealthy
         let response = exchange.respond(isUnhealthy ? HTTPStatus(503) : .ok)
         response.jsonHeaders()
-        if isUnhealthy { response.header("Retry-After", "\(MetricsService.watchInterval / 1_000)") }
+        if isUnhealthy { response.header("Retry-After", "\(Metrics.watchInterval / 1_000)") }
         response.finish(body: json.span)
     }
 }

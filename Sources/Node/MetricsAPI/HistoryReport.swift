@@ -15,33 +15,26 @@ struct HistoryReport: Sendable {
         let head = exchange.head
         let query = HistoryQuery(head.query)
         guard query.faults.isEmpty else { return exchange.respond(invalid: query.faults) }
-        let home = service.loop
-        gather(service.node, query) { report in
-            home.executeHereOrThere {
-                guard exchange.isAnswerable else { return }
-                var json = JSONWriter()
-                report.write(to: &json)
-                MetricsHandlers.answer(exchange, json.span)
-            }
+        service.loop.run { [node = service.node] in
+            let report = await gather(Metrics.of(node), query)
+            guard exchange.isAnswerable else { return }
+            var json = JSONWriter()
+            report.write(to: &json)
+            MetricsHandlers.answer(exchange, json.span)
         }
     }
 
-    /// `completion` is called on any thread.
-    private static func gather(
-        _ node: NodeContext, _ query: HistoryQuery, completion: @escaping @Sendable (HistoryReport) -> Void
-    ) {
+    private static func gather(_ metrics: Metrics, _ query: HistoryQuery) async -> HistoryReport {
+        func merged(_ points: [HistoryPoint]) -> [HistoryPoint] {
+            HistoryPoint.merged(points.filter { query.times.contains($0.time) }, step: query.step)
+        }
         if let line = query.line {
-            return MetricsService.of(node).history(of: line, from: query.from) { points in
-                let merged = HistoryPoint.merged(points.filter { query.times.contains($0.time) }, step: query.step)
-                completion(HistoryReport(points: merged, isTimed: false, missing: []))
-            }
+            let points = await metrics.history(of: line, from: query.from)
+            return HistoryReport(points: merged(points), isTimed: false, missing: [])
         }
-        MemberDocuments.gather(node, .init(kind: .history, argument: query.series)) { own, others, missing in
-            let documents = [own] + others
-            let points = documents.flatMap { (try? Self.points(reading: $0)) ?? [] }
-            let merged = HistoryPoint.merged(points.filter { query.times.contains($0.time) }, step: query.step)
-            completion(HistoryReport(points: merged, isTimed: query.selection.isTimed, missing: missing))
-        }
+        let (documents, missing) = await metrics.documents(.init(kind: .history, argument: query.series))
+        let points = documents.flatMap { (try? Self.points(reading: $0)) ?? [] }
+        return HistoryReport(points: merged(points), isTimed: query.selection.isTimed, missing: missing)
     }
 
     private static func points(reading bytes: [UInt8]) throws(WireFault) -> [HistoryPoint] {

@@ -24,24 +24,6 @@ struct MemberDocuments {
         var argument: [UInt8] = []
     }
 
-    /// Makes this node's own document and fetches those of the others. `completion` is called on the first loop, with
-    /// the members that did not answer in time.
-    static func gather(
-        _ node: NodeContext, _ request: Request,
-        completion: @escaping @Sendable (_ own: [UInt8], _ others: [[UInt8]], _ missing: [NodeID]) -> Void
-    ) {
-        let first = node.group.loops[0]
-        first.executeHereOrThere {
-            let cluster = LoopParts.of(first).nodeCluster
-            MemberDocuments(cluster: cluster).fetch(request, time: ClusterFigures.answerTime) { documents in
-                let snapshot = cluster.view.snapshot
-                let missing = snapshot.members.map(\.id).filter { $0 != snapshot.own.id && documents[$0] == nil }
-                let others = documents.sorted { $0.key < $1.key }.map(\.value)
-                MetricsService.of(node).make(request) { completion($0 ?? [], others, missing) }
-            }
-        }
-    }
-
     /// Asks all members at once. `completion` gets what has come within `time` milliseconds; a member that is not there
     /// is not asked, and not waited for.
     func fetch(_ request: Request, time: UInt64, completion: @escaping ([NodeID: [UInt8]]) -> Void) {

@@ -5,14 +5,15 @@ import Web
 /// The routes of what applications report, and of the node's metrics.
 enum MetricsHandlers {
     static let events: APIRoute.Handler = { service, exchange, body in
-        let metrics = MetricsService.of(service.node)
+        let metrics = Metrics.of(service.node)
         let events = exchange.readJSON(body) { fields in
             fields.required(
                 "events",
                 .array(of: MetricEvents.shape(userSeed: metrics.userSeed), countMax: MetricEvents.countMax))
         }
         guard let events else { return }
-        metrics.record(events, from: service.loop) {
+        service.loop.run {
+            await metrics.record(events)
             guard exchange.isAnswerable else { return }
             var json = JSONWriter()
             json.object { $0.member("accepted", events.count) }
@@ -22,13 +23,12 @@ enum MetricsHandlers {
 
     static let summary: APIRoute.Handler = { service, exchange, _ in
         let (node, home) = (service.node, service.loop)
-        ClusterFigures.gather(node, parts: .users) { figures in
-            home.executeHereOrThere {
-                guard exchange.isAnswerable else { return }
-                var json = JSONWriter()
-                MetricsSummary(figures, breakers: node.services.section("circuitBreakers", on: home)).write(to: &json)
-                answer(exchange, json.span)
-            }
+        home.run {
+            let figures = await Metrics.of(node).figures(.users)
+            guard exchange.isAnswerable else { return }
+            var json = JSONWriter()
+            MetricsSummary(figures, breakers: node.services.section("circuitBreakers", on: home)).write(to: &json)
+            answer(exchange, json.span)
         }
     }
 
@@ -50,13 +50,12 @@ enum MetricsHandlers {
         }
         let (node, home) = (service.node, service.loop)
         LoopReading.gather(node, on: home) { readings in
-            guard isOfCluster else {
-                return node.services.gather(on: home) {
-                    answerPage(exchange, node, readings, MetricFamily.merged([$0]))
-                }
-            }
-            ClusterFigures.gather(node) { figures in
-                home.executeHereOrThere { answerPage(exchange, node, readings, figures.families) }
+            home.run {
+                let families =
+                    isOfCluster
+                    ? await Metrics.of(node).figures().families
+                    : MetricFamily.merged([await node.services.gather(on: home)])
+                answerPage(exchange, node, readings, families)
             }
         }
     }

@@ -44,14 +44,13 @@ enum AlertHandlers {
         let (node, home) = (service.node, service.loop)
         service.changeRegistry(AlertDocument.rulePrefix + id, to: json.bytes, reason: reason, for: exchange) {
             pending in
-            ClusterFigures.gather(node) { figures in
+            home.run {
+                let figures = await Metrics.of(node).figures()
                 let isKnown = AlertFigures.has(changed.series, figures.families)
                 let warning =
                     "No node has a metric \(changed.series) at present, so the rule has no value to judge. "
                     + "GET /metrics?scope=cluster lists the metrics."
-                home.executeHereOrThere {
-                    if exchange.isAnswerable { answer(exchange, pending, warning: isKnown ? nil : warning) }
-                }
+                if exchange.isAnswerable { answer(exchange, pending, warning: isKnown ? nil : warning) }
             }
         }
     }

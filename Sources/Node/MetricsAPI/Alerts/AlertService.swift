@@ -131,7 +131,7 @@ package final class AlertService: NodeService, @unchecked Sendable {
             for target in targets where !self.targets.contains(target) { queues[target.name]?.recover() }
             queues = queues.filter { name, _ in targets.contains { $0.name == name } }
             self.targets = targets
-            ClusterFigures.gather(node) { [self] in judge($0, node, cluster) }
+            loop.run { [self] in judge(await Metrics.of(node).figures(), node, cluster) }
         }
     }
 

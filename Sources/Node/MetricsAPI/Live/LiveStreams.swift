@@ -1,75 +1,51 @@
 import Host
 import Reactor
 
-/// Streams the state of the cluster to open dashboards. Each document is written once for all clients of all loops, and
-/// none is written while there are no clients.
-final class LiveStreams: @unchecked Sendable {
-    // Used on the first loop only; each of `streams` on its own loop.
-
-    private var oneLoop = OneLoop()
-    private let loops: [EventLoop]
-    private let streams: [EventStreams]
-    /// Indexes of loops with clients. One whose last client has left is removed with the next event.
-    private var watched: Set<Int> = []
-    /// Events so far.
-    private var count: UInt64 = 0
+/// The open dashboards of one loop. `Metrics` writes each document once for all loops, and none while no loop has a
+/// client.
+final class LiveStreams: LoopPart {
+    private let loop: EventLoop
+    private let metrics: Metrics
+    private let streams: EventStreams
 
     /// `start`: names this start of the node.
-    init(_ group: LoopGroup, start: UInt64) {
-        loops = group.loops
+    init(_ loop: EventLoop, metrics: Metrics, start: UInt64) {
+        (self.loop, self.metrics) = (loop, metrics)
         // A client that reconnects needs the latest state, not the events it missed.
-        streams = group.loops.map { EventStreams(loop: $0, start: start, keeping: 1) }
+        streams = EventStreams(loop: loop, start: start, keeping: 1)
     }
 
-    var isWatched: Bool { !watched.isEmpty }
+    static func of(_ loop: EventLoop) -> LiveStreams { LoopParts.of(loop)[LiveStreams.self] }
 
-    func send(_ text: String) {
-        oneLoop.assertSame()
-        count += 1
-        let event = ClusterEventLog.Entry(number: count, name: "figures", data: text)
-        for (index, loop) in loops.enumerated() {
-            loop.executeHereOrThere { [self] in
-                streams[index].send(event)
-                guard streams[index].isEmpty else { return }
-                loops[0].executeHereOrThere { [self] in watched.remove(index) }
-            }
-        }
-    }
-
-    /// Call on the loop of `exchange`. `text`: the latest document.
-    func answer(_ exchange: HTTPExchange, isDraining: Bool, _ text: String) {
-        let index = exchange.loop.index
-        streams[index].answer(exchange, isDraining: isDraining, snapshot: text)
-        loops[0].executeHereOrThere { [self] in watched.insert(index) }
+    func send(_ event: ClusterEventLog.Entry) {
+        streams.send(event)
+        if streams.isEmpty { metrics.tell { [loop] in $0.watchedLoops.remove(loop.index) } }
     }
 
     /// Ends all streams, because the node stops.
-    func end() {
-        for (index, loop) in loops.enumerated() { loop.executeHereOrThere { [self] in streams[index].end() } }
+    func end() { streams.end() }
+
+    /// `text`: the latest document.
+    private func answer(_ exchange: HTTPExchange, isDraining: Bool, _ text: String) {
+        streams.answer(exchange, isDraining: isDraining, snapshot: text)
+        metrics.tell { [loop] in $0.watchedLoops.insert(loop.index) }
     }
 }
 
 extension LiveStreams {
     /// `GET /v1/metrics/figures`: a single document.
     static let once: APIRoute.Handler = { service, exchange, _ in
-        let home = service.loop
-        MetricsService.of(service.node).liveDocument { text in
-            home.executeHereOrThere {
-                guard exchange.isAnswerable else { return }
-                MetricsHandlers.answer(exchange, text.utf8.span)
-            }
+        service.loop.run { [node = service.node] in
+            let text = await Metrics.of(node).liveDocument()
+            if exchange.isAnswerable { MetricsHandlers.answer(exchange, text.utf8.span) }
         }
     }
 
     /// `GET /v1/metrics/stream`
     static let handle: APIRoute.Handler = { service, exchange, _ in
-        let (node, home) = (service.node, service.loop)
-        let metrics = MetricsService.of(node)
-        metrics.liveDocument { text in
-            home.executeHereOrThere {
-                guard exchange.isAnswerable else { return }
-                metrics.live.answer(exchange, isDraining: node.isDraining, text)
-            }
+        service.loop.run { [node = service.node] in
+            let text = await Metrics.of(node).liveDocument()
+            if exchange.isAnswerable { of(exchange.loop).answer(exchange, isDraining: node.isDraining, text) }
         }
     }
 }

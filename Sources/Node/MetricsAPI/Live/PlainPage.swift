@@ -12,17 +12,15 @@ enum PlainPage {
         let isPlain = query.bytes("plain") != nil
         guard query.finish(exchange) else { return }
         guard isPlain else { return PageFiles.index.answer(exchange) }
-        let (node, home) = (service.node, service.loop)
-        ClusterFigures.gather(node, parts: .users) { figures in
-            home.executeHereOrThere {
-                guard exchange.isAnswerable else { return }
-                let response = exchange.respond(.ok)
-                response.headers("Content-Type: text/html; charset=utf-8\r\nCache-Control: no-store\r\n")
-                response.headers("X-Content-Type-Options: nosniff\r\nX-Frame-Options: DENY\r\n")
-                response.headers("Content-Security-Policy: default-src 'none'; style-src 'unsafe-inline'\r\n")
-                let view = LoopParts.of(home).cluster.view
-                response.finish(body: text(figures, view))
-            }
+        service.loop.run { [node = service.node] in
+            let figures = await Metrics.of(node).figures(.users)
+            guard exchange.isAnswerable else { return }
+            let response = exchange.respond(.ok)
+            response.headers("Content-Type: text/html; charset=utf-8\r\nCache-Control: no-store\r\n")
+            response.headers("X-Content-Type-Options: nosniff\r\nX-Frame-Options: DENY\r\n")
+            response.headers("Content-Security-Policy: default-src 'none'; style-src 'unsafe-inline'\r\n")
+            let view = LoopParts.of(exchange.loop).cluster.view
+            response.finish(body: text(figures, view))
         }
     }
 

@@ -9,12 +9,10 @@ enum TimelineHandlers {
         var query = QueryFields(head.query)
         let range = query.word("range", of: TimelineRange.allCases.map { ($0.rawValue, $0) }) ?? .hour
         guard query.finish(exchange) else { return }
-        let home = service.loop
-        MetricsService.of(service.node).timeline(of: range) { json in
-            home.executeHereOrThere {
-                guard exchange.isAnswerable else { return }
-                MetricsHandlers.answer(exchange, json.span)
-            }
+        service.loop.run { [node = service.node] in
+            let json = await Metrics.of(node).plot(of: range)
+            guard exchange.isAnswerable else { return }
+            MetricsHandlers.answer(exchange, json.span)
         }
     }
 }

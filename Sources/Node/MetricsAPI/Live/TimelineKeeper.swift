@@ -4,9 +4,7 @@ import MetricsEngine
 import Reactor
 
 /// Records the data of plots. The last hour is in memory, longer ranges are in a file in the data directory.
-final class TimelineKeeper: @unchecked Sendable {
-    // Used on the first loop only; the file's thread carries the reference back.
-
+final class TimelineKeeper {
     private let loop: EventLoop
     private var timeline = Timeline()
     private var readings = TimelineReadings()
@@ -37,16 +35,18 @@ final class TimelineKeeper: @unchecked Sendable {
             return
         }
         let first = loop.now / 60_000 - min(loop.now / 60_000, 60)
-        file.read(TimelineFile.Span(first: first, step: 1)) { [self] minutes in
-            loop.executeHereOrThere { [self] in
-                timeline.restore(minutes, at: loop.now)
-                isRestored = true
-            }
+        let keeper = LoopBound(self, on: loop)
+        file.read(TimelineFile.Span(first: first, step: 1)) { [loop] minutes in
+            loop.executeHereOrThere { keeper.value.restore(minutes) }
         }
     }
 
+    private func restore(_ minutes: [Timeline.Minute]) {
+        timeline.restore(minutes, at: loop.now)
+        isRestored = true
+    }
+
     func record(_ figures: ClusterFigures, _ health: Health) {
-        loop.assertInLoop()
         guard isRestored else { return }
         let readings = readings.take(figures, health, at: loop.monotonicNow)
         if let minute = timeline.record(readings, at: loop.now) { file?.keep(minute) }
@@ -54,7 +54,6 @@ final class TimelineKeeper: @unchecked Sendable {
 
     /// `completion` gets JSON, on the first loop.
     func plot(of range: TimelineRange, completion: @escaping @Sendable ([UInt8]) -> Void) {
-        loop.assertInLoop()
         guard let file, let minutes = range.minutes else { return completion(hour) }
         if let plot = plots[range], plot.expiry > loop.monotonicNow { return completion(plot.json) }
         waiting[range, default: []].append(completion)
@@ -62,19 +61,21 @@ final class TimelineKeeper: @unchecked Sendable {
         let step = range.step
         let last = loop.now / 60_000 / step * step
         let first = last - min(last, minutes - step)
-        file.read(TimelineFile.Span(first: first, step: step)) { [self] found in
+        let keeper = LoopBound(self, on: loop)
+        file.read(TimelineFile.Span(first: first, step: step)) { [loop] found in
             let json = TimelinePlot(found, first: first, last: last, step: step).json
-            loop.executeHereOrThere { [self] in
-                // Good for a fifth of a step.
-                plots[range] = (loop.monotonicNow + step * 60_000 / 5, json)
-                for completion in waiting.removeValue(forKey: range) ?? [] { completion(json) }
-            }
+            loop.executeHereOrThere { keeper.value.share(json, of: range) }
         }
+    }
+
+    private func share(_ json: [UInt8], of range: TimelineRange) {
+        // Good for a fifth of a step.
+        plots[range] = (loop.monotonicNow + range.step * 60_000 / 5, json)
+        for completion in waiting.removeValue(forKey: range) ?? [] { completion(json) }
     }
 
     /// One point for each minute of `line` from `time` on, or of the last hour. `completion` is called on any thread.
     func history(of line: String, from time: UInt64?, completion: @escaping @Sendable ([HistoryPoint]) -> Void) {
-        loop.assertInLoop()
         let recent = timeline.latestMinutes(file == nil ? 60 : 1)
         guard let file else { return completion(recent.compactMap { HistoryPoint.of(line, in: $0) }) }
         let first = (time ?? loop.now - min(loop.now, 3_600_000)) / 60_000
@@ -98,18 +99,9 @@ final class TimelineKeeper: @unchecked Sendable {
         guard let file else { return completion() }
         self.file = nil
         for minute in timeline.latestMinutes(1) { file.keep(minute) }
-        let (loop, end) = (loop, LoopCall(completion))
-        file.close { loop.executeHereOrThere { end.run() } }
+        let (loop, end) = (loop, LoopBound(completion, on: loop))
+        file.close { loop.executeHereOrThere { end.value() } }
     }
-}
-
-/// Carries a closure through another thread and back to its loop.
-private final class LoopCall: @unchecked Sendable {
-    // Created and run on the same loop.
-
-    let run: () -> Void
-
-    init(_ run: @escaping () -> Void) { self.run = run }
 }
 
 extension TimelineRange {

@@ -4,7 +4,7 @@ package import Settings
 import Web
 
 // Its rows of the tables of the node.
-extension MetricsService {
+extension Metrics {
     package static let routes: [APIRoute] = ownRoutes + PageFiles.routes
 
     private static let ownRoutes: [APIRoute] = [

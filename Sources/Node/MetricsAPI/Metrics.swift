@@ -1,0 +1,193 @@
+package import Cluster
+package import Host
+import MetricsEngine
+package import Reactor
+package import Settings
+package import Web
+
+/// Keeps the metrics that applications report, merges the figures of all nodes, and judges the cluster's health.
+package actor Metrics: LoopActor, @preconcurrency NodeService {
+    package nonisolated let loop: EventLoop
+    private let begin: ServiceStart
+    /// Seeds the hashes of users: the same on all nodes, or one user would count once for each.
+    let userSeed: UInt64
+    private var store: ApplicationMetrics
+    private var shelf = DocumentShelf()
+    private var cacheReads = CacheReads()
+    private var watch: LoopTimer?
+    /// Of the last second. Nil until the first look.
+    private var latestHealth: Health?
+    /// Of the last second, if somebody watched.
+    private var latestDocument: String?
+    /// Indexes of loops with open dashboards. One whose last client has left is removed with the next event.
+    var watchedLoops: Set<Int> = []
+    /// Events sent to dashboards so far.
+    private var eventCount: UInt64 = 0
+    private let timeline: TimelineKeeper
+    private let disk: DiskWatch
+
+    package static let questions: [PeerQuestion] = [.metrics]
+    /// Milliseconds between two looks at the cluster's health.
+    static let watchInterval: UInt64 = 1_000
+
+    package init(_ start: ServiceStart) {
+        loop = start.group.loops[0]
+        begin = start
+        timeline = TimelineKeeper(start)
+        disk = DiskWatch(loop: loop, path: start.dataDirectory?.path)
+        userSeed = start.settings.placementSeed.rawValue
+        store = ApplicationMetrics(seriesMax: Self.seriesMax(start.settings))
+    }
+
+    package nonisolated func attach(to parts: LoopParts) -> (any LoopPart)? {
+        LiveStreams(parts.loop, metrics: self, start: begin.identity.boot.rawValue)
+    }
+
+    package func start(_ node: NodeContext, _ cluster: NodeCluster) {
+        timeline.start()
+        let timer = LoopTimer(loop: loop) { [unowned self] in startLooking() }
+        timer.start(after: Self.watchInterval, every: Self.watchInterval)
+        watch = timer
+    }
+
+    package func adopt(_ settings: NodeSettings) { store.seriesMax = Self.seriesMax(settings) }
+
+    package func drain() { forEachLoop { $0.end() } }
+
+    package func stop(completion: @escaping () -> Void) {
+        watch?.close()
+        timeline.stop(completion: completion)
+    }
+
+    private static func seriesMax(_ settings: NodeSettings) -> Int { min(settings.seriesMax, seriesCeiling) }
+
+    private var now: Moment { Moment(monotonic: loop.monotonicNow, wall: loop.now) }
+
+    // MARK: What applications report
+
+    func record(_ events: [ApplicationEvent]) {
+        let now = now
+        for event in events { store.record(event, at: now) }
+    }
+
+    // MARK: Health
+
+    /// The cluster's health, as found within the last second.
+    func health() async -> Health {
+        if let latestHealth { return latestHealth }
+        return await look([]).health
+    }
+
+    /// The state of the cluster, as a `LiveDocument` of the last second.
+    func liveDocument() async -> String {
+        if isWatched, let latestDocument { return latestDocument }
+        return await lookForViewers()
+    }
+
+    private var isWatched: Bool { !watchedLoops.isEmpty }
+
+    /// A method of its own, because a task started in an `[unowned self]` closure is miscompiled (design-notes.md).
+    private func startLooking() {
+        Task { if isWatched { _ = await lookForViewers() } else { _ = await look([]) } }
+    }
+
+    /// Gathers the figures of all nodes and judges them.
+    private func look(_ parts: NodeReport.Parts) async -> (figures: ClusterFigures, health: Health) {
+        disk.maybeMeasure()
+        let figures = await figures(parts)
+        let health = Health(figures)
+        latestHealth = health
+        timeline.record(figures, health)
+        return (figures, health)
+    }
+
+    /// Also writes a `LiveDocument`, and sends it to the open dashboards.
+    private func lookForViewers() async -> String {
+        let (figures, health) = await look(.users)
+        let parts = LoopParts.of(loop)
+        let document = LiveDocument(
+            figures: figures, health: health, view: parts.cluster.view, registry: parts.registry.view, time: loop.now)
+        var json = JSONWriter(capacity: 8_192)
+        document.write(to: &json)
+        let text = String(decoding: json.bytes, as: UTF8.self)
+        latestDocument = text
+        if isWatched {
+            eventCount += 1
+            let event = ClusterEventLog.Entry(number: eventCount, name: "figures", data: text)
+            forEachLoop { $0.send(event) }
+        }
+        return text
+    }
+
+    private func forEachLoop(_ body: @escaping @Sendable (LiveStreams) -> Void) {
+        for loop in begin.group.loops { loop.executeHereOrThere { body(.of(loop)) } }
+    }
+
+    /// The data of all plots, as JSON.
+    func plot(of range: TimelineRange) async -> [UInt8] {
+        await withCheckedContinuation { waiter in timeline.plot(of: range) { waiter.resume(returning: $0) } }
+    }
+
+    /// See `TimelineKeeper.history`.
+    func history(of line: String, from time: UInt64?) async -> [HistoryPoint] {
+        await withCheckedContinuation { waiter in
+            timeline.history(of: line, from: time) { waiter.resume(returning: $0) }
+        }
+    }
+
+    // MARK: Figures
+
+    /// This node's own figures.
+    func report(_ parts: NodeReport.Parts) async -> NodeReport {
+        let families = await LoopParts.of(loop).node.services.gather(on: loop, except: self)
+        cacheReads.note(families, at: now.monotonic / 1_000)
+        var report = NodeReport()
+        report.vitals = vitals
+        report.application = store.figures(at: now)
+        report.families = families
+        if parts.contains(.series) { report.series = store.allSeries }
+        return report
+    }
+
+    private var vitals: NodeVitals {
+        NodeVitals(
+            residentBytes: HostProcess.residentBytes, memoryLimit: HostProcess.memoryLimit,
+            cacheHits: cacheReads.lastMinute.hits, cacheMisses: cacheReads.lastMinute.misses, disk: disk.space)
+    }
+
+    package nonisolated func gather(on home: EventLoop, completion: @escaping @Sendable ([MetricFamily]) -> Void) {
+        home.run { completion(await self.families) }
+    }
+
+    private var families: [MetricFamily] {
+        ApplicationFamilies(store.figures(at: now), store.allSeries).all + [ClusterFigures.memory(vitals.memoryUsage)]
+    }
+
+    // MARK: Documents
+
+    package func answer(
+        _ question: PeerQuestion, _ payload: [UInt8], from peer: PeerIdentity, completion: @escaping ([UInt8]) -> Void
+    ) {
+        switch shelf.answer(payload) {
+        case nil: completion([])
+        case .page(let page): completion(page)
+        case .new(let request): Task { completion(await make(request).map { shelf.firstPage(of: $0) } ?? []) }
+        }
+    }
+
+    /// This node's answer to `request`, or nil if the request makes no sense.
+    func make(_ request: MemberDocuments.Request) async -> [UInt8]? {
+        var writer = WireWriter()
+        switch request.kind {
+        case .report:
+            let parts = NodeReport.Parts(rawValue: request.argument.first ?? 0)
+            return await report(parts).bytes(parts)
+        case .errors: ErrorGroup.write(store.errorGroups, to: &writer)
+        case .activity: store.activity(at: now).write(to: &writer)
+        case .history:
+            guard let selection = HistorySelection(request.argument) else { return nil }
+            HistoryPoint.write(store.history(of: selection, at: now), to: &writer)
+        }
+        return writer.bytes
+    }
+}
