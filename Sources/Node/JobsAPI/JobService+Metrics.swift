@@ -28,14 +28,14 @@ extension JobService {
     /// Asks the partitions that this node leads for their queues. A leader that is still catching up says nothing,
     /// because its figures would go back in time.
     private func collectFigures(completion: @escaping ([QueueFigures], _ from: [JobPartitionID]) -> Void) {
-        let led = parts?.held.all.filter(\.isLeader) ?? []
-        let current = led.filter { $0.store?.replica.hasCaughtUp == true }
+        let led = parts?.held.all.map(\.status).filter(\.isLeader) ?? []
+        let current = led.filter { $0.copy?.hasCaughtUp == true }
         var (queues, missing): ([QueueFigures], Int) = ([], current.count)
         // Those without a file have had no job yet.
-        var answered = led.filter { $0.store == nil }.map(\.id)
+        var answered = led.filter { $0.copy == nil }.map(\.id)
         guard missing > 0 else { return completion([], answered) }
         for partition in current {
-            partition.store?.peek(.queues) { answer in
+            parts?.held[partition.id]?.peek(.queues) { answer in
                 if case .queues(let more) = answer {
                     queues += more
                     answered.append(partition.id)
@@ -117,15 +117,17 @@ extension JobService {
     private var storage: [MetricFamily] {
         let partitions = parts?.held.all ?? []
         let isOutranked = parts?.held.outrankedBy.isEmpty == false
-        let statistics = partitions.compactMap { $0.store?.statistics }
+        let statuses = partitions.map(\.status)
+        let statistics = statuses.compactMap(\.copy?.statistics)
+        let isTroubled = partitions.map { $0.assumeIsolated { $0.report?.trouble != nil || $0.divergedFile != nil } }
         return [
             MetricFamily(
                 "tribe_jobs_partitions_led", .gauge, "Job partitions that this node leads.",
-                partitions.count(where: \.isLeader)),
+                statuses.count(where: \.isLeader)),
             MetricFamily(
                 "tribe_jobs_partitions_failed", .gauge,
                 "Job partitions of this node whose file or disk needs attention.",
-                partitions.count { $0.report?.trouble != nil || $0.divergedFile != nil || isOutranked }),
+                isTroubled.count { $0 || isOutranked }),
             groups(.noQuorum, "tribe_jobs_partitions_without_quorum", "Job partitions that have lost their majority."),
             groups(.atRisk, "tribe_jobs_partitions_at_risk", "Job partitions with too few sound copies, or no leader."),
             MetricFamily(

@@ -60,7 +60,7 @@ extension JobService.Parts {
     func salvage(time: UInt64, completion: @escaping RecoveryCompletion) {
         if let problem = objection(toGivingUp: []) { return completion(.failure(problem)) }
         let damaged = zip(held.all, held.groups).filter { partition, group in
-            guard case .absent = partition.state, partition.download == nil else { return false }
+            guard partition.assumeIsolated({ $0.isVacant }) else { return false }
             return group.outage != nil && group.bestCopy == nil && partition.file?.damaged != nil
         }.map(\.0)
         guard !damaged.isEmpty else {
@@ -70,11 +70,11 @@ extension JobService.Parts {
             return completion(.failure(Problem(.conflict, detail)))
         }
         let files = damaged.compactMap { partition in partition.file.map { ($0, partition.id) } }
-        for partition in damaged { partition.state = .busy }
+        for partition in damaged { partition.assumeIsolated { $0.state = .busy } }
         held.loop.offload {
             Result { try files.map { try JobSalvage($0, $1) } }
         } completion: { result in
-            for partition in damaged { partition.state = .absent }
+            for partition in damaged { partition.assumeIsolated { $0.state = .absent } }
             do {
                 let recovery = JobRecovery(partitions: files.count, empty: 0, salvaged: try result.get())
                 let founders = Dictionary(uniqueKeysWithValues: damaged.map { ($0.id, held.own.id) })

@@ -87,7 +87,7 @@ extension JobService {
             if parts.held.peers.receive(report, from: peer, isRelayed: isRelayed) { parts.held.reviewSoon() }
         case .copies:
             for (partition, message) in (try? CopyMessage.all(in: body)) ?? [] {
-                parts.held[partition]?.receive(message, from: RaftMember(peer))
+                parts.held[partition]?.assumeIsolated { $0.receive(message, from: RaftMember(peer)) }
             }
         case .relay: if !isRelayed { parts.held.peers.pass(body, from: peer) }
         case .relayed:

@@ -161,7 +161,7 @@ extension JobService.Parts {
 
     /// Why pushes or schedules of this node's partitions stand still.
     var notices: [String] {
-        let isSuspended = held.all.contains { $0.isLeader && $0.store?.replica.status.automation.isSuspended == true }
+        let isSuspended = held.statuses.contains { $0.isLeader && $0.copy?.automation.isSuspended == true }
         let zones = schedules.missingZones
         return [
             isSuspended ? JobNotices.suspended : nil, pusher.stalledCount > 0 ? JobNotices.noKeys : nil,

@@ -14,6 +14,8 @@ final class HeldPartitions {
     let loop: EventLoop
     let logger: Logger
     private(set) var all: [QueuePartition] = []
+    /// By partition, as of the last review.
+    private(set) var statuses: [QueuePartition.Status] = []
     /// By partition. None: jobs have not begun.
     private(set) var groups: [JobGroup] = []
     private(set) var isStopping = false
@@ -59,10 +61,10 @@ final class HeldPartitions {
         placement = JobPlacement(peers.view.snapshot.roster, start.settings)
         (clock, startedAt) = (ClusterClock(startingAt: loop.monotonicNow), loop.monotonicNow)
         outbox = CopyOutbox(loop: loop, send: peers.send)
-        all = JobPartitionID.first(settings.jobPartitions).map { QueuePartition($0, self) }
+        all = JobPartitionID.first(settings.jobPartitions).map { QueuePartition($0, LoopBound(self, on: loop)) }
         timer = LoopTimer(loop: loop) { [unowned self] in
             peers.tick()
-            for partition in all { partition.lookAtDivergedFile() }
+            for partition in all { partition.assumeIsolated { $0.lookAtDivergedFile() } }
             reviewSoon()
         }
         timer?.start(after: Self.reportInterval, every: Self.reportInterval)
@@ -84,7 +86,7 @@ final class HeldPartitions {
         var store = JobStoreSettings()
         (store.retention, store.diskReserve) = (JobRetention(settings.jobs), settings.jobs.diskReserve)
         store.payloadMax = settings.jobs.payloadMax
-        store.filesOpen = max(1, all.count { $0.store != nil })
+        store.filesOpen = max(1, statuses.count { $0.copy != nil })
         store.cacheBytes = settings.jobs.memory / store.filesOpen
         return store
     }
@@ -93,7 +95,7 @@ final class HeldPartitions {
         isStopping = true
         timer?.close()
         let countdown = Countdown(from: all.count, action: completion)
-        for partition in all { partition.stop { countdown.arrive() } }
+        for partition in all { partition.assumeIsolated { $0.stop { countdown.arrive() } } }
     }
 }
 
@@ -120,14 +122,14 @@ extension HeldPartitions {
     /// What is for an earlier life of a node, or has no link, is dropped: Raft sends it again.
     func send(_ message: CopyMessage, of partition: JobPartitionID, to member: RaftMember) {
         guard peers.reaches(member) else {
-            self[partition]?.store?.lost(member.id, isReset: false)
+            self[partition]?.assumeIsolated { $0.lost(member.id, isReset: false) }
             return
         }
         outbox.add(message, of: partition, to: member.id)
     }
 
     func lost(_ node: NodeID, isReset: Bool) {
-        for partition in all { partition.store?.lost(node, isReset: isReset) }
+        for partition in all { partition.assumeIsolated { $0.lost(node, isReset: isReset) } }
     }
 }
 
@@ -142,7 +144,8 @@ extension HeldPartitions {
 
     private func review() {
         isReviewDue = false
-        for partition in all { partition.advance() }
+        for partition in all { partition.assumeIsolated { $0.advance() } }
+        statuses = all.map(\.status)
         guard !isStopping else { return }
         let snapshot = view.snapshot
         let clocks = snapshot.members.compactMap { snapshot.clockOrigins[$0.id] }
@@ -159,10 +162,11 @@ extension HeldPartitions {
             groups = all.map { JobGroup($0.id, plane, homes: placement.replicas(of: $0.id), peers: nodes) }
             for (partition, group) in zip(all, groups) {
                 // Until a node has joined, its roster may be an old one.
-                partition.store?.adopt(snapshot.isJoined ? group.target : nil)
-                partition.store?.adopt(settings)
-                partition.adoptClock()
-                if group.hasDropped(own) { partition.remove() }
+                let target = snapshot.isJoined ? group.target : nil
+                partition.assumeIsolated { $0.adopt(target, settings) }
+                guard group.hasDropped(own) else { continue }
+                partition.assumeIsolated { $0.remove() }
+                statuses[Int(partition.id.rawValue)] = partition.status
             }
         }
         peers.tell(report)
@@ -187,10 +191,10 @@ extension HeldPartitions {
         var (report, notes) = (JobReport(), JobReport.Notes())
         report.revision = plane?.revision ?? 0
         // The partitions share a disk: those that are idle have not noticed yet that it hangs.
-        let isHung = all.contains { $0.store?.replica.isDiskHung == true }
+        let isHung = statuses.contains { $0.copy?.isDiskHung == true }
         report.mayLead = !view.partitions.isLeaving && !view.snapshot.isAstray && !isHung
-        for partition in all { report.copies[partition.id] = partition.report }
-        notes.use = all.map(\.use).max() ?? .unknown
+        for partition in all { report.copies[partition.id] = partition.assumeIsolated { $0.report } }
+        notes.use = statuses.map(\.use).max() ?? .unknown
         (notes.isRestoring, notes.unheard, notes.notices) = (isRestoring, peers.unheard, notices)
         report.notes = notes
         return report
@@ -203,8 +207,8 @@ extension HeldPartitions {
     }
 
     private var notices: [String] {
-        let replicas = all.compactMap { $0.store?.replica }
-        let (ahead, diverged) = (replicas.filter { $0.timeAhead != nil }, all.compactMap(\.divergedFile))
+        let replicas = statuses.compactMap(\.copy)
+        let (ahead, diverged) = (replicas.filter { $0.timeAhead != nil }, statuses.compactMap(\.divergedFile))
         return [
             outrankedBy.isEmpty ? nil : "it takes no jobs: " + JobNotices.outranked(by: outrankedBy),
             diverged.first.map { JobNotices.diverged(diverged.count, example: $0) },

@@ -1,3 +1,4 @@
+import Cluster
 import JobEngine
 import Logging
 import Raft
@@ -26,8 +27,11 @@ extension QueuePartition {
         host.send(.noCopy(log: raft.log), of: id, to: member)
     }
 
+    /// See `JobStore.lost`.
+    func lost(_ node: NodeID, isReset: Bool) { store?.lost(node, isReset: isReset) }
+
     func expireDownload() {
-        if let deadline = download?.deadline, deadline <= host.loop.monotonicNow { discardDownload() }
+        if let deadline = download?.deadline, deadline <= loop.monotonicNow { discardDownload() }
     }
 
     private func take(_ part: SnapshotPart, from sender: RaftMember) {
@@ -42,7 +46,7 @@ extension QueuePartition {
             download.offset == part.offset
         else { return answer(.declined) }
         self.download?.deadline = nil
-        host.loop.offload { [snapshot = download.snapshot] in
+        loop.offload { [snapshot = download.snapshot] in
             Result { () throws(JobStoreFault) in try snapshot.append(part) }
         } completion: { [self] result in
             if case .failure(let fault) = result {
@@ -52,7 +56,7 @@ extension QueuePartition {
             }
             guard !part.isLast else { return install(download, part, answer) }
             self.download?.offset += UInt64(part.bytes.count)
-            self.download?.deadline = host.loop.monotonicNow + Self.partTime
+            self.download?.deadline = loop.monotonicNow + Self.partTime
             answer(.next)
         }
     }
@@ -74,7 +78,7 @@ extension QueuePartition {
         }
         let promise = part.promise(from: download.sender, store?.raft)
         close { [self] in
-            host.loop.offload { [snapshot = download.snapshot] in
+            loop.offload { [snapshot = download.snapshot] in
                 Result { () throws(JobStoreFault) in try snapshot.install(promise: promise) }
             } completion: { [self] result in
                 discardDownload()
@@ -91,6 +95,6 @@ extension QueuePartition {
     private func discardDownload() {
         guard let snapshot = download?.snapshot else { return }
         download?.deadline = nil
-        host.loop.offload(snapshot.discard) { [self] in download = nil }
+        loop.offload(snapshot.discard) { [self] in download = nil }
     }
 }

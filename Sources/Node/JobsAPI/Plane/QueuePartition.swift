@@ -5,8 +5,11 @@ import Raft
 import Reactor
 
 /// This node's copy of one job partition, or the lack of one: opens the file, opens it again after a fault, replaces it
-/// with a leader's snapshot, and removes it when the group has moved on. Used on the first loop.
-final class QueuePartition {
+/// with a leader's snapshot, and removes it when the group has moved on.
+///
+/// All partitions run on the first loop, where they share the outbox and the links. No method awaits, so requests reach
+/// the log in the order of the calls.
+actor QueuePartition: LoopActor {
     enum State {
         /// To be opened at this monotonic time.
         case closed(until: UInt64)
@@ -21,7 +24,8 @@ final class QueuePartition {
     }
 
     let id: JobPartitionID
-    unowned let host: HeldPartitions
+    nonisolated let loop: EventLoop
+    private let boundHost: LoopBound<HeldPartitions>
     /// Nil: jobs are in memory.
     let file: JobFile?
     var state = State.closed(until: 0) { didSet { host.reviewSoon() } }
@@ -39,6 +43,7 @@ final class QueuePartition {
     /// Since the last transaction that worked.
     private var failures: UInt64 = 0
     private var openedAt: UInt64 = 0
+    private(set) var openingCount: UInt64 = 0
     private var whenStopped: (() -> Void)?
 
     /// Milliseconds until a file is opened again, for each failure in a row.
@@ -47,10 +52,12 @@ final class QueuePartition {
     /// A file that had failed counts as sound after a write, or after so long without one.
     private static let probation: UInt64 = 5_000
 
-    init(_ id: JobPartitionID, _ host: HeldPartitions) {
-        (self.id, self.host, file) = (id, host, host.folder.file(of: id))
+    init(_ id: JobPartitionID, _ host: LoopBound<HeldPartitions>) {
+        (self.id, boundHost, loop, file) = (id, host, host.value.loop, host.value.folder.file(of: id))
         divergedFile = file?.diverged
     }
+
+    var host: HeldPartitions { boundHost.value }
 
     var use: JobUse {
         switch state {
@@ -63,7 +70,14 @@ final class QueuePartition {
 
     func lookAtDivergedFile() { if divergedFile != nil { divergedFile = file?.diverged } }
 
-    func adoptClock() {
+    /// `target`: the members that its group should have, if this node knows.
+    func adopt(_ target: RaftTarget?, _ settings: JobStoreSettings) {
+        store?.adopt(target)
+        store?.adopt(settings)
+        adoptClock()
+    }
+
+    private func adoptClock() {
         guard let store else { return }
         store.adopt(
             host.clock, areMembersCurrent: store.raft.members.all.allSatisfy { host.peers.isCurrent($0.id) },
@@ -76,6 +90,11 @@ final class QueuePartition {
 
     var isLeader: Bool {
         if case .unused = state { true } else { store?.raft.role == .leader }
+    }
+
+    /// It has no file, and none is arriving.
+    var isVacant: Bool {
+        if case .absent = state { download == nil } else { false }
     }
 
     /// Nil: it has no copy, and misses none.
@@ -100,9 +119,28 @@ final class QueuePartition {
         return copy
     }
 
-    // MARK: Requests
+    // MARK: Requests, on the partition's loop
 
-    func run(_ command: JobCommand, id: WriteID?, completion: @escaping JobStore.Completion) {
+    nonisolated func run(_ command: JobCommand, id: WriteID?, completion: @escaping JobStore.Completion) {
+        let completion = LoopBound(completion, on: loop)
+        assumeIsolated { $0.submit(command, id: id, completion: completion.value) }
+    }
+
+    nonisolated func ask(_ query: JobQuery, completion: @escaping JobStore.Completion) {
+        let completion = LoopBound(completion, on: loop)
+        assumeIsolated { $0.answer(query, completion: completion.value) }
+    }
+
+    /// See `JobStore.peek`. The answer is nil if the file is not open.
+    nonisolated func peek(_ query: JobQuery, completion: @escaping JobStore.Completion) {
+        let completion = LoopBound(completion, on: loop)
+        assumeIsolated { partition in
+            guard let store = partition.store else { return completion.value(nil) }
+            store.peek(query, completion: completion.value)
+        }
+    }
+
+    private func submit(_ command: JobCommand, id: WriteID?, completion: @escaping JobStore.Completion) {
         if host.isFenced, command.addsJobs { return completion(.refused(.restoring)) }
         if let store { return store.submit(command, id: id, completion: completion) }
         guard case .unused = state else { return completion(nil) }
@@ -112,7 +150,7 @@ final class QueuePartition {
         completion(answer)
     }
 
-    func ask(_ query: JobQuery, completion: @escaping JobStore.Completion) {
+    private func answer(_ query: JobQuery, completion: @escaping JobStore.Completion) {
         if let store { return store.ask(query, completion: completion) }
         completion(isLeader ? query.answerWithoutJobs : nil)
     }
@@ -134,7 +172,7 @@ extension QueuePartition {
             if wanted != origin { (origin, state, trouble, failures) = (wanted, .closed(until: 0), nil, 0) }
             guard let origin else { return whenStopped.take()?() ?? () }
             if case .unused = state, !host.isAlone { open(.found) }
-            if case .closed(let time) = state, time <= host.loop.monotonicNow { look(origin) }
+            if case .closed(let time) = state, time <= loop.monotonicNow { look(origin) }
         }
     }
 
@@ -148,7 +186,7 @@ extension QueuePartition {
         if case .absent = state { trouble = nil }
         guard store != nil, let file else { return }
         close { [self] in
-            host.loop.offload(file.remove) { [self] in
+            loop.offload(file.remove) { [self] in
                 (state, trouble, failures) = (.absent, nil, 0)
                 log(.info, "job partition has moved to other nodes")
             }
@@ -180,7 +218,7 @@ extension QueuePartition {
         guard let origin else { preconditionFailure("partition \(id.rawValue) is opened without a log") }
         state = .busy
         let opening = JobOpening(purpose, file, id, log: origin.log, own: host.own)
-        JobStore.open(opening, host.storeSettings, loop: host.loop) { [self] result in
+        JobStore.open(opening, host.storeSettings, loop: loop) { [self] result in
             defer { completion() }
             switch result {
             case .failure(let fault): fail(fault)
@@ -196,7 +234,8 @@ extension QueuePartition {
     }
 
     private func start(_ store: JobStore) {
-        (state, isSuspect, openedAt) = (.open(store), false, host.loop.monotonicNow)
+        (state, isSuspect, openedAt) = (.open(store), false, loop.monotonicNow)
+        openingCount += 1
         adoptClock()
         store.start { [self] event in
             switch event {
@@ -232,7 +271,7 @@ extension QueuePartition {
             complain(fault)
         case .database, .file, .laterVersion, .foreign, .thread:
             failures += 1
-            state = .closed(until: host.loop.monotonicNow + min(failures * Self.retryTime, Self.retryTimeMax))
+            state = .closed(until: loop.monotonicNow + min(failures * Self.retryTime, Self.retryTimeMax))
             complain(fault)
         }
     }
@@ -253,7 +292,7 @@ extension QueuePartition {
     }
 
     private func noteHealth(of store: JobStore) {
-        let isProven = store.statistics.commits > 0 || host.loop.monotonicNow >= openedAt + Self.probation
+        let isProven = store.statistics.commits > 0 || loop.monotonicNow >= openedAt + Self.probation
         if trouble != nil, !isSuspect, failures == 0 || isProven {
             (trouble, failures) = (nil, 0)
             log(.info, "jobs can be kept again")

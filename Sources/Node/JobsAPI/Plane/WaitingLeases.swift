@@ -50,13 +50,13 @@ final class WaitingLeases {
     /// Sends back the workers that wait for a partition that this node no longer leads (Job rule 30).
     func dismissMisplaced() {
         let before = led
-        led = Set(partitions.all.filter(\.isLeader).map(\.id))
+        led = Set(partitions.statuses.filter(\.isLeader).map(\.id))
         guard !before.isSubset(of: led) else { return }
         for (id, wait) in waits where !wait.isLooking && !leadsAll(wait.call) { remove(id)?.completion(nil) }
     }
 
     private func leadsAll(_ call: LeaseCall) -> Bool {
-        call.parts.allSatisfy { partitions[$0.partition]?.isLeader == true }
+        call.parts.allSatisfy { partitions[$0.partition]?.assumeIsolated { $0.isLeader } == true }
     }
 
     /// Workers that wait for jobs, by queue.
@@ -114,7 +114,7 @@ extension WaitingLeases {
         let part = call.parts[place]
         waits[id]?.isLooking = true
         guard let partition = partitions[part.partition] else { return looked(id, place, nil) }
-        guard let rules = partition.store?.replica.status.automation.rules, !rules.isEmpty else {
+        guard let rules = partition.status.copy?.automation.rules, !rules.isEmpty else {
             return partition.run(.lease(part.request), id: call.id) { [self] in looked(id, place, $0) }
         }
         let (request, turns) = gate.admit(part.request, at: loop.monotonicNow) { passage(rules[$0]) }
@@ -154,7 +154,7 @@ extension WaitingLeases {
 extension WaitingLeases {
     func passage(of queue: String) -> BreakerGate.Passage {
         let partition = partitions[JobPartitionID(of: queue, count: partitions.all.count)]
-        return passage(partition?.store?.replica.status.automation.rules[queue])
+        return passage(partition?.status.copy?.automation.rules[queue])
     }
 
     private func passage(_ rules: QueueRules?) -> BreakerGate.Passage {

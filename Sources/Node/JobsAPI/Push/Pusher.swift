@@ -70,8 +70,8 @@ final class Pusher: @unchecked Sendable {
     func review() {
         loop.assertInLoop()
         queues = [:]
-        for partition in held.all where partition.isLeader && draining == nil {
-            guard let status = partition.store?.replica.status.automation, !status.isSuspended else { continue }
+        for partition in held.statuses where partition.isLeader && draining == nil {
+            guard let status = partition.copy?.automation, !status.isSuspended else { continue }
             for (name, rules) in status.rules where rules.isPushed { queues[name] = partition.id }
         }
         for (name, asker) in waits where queues[name] == nil || keys == nil {

@@ -8,14 +8,17 @@ import Reactor
 final class ScheduleRunner {
     /// One partition in one term. It has one request under way at most, so answers cannot overtake each other.
     private final class Timetable {
-        let store: JobStore
+        let partition: QueuePartition
+        let opening: UInt64
         let term: Term
         var scheduler = Scheduler()
         var isBusy = false
         /// Monotonic. After a refusal, such as a full disk, nothing is tried before this.
         var pauseUntil: UInt64 = 0
 
-        init(_ store: JobStore) { (self.store, term) = (store, store.raft.promise.term) }
+        init(_ partition: QueuePartition, _ copy: QueuePartition.OpenCopy) {
+            (self.partition, opening, term) = (partition, copy.opening, copy.term)
+        }
     }
 
     /// Ticks that got a job from this node since it started.
@@ -43,16 +46,14 @@ final class ScheduleRunner {
 
     /// Leaders or schedules may have changed.
     func review() {
-        for partition in held.all {
-            guard partition.isLeader, let store = partition.store, store.replica.status.automation.scheduleRevision > 0
-            else {
+        for (partition, status) in zip(held.all, held.statuses) {
+            guard status.isLeader, let copy = status.copy, copy.automation.scheduleRevision > 0 else {
                 timetables[partition.id] = nil
                 continue
             }
             let known = timetables[partition.id]
-            if known?.store !== store || known?.term != store.raft.promise.term || known?.scheduler.isCluttered == true
-            {
-                timetables[partition.id] = Timetable(store)
+            if known?.opening != copy.opening || known?.term != copy.term || known?.scheduler.isCluttered == true {
+                timetables[partition.id] = Timetable(partition, copy)
             }
         }
         step()
@@ -66,7 +67,9 @@ final class ScheduleRunner {
         let now = held.clusterTime
         var sleep = Self.sleepMax
         for timetable in timetables.values where !timetable.isBusy && timetable.pauseUntil <= held.loop.monotonicNow {
-            let status = timetable.store.replica.status.automation
+            // The file may have closed since the last review.
+            guard let copy = timetable.partition.status.copy, copy.opening == timetable.opening else { continue }
+            let status = copy.automation
             if timetable.scheduler.revision < status.scheduleRevision {
                 load(timetable, current: status.scheduleRevision)
             } else if !status.isSuspended, !held.isFenced {
@@ -79,7 +82,7 @@ final class ScheduleRunner {
 
     private func load(_ timetable: Timetable, current: UInt64) {
         timetable.isBusy = true
-        timetable.store.peek(.timings(after: timetable.scheduler.revision)) { [self] answer in
+        timetable.partition.peek(.timings(after: timetable.scheduler.revision)) { [self] answer in
             guard case .timings(let timings) = answer else { return finish(timetable, isRefused: true) }
             let names = timetable.scheduler.unknownZones(in: timings)
             held.loop.offload {
@@ -94,7 +97,7 @@ final class ScheduleRunner {
     private func fire(_ firings: [Firing], _ timetable: Timetable) {
         guard !firings.isEmpty else { return }
         timetable.isBusy = true
-        timetable.store.submit(.fire(firings), id: nil) { [self] answer in
+        timetable.partition.run(.fire(firings), id: nil) { [self] answer in
             guard case .timings(let timings) = answer else { return finish(timetable, isRefused: true) }
             timetable.scheduler.replace(firings, with: timings)
             let lasts = Dictionary(timings.map { ($0.number, $0.last) }) { $1 }

@@ -6,9 +6,7 @@ package import Reactor
 ///
 /// Whatever it is told, it acts at the end of the loop's turn. So the commands of a turn share one write and one
 /// message, and no callback runs within a call.
-package final class JobStore: @unchecked Sendable {
-    // All but the thread's inbox, which is safe, is touched on the loop only.
-
+package final class JobStore {
     /// Nil: ask the leader.
     package typealias Completion = (JobAnswer?) -> Void
 
@@ -97,8 +95,8 @@ package final class JobStore: @unchecked Sendable {
         transfers = SnapshotTransfers(seed: random.next())
         self.loop = loop
         do throws(UVError) {
-            thread = try WorkThread { [self] items in
-                storage.work(items) { report in loop.execute { self.take(report) } }
+            thread = try WorkThread { [store = LoopBound(self, on: loop)] items in
+                storage.work(items) { report in loop.execute { store.value.take(report) } }
             }
         } catch {
             throw .thread(error.description)
