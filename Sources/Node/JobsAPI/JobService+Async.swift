@@ -8,15 +8,15 @@ import Web
 
 extension JobService {
     /// Sends all at once. The replies are in the order of the commands.
-    func run(_ commands: [(JobCommand, JobPartitionID)], time: UInt64) async -> [JobReply] {
+    nonisolated func run(_ commands: [(JobCommand, JobPartitionID)], time: UInt64) async -> [JobReply] {
         await replies(to: commands) { run($0, in: $1, on: loop, time: time, completion: $2) }
     }
 
-    func ask(_ queries: [(JobQuery, JobPartitionID)], time: UInt64) async -> [JobReply] {
+    nonisolated func ask(_ queries: [(JobQuery, JobPartitionID)], time: UInt64) async -> [JobReply] {
         await replies(to: queries) { ask($0, in: $1, on: loop, time: time, completion: $2) }
     }
 
-    private func replies<Work>(
+    private nonisolated func replies<Work>(
         to all: [(Work, JobPartitionID)], _ send: (Work, JobPartitionID, @escaping @Sendable (JobReply) -> Void) -> Void
     ) async -> [JobReply] {
         await withCheckedContinuation { waiter in
@@ -27,14 +27,10 @@ extension JobService {
         }
     }
 
-    func onFirstLoop<Value: Sendable>(_ read: @escaping @Sendable (Parts?) -> Value) async -> Value {
-        await withCheckedContinuation { waiter in loop.execute { [self] in waiter.resume(returning: read(parts)) } }
-    }
-
     /// The rules of those zones that this machine knows.
     func zones(_ names: Set<String>) async -> [String: ZoneRules] {
         await withCheckedContinuation { waiter in
-            loop.execute { [loop] in loop.offload({ ZoneRules.read(names) }) { waiter.resume(returning: $0) } }
+            loop.offload({ ZoneRules.read(names) }) { waiter.resume(returning: $0) }
         }
     }
 }

@@ -15,11 +15,11 @@ extension JobService {
         let queues: [QueueFigures]
     }
 
-    package func gather(on home: EventLoop, completion: @escaping @Sendable ([MetricFamily]) -> Void) {
-        loop.execute { [self] in
-            let storage = storage + automation
-            collectFigures { [self] queues, partitions in
-                let families = self.families(of: queues) + [Self.reported(partitions)] + storage
+    package nonisolated func gather(on home: EventLoop, completion: @escaping @Sendable ([MetricFamily]) -> Void) {
+        tellLater { jobs in
+            let storage = jobs.storage + jobs.automation
+            jobs.collectFigures { queues, partitions in
+                let families = jobs.families(of: queues) + [Self.reported(partitions)] + storage
                 home.executeHereOrThere { completion(families) }
             }
         }
@@ -182,8 +182,12 @@ extension JobService {
     }
 
     /// For `/v1/cluster/partitions`, which asks on the first loop.
-    package func section(_ name: String, on loop: EventLoop) -> [UInt8]? {
+    package nonisolated func section(_ name: String, on loop: EventLoop) -> [UInt8]? {
         guard name == "jobPartitions", loop === self.loop else { return nil }
+        return assumeIsolated { $0.groupsJSON }
+    }
+
+    private var groupsJSON: [UInt8] {
         var json = JSONWriter()
         json.array { json in for group in parts?.held.groups ?? [] { json.object(group.write) } }
         return json.bytes

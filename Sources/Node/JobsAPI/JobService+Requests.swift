@@ -10,14 +10,14 @@ import Synchronization
 // latest when `time` milliseconds are over.
 extension JobService {
     /// Where the jobs of a queue are kept.
-    func partition(of queue: String) -> JobPartitionID {
+    nonisolated func partition(of queue: String) -> JobPartitionID {
         JobPartitionID(of: queue, count: begin.settings.jobPartitions)
     }
 
-    var partitions: [JobPartitionID] { JobPartitionID.first(begin.settings.jobPartitions) }
+    nonisolated var partitions: [JobPartitionID] { JobPartitionID.first(begin.settings.jobPartitions) }
 
     /// Changes jobs.
-    func run(
+    nonisolated func run(
         _ command: JobCommand, in partition: JobPartitionID, on loop: EventLoop, time: UInt64,
         completion: @escaping @Sendable (JobReply) -> Void
     ) {
@@ -29,19 +29,19 @@ extension JobService {
     }
 
     /// Reads jobs.
-    func ask(
+    nonisolated func ask(
         _ query: JobQuery, in partition: JobPartitionID, on loop: EventLoop, time: UInt64,
         completion: @escaping @Sendable (JobReply) -> Void
     ) {
         begin({ _ in .query(query) }, partition, loop, time, completion)
     }
 
-    private func begin(
+    private nonisolated func begin(
         _ work: @escaping @Sendable (JobCalls) -> JobCalls.Work, _ partition: JobPartitionID, _ home: EventLoop,
         _ time: UInt64, _ completion: @escaping @Sendable (JobReply) -> Void
     ) {
-        loop.execute { [self] in
-            guard let parts else { return home.execute { completion(.draining) } }
+        tellLater { jobs in
+            guard let parts = jobs.parts else { return home.execute { completion(.draining) } }
             parts.calls.begin(work(parts.calls), in: partition, time: time) { reply in
                 home.executeHereOrThere { completion(reply) }
             }
@@ -50,17 +50,17 @@ extension JobService {
 
     /// Hands out jobs of the first of `request.queues` that has any; the queues may lie in several partitions. Without
     /// one it waits up to `wait` milliseconds for work, and answers with no jobs after that.
-    func lease(
+    nonisolated func lease(
         _ request: LeaseRequest, wait: UInt64, on home: EventLoop, time: UInt64,
         completion: @escaping @Sendable (JobReply) -> Void
     ) -> LeaseTicket {
         let ticket = latestTicket.add(1, ordering: .relaxed).newValue
-        loop.execute { [self] in
-            beginSearch(request, ticket: ticket, wait: wait, time: time) { reply in
+        tellLater { jobs in
+            jobs.beginSearch(request, ticket: ticket, wait: wait, time: time) { reply in
                 home.executeHereOrThere { completion(reply) }
             }
         }
-        return LeaseTicket { [self] in loop.execute { [self] in withdraw(ticket) } }
+        return LeaseTicket { [self] in tellLater { $0.withdraw(ticket) } }
     }
 }
 

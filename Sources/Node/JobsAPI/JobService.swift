@@ -3,7 +3,7 @@ package import Host
 import JobEngine
 import Logging
 import Raft
-import Reactor
+package import Reactor
 package import Settings
 import Synchronization
 
@@ -14,9 +14,7 @@ import Synchronization
 /// copies and knows who leads what, `JobPeers` carries messages to other nodes, `WaitingLeases` has the workers that
 /// wait here, and `JobPlaneKeeper` the record of where each partition began. `Pusher` and `ScheduleRunner` act
 /// for the partitions that this node leads.
-package final class JobService: NodeService, @unchecked Sendable {
-    // What changes is used on the first loop only.
-
+package actor JobService: LoopActor, @preconcurrency NodeService {
     package static let questions: [PeerQuestion] = [.jobs]
     package static let messages: [FrameType] = [.jobs]
 
@@ -28,7 +26,7 @@ package final class JobService: NodeService, @unchecked Sendable {
     private var searches: [UInt64: LeaseSearch] = [:]
     let latestTicket = Atomic<UInt64>(0)
     /// `tribe dev` signs pushes with a key of its own, unless it is given a file.
-    package let developmentKeys: PushKeys?
+    package nonisolated let developmentKeys: PushKeys?
     /// The roster whose ports the guard knows.
     var guardedRoster: RosterMark?
 
@@ -49,7 +47,7 @@ package final class JobService: NodeService, @unchecked Sendable {
             start.dataDirectory?.path, own: RaftMember(start.identity.peer), loop: start.group.loops[0])
     }
 
-    var loop: EventLoop { begin.group.loops[0] }
+    package nonisolated var loop: EventLoop { begin.group.loops[0] }
 
     // MARK: Life
 
@@ -113,7 +111,6 @@ package final class JobService: NodeService, @unchecked Sendable {
     // MARK: The cluster
 
     package func clusterChanged(_ view: ClusterView) {
-        loop.assertInLoop()
         guard let parts else { return }
         let snapshot = view.snapshot
         let present = Set((snapshot.members + snapshot.departing).filter(\.isPresent).map(\.id))
@@ -127,13 +124,11 @@ package final class JobService: NodeService, @unchecked Sendable {
     package func answer(
         _ question: PeerQuestion, _ payload: [UInt8], from peer: PeerIdentity, completion: @escaping ([UInt8]) -> Void
     ) {
-        loop.assertInLoop()
         guard let parts else { return completion([]) }
         parts.keeper.answer(payload, completion: completion)
     }
 
     package func lost(_ peer: NodeID) {
-        loop.assertInLoop()
         guard let parts else { return }
         parts.lost(peer, isReset: true)
         for node in parts.held.peers.behind(peer) { parts.lost(node, isReset: false) }
@@ -170,7 +165,7 @@ extension JobService.Parts {
     }
 }
 
-// MARK: - Requests, on the first loop
+// MARK: - Leases
 
 extension JobService {
     func beginSearch(

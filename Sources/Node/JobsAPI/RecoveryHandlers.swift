@@ -63,8 +63,8 @@ enum RecoveryHandlers {
                 .forbidden, "This affects all queues, but the token is limited to some.")
         }
         call.exchange.expire(after: call.time + time)
-        let (jobs, home) = (call.jobs, call.exchange.loop)
-        jobs.loop.execute {
+        let home = call.exchange.loop
+        call.jobs.tellLater { jobs in
             guard let parts = jobs.parts else { preconditionFailure("a request before the start") }
             action(parts) { result in home.executeHereOrThere { answer(call, result) } }
         }

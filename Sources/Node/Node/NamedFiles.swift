@@ -72,7 +72,7 @@ struct NamedFiles: Sendable {
     func adopt(_ node: NodeContext, _ certificates: NodeTLS, _ logger: Logger) {
         certificates.adopt(tls)
         LoopParts.of(node.group.loops[0]).nodeCluster.adopt(secrets)
-        JobService.of(node).adopt(pushKeys)
+        JobService.of(node).assumeIsolated { $0.adopt(pushKeys) }
         let count = tokens?.count
         node.publish(tokens) { gone in
             guard let count else { return }

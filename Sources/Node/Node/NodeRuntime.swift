@@ -64,7 +64,7 @@ final class NodeRuntime: Sendable {
         }
         group.loops[0].wait {
             for service in services.all { service.start(context, nodeCluster) }
-            JobService.of(context).adopt(files?.pushKeys)
+            JobService.of(context).assumeIsolated { $0.adopt(files?.pushKeys) }
             nodeCluster.registry.start(nodeCluster)
         }
         for loop in group.loops {

@@ -64,7 +64,15 @@ package final class JobBackup: BackupSource {
 }
 
 extension JobService {
-    func partsForBackup() throws(Problem) -> Parts {
+    /// On the first loop, where backups and restores run.
+    nonisolated func partsForBackup() throws(Problem) -> Parts {
+        let result = assumeIsolated { jobs in
+            Result { () throws(Problem) in LoopBound(try jobs.checkedParts(), on: loop) }
+        }
+        return try result.get().value
+    }
+
+    private func checkedParts() throws(Problem) -> Parts {
         guard let parts, !isDraining else { throw Problem(.draining, "The node is stopping.") }
         guard begin.dataDirectory != nil else {
             throw Problem(.conflict, "This node keeps everything in memory. Backups are for nodes of `tribe start`.")

@@ -4,7 +4,7 @@ import JobEngine
 import Reactor
 import Settings
 
-// The keys and the guard of this node's pushes. On the first loop, but for `objection`.
+// The keys and the guard of this node's pushes.
 extension JobService {
     /// Nil: `jobs.push.keysFile` is not set. Called at the start and at each reload, which also rereads zone rules.
     package func adopt(_ keys: PushKeys?) {
@@ -12,13 +12,14 @@ extension JobService {
         parts?.schedules.forgetZones()
     }
 
-    /// Says why the cluster cannot push to these URLs. On any loop.
-    func objection(to urls: [String]) async -> String? {
-        let (hasKeys, addresses) = await onFirstLoop { ($0?.pusher.keys != nil, $0?.pusher.addresses) }
-        guard hasKeys else {
+    var pushKeys: PushKeys? { parts?.pusher.keys }
+
+    /// Says why the cluster cannot push to these URLs.
+    func objection(to urls: [String]) -> String? {
+        guard let pusher = parts?.pusher, pusher.keys != nil else {
             return "pushes are signed, and there is no key: set jobs.push.keysFile on all nodes (docs/push.md)"
         }
-        return urls.compactMap { HTTPURL($0)?.address.flatMap { addresses?.objection(to: $0) } }.first
+        return urls.compactMap { HTTPURL($0)?.address.flatMap { pusher.addresses.objection(to: $0) } }.first
     }
 
     /// After the settings or the roster have changed. Host names take a lookup, so their ports follow a moment later.
@@ -46,7 +47,7 @@ extension JobService {
         }
     }
 
-    package func attach(to parts: LoopParts) -> (any LoopPart)? { LoopJobs(self, parts) }
+    package nonisolated func attach(to parts: LoopParts) -> (any LoopPart)? { LoopJobs(self, parts) }
 }
 
 /// The jobs' part of one loop: its QStash front and, on the first, the end of pushes when the node stops.
@@ -59,10 +60,12 @@ private final class LoopJobs: LoopPart {
         parts.api.prefixedFronts.append(QStashFront(parts.api))
     }
 
-    func add(to reading: inout LoopReading) {}
-
     func drain(time: UInt64, completion: @escaping (_ cut: Int) -> Void) {
-        guard loop === jobs.loop, let pusher = jobs.parts?.pusher else { return completion(0) }
-        pusher.drain(time: time) { completion(0) }
+        guard loop === jobs.loop else { return completion(0) }
+        let completion = LoopBound(completion, on: loop)
+        jobs.assumeIsolated { jobs in
+            guard let pusher = jobs.parts?.pusher else { return completion.value(0) }
+            pusher.drain(time: time) { completion.value(0) }
+        }
     }
 }

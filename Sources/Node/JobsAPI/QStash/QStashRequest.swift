@@ -108,7 +108,7 @@ struct QStashRequest: Sendable {
     }
 
     private func keys() async throws -> Answer {
-        guard let texts = await call.jobs.onFirstLoop({ $0?.pusher.keys?.texts }) else {
+        guard let texts = await call.jobs.pushKeys?.texts else {
             throw Problem(.notFound, "There are no keys: set jobs.push.keysFile.")
         }
         return Self.object { json in
