@@ -11,10 +11,8 @@ extension NodeContext {
     ) {
         let countdown = Countdown(from: cache.shards.count, action: completion)
         for shard in cache.shards {
-            shard.loop.executeHereOrThere {
-                shard.assumeIsolated { shard in
-                    work(shard) { home.executeHereOrThere { countdown.arrive() } }
-                }
+            shard.tell { shard in
+                work(shard) { home.executeHereOrThere { countdown.arrive() } }
             }
         }
     }

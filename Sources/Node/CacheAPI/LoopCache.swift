@@ -10,6 +10,7 @@ package final class LoopCache: LoopPart {
     let loop: EventLoop
     let cache: CacheDirectory
     let shard: CacheShard
+    let keyspace: ShardKeyspace
     /// Nil if this node has no replicas.
     let replicas: ReplicaHost?
     /// Nil if this node has no replicas. Set before the first request.
@@ -19,6 +20,7 @@ package final class LoopCache: LoopPart {
         (api, node, loop) = (parts.api, parts.node, parts.loop)
         cache = node.cache
         shard = cache.shards[loop.index]
+        keyspace = shard.lendKeyspace()
         let replicated = replication?.connect(loop)
         replicas = replicated?.0
         coordinator = replicated?.1
@@ -47,9 +49,9 @@ package final class LoopCache: LoopPart {
             if let token, !token.permits(key: key) { return KeyPlace.forbidden }
             let owner = cache.loopIndex(of: key)
             guard owner == loop.index else { return KeyPlace.elsewhere(owner) }
-            guard !shard.isReserved(key) else { return .reserved }
+            guard !keyspace.isReserved(key) else { return .reserved }
             if isPlainGet {
-                CacheHandlers.answerFresh(shard, exchange, key)
+                CacheHandlers.answerFresh(keyspace, exchange, key)
             } else {
                 shard.assumeIsolated { shard in action.answer(exchange, key, body, on: shard, node) }
             }

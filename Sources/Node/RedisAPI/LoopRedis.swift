@@ -22,7 +22,7 @@ final class LoopRedis: LoopPart {
         executor = CommandExecutor(node: parts.node, loop: parts.loop)
         upstash = UpstashFront(executor: executor, access: access)
         pubsub = PubSubHub(node: parts.node, loop: parts.loop)
-        events = KeyEventPublisher(hub: pubsub, shard: executor.shard)
+        events = KeyEventPublisher(hub: pubsub, keyspace: executor.keyspace)
         resp = RESPLoopServer(executor: executor, access: access, connections: executor.redis.connections)
         waits = LoopWaits(executor)
         parts.api.fallback = upstash

@@ -57,14 +57,14 @@ import Testing
         source.put("key", "copied")
         let partition = cache.on("key") { $0.partition(of: "key".utf8.span) }
         let entry = source.on("key") { shard in
-            let store = shard.store(of: partition)
+            let store = shard.keyspace.store(of: partition)
             let held = store.versions(in: 0...(.max), countMax: 1)
             return store.entries(of: held.map(\.keyHash), bytesMax: .max).first
         }
         let copied = try #require(entry)
         cache.on("key") { shard in for caller in 0..<2 { callers.ask(caller, "key", on: shard) } }
         let toldAtOnce = cache.on("key") { shard in
-            let store = shard.store(of: partition)
+            let store = shard.keyspace.store(of: partition)
             #expect(store.apply(copied))
             return callers.outcomes(of: 1)
         }
@@ -185,10 +185,10 @@ import Testing
         let keyHash = XXH3.hash("key".utf8.span, seed: cache.directory.seed.rawValue)
         func deleteElsewhere() {
             cache.on("key") { shard in
-                let version = Version(time: shard.clockReading + 1, node: 9)
+                let version = Version(time: shard.keyspace.clockReading + 1, node: 9)
                 let mark = ReplicaEntry(keyHash: keyHash, version: version, content: .drop(.deleted, leavesMark: true))
-                _ = shard.store(of: shard.partition(of: "key".utf8.span)).apply(mark)
-                shard.merge(time: version.time)
+                _ = shard.keyspace.store(of: shard.partition(of: "key".utf8.span)).apply(mark)
+                shard.keyspace.merge(time: version.time)
             }
         }
         deleteElsewhere()
@@ -212,7 +212,7 @@ import Testing
         }
         cache.on("key") { shard in
             let partition = shard.partition(of: "key".utf8.span)
-            shard.setReign(partition, isPrimary: false, leavesMarks: true)
+            shard.keyspace.setReign(partition, isPrimary: false, leavesMarks: true)
         }
         #expect(callers.outcomes.wait { $0.count == 4 })
         #expect(callers.outcomes.now.suffix(2).allSatisfy { $0.outcome == .moved })

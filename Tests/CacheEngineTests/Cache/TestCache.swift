@@ -47,8 +47,7 @@ struct TestCache: Sendable {
 
     /// Runs `body` in the shard that has `key`, soon.
     func later(_ key: String, _ body: @escaping @Sendable (isolated CacheShard) -> Void) {
-        let shard = shard(of: key)
-        shard.loop.execute { shard.assumeIsolated { body($0) } }
+        shard(of: key).tellLater(body)
     }
 
     /// What each shard makes of `body`, one after the other.

@@ -65,7 +65,7 @@ import Testing
         for partition in PartitionID.all {
             let roots = [cache, copy].map { cache in
                 let shard = cache.directory.shards[cache.directory.loopIndex(of: partition)]
-                return shard.loop.wait { shard.store(of: partition).digestRoot }
+                return shard.loop.wait { shard.lendKeyspace().store(of: partition).digestRoot }
             }
             #expect(roots[0] == roots[1])
         }
@@ -83,7 +83,7 @@ import Testing
         let partition = PartitionID(of: "key".utf8.span, seed: cache.directory.seed)
         let shard = cache.directory.shards[0]
         let old = shard.loop.wait {
-            shard.store(of: partition).entries(
+            shard.keyspace.store(of: partition).entries(
                 of: [
                     XXH3.hash(
                         "key".utf8.span, seed: cache.directory.seed.rawValue)
@@ -106,12 +106,12 @@ import Testing
     @Test func whatIsWrittenAfterwardsIsNewer() throws {
         defer { try? FileManager.default.removeItem(at: folder) }
         let cache = try TestCache(loops: 1, isReplicated: true)
-        _ = cache.each { $0.merge(time: ($0.now + 400) << 16) }
+        _ = cache.each { $0.keyspace.merge(time: ($0.now + 400) << 16) }
         cache.put("key", "old")
         _ = write(cache)
         let copy = try TestCache(loops: 1, isReplicated: true)
         _ = try read(into: copy)
-        let before = cache.each { $0.clockReading }[0]
+        let before = cache.each { $0.keyspace.clockReading }[0]
         let after = copy.on("key") { $0.stamp() }
         #expect(after.time > before)
     }
@@ -127,7 +127,7 @@ import Testing
         let loading = try read(into: copy)
         #expect(loading.tally.entries == 1 && loading.tally.expired == 1 && copy.get("long") == "value")
         // Another node may have an older value.
-        #expect(copy.on("short") { $0.store(of: $0.partition(of: "short".utf8.span)).markCount } == 1)
+        #expect(copy.on("short") { $0.keyspace.store(of: $0.partition(of: "short".utf8.span)).markCount } == 1)
 
         let now = cache.on("key") { $0.now }
         let entry = ahead(of: now)

@@ -218,7 +218,7 @@ import Testing
                     let table = CommandTable.shared
                     let reply = CommandExecutor.reply { () throws(CommandError) in
                         let place = table.place(of: words.arguments[0])!
-                        return try table.keyedHandlers[place](cache.shards[loop.index].keyspace, words.arguments)
+                        return try table.keyedHandlers[place](cache.shards[loop.index].lendKeyspace(), words.arguments)
                     }
                     if case .ok = reply {} else { Issue.record("\(reply)") }
                 }

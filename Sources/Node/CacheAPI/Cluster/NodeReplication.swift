@@ -30,7 +30,7 @@ final class NodeReplication: ReplicatedPartitions, @unchecked Sendable {
 
     /// The replicas of a loop, and the coordinator of requests for them. On each loop in turn, before any serves.
     func connect(_ loop: EventLoop) -> (ReplicaHost, Coordinator) {
-        let shard = node.cache.shards[loop.index]
+        let shard = node.cache.shards[loop.index].lendKeyspace()
         let host = ReplicaHost(
             loop: loop, loopCount: node.group.loops.count, shard: shard, own: own, transport: hub,
             standings: standings)

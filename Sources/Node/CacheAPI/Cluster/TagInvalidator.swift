@@ -93,7 +93,7 @@ extension NodeContext {
     func readClocks(on home: EventLoop, completion: @escaping @Sendable (UInt64) -> Void) {
         let cache = cache
         group.gather(on: home) { loop in
-            cache.shards[loop.index].clockReading
+            cache.shards[loop.index].assumeIsolated { $0.keyspace.clockReading }
         } completion: { readings in
             completion(readings.max() ?? 0)
         }

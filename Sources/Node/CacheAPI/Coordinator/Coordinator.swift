@@ -14,6 +14,7 @@ package final class Coordinator: @unchecked Sendable {
     package let loop: EventLoop
     package let node: NodeContext
     package let shard: CacheShard
+    package let keyspace: ShardKeyspace
     package let replicas: any ReplicaService
     package let forwarder: Forwarder
     /// Nil if the node has no Redis front. Set before the first request.
@@ -29,6 +30,7 @@ package final class Coordinator: @unchecked Sendable {
         self.replicas = replicas
         self.port = port
         shard = node.cache.shards[loop.index]
+        keyspace = shard.lendKeyspace()
         var random = SystemRandom()
         forwarder = Forwarder(loop: loop.index, firstID: WriteID(high: random.next(), low: random.next() >> 17))
         forwarder.connect(host: self, replicas: replicas)
@@ -46,7 +48,8 @@ package final class Coordinator: @unchecked Sendable {
     ///
     /// - Parameter isLocal: any complete copy will do.
     package func mayRead(_ partition: PartitionID, isLocal: Bool = false) -> Bool {
-        guard isLocal && replicas.holds(partition) || forwarder.mayRead(partition), !shard.isReserved(partition) else {
+        guard isLocal && replicas.holds(partition) || forwarder.mayRead(partition), !keyspace.isReserved(partition)
+        else {
             return false
         }
         commitDropsAtEndOfTurn()
@@ -55,7 +58,7 @@ package final class Coordinator: @unchecked Sendable {
 
     /// Whether a request may run at once, without the forwarder.
     package func mayRun(_ partition: PartitionID, isRead: Bool, isLocal: Bool) -> Bool {
-        isSolo ? !shard.isReserved(partition) : isRead && mayRead(partition, isLocal: isLocal)
+        isSolo ? !keyspace.isReserved(partition) : isRead && mayRead(partition, isLocal: isLocal)
     }
 
     /// Calls `completion` on this loop, now or later, once. `time`: milliseconds that the client waits.
@@ -109,7 +112,7 @@ extension Coordinator: ForwarderHost {
     }
 
     package func awaitsReservation(of partition: PartitionID) -> Bool {
-        guard shard.isReserved(partition) else { return false }
+        guard keyspace.isReserved(partition) else { return false }
         shard.assumeIsolated { shard in
             shard.whenFree([partition]) { [self] _ in loop.execute { [self] in forwarder.routesChanged([partition]) } }
         }

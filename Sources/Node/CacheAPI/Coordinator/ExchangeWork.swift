@@ -169,7 +169,7 @@ final class ForwardedExchange: Work, AnswerReceiver {
         let (shard, node, bytes, body) = (coordinator.shard, coordinator.node, bytes, body)
         guard let (exchange, action) = request else {
             var outcome: [UInt8] = [0]
-            _ = shard.withFreshEntry(bytes.span.extracting(body)) {
+            _ = coordinator.keyspace.show(bytes.span.extracting(body)) {
                 outcome = ServedEntry($0, now: shard.loop.now).found
             }
             return coordinator.forwarder.ran(number, outcome)

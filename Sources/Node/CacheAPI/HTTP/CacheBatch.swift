@@ -36,17 +36,15 @@ enum CacheBatch {
         guard !operations.isEmpty else { return gathering.answer() }
         for (index, share) in dealt.enumerated() where !share.isEmpty {
             let shard = node.cache.shards[index]
-            shard.loop.executeHereOrThere {
-                shard.assumeIsolated { shard in
-                    let partitions = Set(share.map { shard.partition(of: $0.operation.key.span) })
-                    shard.whenFree(Array(partitions)) { shard in
-                        let results = share.map { numbered in
-                            let json = numbered.operation.run(
-                                on: shard, within: allowance, requestID: requestID, bound: bound)
-                            return Rendered(number: numbered.number, json: json)
-                        }
-                        home.executeHereOrThere { gathering.add(results) }
+            shard.tell { shard in
+                let partitions = Set(share.map { shard.partition(of: $0.operation.key.span) })
+                shard.whenFree(Array(partitions)) { shard in
+                    let results = share.map { numbered in
+                        let json = numbered.operation.run(
+                            on: shard, within: allowance, requestID: requestID, bound: bound)
+                        return Rendered(number: numbered.number, json: json)
                     }
+                    home.executeHereOrThere { gathering.add(results) }
                 }
             }
         }

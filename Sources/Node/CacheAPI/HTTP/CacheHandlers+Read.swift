@@ -10,10 +10,10 @@ extension CacheHandlers {
     /// `GET /v1/cache/{key}`
     static func get(_ shard: isolated CacheShard, _ exchange: HTTPExchange, _ key: Span<UInt8>) {
         let head = exchange.head
-        guard !head.query.isEmpty else { return answerFresh(shard, exchange, key) }
+        guard !head.query.isEmpty else { return answerFresh(shard.keyspace, exchange, key) }
         let query = CacheQuery(head.query, allowed: [.consistency, .refresh, .wait])
         guard query.faults.isEmpty else { return exchange.respond(invalid: query.faults) }
-        guard let lease = query.refresh else { return answerFresh(shard, exchange, key) }
+        guard let lease = query.refresh else { return answerFresh(shard.keyspace, exchange, key) }
         guard BrowserRules.allowChange(exchange) else { return }
         let now = shard.loop.monotonicNow
         if exchange.waitsUntil == 0 { exchange.waitsUntil = now + query.wait }
@@ -22,9 +22,9 @@ extension CacheHandlers {
     }
 
     /// A fresh value, or a miss. On the shard's loop.
-    static func answerFresh(_ shard: CacheShard, _ exchange: HTTPExchange, _ key: Span<UInt8>) {
-        let now = shard.loop.now
-        let isHit = shard.withFreshEntry(key) { entry in
+    static func answerFresh(_ keyspace: ShardKeyspace, _ exchange: HTTPExchange, _ key: Span<UInt8>) {
+        let now = keyspace.now
+        let isHit = keyspace.show(key) { entry in
             answer(exchange, ServedEntry(entry, now: now), isShared: true, token: nil)
         }
         if !isHit { answerMiss(exchange, token: nil) }

@@ -30,7 +30,7 @@ extension LoopCache {
                 coordinator.mayRun(partition, isRead: isRead, isLocal: query?.isLocal ?? false)
             else { return .primary(partition) }
             if action == .get, head.query.isEmpty {
-                CacheHandlers.answerFresh(shard, exchange, key)
+                CacheHandlers.answerFresh(keyspace, exchange, key)
             } else {
                 shard.assumeIsolated { shard in action.answer(exchange, key, body, on: shard, node) }
             }

@@ -41,7 +41,7 @@ package enum PartitionQuestions {
             preconditionFailure("loop \(loop.index) has no replicas")
         }
         let (shard, partition) = (coordinator.shard, work.partition)
-        let isHere = !work.isChange && !shard.isReserved(partition) && coordinator.mayRead(partition)
+        let isHere = !work.isChange && !coordinator.keyspace.isReserved(partition) && coordinator.mayRead(partition)
         guard !isReserved, !isHere else {
             return completion(result(of: shard.assumeIsolated { work.answer(of: $0) }))
         }

@@ -20,7 +20,7 @@ final class LoopWaits {
     init(_ executor: CommandExecutor) {
         self.executor = executor
         let keyspace = executor.keyspace
-        room = WaitingRoom(executor.shard) { keyspace.supply(for: $0) }
+        room = WaitingRoom(keyspace) { keyspace.supply(for: $0) }
     }
 
     /// Unique in the cluster, as far as chance goes. A collision would only end a wait early.

@@ -32,7 +32,7 @@ final class CommandExecutor: @unchecked Sendable {
         (redis, cache) = (node.redis, node.cache)
         self.loop = loop
         shard = cache.shards[loop.index]
-        keyspace = shard.keyspace
+        keyspace = shard.lendKeyspace()
         statistics = CommandStatistics(rows: table.rows.count)
         isAlone = cache.shards.count == 1
     }
@@ -144,13 +144,11 @@ extension CommandExecutor {
         let found = Collected<WatchedKey>(from: byLoop.count, completion: completion)
         for (owner, keys) in byLoop {
             let (shard, home) = (cache.shards[owner], loop)
-            shard.loop.executeHereOrThere {
-                shard.assumeIsolated { shard in
-                    shard.whenFree(Array(Set(keys.map { shard.partition(of: $0.span) }))) { shard in
-                        let keyspace = shard.keyspace
-                        let versions = keys.map { WatchedKey($0, in: keyspace) }
-                        home.executeHereOrThere { found.add(versions) }
-                    }
+            shard.tell { shard in
+                shard.whenFree(Array(Set(keys.map { shard.partition(of: $0.span) }))) { shard in
+                    let keyspace = shard.keyspace
+                    let versions = keys.map { WatchedKey($0, in: keyspace) }
+                    home.executeHereOrThere { found.add(versions) }
                 }
             }
         }

@@ -39,12 +39,10 @@ final class Flush: @unchecked Sendable {
         let partitions = stride(from: loop, to: PartitionID.count, by: shards.count).map {
             PartitionID(rawValue: UInt16($0))
         }
-        shard.loop.executeHereOrThere { [self] in
-            shard.assumeIsolated { shard in
-                shard.reserve(partitions) { [self] _, ticket in
-                    tickets[loop] = ticket
-                    reserve(loop + 1)
-                }
+        shard.tell { [self] shard in
+            shard.reserve(partitions) { [self] _, ticket in
+                tickets[loop] = ticket
+                reserve(loop + 1)
             }
         }
     }

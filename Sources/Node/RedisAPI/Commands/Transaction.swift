@@ -154,14 +154,12 @@ extension Transaction {
 extension Transaction {
     private func runOnOneLoop(_ stop: Stop) {
         let shard = shards[stop.loop]
-        shard.loop.executeHereOrThere { [self] in
-            shard.assumeIsolated { shard in
-                shard.whenFree(stop.partitions) { [self] shard in
-                    lookForGoneKeys(on: shard.keyspace, of: stop.loop)
-                    let outcome = runAtOnce(on: shard.keyspace)
-                    noteChanges(on: shard.loop)
-                    home.executeHereOrThere { [self] in finish(outcome) }
-                }
+        shard.tell { [self] shard in
+            shard.whenFree(stop.partitions) { [self] shard in
+                lookForGoneKeys(on: shard.keyspace, of: stop.loop)
+                let outcome = runAtOnce(on: shard.keyspace)
+                noteChanges(on: shard.loop)
+                home.executeHereOrThere { [self] in finish(outcome) }
             }
         }
     }
@@ -195,15 +193,13 @@ extension Transaction {
     private func reserve(_ index: Int, next: @escaping @Sendable (Transaction) -> Void) {
         guard index < stops.count else { return home.executeHereOrThere { [self] in next(self) } }
         let shard = shards[stops[index].loop]
-        shard.loop.executeHereOrThere { [self] in
-            shard.assumeIsolated { shard in
-                shard.reserve(stops[index].partitions) { [self] shard, ticket in
-                    stops[index].ticket = ticket
-                    let keys = shard.keyspace
-                    lookForGoneKeys(on: keys, of: stops[index].loop)
-                    for key in stops[index].keys { entries.append((key, copy(of: key, in: keys))) }
-                    reserve(index + 1, next: next)
-                }
+        shard.tell { [self] shard in
+            shard.reserve(stops[index].partitions) { [self] shard, ticket in
+                stops[index].ticket = ticket
+                let keys = shard.keyspace
+                lookForGoneKeys(on: keys, of: stops[index].loop)
+                for key in stops[index].keys { entries.append((key, copy(of: key, in: keys))) }
+                reserve(index + 1, next: next)
             }
         }
     }
@@ -247,15 +243,13 @@ extension Transaction {
         for stop in stops {
             let changes = stop.keys.map { ($0, keys.change(of: $0)) }
             let (shard, home) = (shards[stop.loop], home)
-            shard.loop.executeHereOrThere {
-                shard.assumeIsolated { shard in
-                    let keyspace = shard.keyspace
-                    keyspace.apply(changes, hasReservedRoom: isDone && room > 0)
-                    self.noteChanges(on: shard.loop)
-                    if isLast { shard.release(stop.ticket) }
-                }
-                home.executeHereOrThere { countdown.arrive() }
+            shard.tell { shard in
+                let keyspace = shard.keyspace
+                keyspace.apply(changes, hasReservedRoom: isDone && room > 0)
+                self.noteChanges(on: shard.loop)
+                if isLast { shard.release(stop.ticket) }
             }
+            home.executeHereOrThere { countdown.arrive() }
         }
     }
 }
@@ -271,7 +265,7 @@ extension Transaction {
     private func meet(attemptsLeft: Int) {
         let control = executor.redis.scripts
         executor.node.group.meeting.run(as: home) { [self] in
-            guard control.holdsAllPartitions || !shards.contains(where: { $0.hasReservations }) else {
+            guard control.holdsAllPartitions || !executors.contains(where: \.keyspace.hasReservations) else {
                 return attemptsLeft > 1 ? meet(attemptsLeft: attemptsLeft - 1) : home.execute { [self] in reserveAll() }
             }
             let outcome =
@@ -296,10 +290,14 @@ extension Transaction {
 
     /// Within a meeting. Nil if a second node has joined since the transaction began.
     private func onAllLoops<Result>(_ body: (NodeKeyspace) -> Result) -> Result? {
-        guard !shards.contains(where: { LoopRedis.of($0.loop).executor.hasOthers }) else { return nil }
+        let executors = executors
+        guard !executors.contains(where: \.hasOthers) else { return nil }
         defer { for shard in shards { noteChanges(on: shard.loop) } }
-        return body(NodeKeyspace(executor.cache))
+        return body(NodeKeyspace(executor.cache, parts: executors.map(\.keyspace)))
     }
+
+    /// Those of all loops. Within a meeting.
+    private var executors: [CommandExecutor] { shards.map { LoopRedis.of($0.loop).executor } }
 }
 
 // MARK: - With commands that ask every loop
@@ -368,7 +366,7 @@ extension Transaction {
         }
         for stop in stops {
             let (shard, home) = (shards[stop.loop], home)
-            shard.loop.executeHereOrThere { [self] in
+            shard.tell { [self] shard in
                 let keyspace = shard.keyspace
                 let found = stop.keys.map { (key: $0, entry: copy(of: $0, in: keyspace)) }
                 home.executeHereOrThere { [self] in

@@ -127,7 +127,7 @@ final class CommandPool: CommandDecoder {
 
     init(_ coordinator: Coordinator) {
         (forwarder, shard, node) = (coordinator.forwarder, coordinator.shard, coordinator.node)
-        keyspace = shard.keyspace
+        keyspace = coordinator.keyspace
         gate = StructureGate(coordinator)
         account = coordinator.node.cache.account
     }

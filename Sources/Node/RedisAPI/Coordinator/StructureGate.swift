@@ -29,7 +29,7 @@ final class StructureGate {
         replicas = coordinator.replicas
         cluster = LoopParts.of(coordinator.loop).cluster
         account = coordinator.node.cache.account
-        keyspace = coordinator.shard.keyspace
+        keyspace = coordinator.keyspace
     }
 
     /// Reports the outcome of `body` to the forwarder, or postpones or refuses the change.

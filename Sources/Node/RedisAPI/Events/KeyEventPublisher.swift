@@ -8,7 +8,7 @@ import RedisCommands
 /// Events wait until the end of the turn, because the script or transaction that caused them may still be undone.
 final class KeyEventPublisher {
     private let hub: PubSubHub
-    private let shard: CacheShard
+    private let keyspace: ShardKeyspace
     private var types: KeyEventTypes = []
     private var pending: [KeyEvent] = []
     private var pendingBytes = 0
@@ -22,9 +22,9 @@ final class KeyEventPublisher {
     /// Milliseconds.
     private static let collectingInterval: UInt64 = 10
 
-    init(hub: PubSubHub, shard: CacheShard) {
+    init(hub: PubSubHub, keyspace: ShardKeyspace) {
         self.hub = hub
-        self.shard = shard
+        self.keyspace = keyspace
     }
 
     /// That of the loop that runs the present command; nil while its events are off.
@@ -48,7 +48,7 @@ final class KeyEventPublisher {
 
     /// Keys that left before or during a command come before its own events.
     func post(_ events: [KeyEvent]) {
-        for (key, isEvicted) in shard.takeDepartures(goesOn: watchesDepartures).keys {
+        for (key, isEvicted) in keyspace.takeDepartures(goesOn: watchesDepartures).keys {
             append(isEvicted ? KeyEvent(.evicted, "evicted", key) : KeyEvent(.expired, "expired", key))
         }
         for event in events { append(event) }

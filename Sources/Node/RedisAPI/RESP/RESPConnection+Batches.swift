@@ -22,10 +22,8 @@ extension RESPConnection {
             batches[owner] = nil
             isBatchUnderWay[owner] = true
             let (shard, home) = (server.executor.cache.shards[owner], connection.loop)
-            shard.loop.execute { [self] in
-                shard.assumeIsolated { shard in
-                    batch.run(on: shard) { home.execute { [self] in received(batch, from: owner) } }
-                }
+            shard.tellLater { [self] shard in
+                batch.run(on: shard) { home.execute { [self] in received(batch, from: owner) } }
             }
         }
     }

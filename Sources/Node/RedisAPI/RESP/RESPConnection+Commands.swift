@@ -105,7 +105,7 @@ extension RESPConnection {
     }
 
     private func isReserved(_ keys: KeyPlaces, _ arguments: Arguments) -> Bool {
-        guard executor.shard.hasReservations else { return false }
-        return keys.contains { executor.shard.isReserved(arguments[$0]) }
+        guard executor.keyspace.hasReservations else { return false }
+        return keys.contains { executor.keyspace.isReserved(arguments[$0]) }
     }
 }

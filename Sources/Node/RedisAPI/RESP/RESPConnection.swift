@@ -344,7 +344,7 @@ extension RESPConnection {
                 return true
             }
         }
-        if executor.shard.isReserved(key) {
+        if executor.keyspace.isReserved(key) {
             return runAlone(begin(table.commands[place], place), arguments)
         }
         if plan.kind == .get {

@@ -38,7 +38,7 @@ final class RemoteBatch: @unchecked Sendable {
         let table = CommandTable.shared
         let (keys, arguments) = (shard.keyspace, arguments)
         for index in first..<places.count {
-            if shard.isReserved(arguments[index][1]) {
+            if keys.isReserved(arguments[index][1]) {
                 let partition = shard.partition(of: arguments[index][1])
                 return shard.whenFree([partition]) { [self] shard in
                     answer(index, table, shard.keyspace)

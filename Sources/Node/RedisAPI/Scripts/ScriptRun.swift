@@ -156,7 +156,7 @@ final class ScriptRun {
         guard mayUseUndeclared, scope.database.isGroup || !executor.hasOthers else { throw .searchInScript }
         guard let partition = scope.database.partition else {
             hasMadeUpKeys = true
-            try reach(isOnThisLoop: executor.isAlone && !executor.shard.hasReservations)
+            try reach(isOnThisLoop: executor.isAlone && !executor.keyspace.hasReservations)
             return executor.cache.shards
         }
         try reach(isOnThisLoop: true)
@@ -200,7 +200,7 @@ final class ScriptRun {
         let partition = executor.shard.partition(of: name)
         try reach(
             isOnThisLoop: executor.cache.loopIndex(of: partition) == executor.loop.index
-                && !executor.shard.isReserved(partition))
+                && !executor.keyspace.isReserved(partition))
     }
 
     private func run(_ command: Command, _ words: Arguments) throws(CommandError) -> Reply {

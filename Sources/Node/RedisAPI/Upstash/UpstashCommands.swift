@@ -61,13 +61,13 @@ extension UpstashFront {
     }
 
     private func isReserved(_ keys: KeyPlaces, _ arguments: Arguments) -> Bool {
-        guard executor.shard.hasReservations else { return false }
-        return keys.contains { executor.shard.isReserved(arguments[$0]) }
+        guard executor.keyspace.hasReservations else { return false }
+        return keys.contains { executor.keyspace.isReserved(arguments[$0]) }
     }
 
     /// Whether this loop may read `key` now.
     func isHere(_ key: Span<UInt8>) -> Bool {
-        guard key.count <= CacheKey.lengthMax, !DatabaseID.isReserved(key), !executor.shard.isReserved(key) else {
+        guard key.count <= CacheKey.lengthMax, !DatabaseID.isReserved(key), !executor.keyspace.isReserved(key) else {
             return false
         }
         guard executor.isAlone || executor.cache.loopIndex(of: key) == executor.loop.index else { return false }

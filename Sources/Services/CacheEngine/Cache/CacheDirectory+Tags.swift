@@ -16,7 +16,7 @@ extension CacheDirectory: TagBook {
     package func learnTags(_ excerpt: TagExcerpt) {
         let excerpt = excerpt.upTo(milliseconds: first.loop.now + HybridClock.aheadMax)
         for shard in shards {
-            shard.loop.executeHereOrThere { shard.assumeIsolated { $0.learn(excerpt) } }
+            shard.tell { $0.learn(excerpt) }
         }
     }
 }

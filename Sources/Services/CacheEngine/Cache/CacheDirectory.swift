@@ -36,14 +36,14 @@ package struct CacheDirectory: Sendable {
         }
         self.shards = shards
         for shard in shards {
-            shard.loop.execute { shard.assumeIsolated { $0.startUpkeep() } }
+            shard.tellLater { $0.startUpkeep() }
         }
     }
 
     /// What a full cache does from now on, each shard as soon as it hears of it. From any thread.
     package func adopt(_ policy: CacheTable.Policy) {
         for shard in shards {
-            shard.loop.execute { shard.assumeIsolated { $0.adopt(policy) } }
+            shard.tellLater { $0.adopt(policy) }
         }
     }
 

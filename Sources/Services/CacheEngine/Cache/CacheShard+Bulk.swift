@@ -43,7 +43,7 @@ extension CacheShard {
         while partition < PartitionID.count {
             guard partitionsLeft > 0, box.contents.table.entries > enough else {
                 let (partition, cursor) = (partition, cursor)
-                return goOn {
+                return tellLater {
                     $0.clear(database, before: version, partition: partition, from: cursor, completion: completion)
                 }
             }
@@ -78,12 +78,7 @@ extension CacheShard {
         for key in keys { _ = remove(key.span) }
         settleUpkeep()
         guard let next else { return completion() }
-        goOn { $0.remove(prefix: prefix, from: next, completion: completion) }
-    }
-
-    /// The next step, after what else waits for this loop.
-    private func goOn(_ step: @escaping @Sendable (isolated CacheShard) -> Void) {
-        loop.execute { self.assumeIsolated { step($0) } }
+        tellLater { $0.remove(prefix: prefix, from: next, completion: completion) }
     }
 }
 

@@ -91,10 +91,7 @@ extension CacheShard {
             return waiter.answer(.overloaded, on: self)
         }
         waiters[number] = ParkedWaiter(key: [UInt8](span: key), waiter: waiter, charge: charge)
-        let shard = self
-        waiter.whenLeaving {
-            shard.loop.execute { shard.assumeIsolated { $0.cancelWaiter(number) } }
-        }
+        waiter.whenLeaving { [self] in tellLater { $0.cancelWaiter(number) } }
     }
 
     /// One that waits no longer, which is to be answered; nil: it has been.
@@ -175,17 +172,7 @@ extension CacheShard {
             }, answersLater: answersLater)
     }
 
-    /// This node reigns no longer over `partition`. Those who wait are told in another call, when whoever says so is
-    /// done; what moves in one turn is looked up at once.
-    nonisolated func moveLeases(of partition: PartitionID) {
-        guard box.hasLeases else { return }
-        if box.reignsLost.isEmpty {
-            loop.execute { self.assumeIsolated { $0.endMovedLeases() } }
-        }
-        box.reignsLost.insert(partition)
-    }
-
-    private func endMovedLeases() {
+    func endMovedLeases() {
         let lost = box.reignsLost.filter { !box.contents.table.isOwn($0) }
         box.reignsLost = []
         let seed = seed
@@ -217,7 +204,7 @@ extension CacheShard {
     private func answer(_ parked: ParkedWaiter?, _ outcome: RefreshOutcome, _ isLater: Bool) {
         guard let parked else { return }
         guard isLater else { return parked.waiter.answer(outcome, on: self) }
-        loop.execute { self.assumeIsolated { $0.answerNow(parked, outcome) } }
+        tellLater { $0.answerNow(parked, outcome) }
     }
 
     /// Its client may have left since it was looked at.
@@ -255,11 +242,7 @@ extension CacheShard {
             leaseTimer?.stop()
             return
         }
-        let timer =
-            leaseTimer
-            ?? LoopTimer(loop: loop) { [unowned self] in
-                assumeIsolated { $0.tickLeases() }
-            }
+        let timer = leaseTimer ?? LoopTimer(loop: loop) { [unowned self] in tickLeases() }
         leaseTimer = timer
         let now = loop.monotonicNow
         timer.start(after: wakeAt > now ? wakeAt - now : 0)

@@ -6,11 +6,11 @@ package import Replication
 ///
 /// Pinned to its loop, so a request that is on the right loop already enters it without a hop. It decides nothing: what
 /// may be stored, evicted or leased is the business of its cores.
-package actor CacheShard {
+package actor CacheShard: LoopActor {
     package nonisolated let loop: EventLoop
-    package nonisolated var unownedExecutor: UnownedSerialExecutor { unsafe loop.asUnownedSerialExecutor() }
 
-    nonisolated let box: ShardBox
+    let box: ShardBox
+    package private(set) lazy var keyspace = ShardKeyspace(self, box)
     var leases: RefreshLeases
     nonisolated let seed: PlacementSeed
     nonisolated let account: MemoryAccount
@@ -85,12 +85,6 @@ extension CacheShard {
         _ key: Span<UInt8>, allowStale: Bool = false, isCounted: Bool = true, _ body: (borrowing CacheEntry) -> Void
     ) -> Bool {
         box.contents.show(key, allowStale: allowStale, isCounted: isCounted, now: loop.now, body)
-    }
-
-    /// `withEntry` for a fresh entry, for code that runs on the shard's loop and has not entered the shard.
-    package nonisolated func withFreshEntry(_ key: Span<UInt8>, _ body: (borrowing CacheEntry) -> Void) -> Bool {
-        loop.assertInLoop()
-        return box.contents.show(key, allowStale: false, now: loop.now, body)
     }
 
     /// Shows entries in the order of a scan; see `CacheTable.scan`.
@@ -219,11 +213,15 @@ extension CacheShard {
 extension CacheShard {
     /// Begins to expire, shed and tidy by a timer.
     func startUpkeep() {
-        let timer = LoopTimer(loop: loop) { [unowned self] in
-            assumeIsolated { $0.keepUp() }
-        }
+        let timer = LoopTimer(loop: loop) { [unowned self] in keepUp() }
         timer.start(after: Self.upkeepInterval)
         upkeepTimer = timer
+    }
+
+    /// A step of upkeep is over.
+    func settleUpkeep() {
+        box.contents.table.settleChanges()
+        if !box.contents.table.changes.isEmpty { box.upkeepWatcher?() }
     }
 
     private func keepUp() {

@@ -27,9 +27,9 @@ extension CacheTable {
     }
 }
 
-extension CacheShard {
-    /// Returns the departures since the last call. Further ones are noted only if `goesOn` is set. On the shard's loop.
-    package nonisolated func takeDepartures(goesOn: Bool) -> Departures {
+extension ShardKeyspace {
+    /// Returns the departures since the last call. Further ones are noted only if `goesOn` is set.
+    package func takeDepartures(goesOn: Bool) -> Departures {
         loop.assertInLoop()
         defer { box.contents.table.departures = goesOn ? Departures() : nil }
         return box.contents.table.departures ?? Departures()

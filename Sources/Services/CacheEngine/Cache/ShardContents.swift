@@ -1,11 +1,8 @@
 import Cluster
 import Structures
 
-/// The contents of a shard, boxed so that code on its loop can read without entering the actor, which would cost a
-/// tenth of what a whole cache hit costs in this process.
-final class ShardBox: @unchecked Sendable {
-    // Used on the shard's loop only: by the isolated shard, or after an assertion that this is the loop.
-
+/// The state that a `CacheShard` shares with its `ShardKeyspace`.
+final class ShardBox {
     var contents: ShardContents
     /// Commands over several loops that have partitions of this one.
     var reservations = PartitionReservations()

@@ -1,18 +1,7 @@
 package import Cluster
 
-/// Reservations of partitions by commands over several loops. All on the shard's loop.
+/// Reservations of partitions by commands over several loops.
 extension CacheShard {
-    /// Whether any partition of this loop is reserved. Almost never: what is asked before each access by a key.
-    package nonisolated var hasReservations: Bool { box.hasReservations }
-
-    package nonisolated func isReserved(_ key: Span<UInt8>) -> Bool {
-        box.hasReservations && !box.reservations.isFree(PartitionID(of: key, seed: seed))
-    }
-
-    package nonisolated func isReserved(_ partition: PartitionID) -> Bool {
-        box.hasReservations && !box.reservations.isFree(partition)
-    }
-
     /// Reserves `partitions` of this loop, each named once, and calls `granted` with a ticket for `release`, now or
     /// later.
     package func reserve(
@@ -58,4 +47,17 @@ extension CacheShard {
     }
 
     package nonisolated func partition(of key: Span<UInt8>) -> PartitionID { PartitionID(of: key, seed: seed) }
+}
+
+extension ShardKeyspace {
+    /// Whether any partition of this loop is reserved. Almost never: what is asked before each access by a key.
+    package var hasReservations: Bool { box.hasReservations }
+
+    package func isReserved(_ key: Span<UInt8>) -> Bool {
+        box.hasReservations && !box.reservations.isFree(shard.partition(of: key))
+    }
+
+    package func isReserved(_ partition: PartitionID) -> Bool {
+        box.hasReservations && !box.reservations.isFree(partition)
+    }
 }

@@ -11,9 +11,9 @@ package final class NodeKeyspace: ForwardingKeyspace {
     /// While a batch runs, all tables share one `WriteBatch`.
     private var batchDepth = 0
 
-    package init(_ cache: CacheDirectory) {
+    package init(_ cache: CacheDirectory, parts: [ShardKeyspace]) {
         self.cache = cache
-        parts = cache.shards.map { $0.keyspace }
+        self.parts = parts
         now = parts.reduce(0) { max($0, $1.now) }
     }
 
@@ -22,16 +22,16 @@ package final class NodeKeyspace: ForwardingKeyspace {
     package var isInPlace: Bool { true }
 
     package func beginBatch() {
-        let batch = cache.shards[0].box.contents.table.batch
-        for shard in cache.shards { shard.box.contents.table.batch = batch }
+        let batch = parts[0].box.contents.table.batch
+        for part in parts { part.box.contents.table.batch = batch }
         batch.begin()
         batchDepth += 1
     }
 
     package func endBatch() {
-        cache.shards[0].box.contents.table.batch.end()
+        parts[0].box.contents.table.batch.end()
         batchDepth -= 1
-        if batchDepth == 0 { for shard in cache.shards { shard.box.contents.table.batch = WriteBatch() } }
+        if batchDepth == 0 { for part in parts { part.box.contents.table.batch = WriteBatch() } }
     }
 
     package func keyspace(of key: Span<UInt8>) -> any Keyspace { parts[cache.loopIndex(of: key)] }
@@ -46,8 +46,8 @@ package final class NodeKeyspace: ForwardingKeyspace {
         }
         var room = 0
         defer { cache.account.release(room) }
-        for (shard, share) in zip(cache.shards, shares) where share.count > 1 {
-            room += try shard.box.contents.table.reserveRoom(forPairsOf: share.arguments, now: now)
+        for (part, share) in zip(parts, shares) where share.count > 1 {
+            room += try part.box.contents.table.reserveRoom(forPairsOf: share.arguments, now: now)
         }
         for index in stride(from: 1, to: words.count, by: 2) {
             let part = parts[cache.loopIndex(of: words[index])]

@@ -2,16 +2,18 @@ import Cluster
 package import Reactor
 package import Structures
 
-/// The entries of one loop as commands see them: straight into the shard's table. Used on its loop only, which whoever
-/// takes it from the shard asserts.
+/// The entries of one loop as commands and replication see them: straight into the shard's table.
+///
+/// Entering the actor would add 6 % to a GET, so code on the shard's loop borrows this view once and keeps it. It is
+/// not Sendable, which keeps it on that loop.
 package final class ShardKeyspace: Keyspace {
-    private let shard: CacheShard
-    private let box: ShardBox
-    private let loop: EventLoop
+    let shard: CacheShard
+    let box: ShardBox
+    let loop: EventLoop
 
-    init(_ shard: CacheShard) {
+    init(_ shard: CacheShard, _ box: ShardBox) {
         self.shard = shard
-        box = shard.box
+        self.box = box
         loop = shard.loop
     }
 
@@ -195,9 +197,8 @@ package final class ShardKeyspace: Keyspace {
 }
 
 extension CacheShard {
-    /// The entries of this loop for commands that run on it.
-    package nonisolated var keyspace: ShardKeyspace {
-        loop.assertInLoop()
-        return ShardKeyspace(self)
+    /// The keyspace, for code outside the actor. Traps unless it is called on the shard's loop.
+    package nonisolated func lendKeyspace() -> ShardKeyspace {
+        assumeIsolated { LoopBound($0.keyspace, on: loop) }.value
     }
 }

@@ -5,16 +5,15 @@ package import Replication
 /// One partition of a shard as its replica sees it. A view: its copies show the same. On the shard's loop only.
 package struct PartitionStore: ReplicaStore {
     private let shard: CacheShard
+    private let box: ShardBox
     package let partition: PartitionID
     private let place: Int
 
-    init(_ shard: CacheShard, _ partition: PartitionID) {
-        self.shard = shard
+    init(_ keyspace: ShardKeyspace, _ partition: PartitionID) {
+        (shard, box) = (keyspace.shard, keyspace.box)
         self.partition = partition
-        place = shard.box.contents.table.partitions.place(of: partition)
+        place = box.contents.table.partitions.place(of: partition)
     }
-
-    private var box: ShardBox { shard.box }
 
     package var digestRoot: UInt64 { box.contents.table.partitions[place].digest.root }
 
@@ -49,7 +48,7 @@ package struct PartitionStore: ReplicaStore {
     /// applying this.
     private func endLease(_ entry: ReplicaEntry) {
         if entry.keyHash == CacheTable.clearedHash || entry.keyHash == DatabaseID.zero.flushHash {
-            return shard.assumeIsolated { $0.voidLeases(of: partition, answersLater: true) }
+            return shard.assumeIsolated { [partition] in $0.voidLeases(of: partition, answersLater: true) }
         }
         guard case .put(let bytes) = entry.content, let parts = try? EntryCodec.Parts(bytes.span) else { return }
         let key = [UInt8](span: parts.key)

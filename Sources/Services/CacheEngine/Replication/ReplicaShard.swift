@@ -1,8 +1,8 @@
 package import Cluster
 package import Replication
 
-/// What replication asks of the shard of its loop: a `CacheShard`, or in tests something simpler. On the loop.
-package protocol ReplicaShard: AnyObject, Sendable {
+/// What replication asks of the shard of its loop: a `ShardKeyspace`, or in tests something simpler.
+package protocol ReplicaShard: AnyObject {
     associatedtype Store: ReplicaStore
 
     /// A view of what is held of one partition; cheap.

@@ -35,6 +35,7 @@ final class SnapshotIntake: @unchecked Sendable {
     // Used on its loop only; the thread that reads the file at most carries the reference there.
 
     private let shard: CacheShard
+    private lazy var keyspace = shard.lendKeyspace()
     /// Something went on after the snapshot was begun.
     private let isOvertaken: Bool
     private(set) var tally = SnapshotTally()
@@ -83,24 +84,24 @@ final class SnapshotIntake: @unchecked Sendable {
             if outcome == .taken { latest = max(latest, version.time) }
             if block.kind == .entries { tally.count(outcome) }
         }
-        shard.merge(time: latest)
+        keyspace.merge(time: latest)
     }
 
     private func takeThing(
         _ reader: inout WireReader, _ block: SnapshotBlock
     ) throws(WireFault) -> (Version, Restored) {
-        let place = shard.box.contents.table.partitions.place(of: block.partition)
+        let place = keyspace.box.contents.table.partitions.place(of: block.partition)
         let now = shard.loop.now
         guard block.kind == .entries else {
             let keyHash = try reader.number(UInt64.self)
             let version = Version(time: try reader.number(), node: try reader.number())
-            return (version, shard.box.contents.table.restore(mark: keyHash, version, at: place, now: now))
+            return (version, keyspace.box.contents.table.restore(mark: keyHash, version, at: place, now: now))
         }
         let length = Int(try reader.number(UInt32.self))
         let version = Version(time: try reader.number(), node: try reader.number())
         let entry = try reader.span(length)
         guard EntryCodec.isPart(entry) else {
-            return (version, shard.box.contents.table.restore(entry, version, at: place, now: now))
+            return (version, keyspace.box.contents.table.restore(entry, version, at: place, now: now))
         }
         // A structure that has lost a part to damage is left out.
         var tree = trees.removeValue(forKey: block.partition) ?? TreeEntry()
@@ -110,18 +111,19 @@ final class SnapshotIntake: @unchecked Sendable {
             trees[block.partition] = tree
             return (version, .unfinished)
         }
-        return (version, shard.box.contents.table.restore(entry, elements: tree.elements, version, at: place, now: now))
+        return (
+            version, keyspace.box.contents.table.restore(entry, elements: tree.elements, version, at: place, now: now)
+        )
     }
 }
 
-extension CacheShard {
-    /// Goes on with a snapshot; on the loop.
+extension ShardKeyspace {
+    /// Goes on with a snapshot.
     ///
     /// - Parameter standing: of a partition; nil: it has none to be kept.
-    package nonisolated func advance(
+    package func advance(
         _ walk: inout SnapshotWalk, standing: (PartitionID) -> ReplicaStanding?
     ) {
-        loop.assertInLoop()
         walk.step(&box.contents, now: loop.now, standing: standing)
     }
 }

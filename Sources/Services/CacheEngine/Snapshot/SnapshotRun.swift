@@ -156,8 +156,7 @@ private final class SnapshotPart: @unchecked Sendable {
     }
 
     private func step() {
-        shard.loop.assertInLoop()
-        shard.advance(&walk, standing: standing)
+        shard.lendKeyspace().advance(&walk, standing: standing)
         if walk.isReady {
             run.received(walk.takeBlocks(), from: self, isLast: walk.isDone)
         } else if isHurried {

@@ -9,7 +9,7 @@ package final class WaitingRoom {
     /// Gets the position of a target that is ready, or nil if the wait ended without one.
     package typealias Answer = (_ target: Int?) -> Void
 
-    private let shard: CacheShard
+    private let keyspace: ShardKeyspace
     private let supply: (WaitTarget) -> Int
     private var table = WaitTable()
     private var answers: [WaitTable.ID: Answer] = [:]
@@ -21,8 +21,8 @@ package final class WaitingRoom {
     package static let waitTime = WaitTable.waitTime
 
     /// - Parameter supply: how many clients a target could serve now. It must not change anything.
-    package init(_ shard: CacheShard, supply: @escaping (WaitTarget) -> Int) {
-        self.shard = shard
+    package init(_ keyspace: ShardKeyspace, supply: @escaping (WaitTarget) -> Int) {
+        self.keyspace = keyspace
         self.supply = supply
     }
 
@@ -34,7 +34,7 @@ package final class WaitingRoom {
     package func wait(_ id: UInt64, for targets: [WaitTarget], since: UInt64, answer: @escaping Answer) {
         end(id)
         if let target = firstReady(of: targets) { return answer(target) }
-        guard answers[id] == nil, table.insert(id, targets, since: since, now: shard.loop.monotonicNow) else {
+        guard answers[id] == nil, table.insert(id, targets, since: since, now: keyspace.loop.monotonicNow) else {
             return answer(nil)
         }
         answers[id] = answer
@@ -62,13 +62,13 @@ package final class WaitingRoom {
     private func wakeAtEndOfTurn() {
         guard !willWake else { return }
         willWake = true
-        shard.loop.atEndOfTurn { [self] in
+        keyspace.loop.atEndOfTurn { [self] in
             willWake = false
-            var wakes = table.wake(now: shard.loop.monotonicNow, supply: supply)
+            var wakes = table.wake(now: keyspace.loop.monotonicNow, supply: supply)
             if !reignsLost.isEmpty {
                 let lost = reignsLost
                 reignsLost = []
-                wakes += table.expire { lost.contains(shard.partition(of: $0)) }
+                wakes += table.expire { lost.contains(keyspace.shard.partition(of: $0)) }
             }
             perform(wakes)
         }
@@ -82,15 +82,15 @@ package final class WaitingRoom {
     }
 
     private func settle() {
-        shard.box.contents.waitingRoom = table.isEmpty ? nil : self
+        keyspace.box.contents.waitingRoom = table.isEmpty ? nil : self
         guard let wakeAt = table.wakeAt else {
             timer?.stop()
             return
         }
-        let now = shard.loop.monotonicNow
-        timer = timer ?? LoopTimer(loop: shard.loop) { [self] in tick() }
+        let now = keyspace.loop.monotonicNow
+        timer = timer ?? LoopTimer(loop: keyspace.loop) { [self] in tick() }
         timer?.start(after: wakeAt - min(wakeAt, now))
     }
 
-    private func tick() { perform(table.tick(now: shard.loop.monotonicNow, supply: supply)) }
+    private func tick() { perform(table.tick(now: keyspace.loop.monotonicNow, supply: supply)) }
 }
