@@ -7,7 +7,7 @@ package import Settings
 
 /// The node's circuit breakers: performs the directives of `BreakerCore`, and publishes the states to each loop's
 /// `LoopBreakers`, which answers the callers.
-package actor BreakerRegistry: LoopActor, @preconcurrency NodeService {
+package actor BreakerRegistry: NodeService {
     private let begin: ServiceStart
     private var core: BreakerCore?
     private var cluster: NodeCluster?
@@ -74,10 +74,9 @@ package actor BreakerRegistry: LoopActor, @preconcurrency NodeService {
 
     package func drain() { forEachLoop { $0.events.end() } }
 
-    package func stop(completion: @escaping () -> Void) {
+    package func stop() {
         timer?.close()
         core = nil
-        completion()
     }
 
     // MARK: Inputs
@@ -92,7 +91,8 @@ package actor BreakerRegistry: LoopActor, @preconcurrency NodeService {
     }
 
     package func answer(
-        _ question: PeerQuestion, _ payload: [UInt8], from peer: PeerIdentity, completion: @escaping ([UInt8]) -> Void
+        _ question: PeerQuestion, _ payload: [UInt8], from peer: PeerIdentity,
+        completion: @escaping @Sendable ([UInt8]) -> Void
     ) {
         var answer: [UInt8] = []
         perform { core, moment, random in

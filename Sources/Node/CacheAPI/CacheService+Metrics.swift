@@ -4,10 +4,10 @@ package import Reactor
 package import Web
 
 extension CacheService {
-    package func gather(on loop: EventLoop, completion: @escaping @Sendable ([MetricFamily]) -> Void) {
+    package nonisolated func gather(on loop: EventLoop, completion: @escaping @Sendable ([MetricFamily]) -> Void) {
         begin.group.gather(on: loop) { [self] loop in
             let shard = directory.shards[loop.index].assumeIsolated { $0.statistics }
-            return (shard: shard, snapshots: loop.index == 0 ? snapshotStatistics : nil)
+            return (shard: shard, snapshots: loop.index == 0 ? assumeIsolated { $0.snapshotStatistics } : nil)
         } completion: { [directory] readings in
             let shards = readings.map(\.shard)
             completion(

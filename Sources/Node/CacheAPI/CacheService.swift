@@ -1,15 +1,14 @@
 package import CacheEngine
 package import Cluster
 package import Host
-import Reactor
+package import Reactor
 import Replication
 package import Settings
+import Synchronization
 
 /// The cache as a service of its node: what it holds on every loop, and its copy on disk.
-package final class CacheService: NodeService, @unchecked Sendable {
-    // What changes is used on the first loop only.
-
-    package let directory: CacheDirectory
+package actor CacheService: NodeService {
+    package nonisolated let directory: CacheDirectory
     /// How far the partitions were that the cache on disk had.
     let standings: [PartitionID: ReplicaStanding]
     let begin: ServiceStart
@@ -17,18 +16,15 @@ package final class CacheService: NodeService, @unchecked Sendable {
     /// Nil: the node has no data directory.
     private var snapshots: SnapshotKeeper?
 
-    /// Nil if the node has no peer port.
-    private var replication: NodeReplication?
+    /// Set once, if the node has a peer port. Outside the isolation, so that forwarded requests don't enter the actor.
+    private let attachedReplication = AtomicLazyReference<NodeReplication>()
+    private nonisolated var replication: NodeReplication? { attachedReplication.load() }
+    package nonisolated var loop: EventLoop { begin.group.loops[0] }
     /// The settings as they were last read, without what CONFIG SET has changed.
     private var settings: NodeSettings
-    private var cluster: NodeCluster { LoopParts.of(begin.group.loops[0]).nodeCluster }
+    private var cluster: NodeCluster { LoopParts.of(loop).nodeCluster }
     /// Invalidates tags on all nodes.
-    private(set) lazy var tags = TagInvalidator(cluster.node) { [unowned self] in
-        let snapshot = cluster.view.snapshot
-        return snapshot.members.filter { $0.id != snapshot.own.id && $0.state != .left }.map(\.id)
-    } ask: { [unowned self] id, payload, time, completion in
-        cluster.ask(id, payload: payload, time: time, completion: completion)
-    }
+    private(set) lazy var tags = makeTagInvalidator()
 
     package static let questions: [PeerQuestion] = [.hotKeys, .clock, .invalidate]
     package static let messages: [FrameType] = [.exchange, .replication, .records, .state, .tags]
@@ -45,9 +41,9 @@ package final class CacheService: NodeService, @unchecked Sendable {
         self.settings = settings
     }
 
-    package func attach(to parts: LoopParts) -> (any LoopPart)? {
-        if parts.loop.index == 0, settings.ownNode != nil {
-            replication = NodeReplication(parts.node, parts.nodeCluster, standings)
+    package nonisolated func attach(to parts: LoopParts) -> (any LoopPart)? {
+        if parts.loop.index == 0, begin.settings.ownNode != nil {
+            _ = attachedReplication.storeIfNil(NodeReplication(parts.node, parts.nodeCluster, standings))
         }
         return LoopCache(parts, replication: replication)
     }
@@ -59,6 +55,15 @@ package final class CacheService: NodeService, @unchecked Sendable {
         }
         snapshots = begin.dataDirectory.map {
             SnapshotKeeper(node, $0, isDue: isDamaged, logger: begin.logger)
+        }
+    }
+
+    private func makeTagInvalidator() -> TagInvalidator {
+        TagInvalidator(cluster.node) { [unowned self] in
+            let snapshot = cluster.view.snapshot
+            return snapshot.members.filter { $0.id != snapshot.own.id && $0.state != .left }.map(\.id)
+        } ask: { [unowned self] id, payload, time, completion in
+            cluster.ask(id, payload: payload, time: time, completion: completion)
         }
     }
 
@@ -76,29 +81,27 @@ package final class CacheService: NodeService, @unchecked Sendable {
     }
 
     package func answer(
-        _ question: PeerQuestion, _ payload: [UInt8], from peer: PeerIdentity, completion: @escaping ([UInt8]) -> Void
+        _ question: PeerQuestion, _ payload: [UInt8], from peer: PeerIdentity,
+        completion: @escaping @Sendable ([UInt8]) -> Void
     ) {
         if question == .hotKeys {
             HotKeyReport.answerPeer(directory, prefix: payload, completion: completion)
         } else if question == .invalidate {
             invalidate(question.payload + payload, completion: completion)
         } else {
-            let box = LoopBound(completion, on: cluster.loop)
-            cluster.node.readClocks(on: cluster.loop) { box.value(ClockAnswer.encode($0)) }
+            cluster.node.readClocks(on: loop) { completion(ClockAnswer.encode($0)) }
         }
     }
 
     /// An empty answer: the time is too far ahead to be taken (Cache rule 15).
-    private func invalidate(_ payload: [UInt8], completion: @escaping ([UInt8]) -> Void) {
-        let (node, loop) = (cluster.node, cluster.loop)
+    private func invalidate(_ payload: [UInt8], completion: @escaping @Sendable ([UInt8]) -> Void) {
         guard let question = try? TagQuestion(decoding: payload.span),
             question.time >> 16 <= loop.now + HybridClock.aheadMax
         else { return completion([]) }
-        let box = LoopBound(completion, on: loop)
-        node.invalidate(question, on: loop) { box.value([TagQuestion.done]) }
+        cluster.node.invalidate(question, on: loop) { completion([TagQuestion.done]) }
     }
 
-    package func received(_ type: FrameType, _ payload: [UInt8], from peer: PeerIdentity) {
+    package nonisolated func received(_ type: FrameType, _ payload: [UInt8], from peer: PeerIdentity) {
         replication?.received(type, payload, from: peer)
     }
 
@@ -108,12 +111,12 @@ package final class CacheService: NodeService, @unchecked Sendable {
 
     package func lost(_ peer: NodeID) { replication?.lost(peer) }
 
-    package func stop(completion: @escaping () -> Void) {
-        guard let snapshots else { return completion() }
-        snapshots.finish(completion: completion)
+    package func stop() async {
+        guard let snapshots else { return }
+        await withCheckedContinuation { waiter in snapshots.finish { waiter.resume() } }
     }
 
-    /// On the first loop. Nil: nothing is kept on disk.
+    /// Nil if nothing is kept on disk.
     var snapshotStatistics: SnapshotStatistics? { snapshots?.statistics }
 }
 

@@ -33,7 +33,7 @@ package final class LoopCache: LoopPart {
         guard loop.index == 0 else { return }
         reading.memoryUsed += cache.account.used
         reading.memoryBudget += cache.account.budget
-        guard let snapshots = CacheService.of(node).snapshotStatistics else { return }
+        guard let snapshots = CacheService.of(node).assumeIsolated({ $0.snapshotStatistics }) else { return }
         var conditions = MetricFamily.conditions
         conditions.add(snapshots.isFailing ? 1 : 0, ("name", "snapshot_failed"))
         reading.families.append(conditions)

@@ -7,8 +7,8 @@ package import Web
 /// What a service brings to a node: its settings, its routes, and its part in the node's life. The top target lists
 /// the services; Host knows them by this protocol alone.
 ///
-/// Everything but `init`, `attach`, `gather` and `section` is called on the first loop.
-package protocol NodeService: AnyObject, Sendable {
+/// A service is an actor on the first loop. Its state for each of the loops is a `LoopPart`.
+package protocol NodeService: LoopActor {
     /// Its rows of the settings table.
     static var settings: [Setting] { get }
     static var routes: [APIRoute] { get }
@@ -21,7 +21,7 @@ package protocol NodeService: AnyObject, Sendable {
     init(_ start: ServiceStart) throws
 
     /// Returns the state that it keeps on a loop, if any. Called on each loop in turn, before `start`.
-    func attach(to parts: LoopParts) -> (any LoopPart)?
+    nonisolated func attach(to parts: LoopParts) -> (any LoopPart)?
 
     /// The loops run and no request has come yet. `cluster` is valid for as long as the service lives.
     func start(_ node: NodeContext, _ cluster: NodeCluster)
@@ -50,10 +50,12 @@ package protocol NodeService: AnyObject, Sendable {
     /// Another node asks one of `questions`. `payload` begins behind the question's byte. An empty answer says that the
     /// question makes no sense here.
     func answer(
-        _ question: PeerQuestion, _ payload: [UInt8], from peer: PeerIdentity, completion: @escaping ([UInt8]) -> Void)
+        _ question: PeerQuestion, _ payload: [UInt8], from peer: PeerIdentity,
+        completion: @escaping @Sendable ([UInt8]) -> Void)
 
-    /// A message of one of the types `messages`.
-    func received(_ type: FrameType, _ payload: [UInt8], from peer: PeerIdentity)
+    /// A message of one of the types `messages`, on the first loop. Forwarded cache requests come this way, so each
+    /// service decides whether to enter its actor.
+    nonisolated func received(_ type: FrameType, _ payload: [UInt8], from peer: PeerIdentity)
 
     /// A message to `peer` did not leave.
     func unsent(_ type: FrameType, _ payload: [UInt8], to peer: NodeID)
@@ -64,14 +66,14 @@ package protocol NodeService: AnyObject, Sendable {
     /// The node is about to stop: requests that wait for something are answered now, and nothing new is begun.
     func drain()
 
-    /// The last request is answered. Whatever is to be on disk is there when `completion` is called.
-    func stop(completion: @escaping () -> Void)
+    /// The last request is answered. Whatever is to be on disk is there when this returns.
+    func stop() async
 
     /// Its figures for `/metrics`, alerts and health. On any loop; `completion` is called there.
-    func gather(on loop: EventLoop, completion: @escaping @Sendable ([MetricFamily]) -> Void)
+    nonisolated func gather(on loop: EventLoop, completion: @escaping @Sendable ([MetricFamily]) -> Void)
 
     /// What it adds to documents of the whole node under `name`, as JSON; nil: nothing. On any loop.
-    func section(_ name: String, on loop: EventLoop) -> [UInt8]?
+    nonisolated func section(_ name: String, on loop: EventLoop) -> [UInt8]?
 }
 
 extension NodeService {
@@ -80,7 +82,7 @@ extension NodeService {
     package static var questions: [PeerQuestion] { [] }
     package static var messages: [FrameType] { [] }
 
-    package func attach(to parts: LoopParts) -> (any LoopPart)? { nil }
+    package nonisolated func attach(to parts: LoopParts) -> (any LoopPart)? { nil }
     package func start(_ node: NodeContext, _ cluster: NodeCluster) {}
     package func adopt(_ settings: NodeSettings) {}
     package var needing: Int { 0 }
@@ -91,18 +93,21 @@ extension NodeService {
     package func registryChanged(_ view: RegistryView) {}
 
     package func answer(
-        _ question: PeerQuestion, _ payload: [UInt8], from peer: PeerIdentity, completion: @escaping ([UInt8]) -> Void
+        _ question: PeerQuestion, _ payload: [UInt8], from peer: PeerIdentity,
+        completion: @escaping @Sendable ([UInt8]) -> Void
     ) {
         completion([])
     }
 
-    package func received(_ type: FrameType, _ payload: [UInt8], from peer: PeerIdentity) {}
+    package nonisolated func received(_ type: FrameType, _ payload: [UInt8], from peer: PeerIdentity) {}
     package func unsent(_ type: FrameType, _ payload: [UInt8], to peer: NodeID) {}
     package func lost(_ peer: NodeID) {}
     package func drain() {}
-    package func stop(completion: @escaping () -> Void) { completion() }
-    package func gather(on loop: EventLoop, completion: @escaping @Sendable ([MetricFamily]) -> Void) { completion([]) }
-    package func section(_ name: String, on loop: EventLoop) -> [UInt8]? { nil }
+    package func stop() {}
+    package nonisolated func gather(on loop: EventLoop, completion: @escaping @Sendable ([MetricFamily]) -> Void) {
+        completion([])
+    }
+    package nonisolated func section(_ name: String, on loop: EventLoop) -> [UInt8]? { nil }
 
     /// The service of this type that `node` runs.
     package static func of(_ node: NodeContext) -> Self { node.services[Self.self] }
@@ -111,7 +116,7 @@ extension NodeService {
 /// The service that knows circuit breakers, for those that wait on one.
 package protocol BreakerStates: NodeService {
     /// On the first loop. An unknown breaker is closed.
-    func position(ofBreaker name: String) -> BreakerPosition
+    nonisolated func position(ofBreaker name: String) -> BreakerPosition
 }
 
 package enum BreakerPosition: Sendable { case closed, halfOpen, open }
@@ -180,14 +185,20 @@ package struct NodeServices: Sendable {
         return nil
     }
 
-    package var growthWarnings: [String] { all.flatMap { $0.growthWarnings } }
+    /// Runs `body` in each service, in their order. On the first loop.
+    @discardableResult
+    package func enterEach<Value: Sendable>(_ body: @Sendable (isolated any NodeService) -> Value) -> [Value] {
+        func enter(_ service: some NodeService) -> Value { service.assumeIsolated { body($0) } }
+        return all.map { enter($0) }
+    }
 
-    var needing: Int { all.reduce(0) { $0 + $1.needing } }
+    package var growthWarnings: [String] { enterEach { $0.growthWarnings }.flatMap(\.self) }
 
-    /// On the first loop, when all have stopped.
-    package func stop(completion: @escaping () -> Void) {
-        let countdown = Countdown(from: all.count, action: completion)
-        for service in all { service.stop { countdown.arrive() } }
+    var needing: Int { enterEach { $0.needing }.reduce(0, +) }
+
+    /// Stops all services at once, and returns when the last has.
+    package func stop() async {
+        for task in all.map({ service in Task { await service.stop() } }) { await task.value }
     }
 
     /// Asks the services for their figures on `loop`, all at once. The result is in the order of the services.

@@ -67,8 +67,8 @@ extension JobService {
 // MARK: - Messages of other nodes
 
 extension JobService {
-    package func received(_ type: FrameType, _ payload: [UInt8], from peer: PeerIdentity) {
-        if let parts { take(payload.span, from: peer, isRelayed: false, parts) }
+    package nonisolated func received(_ type: FrameType, _ payload: [UInt8], from peer: PeerIdentity) {
+        assumeIsolated { if let parts = $0.parts { $0.take(payload.span, from: peer, isRelayed: false, parts) } }
     }
 
     private func take(_ bytes: Span<UInt8>, from peer: PeerIdentity, isRelayed: Bool, _ parts: Parts) {

@@ -14,7 +14,7 @@ import Synchronization
 /// copies and knows who leads what, `JobPeers` carries messages to other nodes, `WaitingLeases` has the workers that
 /// wait here, and `JobPlaneKeeper` the record of where each partition began. `Pusher` and `ScheduleRunner` act
 /// for the partitions that this node leads.
-package actor JobService: LoopActor, @preconcurrency NodeService {
+package actor JobService: NodeService {
     package static let questions: [PeerQuestion] = [.jobs]
     package static let messages: [FrameType] = [.jobs]
 
@@ -101,11 +101,11 @@ package actor JobService: LoopActor, @preconcurrency NodeService {
         for search in searches.values { search.endWaiting() }
     }
 
-    package func stop(completion: @escaping () -> Void) {
-        guard let parts else { return completion() }
+    package func stop() async {
+        guard let parts else { return }
         parts.keeper.close()
         parts.calls.close()
-        parts.held.stop(completion: completion)
+        await withCheckedContinuation { waiter in parts.held.stop { waiter.resume() } }
     }
 
     // MARK: The cluster
@@ -122,7 +122,8 @@ package actor JobService: LoopActor, @preconcurrency NodeService {
     }
 
     package func answer(
-        _ question: PeerQuestion, _ payload: [UInt8], from peer: PeerIdentity, completion: @escaping ([UInt8]) -> Void
+        _ question: PeerQuestion, _ payload: [UInt8], from peer: PeerIdentity,
+        completion: @escaping @Sendable ([UInt8]) -> Void
     ) {
         guard let parts else { return completion([]) }
         parts.keeper.answer(payload, completion: completion)

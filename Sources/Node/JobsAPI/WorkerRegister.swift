@@ -1,12 +1,10 @@
+import Host
 import JobEngine
 import Reactor
 import Web
 
-/// Workers that asked for jobs on one loop within the last minute. Used on that loop.
-final class WorkerRegister: @unchecked Sendable {
-    // Only its loop touches it.
-
-    private var oneLoop = OneLoop()
+/// Workers that asked for jobs on one loop within the last minute.
+final class WorkerRegister: LoopPart {
     private var workers: [Name: Worker] = [:]
 
     private struct Name: Hashable {
@@ -27,9 +25,10 @@ final class WorkerRegister: @unchecked Sendable {
     /// What a node tells others of: an answer has 64 KiB at most.
     private static let bytesMax = 56 << 10
 
+    static func of(_ loop: EventLoop) -> WorkerRegister { LoopParts.of(loop)[WorkerRegister.self] }
+
     /// A worker asks, or has got `jobs`.
     func note(_ request: LeaseRequest, from address: String, jobs: Int, at now: UInt64) {
-        oneLoop.assertSame()
         let name = Name(text: request.worker, address: address)
         if workers[name] == nil, workers.count >= Self.workersMax {
             forget(before: now)
@@ -44,7 +43,6 @@ final class WorkerRegister: @unchecked Sendable {
 
     /// One JSON object each, the last seen first.
     func list(node: String, at now: UInt64) -> [[UInt8]] {
-        oneLoop.assertSame()
         forget(before: now)
         let sorted = workers.sorted { ($0.value.seenAt, $0.key.text) > ($1.value.seenAt, $1.key.text) }
         return sorted.map { name, worker in

@@ -1,34 +1,31 @@
 package import Cluster
 package import Host
 import JobEngine
-import Reactor
+package import Reactor
 import Web
 
 /// Knows which workers have asked this node for jobs within the last minute, and asks the other nodes for theirs:
 /// `GET /v1/workers`.
-package final class WorkerService: NodeService, @unchecked Sendable {
-    // What changes is used on the first loop only.
-
+package actor WorkerService: NodeService {
     package static let questions: [PeerQuestion] = [.workers]
     package static let routes: [APIRoute] = [
         APIRoute(Route(.get, "/v1/workers", .listWorkers, .anywhere(list)))
     ]
 
-    /// By loop; each is used on its own.
-    private let registers: [WorkerRegister]
     private let begin: ServiceStart
     private var cluster: NodeCluster?
 
-    package init(_ start: ServiceStart) throws {
-        begin = start
-        registers = start.group.loops.map { _ in WorkerRegister() }
-    }
+    package init(_ start: ServiceStart) { begin = start }
+
+    package nonisolated var loop: EventLoop { begin.group.loops[0] }
+
+    package nonisolated func attach(to parts: LoopParts) -> (any LoopPart)? { WorkerRegister() }
 
     package func start(_ node: NodeContext, _ cluster: NodeCluster) { self.cluster = cluster }
 
     /// A worker asks for jobs on `loop`, or has got so many.
-    func note(_ request: LeaseRequest, from address: SocketAddress?, jobs: Int, on loop: EventLoop) {
-        registers[loop.index].note(request, from: address?.description ?? "", jobs: jobs, at: loop.now)
+    nonisolated func note(_ request: LeaseRequest, from address: SocketAddress?, jobs: Int, on loop: EventLoop) {
+        WorkerRegister.of(loop).note(request, from: address?.description ?? "", jobs: jobs, at: loop.now)
     }
 
     // MARK: Who is there
@@ -50,20 +47,21 @@ package final class WorkerService: NodeService, @unchecked Sendable {
     }
 
     /// The workers of this node, a JSON object each.
-    private func gatherOwn(on home: EventLoop, completion: @escaping @Sendable ([[UInt8]]) -> Void) {
-        let (registers, node) = (registers, begin.identity.id)
+    private nonisolated func gatherOwn(on home: EventLoop, completion: @escaping @Sendable ([[UInt8]]) -> Void) {
+        let node = begin.identity.id
         begin.group.gather(on: home) { loop in
-            registers[loop.index].list(node: node, at: loop.now)
+            WorkerRegister.of(loop).list(node: node, at: loop.now)
         } completion: { lists in
             completion(lists.flatMap { $0 })
         }
     }
 
     /// The workers of the other nodes, and the nodes that did not answer.
-    private func askOthers(
+    private nonisolated func askOthers(
         on home: EventLoop, completion: @escaping @Sendable ([[UInt8]], _ missing: [String]) -> Void
     ) {
-        begin.group.loops[0].executeHereOrThere { [self] in
+        tell { service in
+            let cluster = service.cluster
             let snapshot = cluster?.view.snapshot
             let others = snapshot?.members.map(\.id).filter { $0 != snapshot?.own.id } ?? []
             let answers = Collected<NodeWorkers>(from: others.count + 1) { answers in
@@ -78,11 +76,10 @@ package final class WorkerService: NodeService, @unchecked Sendable {
     }
 
     package func answer(
-        _ question: PeerQuestion, _ payload: [UInt8], from peer: PeerIdentity, completion: @escaping ([UInt8]) -> Void
+        _ question: PeerQuestion, _ payload: [UInt8], from peer: PeerIdentity,
+        completion: @escaping @Sendable ([UInt8]) -> Void
     ) {
-        let first = begin.group.loops[0]
-        let box = LoopBound(completion, on: first)
-        gatherOwn(on: first) { box.value(WorkerRegister.answer($0)) }
+        gatherOwn(on: loop) { completion(WorkerRegister.answer($0)) }
     }
 }
 

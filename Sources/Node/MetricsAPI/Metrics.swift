@@ -6,7 +6,7 @@ package import Settings
 package import Web
 
 /// Keeps the metrics that applications report, merges the figures of all nodes, and judges the cluster's health.
-package actor Metrics: LoopActor, @preconcurrency NodeService {
+package actor Metrics: NodeService {
     package nonisolated let loop: EventLoop
     private let begin: ServiceStart
     /// Seeds the hashes of users: the same on all nodes, or one user would count once for each.
@@ -54,9 +54,9 @@ package actor Metrics: LoopActor, @preconcurrency NodeService {
 
     package func drain() { forEachLoop { $0.end() } }
 
-    package func stop(completion: @escaping () -> Void) {
+    package func stop() async {
         watch?.close()
-        timeline.stop(completion: completion)
+        await withCheckedContinuation { waiter in timeline.stop { waiter.resume() } }
     }
 
     private static func seriesMax(_ settings: NodeSettings) -> Int { min(settings.seriesMax, seriesCeiling) }
@@ -166,7 +166,8 @@ package actor Metrics: LoopActor, @preconcurrency NodeService {
     // MARK: Documents
 
     package func answer(
-        _ question: PeerQuestion, _ payload: [UInt8], from peer: PeerIdentity, completion: @escaping ([UInt8]) -> Void
+        _ question: PeerQuestion, _ payload: [UInt8], from peer: PeerIdentity,
+        completion: @escaping @Sendable ([UInt8]) -> Void
     ) {
         switch shelf.answer(payload) {
         case nil: completion([])

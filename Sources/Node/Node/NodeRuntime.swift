@@ -63,7 +63,7 @@ final class NodeRuntime: Sendable {
             }
         }
         group.loops[0].wait {
-            for service in services.all { service.start(context, nodeCluster) }
+            services.enterEach { $0.start(context, nodeCluster) }
             JobService.of(context).assumeIsolated { $0.adopt(files?.pushKeys) }
             nodeCluster.registry.start(nodeCluster)
         }
@@ -132,7 +132,7 @@ final class NodeRuntime: Sendable {
         loop.wait { [self] in
             let keeper = SettingsKeeper(
                 reading, reader, node: context, server: server, tls: tls, logger: logger)
-            SystemService.of(context).settingsKeeper = keeper
+            SystemService.of(context).assumeIsolated { $0.settingsKeeper = keeper }
             _ = LoopSignal(loop: loop, name: .hangup) { keeper.reload(cause: "SIGHUP") { _ in } }
         }
     }
@@ -149,7 +149,7 @@ final class NodeRuntime: Sendable {
             return end.signal(code: 1)
         }
         // Nothing is read anew from now on.
-        SystemService.of(context).settingsKeeper?.close()
+        SystemService.of(context).assumeIsolated { $0.settingsKeeper?.close() }
         let delay = context.live.drainDelay
         logger.info("draining", metadata: ["delay": "\(DurationText.render(.milliseconds(Int64(delay))))"])
         server.announceDrain()
@@ -162,7 +162,7 @@ final class NodeRuntime: Sendable {
 
     /// Closes the ports and ends the node when what was under way is finished.
     private func drain() {
-        for service in context.services.all { service.drain() }
+        context.services.enterEach { $0.drain() }
         // Both at once: a request that is answered from now on is the last of its connection.
         let cuts = Collected<Int>(from: 2) { [self] cuts in
             let cut = cuts.reduce(0, +)
@@ -175,7 +175,10 @@ final class NodeRuntime: Sendable {
             // Only now: requests under way were done by other nodes.
             parts.nodeCluster.leave { [self] in
                 // From here on nothing changes any more.
-                context.services.stop { [self] in end.signal(code: 0) }
+                parts.loop.run { [self] in
+                    await context.services.stop()
+                    end.signal(code: 0)
+                }
             }
         }
         server.drain { cuts.add([$0]) }

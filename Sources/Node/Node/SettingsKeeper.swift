@@ -138,7 +138,7 @@ extension SettingsKeeper {
         node.live.adopt(settings)
         server.adopt(limits)
         let adopted = settings
-        for service in node.services.all { service.adopt(adopted) }
+        node.services.enterEach { $0.adopt(adopted) }
         for loop in node.group.loops {
             loop.executeHereOrThere { LoopParts.of(loop).adopt(adopted) }
         }

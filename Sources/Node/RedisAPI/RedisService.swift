@@ -2,32 +2,26 @@ import CacheAPI
 import CacheEngine
 package import Cluster
 package import Host
-import Reactor
+package import Reactor
 package import Settings
 import Synchronization
 import Web
 
 /// The Redis protocol and the Upstash front as a service of the node: the state that all their loops share.
-package final class RedisService: NodeService, @unchecked Sendable {
-    // `relay` is used on the first loop only; the rest is safe on any thread.
-
+package actor RedisService: NodeService {
     let pubsub: PubSubState
     let scripts = ScriptControl()
     let keyEvents: KeyEventSwitch
     let clusterRefusals = ClusterRefusals()
-    private let first: EventLoop
+    package nonisolated let loop: EventLoop
     private let latestClientID = Atomic<UInt64>(0)
     private let writesByUpstash = Atomic<UInt64>(0)
     let claim: PortClaim
     /// Connections on all loops.
     let connections = SharedCount()
-    private var cluster: NodeCluster { LoopParts.of(first).nodeCluster }
+    private var cluster: NodeCluster { LoopParts.of(loop).nodeCluster }
     /// Messages from and to subscribers on other nodes.
-    private(set) lazy var relay = PubSubRelay(cluster.node) { [unowned self] in
-        cluster.view.snapshot.links.keys.sorted()
-    } send: { [unowned self] in
-        cluster.send($0)
-    }
+    private(set) lazy var relay = makeRelay()
 
     package static let settings = [KeyEventSwitch.setting]
     package static let messages: [FrameType] = [.publish]
@@ -43,7 +37,7 @@ package final class RedisService: NodeService, @unchecked Sendable {
     }
 
     package init(_ start: ServiceStart) {
-        first = start.group.loops[0]
+        loop = start.group.loops[0]
         claim = start.respClaim
         keyEvents = KeyEventSwitch(start)
         pubsub = PubSubState(
@@ -51,7 +45,15 @@ package final class RedisService: NodeService, @unchecked Sendable {
             account: start.earlier[CacheService.self].directory.account)
     }
 
-    package func attach(to parts: LoopParts) -> (any LoopPart)? { LoopRedis(parts) }
+    package nonisolated func attach(to parts: LoopParts) -> (any LoopPart)? { LoopRedis(parts) }
+
+    private func makeRelay() -> PubSubRelay {
+        PubSubRelay(cluster.node) { [unowned self] in
+            cluster.view.snapshot.links.keys.sorted()
+        } send: { [unowned self] in
+            cluster.send($0)
+        }
+    }
 
     package func adopt(_ settings: NodeSettings) {
         pubsub.backlog.bytesMax = settings.pushBacklogMax
@@ -60,24 +62,23 @@ package final class RedisService: NodeService, @unchecked Sendable {
 
     package func registryChanged(_ view: RegistryView) { keyEvents.adopt(view) }
 
-    package func stop(completion: @escaping () -> Void) {
+    package func stop() {
         keyEvents.stop()
-        completion()
     }
 
     package var growthWarnings: [String] { clusterRefusals.warning.map { [$0] } ?? [] }
 
-    package func received(_ type: FrameType, _ payload: [UInt8], from peer: PeerIdentity) {
-        relay.received(payload, from: peer)
+    package nonisolated func received(_ type: FrameType, _ payload: [UInt8], from peer: PeerIdentity) {
+        assumeIsolated { $0.relay.received(payload, from: peer) }
     }
 
     /// A number for a new client of the Redis protocol, never used again.
-    func makeClientID() -> UInt64 { latestClientID.add(1, ordering: .relaxed).newValue }
+    nonisolated func makeClientID() -> UInt64 { latestClientID.add(1, ordering: .relaxed).newValue }
 
     /// Writes through the Upstash front so far: what its sync tokens tell apart.
-    var upstashWrites: UInt64 { writesByUpstash.load(ordering: .relaxed) }
+    nonisolated var upstashWrites: UInt64 { writesByUpstash.load(ordering: .relaxed) }
 
-    func countUpstashWrite() { writesByUpstash.add(1, ordering: .relaxed) }
+    nonisolated func countUpstashWrite() { writesByUpstash.add(1, ordering: .relaxed) }
 }
 
 extension NodeContext {

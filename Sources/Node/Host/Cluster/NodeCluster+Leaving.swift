@@ -84,7 +84,7 @@ extension NodeCluster {
         guard !node.isDraining, !isRemoved else { return .stopping }
         guard let replication, let watch else { return isLeaving ? .alone : .done }
         guard !isLeaving || watch.summary.isLeaving || replication.hasHeirs else { return .alone }
-        guard !isLeaving || !node.services.all.contains(where: \.holdsOnlyCopies) else { return .onlyCopies }
+        guard !isLeaving || !node.services.enterEach({ $0.holdsOnlyCopies }).contains(true) else { return .onlyCopies }
         if watch.summary.isLeaving != isLeaving { logger.info(isLeaving ? "drained by request" : "taken back") }
         replication.setLeaving(isLeaving)
         watch.setLeaving(isLeaving)

@@ -160,7 +160,7 @@ package final class NodeCluster: @unchecked Sendable {
             loop.executeHereOrThere { LoopParts.of(loop).cluster.adopt(view, events) }
         }
         registry.peers?.clusterChanged()
-        for service in node.services.all { service.clusterChanged(view) }
+        node.services.enterEach { $0.clusterChanged(view) }
     }
 
     // MARK: Asking and answering
@@ -173,7 +173,7 @@ package final class NodeCluster: @unchecked Sendable {
             let figures = Dictionary(uniqueKeysWithValues: answers)
             completion(
                 ClusterStatus(
-                    view: view, figures: figures, serviceIssues: node.services.all.flatMap { $0.issues },
+                    view: view, figures: figures, serviceIssues: node.services.enterEach { $0.issues }.flatMap(\.self),
                     warnings: members.count == 1 ? node.services.growthWarnings : []))
         }
         for member in members {
@@ -215,7 +215,10 @@ package final class NodeCluster: @unchecked Sendable {
         loop.assertInLoop()
         let question = PeerQuestion(payload: payload)
         if let question, let service = node.services.service(answering: question) {
-            return service.answer(question, Array(payload.dropFirst()), from: peer, completion: completion)
+            let completion = LoopBound(completion, on: loop)
+            return service.assumeIsolated { service in
+                service.answer(question, Array(payload.dropFirst()), from: peer) { completion.value($0) }
+            }
         }
         switch question {
         case .figures: gatherOwnFigures { completion($0.bytes) }
@@ -325,11 +328,11 @@ extension NodeCluster: ClusterObserver {
     }
 
     package func unsent(_ type: FrameType, _ payload: [UInt8], to peer: NodeID) {
-        node.services.service(taking: type)?.unsent(type, payload, to: peer)
+        node.services.service(taking: type)?.assumeIsolated { $0.unsent(type, payload, to: peer) }
     }
 
     package func lost(_ peer: NodeID) {
-        for service in node.services.all { service.lost(peer) }
+        node.services.enterEach { $0.lost(peer) }
     }
 
     package func rejected(_ node: NodeID?, _ rejection: LinkRejection) {

@@ -107,7 +107,7 @@ package final class NodeRegistry: @unchecked Sendable {
         for loop in node.group.loops {
             loop.executeHereOrThere { LoopParts.of(loop).registry.adopt(view) }
         }
-        for service in node.services.all { service.registryChanged(view) }
+        node.services.enterEach { $0.registryChanged(view) }
         scheduleTidying()
     }
 

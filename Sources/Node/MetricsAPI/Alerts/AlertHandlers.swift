@@ -130,9 +130,8 @@ enum AlertHandlers {
     // MARK: Testing
 
     static let test: Handler = { service, exchange, _ in
-        let (home, first) = (service.loop, service.node.group.loops[0])
-        let (alerts, author) = (AlertService.of(service.node), exchange.authorName)
-        first.executeHereOrThere {
+        let (home, author) = (service.loop, exchange.authorName)
+        AlertService.of(service.node).tell { alerts in
             alerts.test(by: author) { results in
                 home.executeHereOrThere {
                     guard exchange.isAnswerable else { return }

@@ -9,10 +9,8 @@ package import Web
 ///
 /// One node evaluates: the living member with the lowest id, in a split one on each side. Everything it knows of alerts
 /// is in the registry, where the next one finds it.
-package final class AlertService: NodeService, @unchecked Sendable {
-    // Used on the first loop only; handlers of other loops go there.
-
-    private let loop: EventLoop
+package actor AlertService: NodeService {
+    package nonisolated let loop: EventLoop
     private let logger: Logger
     private var settings: AlertSettings
     private let clusterName: String
@@ -72,14 +70,12 @@ package final class AlertService: NodeService, @unchecked Sendable {
         (evaluation, retry) = (nil, nil)
     }
 
-    package func stop(completion: @escaping () -> Void) {
+    package func stop() {
         client?.close()
-        completion()
     }
 
     /// A new rule counts at once.
     package func registryChanged(_ view: RegistryView) {
-        loop.assertInLoop()
         let versions = view.entries(prefix: "alerts/").map(\.version)
         guard versions != self.versions else { return }
         self.versions = versions
@@ -88,7 +84,6 @@ package final class AlertService: NodeService, @unchecked Sendable {
 
     /// So does the end of the node that evaluated before.
     package func clusterChanged(_ view: ClusterView) {
-        loop.assertInLoop()
         let ids = view.snapshot.members.filter(\.isPresent).map(\.id)
         if ids != present.ids { present = (ids, loop.monotonicNow) }
         let isEvaluator = Self.evaluator(in: view) == view.snapshot.own.id
@@ -116,7 +111,6 @@ package final class AlertService: NodeService, @unchecked Sendable {
     // MARK: Evaluating
 
     private func evaluate() {
-        loop.assertInLoop()
         guard let node, let cluster, !isEvaluating, isEvaluator else { return }
         // A node that was away still has the alerts of that time, and would tell of their end again.
         guard cluster.registry.peers?.isComparing != true else {
@@ -131,12 +125,11 @@ package final class AlertService: NodeService, @unchecked Sendable {
             for target in targets where !self.targets.contains(target) { queues[target.name]?.recover() }
             queues = queues.filter { name, _ in targets.contains { $0.name == name } }
             self.targets = targets
-            loop.run { [self] in judge(await Metrics.of(node).figures(), node, cluster) }
+            Task { judge(await Metrics.of(node).figures(), node, cluster) }
         }
     }
 
     private func judge(_ answers: ClusterFigures, _ node: NodeContext, _ cluster: NodeCluster) {
-        loop.assertInLoop()
         let (now, view) = (Moment(monotonic: loop.monotonicNow, wall: loop.now), cluster.registry.view)
         var random = SystemRandom()
         let isSettled = now.monotonic >= present.since + Self.settlingTime
@@ -231,17 +224,18 @@ package final class AlertService: NodeService, @unchecked Sendable {
             series: Dictionary(uniqueKeysWithValues: rules.map { ($0.rule.id, $0.rule.series) }))
     }
 
-    package func gather(on home: EventLoop, completion: @escaping @Sendable ([MetricFamily]) -> Void) {
-        loop.executeHereOrThere { [self] in
-            var family = MetricFamily(
-                "tribe_alert_target_failing", .gauge, "1 while alerts do not reach a target, else 0.", merging: .highest
-            )
-            for target in targets {
-                let isBroken = queues[target.name]?.isBroken(now: loop.monotonicNow) ?? false
-                family.add(isBroken ? 1 : 0, ("target", target.name))
-            }
-            home.executeHereOrThere { [family] in completion([family]) }
+    package nonisolated func gather(on home: EventLoop, completion: @escaping @Sendable ([MetricFamily]) -> Void) {
+        home.run { completion([await self.failingTargets]) }
+    }
+
+    private var failingTargets: MetricFamily {
+        var family = MetricFamily(
+            "tribe_alert_target_failing", .gauge, "1 while alerts do not reach a target, else 0.", merging: .highest)
+        for target in targets {
+            let isBroken = queues[target.name]?.isBroken(now: loop.monotonicNow) ?? false
+            family.add(isBroken ? 1 : 0, ("target", target.name))
         }
+        return family
     }
 
     /// Tells whoever watches this watcher that alerts are evaluated and messages get out.
@@ -267,7 +261,6 @@ package final class AlertService: NodeService, @unchecked Sendable {
     /// Sends an alert to each target at once, within the time that a request has, and then its end, so that no incident
     /// stays open. `completion` is called on the first loop.
     func test(by author: String, completion: @escaping @Sendable ([TestResult]) -> Void) {
-        loop.assertInLoop()
         guard let node, let client else { return completion([]) }
         var random = SystemRandom()
         let messages = [Alert.Notice.Kind.firing, .resolved].map { kind in

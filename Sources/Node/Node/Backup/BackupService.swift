@@ -6,9 +6,8 @@ import Settings
 import Web
 
 /// The routes that write and restore backups, and the list of what is in them.
-final class BackupService: NodeService, @unchecked Sendable {
-    // Used on the first loop only.
-
+actor BackupService: NodeService {
+    nonisolated let loop: EventLoop
     private var restore: RestoreSession?
 
     static let routes: [APIRoute] = [
@@ -20,7 +19,7 @@ final class BackupService: NodeService, @unchecked Sendable {
     private static let pieceTime: UInt64 = 3_600_000
     private static let flags = [("true", true), ("false", false)]
 
-    init(_ start: ServiceStart) {}
+    init(_ start: ServiceStart) { loop = start.group.loops[0] }
 
     func drain() { restore?.cancel() }
 
@@ -46,8 +45,8 @@ final class BackupService: NodeService, @unchecked Sendable {
         guard query.finish(exchange), admits(exchange) else { return }
         exchange.expire(after: pieceTime)
         let (node, bytes) = (service.node, [UInt8](span: body))
-        node.group.loops[0].execute {
-            of(node).take(bytes, at: offset, isPaused: isPaused, node) { result in
+        of(node).tellLater { backups in
+            backups.take(bytes, at: offset, isPaused: isPaused, node) { result in
                 exchange.loop.executeHereOrThere {
                     guard exchange.isAnswerable else { return }
                     switch result {
@@ -71,7 +70,6 @@ final class BackupService: NodeService, @unchecked Sendable {
         _ bytes: [UInt8], at offset: Int, isPaused: Bool, _ node: NodeContext,
         completion: @escaping (Result<[UInt8], Problem>) -> Void
     ) {
-        node.group.loops[0].assertInLoop()
         guard offset == 0 else {
             guard let restore, restore.expects(offset) else {
                 let detail = "No restore on this node expects this offset: start again at offset 0."

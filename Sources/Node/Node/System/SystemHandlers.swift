@@ -42,9 +42,8 @@ enum SystemHandlers {
 
     /// Reads the settings anew on the first loop.
     static let reload: APIRoute.Handler = { service, exchange, _ in
-        let (home, first) = (service.loop, service.node.group.loops[0])
-        let system = SystemService.of(service.node)
-        first.executeHereOrThere {
+        let home = service.loop
+        SystemService.of(service.node).tell { system in
             guard let keeper = system.settingsKeeper else {
                 return home.executeHereOrThere {
                     guard exchange.isAnswerable else { return }

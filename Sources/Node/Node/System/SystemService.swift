@@ -3,9 +3,8 @@ import Reactor
 import Web
 
 /// The routes about the node and its cluster.
-final class SystemService: NodeService, @unchecked Sendable {
-    // Used on the first loop only.
-
+actor SystemService: NodeService {
+    nonisolated let loop: EventLoop
     /// Nil if the node has nothing to reload.
     var settingsKeeper: SettingsKeeper?
 
@@ -26,5 +25,5 @@ final class SystemService: NodeService, @unchecked Sendable {
         APIRoute(Route(.get, "/v1/errors/{code}", .explainError, .anywhere(SystemHandlers.errorPage))),
     ]
 
-    init(_ start: ServiceStart) {}
+    init(_ start: ServiceStart) { loop = start.group.loops[0] }
 }

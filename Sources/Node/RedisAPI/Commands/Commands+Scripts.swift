@@ -96,13 +96,13 @@ enum ScriptCommands {
         onService(context, completion) { service, done in service.killOnPeers { done($0 ? .ok : .error(.notBusy)) } }
     }
 
-    /// Does `work` on the first loop and brings its reply back.
+    /// Does `work` in the service and brings its reply back.
     private static func onService(
         _ context: CommandContext, _ completion: @escaping @Sendable (Reply) -> Void,
-        _ work: @escaping @Sendable (ScriptService, _ done: @escaping @Sendable (Reply) -> Void) -> Void
+        _ work: @escaping @Sendable (isolated ScriptService, _ done: @escaping @Sendable (Reply) -> Void) -> Void
     ) {
-        context.node.group.loops[0].executeHereOrThere {
-            work(ScriptService.of(context.node)) { reply in context.loop.executeHereOrThere { completion(reply) } }
+        ScriptService.of(context.node).tell { service in
+            work(service) { reply in context.loop.executeHereOrThere { completion(reply) } }
         }
     }
 }

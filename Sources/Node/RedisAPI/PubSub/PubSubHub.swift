@@ -153,8 +153,7 @@ extension PubSubHub {
     /// To the subscribers of other nodes, of whom nobody is counted.
     private func sendToPeers(_ message: PublishedMessage) {
         guard LoopParts.of(loop).cluster.view.snapshot.members.count > 1 else { return }
-        let first = node.group.loops[0]
-        redis.pubsub.hand(message, to: first) { [redis] in redis.relay.post(message) }
+        redis.pubsub.hand(message, to: redis.loop) { [redis] in redis.assumeIsolated { $0.relay.post(message) } }
     }
 
     /// Publishes a message whose receivers nobody counts. It is lost to loops that do not keep up.

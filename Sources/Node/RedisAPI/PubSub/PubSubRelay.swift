@@ -8,9 +8,7 @@ import Reactor
 /// A message goes once to each linked member, over the control link, whose frames of this class leave in their order.
 /// It is not told whether anybody subscribes there: a member that said so would be late for the first message after a
 /// SUBSCRIBE. What a member reads too slowly for is lost to it, as to a subscriber who is not there.
-final class PubSubRelay: @unchecked Sendable {
-    // Used on the first loop only; other threads at most carry the reference back to it.
-
+final class PubSubRelay {
     private let node: NodeContext
     private let others: () -> [NodeID]
     private let send: ([PeerMessage]) -> Void

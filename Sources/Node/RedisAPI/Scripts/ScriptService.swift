@@ -2,19 +2,17 @@ import CacheAPI
 import CacheEngine
 package import Cluster
 package import Host
-import Reactor
+package import Reactor
 
 /// Applies SCRIPT LOAD, FLUSH and KILL to all nodes, so that EVALSHA works wherever a client connects.
 ///
 /// Every node keeps every loaded text, which saves a lookup on another node before each script. A node that starts or
 /// reconnects is sent the texts by all of its peers. This is best effort: if a text is missing, the client gets
 /// NOSCRIPT and sends it again, as it has to after a restart of Redis.
-package final class ScriptService: NodeService, @unchecked Sendable {
-    // Used on the first loop only.
-
+package actor ScriptService: NodeService {
     package static let questions: [PeerQuestion] = [.scripts]
 
-    private let loop: EventLoop
+    package nonisolated let loop: EventLoop
     /// The link on which each peer was sent the loaded scripts.
     private var links: [NodeID: UInt64] = [:]
     /// Texts whose last part has not arrived, by digest.
@@ -50,7 +48,6 @@ package final class ScriptService: NodeService, @unchecked Sendable {
     }
 
     private func forgetAll(completion: @escaping () -> Void) {
-        loop.assertInLoop()
         flushCount += 1
         onEveryLoop({ $0.forgetAll() }, completion: completion)
     }
@@ -60,16 +57,15 @@ package final class ScriptService: NodeService, @unchecked Sendable {
     }
 
     package func clusterChanged(_ view: ClusterView) {
-        loop.assertInLoop()
         let before = links
         links = view.snapshot.links
         for (peer, link) in links where before[peer] != link { sendAll(ScriptRunner.current.allLoaded[...], to: peer) }
     }
 
     package func answer(
-        _ question: PeerQuestion, _ payload: [UInt8], from peer: PeerIdentity, completion: @escaping ([UInt8]) -> Void
+        _ question: PeerQuestion, _ payload: [UInt8], from peer: PeerIdentity,
+        completion: @escaping @Sendable ([UInt8]) -> Void
     ) {
-        loop.assertInLoop()
         guard let question = try? ScriptQuestion(payload) else { return completion([]) }
         switch question {
         case .order(let order, let unlinked):
