@@ -20,17 +20,13 @@ import Testing
     @Test func messagesOfATurnLeaveTogetherForEachMemberInTheirOrder() throws {
         let sent = Monitor<[PeerMessage]>([])
         let members = ["n2", "n3"].compactMap { NodeID($0) }
-        let relay = loop.wait {
-            PubSubRelay(node) {
-                members
-            } send: { messages in
-                sent.withLock { $0 += messages }
-            }
-        }
         let payloads =
             ["", "short", String(repeating: "x", count: 100_000), "behind it"]
             + Array(repeating: String(repeating: "y", count: 25_000), count: 5)
-        loop.wait { for payload in payloads { relay.post(message(payload)) } }
+        loop.wait {
+            let relay = PubSubRelay(node, others: { members }, send: { messages in sent.withLock { $0 += messages } })
+            for payload in payloads { relay.post(message(payload)) }
+        }
         #expect(sent.wait { $0.count == 10 })
         for member in members {
             let frames = sent.now.filter { $0.to == member }

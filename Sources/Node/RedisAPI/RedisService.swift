@@ -9,16 +9,16 @@ import Web
 
 /// The Redis protocol and the Upstash front as a service of the node: the state that all their loops share.
 package actor RedisService: NodeService {
-    let pubsub: PubSubState
-    let scripts = ScriptControl()
-    let keyEvents: KeyEventSwitch
-    let clusterRefusals = ClusterRefusals()
+    nonisolated let pubsub: PubSubState
+    nonisolated let scripts = ScriptControl()
+    nonisolated let keyEvents: KeyEventSwitch
+    nonisolated let clusterRefusals = ClusterRefusals()
     package nonisolated let loop: EventLoop
     private let latestClientID = Atomic<UInt64>(0)
     private let writesByUpstash = Atomic<UInt64>(0)
-    let claim: PortClaim
+    nonisolated let claim: PortClaim
     /// Connections on all loops.
-    let connections = SharedCount()
+    nonisolated let connections = SharedCount()
     private var cluster: NodeCluster { LoopParts.of(loop).nodeCluster }
     /// Messages from and to subscribers on other nodes.
     private(set) lazy var relay = makeRelay()

@@ -138,7 +138,7 @@ extension ShardKeyspace {
         for seed in (0..<8).map({ first &+ $0 }) {
             // One turn of the loop: its time stands still.
             shard.loop.wait {
-                let keyspace = shard.keyspace
+                let keyspace = shard.lendKeyspace()
                 var history = KeyspaceHistory(keyspace, in: cache.directory, seed: seed)
                 for key in history.keys { _ = keyspace.remove(key.span) }
                 for _ in 0..<150 { history.turn() }

@@ -83,7 +83,7 @@ import Testing
         let partition = PartitionID(of: "key".utf8.span, seed: cache.directory.seed)
         let shard = cache.directory.shards[0]
         let old = shard.loop.wait {
-            shard.keyspace.store(of: partition).entries(
+            shard.lendKeyspace().store(of: partition).entries(
                 of: [
                     XXH3.hash(
                         "key".utf8.span, seed: cache.directory.seed.rawValue)
@@ -96,7 +96,7 @@ import Testing
         _ = try read(into: copy)
         let target = copy.directory.shards[0]
         let isTaken = target.loop.wait {
-            let store = target.store(of: partition)
+            let store = target.lendKeyspace().store(of: partition)
             return store.apply(old[0])
         }
         #expect(!isTaken && copy.get("key") == nil)
