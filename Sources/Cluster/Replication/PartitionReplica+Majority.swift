@@ -10,6 +10,13 @@ package enum StructureAccess: Hashable, Sendable {
     case copiesMissing
 }
 
+/// Whether a primary may take its contents for the newest that the cluster will get (Cache rule 37).
+package enum ReignCertainty: Hashable, Sendable {
+    case sure
+    /// `hasBase`: it follows a whole reign that this node knew of. Otherwise its contents may be from an old snapshot.
+    case unsure(hasBase: Bool)
+}
+
 /// A primary's lease on the structures of its partition. Times of leases are milliseconds since 1970 by the clock of
 /// the primary that asked, which also stamps its writes.
 struct StructureLease: Sendable {
@@ -87,7 +94,11 @@ extension PartitionReplica {
         let since = isMajority(heard) ? nil : reigning?.lease.minoritySince ?? now
         reigning?.lease.minoritySince = since
         if let since, now >= since + Self.minorityPatience { structureGrant.otherwise = .noMajority }
-        guard record.missed.count(where: { view.peer($0)?.isPresent != true }) <= 1 else {
+        let awayCount = record.missed.count { view.peer($0)?.isPresent != true }
+        if record.isPartial, since != nil || record.base == nil || awayCount < record.missed.count {
+            structureGrant.certainty = .unsure(hasBase: record.base != nil)
+        }
+        guard awayCount <= 1 else {
             structureGrant.otherwise = .copiesMissing
             return
         }
@@ -197,6 +208,7 @@ package struct StructureGrant: Hashable, Sendable {
     /// Access is open before this time, in milliseconds since 1970.
     var until: UInt64 = 0
     var otherwise = StructureAccess.soon
+    package internal(set) var certainty = ReignCertainty.sure
 
     package init() {}
 

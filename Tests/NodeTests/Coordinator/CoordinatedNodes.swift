@@ -183,6 +183,7 @@ final class BoardReplicas: ReplicaService {
     }
 
     func structureAccess(of partition: PartitionID) -> StructureAccess { .open }
+    func certainty(of partition: PartitionID) -> ReignCertainty { .sure }
     func wantStructures(in partition: PartitionID) {}
     func commitDrops() {}
 

@@ -26,6 +26,8 @@ final class ForwarderBench: ForwarderHost, ReplicaService {
 
         func prepareToSend() -> ForwardedWork.Kind? { bench.isTooLong ? nil : .commands }
 
+        func needsContents(hasBase: Bool) -> Bool { bench.needsContents }
+
         func write(to writer: inout WireWriter) { writer.append(UInt32(name)) }
 
         func run(as number: ForwardNumber) {
@@ -46,6 +48,8 @@ final class ForwarderBench: ForwarderHost, ReplicaService {
     var wallOffset: UInt64 = 1_700_000_000_000
     var (isStale, isOutside, isAlone, isSolo) = (false, false, false, false)
     var (isReserved, isCongested, isTooLong) = (false, false, false)
+    var (certainty, access) = (ReignCertainty.sure, StructureAccess.open)
+    var (allowsStructures, needsContents, isLeaseWanted) = (true, false, false)
     var remembered = RecentWrites.Answer.unknown
     var whenFinished: (() -> Void)?
     weak var observer: (any ReplicaObserver)?
@@ -173,8 +177,9 @@ final class ForwarderBench: ForwarderHost, ReplicaService {
         commits.append((outcome, demand))
     }
 
-    func structureAccess(of partition: PartitionID) -> StructureAccess { .open }
-    func wantStructures(in partition: PartitionID) {}
+    func structureAccess(of partition: PartitionID) -> StructureAccess { access }
+    func certainty(of partition: PartitionID) -> ReignCertainty { certainty }
+    func wantStructures(in partition: PartitionID) { isLeaseWanted = true }
     func commitDrops() {}
     func holds(_ partition: PartitionID) -> Bool { true }
     func copiesMax(_ partition: PartitionID) -> Int { 2 }

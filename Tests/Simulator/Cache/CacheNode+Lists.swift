@@ -68,6 +68,12 @@ extension CacheNode {
         place(of: partition).map { place in ask(place) { $0.structureGrant.access(at: moment.wall) } } ?? .soon
     }
 
+    var allowsStructures: Bool { true }
+
+    func certainty(of partition: PartitionID) -> ReignCertainty {
+        place(of: partition).map { place in ask(place) { $0.structureGrant.certainty } } ?? .sure
+    }
+
     func wantStructures(in partition: PartitionID) {
         if let place = place(of: partition), replicas[place].wantStructures(at: moment) { note(dirty: place) }
     }

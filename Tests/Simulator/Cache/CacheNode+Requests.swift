@@ -23,6 +23,8 @@ private final class OperationWork: Work {
         )
     }
 
+    func needsContents(hasBase: Bool) -> Bool { operation.kind == .increment }
+
     func prepareToSend() -> ForwardedWork.Kind? { .commands }
 
     func write(to writer: inout WireWriter) { writer.append(raw: operation.bytes) }

@@ -16,7 +16,7 @@ import Reactor
 /// All decisions are made here, and clocks, shard and links are behind `ForwarderHost`, so the simulator runs this
 /// class unchanged. It calls its host directly because lists of directives cost more than the decisions did.
 package final class Forwarder: ReplicaObserver {
-    private struct Queue {
+    struct Queue {
         /// In the order of their numbers.
         var requests: Deque<Request> = []
         var retryAt = UInt64.max
@@ -24,17 +24,17 @@ package final class Forwarder: ReplicaObserver {
 
     // Set by `connect`. Both own the forwarder.
     private unowned var host: (any ForwarderHost)!
-    private unowned var replicas: (any ReplicaService)!
+    private(set) unowned var replicas: (any ReplicaService)!
     private let idHigh: UInt64
     private var slots: RequestSlots<Request>
     private var bytes = 0
-    private var parked: [PartitionID: Queue] = [:]
+    var parked: [PartitionID: Queue] = [:]
     /// No queue is due before this time.
-    private var nextRetryAt = UInt64.max
+    var nextRetryAt = UInt64.max
     /// By partition: the keys of pipelined reads that are at other nodes.
-    private var readsAway = [[UInt64]](repeating: [], count: PartitionID.count)
+    var readsAway = [[UInt64]](repeating: [], count: PartitionID.count)
     /// Reads for congested peers. They count as executing, so nothing is parked behind them.
-    private var heldReads: [Request] = []
+    var heldReads: [Request] = []
     private var bytesRead = 0
     private var outbox = PeerOutbox(.exchange, linkForLong: .bulk)
     /// Work is finished only when the outermost call ends, because it may submit more.
@@ -42,7 +42,7 @@ package final class Forwarder: ReplicaObserver {
     private var isInCall = false
     private var willFlush = false
     private var isTicking = false
-    private var now: UInt64 = 0
+    private(set) var now: UInt64 = 0
     private var wall: UInt64 = 0
     /// When a client's change last ended without a second node known to have it. Monotonic milliseconds.
     package private(set) var lastUnconfirmedAt: UInt64 = 0
@@ -67,12 +67,12 @@ package final class Forwarder: ReplicaObserver {
     package func mayRead(_ partition: PartitionID) -> Bool {
         guard isIdle(partition), !replicas.isOutside else { return false }
         switch replicas.route(partition, isRead: true, hops: 0) {
-        case .execute, .read: return true
+        case .execute, .read: return replicas.certainty(of: partition) == .sure
         case .forward, .wait, .full: return false
         }
     }
 
-    private func isIdle(_ partition: PartitionID) -> Bool { parked.isEmpty || parked[partition] == nil }
+    func isIdle(_ partition: PartitionID) -> Bool { parked.isEmpty || parked[partition] == nil }
 }
 
 // MARK: - Inputs
@@ -262,7 +262,7 @@ extension Forwarder {
     }
 
     /// Runs, sends, ends or parks a request that no earlier one holds up.
-    private func dispatch(_ request: Request) {
+    func dispatch(_ request: Request) {
         // A loop that was late may come here before `tick`.
         guard now < request.deadline else { return finish(request, .unanswered(mayStand: request.mayStand)) }
         // Once a change has begun, any read that is away was asked after it.
@@ -293,7 +293,7 @@ extension Forwarder {
         }
     }
 
-    private func execute(_ request: Request) {
+    func execute(_ request: Request) {
         let head = request.head
         guard !host.awaitsReservation(of: head.partition) else { return park(request) }
         move(request, to: .executing)
@@ -304,6 +304,11 @@ extension Forwarder {
             bytesRead > Limits.bytesReadMax || host.isCongested(peer)
         {
             return heldReads.append(request)
+        }
+        switch contentsAccess(for: request) {
+        case .open: break
+        case .soon: return parkAndRetry(request)
+        case .noMajority, .copiesMissing: return settle(request, .refused(.late))
         }
         let mayHaveRun = request.mayStand || !request.isOwn
         if let acks = head.acks, Int(acks) > replicas.copiesMax(head.partition) {
@@ -320,6 +325,16 @@ extension Forwarder {
             commit(request, Array(remembered.dropFirst()), isStructure: remembered[0] == Self.structureOutcome)
         case .done, .forgotten: settle(request, .refused(.forgotten))
         }
+    }
+
+    /// In an unsure reign, work that builds on old contents needs the lease (Cache rule 37).
+    private func contentsAccess(for request: Request) -> StructureAccess {
+        let partition = request.head.partition
+        guard case .unsure(let hasBase) = replicas.certainty(of: partition), host.allowsStructures,
+            request.work.needsContents(hasBase: hasBase)
+        else { return .open }
+        replicas.wantStructures(in: partition)
+        return replicas.structureAccess(of: partition)
     }
 
     /// A remembered outcome begins with one of these bytes. Of one that is too long only the byte is remembered.
@@ -395,86 +410,7 @@ extension Forwarder {
         host.flushAtEndOfTurn()
     }
 
-    private func route(_ request: Request) -> ReplicaRoute {
+    func route(_ request: Request) -> ReplicaRoute {
         replicas.route(request.head.partition, isRead: request.head.isRead, hops: Int(request.head.hops))
-    }
-}
-
-// MARK: - Waiting
-
-extension Forwarder {
-    /// Changes a request's state, and keeps `parked`, `readsAway` and its deadline in step with it.
-    private func move(_ request: Request, to state: State) {
-        let partition = request.head.partition
-        if case .parked = request.state {
-            if let index = parked[partition]?.requests.firstIndex(where: { $0 === request }) {
-                parked[partition]?.requests.remove(at: index)
-            }
-            if parked[partition]?.requests.isEmpty == true { parked[partition] = nil }
-        }
-        if !request.traits.isChange, let key = request.orderedKey {
-            let place = Int(partition.rawValue)
-            if case .sent = request.state, let index = readsAway[place].firstIndex(of: key) {
-                readsAway[place].swapAt(index, readsAway[place].count - 1)
-                readsAway[place].removeLast()
-                if state == .finished, !isIdle(partition) { retry(partition, at: now) }
-            }
-            if case .sent = state { readsAway[place].append(key) }
-        }
-        request.state = state
-        guard !request.hasBegun, state != .parked else { return }
-        request.hasBegun = true
-        // A change is retried only for as long as its outcome is remembered.
-        guard request.traits.isChange, request.deadline > now + ForwardDeadline.changeTimeMax else { return }
-        request.cut = request.deadline - now - ForwardDeadline.changeTimeMax
-        request.deadline -= request.cut
-    }
-
-    private func park(_ request: Request) {
-        guard request.state != .parked else { return }
-        move(request, to: .parked)
-        request.parkedAt = now
-        let before = parked[request.head.partition]?.requests.lastIndex { $0.number < request.number }
-        parked[request.head.partition, default: Queue()].requests.insert(request, at: before.map { $0 + 1 } ?? 0)
-    }
-
-    private func parkAndRetry(_ request: Request) {
-        park(request)
-        retry(request.head.partition, at: now + Limits.retryTime)
-    }
-
-    private func retry(_ partition: PartitionID, at time: UInt64) {
-        guard let retryAt = parked[partition]?.retryAt else { return }
-        parked[partition]?.retryAt = min(retryAt, time)
-        nextRetryAt = min(nextRetryAt, time)
-    }
-
-    private func resumeParked() {
-        for partition in parked.compactMap({ $0.value.retryAt <= now ? $0.key : nil }).sorted() {
-            parked[partition]?.retryAt = .max
-            while let request = parked[partition]?.requests.first {
-                dispatch(request)
-                if request.state == .parked { break }
-            }
-        }
-        nextRetryAt = parked.values.reduce(.max) { min($0, $1.retryAt) }
-    }
-
-    private func resumeHeldReads() {
-        let reads = heldReads
-        heldReads = []
-        for request in reads where request.state == .executing {
-            switch route(request) {
-            case .execute, .read: execute(request)
-            case .forward, .wait, .full: parkAndRetry(request)
-            }
-        }
-    }
-
-    /// A primary keeps the requests that wait for its lease: later ones would overtake any that it gave back.
-    private func isOverdue(_ request: Request) -> Bool {
-        guard now < request.deadline else { return true }
-        guard !request.isOwn, request.state == .parked, now >= request.parkedAt + Limits.parkTime else { return false }
-        return route(request) != .execute || replicas.structureAccess(of: request.head.partition) != .soon
     }
 }

@@ -4,6 +4,9 @@ package import Cluster
 package protocol ForwarderHost: AnyObject {
     var moment: Moment { get }
 
+    /// Whether every node has run a release that grants leases (Cache rule 33).
+    var allowsStructures: Bool { get }
+
     /// Decodes a peer's request. Throws if any of its keys lies outside `head.partition`.
     func work(_ kind: ForwardedWork.Kind, _ bytes: Span<UInt8>, _ head: RequestHead) throws(WireFault) -> any Work
 
@@ -34,6 +37,10 @@ package protocol Work: AnyObject {
     /// shard's changes are its own.
     func run(as number: ForwardNumber)
 
+    /// Whether its result would do harm if this node lacked the newest contents: a counter that starts again, a lock
+    /// that is taken twice, a queue that looks empty. Asked only in an unsure reign; see `ReignCertainty`.
+    func needsContents(hasBase: Bool) -> Bool
+
     /// The last call. The forwarder itself answers a peer's request.
     func finish(_ ending: Forwarder.Ending)
 
@@ -42,6 +49,7 @@ package protocol Work: AnyObject {
 }
 
 extension Work {
+    package func needsContents(hasBase: Bool) -> Bool { false }
     package func withdraw() {}
 }
 
@@ -100,6 +108,9 @@ package protocol ReplicaService: AnyObject {
 
     /// Cheap. Only meaningful while `route` says `execute`.
     func structureAccess(of partition: PartitionID) -> StructureAccess
+
+    /// Cheap. Sure unless this node is the primary.
+    func certainty(of partition: PartitionID) -> ReignCertainty
 
     /// Has the primary work towards open access. The observer is told of a change as of a new route.
     func wantStructures(in partition: PartitionID)

@@ -21,6 +21,10 @@ struct BatchWork: CoordinatedWork {
 
     func allKeys(satisfy isMet: (Span<UInt8>) -> Bool) -> Bool { operations.allSatisfy { isMet($0.key.span) } }
 
+    func needsContents(in keyspace: ShardKeyspace, hasBase: Bool) -> Bool {
+        operations.contains { if case .increment = $0.action { true } else { false } }
+    }
+
     func run(on shard: isolated CacheShard, _ node: NodeContext) -> [UInt8] {
         // Of this part alone, as long as it is made: what the whole batch may have is seen to where it was asked.
         let allowance = BatchAllowance(results: operations.count, account: node.cache.account)

@@ -20,6 +20,9 @@ package protocol CoordinatedWork: Sendable {
     /// Whether all its keys are so.
     func allKeys(satisfy isMet: (Span<UInt8>) -> Bool) -> Bool
 
+    /// See `Work.needsContents`.
+    func needsContents(in keyspace: ShardKeyspace, hasBase: Bool) -> Bool
+
     /// Runs on the loop of its partition, and returns the outcome.
     func run(on shard: isolated CacheShard, _ node: NodeContext) -> [UInt8]
 
@@ -29,6 +32,8 @@ package protocol CoordinatedWork: Sendable {
 
 extension CoordinatedWork {
     package var orderedKey: UInt64? { nil }
+
+    package func needsContents(in keyspace: ShardKeyspace, hasBase: Bool) -> Bool { false }
 
     package func run(as number: ForwardNumber, in partition: PartitionID, by coordinator: Coordinator) {
         coordinator.forwarder.ran(number, coordinator.shard.assumeIsolated { run(on: $0, coordinator.node) })
@@ -69,6 +74,8 @@ final class PlainWork: Work {
     }
 
     func run(as number: ForwardNumber) { work.run(as: number, in: partition, by: coordinator) }
+
+    func needsContents(hasBase: Bool) -> Bool { work.needsContents(in: coordinator.keyspace, hasBase: hasBase) }
 
     func finish(_ ending: Forwarder.Ending) { completion(ending) }
 }

@@ -26,6 +26,8 @@ final class ExchangeWork: Work, AnswerReceiver {
         WorkTraits(isChange: request.action.isChange, byteCount: exchange.footprint + (exchange.body?.count ?? 0))
     }
 
+    func needsContents(hasBase: Bool) -> Bool { request.action == .increment }
+
     func run(as number: ForwardNumber) {
         // Nobody has asked for the effect alone: a client that is gone may have asked another node by now.
         guard exchange.isAnswerable else { return coordinator.forwarder.ran(number, []) }
@@ -183,6 +185,8 @@ final class ForwardedExchange: Work, AnswerReceiver {
     }
 
     func captured(_ answer: [UInt8]) { coordinator.forwarder.ran(number, answer) }
+
+    func needsContents(hasBase: Bool) -> Bool { request?.action == .increment }
 
     func withdraw() { request?.exchange.withdraw() }
 

@@ -76,6 +76,10 @@ struct CommandWork: CoordinatedWork {
         }
     }
 
+    func needsContents(in keyspace: ShardKeyspace, hasBase: Bool) -> Bool {
+        commands.contains { $0.command.needsContents($0.list.arguments, in: keyspace, hasBase: hasBase) }
+    }
+
     private func areWatchedKeysUnchanged(in keys: ShardKeyspace) -> Bool {
         watched.allSatisfy { keys.facts(of: $0.key.span)?.version == $0.version && !$0.mayHaveComeAndGone(in: keys) }
     }

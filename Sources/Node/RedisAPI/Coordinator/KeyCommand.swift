@@ -42,6 +42,11 @@ final class KeyCommand: Work {
             orderedKey: client == nil ? nil : CommandWork.orderedKey(arguments))
     }
 
+    func needsContents(hasBase: Bool) -> Bool {
+        let list = words
+        return pool.table.commands[place].needsContents(list.arguments, in: pool.keyspace, hasBase: hasBase)
+    }
+
     func prepareToSend() -> ForwardedWork.Kind? { .commands }
 
     func write(to writer: inout WireWriter) {

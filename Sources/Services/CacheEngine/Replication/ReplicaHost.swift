@@ -429,6 +429,10 @@ extension ReplicaHost: ReplicaService {
         reviews[place(of: partition)].grant.access(at: loop.now)
     }
 
+    package func certainty(of partition: PartitionID) -> ReignCertainty {
+        reviews[place(of: partition)].grant.certainty
+    }
+
     package func wantStructures(in partition: PartitionID) {
         guard !replicas.isEmpty, replicas[place(of: partition)].wantStructures(at: moment) else { return }
         note(dirty: place(of: partition))

@@ -1,0 +1,80 @@
+import Cluster
+import DequeModule
+
+// Requests that wait: parked behind their partition, or held back for a congested peer.
+extension Forwarder {
+    /// Changes a request's state, and keeps `parked`, `readsAway` and its deadline in step with it.
+    func move(_ request: Request, to state: State) {
+        let partition = request.head.partition
+        if case .parked = request.state {
+            if let index = parked[partition]?.requests.firstIndex(where: { $0 === request }) {
+                parked[partition]?.requests.remove(at: index)
+            }
+            if parked[partition]?.requests.isEmpty == true { parked[partition] = nil }
+        }
+        if !request.traits.isChange, let key = request.orderedKey {
+            let place = Int(partition.rawValue)
+            if case .sent = request.state, let index = readsAway[place].firstIndex(of: key) {
+                readsAway[place].swapAt(index, readsAway[place].count - 1)
+                readsAway[place].removeLast()
+                if state == .finished, !isIdle(partition) { retry(partition, at: now) }
+            }
+            if case .sent = state { readsAway[place].append(key) }
+        }
+        request.state = state
+        guard !request.hasBegun, state != .parked else { return }
+        request.hasBegun = true
+        // A change is retried only for as long as its outcome is remembered.
+        guard request.traits.isChange, request.deadline > now + ForwardDeadline.changeTimeMax else { return }
+        request.cut = request.deadline - now - ForwardDeadline.changeTimeMax
+        request.deadline -= request.cut
+    }
+
+    func park(_ request: Request) {
+        guard request.state != .parked else { return }
+        move(request, to: .parked)
+        request.parkedAt = now
+        let before = parked[request.head.partition]?.requests.lastIndex { $0.number < request.number }
+        parked[request.head.partition, default: Queue()].requests.insert(request, at: before.map { $0 + 1 } ?? 0)
+    }
+
+    func parkAndRetry(_ request: Request) {
+        park(request)
+        retry(request.head.partition, at: now + Limits.retryTime)
+    }
+
+    func retry(_ partition: PartitionID, at time: UInt64) {
+        guard let retryAt = parked[partition]?.retryAt else { return }
+        parked[partition]?.retryAt = min(retryAt, time)
+        nextRetryAt = min(nextRetryAt, time)
+    }
+
+    func resumeParked() {
+        for partition in parked.compactMap({ $0.value.retryAt <= now ? $0.key : nil }).sorted() {
+            parked[partition]?.retryAt = .max
+            while let request = parked[partition]?.requests.first {
+                dispatch(request)
+                if request.state == .parked { break }
+            }
+        }
+        nextRetryAt = parked.values.reduce(.max) { min($0, $1.retryAt) }
+    }
+
+    func resumeHeldReads() {
+        let reads = heldReads
+        heldReads = []
+        for request in reads where request.state == .executing {
+            switch route(request) {
+            case .execute, .read: execute(request)
+            case .forward, .wait, .full: parkAndRetry(request)
+            }
+        }
+    }
+
+    /// A primary keeps the requests that wait for its lease: later ones would overtake any that it gave back.
+    func isOverdue(_ request: Request) -> Bool {
+        guard now < request.deadline else { return true }
+        guard !request.isOwn, request.state == .parked, now >= request.parkedAt + Limits.parkTime else { return false }
+        return route(request) != .execute || replicas.structureAccess(of: request.head.partition) != .soon
+    }
+}

@@ -1,0 +1,26 @@
+import CacheEngine
+import Reactor
+import RedisCommands
+
+// The forwarder's questions about a command. It asks only after a fault, so comparing names is cheap enough.
+extension Command {
+    /// Writes to strings whose new value does not depend on the old one.
+    private static let overwriting: Set<String> = ["set", "setex", "psetex", "mset", "getex", "getdel", "getset"]
+    /// Commands outside the structures' groups that read structures.
+    private static let readingStructures: Set<String> = ["sort_ro", "borrow", "borrowing-read", "stream-last-id"]
+
+    /// See `Work.needsContents`. Changes of structures are left to `StructureGate`, which always demands the lease.
+    func needsContents(_ arguments: Arguments, in keyspace: ShardKeyspace, hasBase: Bool) -> Bool {
+        guard !isScript, name != "borrowing-write" else { return true }
+        switch group {
+        case .string, .bitmap, .hyperloglog:
+            if name == "set" { return (try? StringOptions(set: arguments))?.presence == .absent }
+            return flags.contains(.write) && !Self.overwriting.contains(name)
+        case .list, .hash, .set, .sortedSet, .stream, .geo:
+            guard flags.contains(.readonly) else { return false }
+        case .generic, .connection, .server, .pubsub, .transactions, .scripting, .cluster:
+            guard Self.readingStructures.contains(name) else { return false }
+        }
+        return !hasBase || keys.places(in: arguments).contains { keyspace.facts(of: arguments[$0]) == nil }
+    }
+}

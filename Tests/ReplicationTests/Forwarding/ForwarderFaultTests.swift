@@ -1,0 +1,45 @@
+import Cluster
+import Replication
+import Testing
+
+/// The forwarder while contents may be missing, or a node is slow.
+struct ForwarderFaultTests {
+    private func unsure(_ access: StructureAccess) -> ForwarderBench {
+        let bench = ForwarderBench()
+        bench.setRoute(.execute)
+        (bench.certainty, bench.access, bench.needsContents) = (.unsure(hasBase: true), access, true)
+        return bench
+    }
+
+    /// Cache rule 37.
+    @Test func workOnOldContentsWaitsForTheLease() {
+        let bench = unsure(.soon)
+        #expect(!bench.forwarder.mayRead(ForwarderBench.partition))
+        #expect(bench.begin(isChange: true).isEmpty && bench.isLeaseWanted)
+        #expect(bench.tick(after: 500).isEmpty)
+        bench.access = .open
+        #expect(bench.changeRoute(to: nil) == [.execute(1)])
+    }
+
+    @Test(arguments: [StructureAccess.noMajority, .copiesMissing])
+    func withoutTheLeaseOnlyOtherWorkRuns(access: StructureAccess) {
+        let bench = unsure(access)
+        #expect(bench.begin(isChange: true) == [.finish(1, .unanswered(mayStand: false))])
+        #expect(bench.begin(isChange: true, hops: 1) == [.finish(2, .answered(.refused(.late)))])
+        bench.needsContents = false
+        #expect(bench.begin(isChange: true) == [.execute(3)])
+    }
+
+    @Test func aRefusedRetryMayStillStand() {
+        let bench = unsure(.noMajority)
+        bench.setRoute(.forward([ForwarderBench.a]))
+        #expect(bench.begin(isChange: true) == [.send(1, to: ForwarderBench.a)])
+        #expect(bench.changeRoute(to: .execute) == [.finish(1, .unanswered(mayStand: true))])
+    }
+
+    @Test func besideNodesThatGrantNoLeasesNoneIsNeeded() {
+        let bench = unsure(.soon)
+        bench.allowsStructures = false
+        #expect(bench.begin(isChange: true) == [.execute(1)] && !bench.isLeaseWanted)
+    }
+}
