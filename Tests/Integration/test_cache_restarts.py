@@ -1,4 +1,4 @@
-"""With `cache.snapshot`, a clean restart keeps the data (Cache rules 34 to 36)."""
+"""With `cache.snapshot`, a clean restart keeps the data (Cache rules 34 to 36, and 38)."""
 import json
 
 import pytest
@@ -34,21 +34,27 @@ def cluster(start_cluster):
     return cluster
 
 
-def test_nodes_that_stop_in_turn_keep_their_lists(cluster):
-    for node in cluster.nodes:
+def test_nodes_that_stop_in_turn_keep_their_lists_and_wait_for_the_last(cluster):
+    first, second, last = cluster.nodes
+    counters = [("INCR", f"counter-{number}") for number in range(COUNT)]
+    for value, node in enumerate(cluster.nodes, 1):
+        with client(last) as redis:
+            assert redis.pipeline(counters) == [value] * COUNT
         assert node.stop() == 0
         assert "the drain took too long" not in node.output()
-    first, second, last = cluster.nodes
     assert saved_lists(first) > COUNT / 3 and saved_lists(second) == saved_lists(last) == COUNT
     first.start()
     second.start()
-    wait_until(lambda: ask_each_list(first, "LLEN") == [LENGTH] * COUNT, "two nodes have every list", 20)
-    pushes = ask_each_list(first, "RPUSH", "new")
+    wait_until(lambda: ask_each_list(first, "EXISTS") == [1] * COUNT, "two nodes have every list", 20)
+    with client(first) as redis:
+        replies = redis.pipeline(counters) + ask_each_list(first, "RPUSH", "new") + ask_each_list(first, "LLEN")
+    assert {getattr(reply, "code", reply) for reply in replies} == {"CLUSTERDOWN"}
     last.start()
     cluster.wait_until_well()
     cluster.wait_until_copied()
-    # A push is appended or refused.
-    assert ask_each_list(last, "LLEN") == [LENGTH + isinstance(reply, int) for reply in pushes]
+    assert ask_each_list(last, "LLEN") == [LENGTH] * COUNT
+    with client(first) as redis:
+        assert redis.pipeline(counters) == [4] * COUNT
 
 
 def test_the_copy_of_a_stopped_node_brings_no_deleted_list_back(cluster):

@@ -15,6 +15,23 @@ struct ReplicaCertaintyTests {
         #expect(network.nodes.allSatisfy { $0.replica.structureGrant.certainty == .sure })
     }
 
+    /// Cache rule 38. n2 is no home owner, but may have been the last to stop.
+    @Test(arguments: [true, false]) func afterAStopOfAllTheLeaseWaitsForEveryNode(returns: Bool) throws {
+        let network = try ReplicaNetwork.settled()
+        let kept = (0..<3).map { network.kept($0) }
+        for place in 0..<3 { network.kill(place) }
+        (network.settings.isAfterCleanStop, network.settings.reunionTime) = (true, 10_000)
+        for place in [0, 1] { network.start(place, from: kept[place]) }
+        func access() -> StructureAccess {
+            network[0].replica.wantStructures(at: network.moment)
+            return network[0].replica.structureGrant.access(at: network.moment.wall)
+        }
+        #expect(!network.run(atMost: returns ? 6_000 : 9_900) { access() == .open })
+        #expect(access() == .copiesMissing && network[0].replica.structureGrant.certainty == .unsure(hasBase: false))
+        if returns { network.start(2, from: kept[2]) }
+        #expect(network.run(atMost: 3_000) { access() == .open })
+    }
+
     @Test func aMajorityThatHasLostBothCopiesGoesOn() throws {
         let network = try ReplicaNetwork.settled(nodes: 5)
         for place in [0, 1] { network.kill(place) }

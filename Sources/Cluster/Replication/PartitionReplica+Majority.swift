@@ -6,7 +6,7 @@ package enum StructureAccess: Hashable, Sendable {
     /// The primary has to ask other nodes first, which `wantStructures` makes it do.
     case soon
     case noMajority
-    /// Two nodes that may hold newer contents are away, so both copies may be on them.
+    /// The newest contents may be only on nodes that are away: on two, or on the last that stopped.
     case copiesMissing
 }
 
@@ -98,13 +98,14 @@ extension PartitionReplica {
         if record.isPartial, since != nil || record.base == nil || awayCount < record.missed.count {
             structureGrant.certainty = .unsure(hasBase: record.base != nil)
         }
-        guard awayCount <= 1 else {
+        let missedMax = record.base == nil && now < reunionEnd ? 0 : 1
+        guard awayCount <= missedMax else {
             structureGrant.otherwise = .copiesMissing
             return
         }
         if reigning?.lease.isCaughtUp == false, isCaughtUp(heard: heard) { reigning?.lease.isCaughtUp = true }
         // A node that has returned may be handing over a newer tree.
-        if reigning?.lease.isCaughtUp == true, backlogs.isEmpty, record.missed.count <= 1, wall > leaseStart {
+        if reigning?.lease.isCaughtUp == true, backlogs.isEmpty, record.missed.count <= missedMax, wall > leaseStart {
             structureGrant.until = leaseEnd
         }
         if isLeaseWanted { poll(heard, record) }

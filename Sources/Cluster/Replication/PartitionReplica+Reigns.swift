@@ -87,6 +87,8 @@ extension PartitionReplica {
     private mutating func claim(living: [CopyID]) {
         var missed = Set(record?.missed ?? [])
         if living.isEmpty {
+            // Any node may have been the last to stop (Cache rule 38).
+            if record == nil, settings.isAfterCleanStop { missed.formUnion(view.order) }
             missed.formUnion(view.homeOwners)
             missed.formUnion((record?.complete ?? []).map(\.node))
             missed = missed.filter(view.isKnown)

@@ -57,6 +57,8 @@ package struct PartitionReplica: Sendable {
     var lent: [NodeID: LentTree] = [:]
     /// See `+Majority`.
     package internal(set) var structureGrant = StructureGrant()
+    /// Until then every node is waited for, unless a whole reign is known (Cache rule 38). Monotonic.
+    let reunionEnd: UInt64
     /// The end of the last lease that this node has granted to any primary, and to those before the present one.
     var grantedUntil: UInt64 = 0
     var grantedToOthersUntil: UInt64 = 0
@@ -120,6 +122,7 @@ package struct PartitionReplica: Sendable {
         now = moment.monotonic
         wall = moment.wall
         ruledSince = moment.monotonic
+        reunionEnd = settings.isAfterCleanStop ? moment.monotonic + settings.reunionTime : 0
         confirmedAt = standing?.confirmedAt ?? moment.wall << 16
         floor = standing?.floor ?? 0
         isOvertaken = standing?.isOvertaken ?? false
@@ -226,6 +229,7 @@ package struct PartitionReplica: Sendable {
             return [nextHoldingAt] + pulls + (suspectSince.map { [$0 + settings.suspectReadTime] } ?? [])
         }
         var times = [reigning.nextYieldAt] + leaseTimes
+        if record?.foundation == nil { times.append(reunionEnd) }
         switch reigning.phase {
         case .fetching(let until, _), .yielding(_, _, let until): times.append(until)
         case .serving: break

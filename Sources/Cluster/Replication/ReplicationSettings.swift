@@ -28,6 +28,10 @@ package struct ReplicationSettings: Hashable, Sendable {
     package var memoryTime: UInt64 = ForwardDeadline.changeTimeMax + 1_000
     /// A new node waits this long for somebody who knows more, and one that stalled to be told (Cache rule 11).
     package var mistrustTime: UInt64 = 1_000
+    /// After a stop of all nodes, a node waits this long for every other one (Cache rule 38).
+    package var reunionTime: UInt64 = 60_000
+    /// This node has loaded the snapshot that it wrote as it stopped.
+    package var isAfterCleanStop = false
 
     package init() {}
 }

@@ -9,10 +9,8 @@ import Synchronization
 /// The cache as a service of its node: what it holds on every loop, and its copy on disk.
 package actor CacheService: NodeService {
     package nonisolated let directory: CacheDirectory
-    /// How far the partitions were that the cache on disk had.
-    let standings: [PartitionID: ReplicaStanding]
+    let kept: SnapshotKeeper.Kept
     let begin: ServiceStart
-    private let isDamaged: Bool
     /// Nil: the node has no data directory.
     private var snapshots: SnapshotKeeper?
 
@@ -35,15 +33,14 @@ package actor CacheService: NodeService {
             group: start.group, memory: settings.memory, seed: settings.placementSeed, node: settings.clockNode,
             policy: CacheTable.Policy(settings.eviction), valueMax: settings.valueMax,
             isReplicated: settings.ownNode != nil)
-        let kept = SnapshotKeeper.load(settings, start.dataDirectory, into: directory, start.logger)
-        (standings, isDamaged) = (kept.standings, kept.isDamaged)
+        kept = SnapshotKeeper.load(settings, start.dataDirectory, into: directory, start.logger)
         begin = start
         self.settings = settings
     }
 
     package nonisolated func attach(to parts: LoopParts) -> (any LoopPart)? {
         if parts.loop.index == 0, begin.settings.ownNode != nil {
-            _ = attachedReplication.storeIfNil(NodeReplication(parts.node, parts.nodeCluster, standings))
+            _ = attachedReplication.storeIfNil(NodeReplication(parts.node, parts.nodeCluster, kept))
         }
         return LoopCache(parts, replication: replication)
     }
@@ -54,7 +51,7 @@ package actor CacheService: NodeService {
             cluster.watch(replication)
         }
         snapshots = begin.dataDirectory.map {
-            SnapshotKeeper(node, $0, isDue: isDamaged, logger: begin.logger)
+            SnapshotKeeper(node, $0, isDue: kept.isDamaged, logger: begin.logger)
         }
     }
 

@@ -13,13 +13,13 @@ final class NodeReplication: ReplicatedPartitions, @unchecked Sendable {
     private let own: CopyID
     private let hub: ReplicationHub
     private let port: ExchangePort
-    private let standings: [PartitionID: ReplicaStanding]
+    private let kept: SnapshotKeeper.Kept
     /// In the order of the loops. Complete before `start`.
     private var hosts: [ReplicaHost] = []
 
-    /// On the first loop. `cluster`: on the other side; `standings`: of what the cache holds already.
-    init(_ node: NodeContext, _ cluster: NodeCluster, _ standings: [PartitionID: ReplicaStanding]) {
-        self.standings = standings
+    /// On the first loop. `cluster`: on the other side.
+    init(_ node: NodeContext, _ cluster: NodeCluster, _ kept: SnapshotKeeper.Kept) {
+        self.kept = kept
         self.node = node
         own = CopyID(node: node.identity.peer.id, boot: node.identity.boot)
         hub = ReplicationHub(loop: node.group.loops[0], own: own, tags: node.cache) { [unowned cluster] in
@@ -31,9 +31,11 @@ final class NodeReplication: ReplicatedPartitions, @unchecked Sendable {
     /// The replicas of a loop, and the coordinator of requests for them. On each loop in turn, before any serves.
     func connect(_ loop: EventLoop) -> (ReplicaHost, Coordinator) {
         let shard = node.cache.shards[loop.index].lendKeyspace()
+        var settings = ReplicationSettings()
+        settings.isAfterCleanStop = kept.isOfCleanStop
         let host = ReplicaHost(
             loop: loop, loopCount: node.group.loops.count, shard: shard, own: own, transport: hub,
-            standings: standings)
+            settings: settings, standings: kept.standings)
         hosts.append(host)
         return (host, Coordinator(loop: loop, node: node, replicas: host, port: port))
     }

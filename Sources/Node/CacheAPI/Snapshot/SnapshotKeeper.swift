@@ -145,6 +145,7 @@ extension SnapshotKeeper {
     struct Kept {
         var standings: [PartitionID: ReplicaStanding] = [:]
         var isDamaged = false
+        var isOfCleanStop = false
     }
 
     /// Reads the last snapshot into a cache that has served nobody. Whatever is wrong with it is no reason not to
@@ -171,7 +172,7 @@ extension SnapshotKeeper {
                 SnapshotScanner(of: path), into: cache, formerBoot: dataDirectory.formerBoot)
             log(loading, milliseconds: (EventLoop.nanoseconds - began) / 1_000_000, logger)
             if !loading.isWhole { setAside(path, "damaged", logger) }
-            return Kept(standings: loading.standings, isDamaged: !loading.isWhole)
+            return Kept(standings: loading.standings, isDamaged: !loading.isWhole, isOfCleanStop: loading.isOfCleanStop)
         } catch SnapshotLoading.Fault.ofAnotherCluster {
             setAside(path, "foreign", logger)
         } catch SnapshotLoading.Fault.ofLaterVersion {

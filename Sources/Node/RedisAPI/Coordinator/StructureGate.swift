@@ -99,6 +99,6 @@ extension CommandError {
         "CLUSTERDOWN Structures change only while most nodes are reachable: start the others, or remove them from "
             + "cluster.json. Nothing was done")
     static let copiesMissing = CommandError(
-        "CLUSTERDOWN Both nodes that held this key are away: start one, or remove them from cluster.json. Nothing was "
-            + "done")
+        "CLUSTERDOWN The newest copy of this key may be on nodes that are away: start them, or remove them from "
+            + "cluster.json. Nothing was done")
 }

@@ -11,6 +11,8 @@ package struct SnapshotLoading: Sendable {
     /// Parts of the file could not be read; the rest was.
     package let damagedBytes: Int
     package let isWhole: Bool
+    /// The node wrote it as it stopped, and has not run since.
+    package let isOfCleanStop: Bool
 
     package enum Fault: Error {
         /// It was written by a version that knows more.
@@ -34,6 +36,7 @@ package struct SnapshotLoading: Sendable {
         var next = scanner.next()
         header = try Self.header(next, cache.seed)
         let isOvertaken = header.map { !$0.isLast || $0.boot != formerBoot } ?? true
+        isOfCleanStop = !isOvertaken
         let intakes = cache.shards.map { SnapshotIntake($0, isOvertaken: isOvertaken) }
         while next != nil {
             var batch: [[SnapshotBlock]] = Array(repeating: [], count: intakes.count)
