@@ -250,9 +250,8 @@ struct ReplicaHostTests {
             while EventLoop.nanoseconds < end {}
             return (host.isStale, host.route(partition, isRead: true), host.route(partition, isRead: false))
         }
-        #expect(found.0 && found.1 == .wait && found.2 == .wait)
+        #expect(!found.0 && found.1 == .wait && found.2 == .wait)
         #expect(cluster.waitUntilSettled())
-        #expect(Deadline.waitUntil { !cluster.ask(Self.n1, partition) { host, _ in host.isStale } })
         cluster.stop()
     }
 

@@ -6,10 +6,11 @@ import Replication
 extension CacheNode {
     /// Before anything else, whatever has come: the loop may have stood still.
     func look(at moment: Moment) {
+        var watch = StallWatch(at: self.moment)
         self.moment = moment
         let directives = core.look(at: moment)
         guard !directives.isEmpty, !mutation.forgetsStalls else { return }
-        staleUntil = now + 100
+        staleWindow.stalled(for: watch.idle(at: moment), at: now, isAlone: isAlone, wasTrusted: isTrusted)
         perform(directives)
     }
 

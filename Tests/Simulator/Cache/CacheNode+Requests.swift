@@ -139,7 +139,7 @@ extension CacheNode: ReplicaService {
 
     func commitDrops() {}
 
-    var isStale: Bool { staleUntil > 0 && (!isTrusted || now < staleUntil) }
+    var isStale: Bool { staleWindow.isOpen(at: now, isTrusted: isTrusted) }
     var isOutside: Bool { false }
     var isAlone: Bool { false }
     var isSolo: Bool { false }

@@ -38,8 +38,7 @@ final class CacheNode {
     // See `+Records`.
     var core: ReplicationCore
     var isTrusted = false
-    /// Up to then requests of clients may have lain in their sockets while the loop stood still.
-    var staleUntil: UInt64 = 0
+    var staleWindow = StaleWindow()
 
     // See `+Requests`.
     let forwarder: Forwarder

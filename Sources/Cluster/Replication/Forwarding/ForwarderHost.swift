@@ -83,7 +83,7 @@ package protocol ReplicaService: AnyObject {
     /// Replicates changes that no request waits for, such as entries that reads found expired.
     func commitDrops()
 
-    /// Whether clients' requests may have waited in their sockets during a stall (Cache rule 11).
+    /// Whether clients' requests may have waited in their sockets during a long stall (Cache rule 11).
     var isStale: Bool { get }
 
     /// Whether the other nodes have excluded this one.

@@ -59,8 +59,7 @@ package final class ReplicaHost: @unchecked Sendable {
     private var inputSeen = UInt64.max
     private var stallCount: UInt64 = 0
     private var isTrusted = false
-    /// Up to then requests of clients may have lain in their sockets while the loop stood still.
-    private var staleUntil: UInt64 = 0
+    private var staleWindow = StaleWindow()
 
     /// For the observer, when the step is over.
     private var ended: [(token: WriteToken, end: WriteEnd)] = []
@@ -89,8 +88,6 @@ package final class ReplicaHost: @unchecked Sendable {
     static let pulseInterval: UInt64 = 100
     /// Replicas that do what is due in one turn of the loop. Each takes some microseconds.
     private static let duePerTurnMax = 64
-    /// Clients' requests of so many milliseconds after a stall was found count as sent before it.
-    private static let staleTime: UInt64 = 100
 
     /// On `loop`, of which there are `loopCount`. Nothing is served before the first view, and before `trusted`.
     ///
@@ -159,7 +156,7 @@ extension ReplicaHost {
             for item in told { learnt(item) }
         case .messages(let payload, let ranges, let sender):
             for range in ranges { received(payload.span.extracting(range), from: sender) }
-        case .stalled: mistrust()
+        case .stalled: mistrust(idle: 0)
         case .trusted(let stall): if stall == stallCount { trust() }
         }
     }
@@ -214,11 +211,12 @@ extension ReplicaHost {
         ranAt = now
         guard idle > StallGate.stallMax || now > transport.pulse.time + StallGate.stallMax else { return }
         guard isTrusted || idle > StallGate.stallMax else { return }
-        staleUntil = now + Self.staleTime
-        mistrust()
+        mistrust(idle: idle)
     }
 
-    private func mistrust() {
+    /// `idle`: milliseconds for which this loop itself stood still.
+    private func mistrust(idle: UInt64) {
+        staleWindow.stalled(for: idle, at: ranAt, isAlone: isAlone, wasTrusted: isTrusted)
         stallCount += 1
         isTrusted = false
         for place in replicas.indices { step(place) { replica, _, moment in replica.stalled(at: moment) } }
@@ -235,7 +233,7 @@ extension ReplicaHost {
     /// begun (Cache rule 11).
     package var isStale: Bool {
         lookForStallAfterInput()
-        return staleUntil > 0 && (!isTrusted || ranAt < staleUntil)
+        return staleWindow.isOpen(at: ranAt, isTrusted: isTrusted)
     }
 
     package var isSolo: Bool { isAlone && !isOutside && !isStale && soloCount == reviews.count }
