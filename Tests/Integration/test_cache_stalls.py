@@ -1,4 +1,4 @@
-"""Writes wait behind a slow command instead of failing (Cache rule 11)."""
+"""Writes wait behind a slow command instead of failing (Cache rule 11), and a heavy one stalls one node only (39)."""
 import pytest
 from resp_client import OK, encode
 from test_snapshot import client
@@ -17,3 +17,17 @@ def test_a_write_behind_a_slow_command_runs(start_cluster, count):
             writes += 1
             assert other.call("INCR", "writes") == writes < 50_000
         assert slow.read().code == "ERR" and slow.read() == 1
+
+
+def test_a_heavy_command_is_not_tried_on_the_second_copy(start_cluster):
+    cluster = start_cluster(3, settings={"jobPartitions": 1})
+    cluster.wait_until_copied()
+    primary = cluster[cluster["n1"].get("/v1/cluster/partitions")["partitions"][8]["primary"]]
+    node = cluster.others(primary)[0]
+    with client(node) as heavy, client(node) as light:
+        assert heavy.pipeline([("SELECT", 8), ("SADD", "set", "member")]) == [OK, 1] and light.call("SELECT", 8) == OK
+        primary.pause()
+        heavy.send(encode("SUNIONSTORE", "union", "set"))
+        assert light.call("SMEMBERS", "set") == [b"member"]
+        assert b"may have taken effect" in heavy.read().text
+        assert light.call("EXISTS", "union") == 0

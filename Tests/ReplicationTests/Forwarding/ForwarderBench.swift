@@ -26,6 +26,8 @@ final class ForwarderBench: ForwarderHost, ReplicaService {
 
         func prepareToSend() -> ForwardedWork.Kind? { bench.isTooLong ? nil : .commands }
 
+        var isHeavy: Bool { bench.isHeavy }
+
         func needsContents(hasBase: Bool) -> Bool { bench.needsContents }
 
         func write(to writer: inout WireWriter) { writer.append(UInt32(name)) }
@@ -47,7 +49,7 @@ final class ForwarderBench: ForwarderHost, ReplicaService {
     /// The wall clock minus `now`.
     var wallOffset: UInt64 = 1_700_000_000_000
     var (isStale, isOutside, isAlone, isSolo) = (false, false, false, false)
-    var (isReserved, isCongested, isTooLong) = (false, false, false)
+    var (isReserved, isCongested, isTooLong, isHeavy) = (false, false, false, false)
     var (certainty, access) = (ReignCertainty.sure, StructureAccess.open)
     var (allowsStructures, needsContents, isLeaseWanted) = (true, false, false)
     var remembered = RecentWrites.Answer.unknown

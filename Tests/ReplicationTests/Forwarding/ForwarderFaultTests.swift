@@ -37,6 +37,19 @@ struct ForwarderFaultTests {
         #expect(bench.changeRoute(to: .execute) == [.finish(1, .unanswered(mayStand: true))])
     }
 
+    /// Cache rule 39.
+    @Test(arguments: [true, false]) func heavyWorkGoesToOneNodeOnly(isRead: Bool) {
+        let (bench, a, b) = (ForwarderBench(), ForwarderBench.a, ForwarderBench.b)
+        bench.isHeavy = true
+        bench.setRoute(.forward([a]))
+        #expect(bench.begin(isRead: isRead, isChange: !isRead) == [.send(1, to: a)])
+        #expect(bench.tick(after: 501).isEmpty)
+        #expect(bench.begin(isRead: isRead, isChange: !isRead) == [.send(2, to: a)])
+        #expect(bench.changeRoute(to: .forward([b])).isEmpty)
+        #expect(bench.lose(a) == [.finish(1, .unanswered(mayStand: !isRead))])
+        #expect(bench.tick(after: 20) == [.send(2, to: b)], "the second cannot have stalled that node")
+    }
+
     @Test func besideNodesThatGrantNoLeasesNoneIsNeeded() {
         let bench = unsure(.soon)
         bench.allowsStructures = false

@@ -23,6 +23,8 @@ extension Forwarder {
         package static let retryTime: UInt64 = 20
         /// A request gets at least this long (ms), because peers drop it `ForwardDeadline.margin` before its deadline.
         package static let timeMin: UInt64 = 1_000
+        /// Heavy work that was sent longer ago (ms) may be the reason that its node is lost.
+        package static let heavyTime: UInt64 = 500
         /// A peer's request is kept no longer (ms), whatever it says: the longest wait of a client, and a margin.
         static let timeMax: UInt64 = 120_000
         /// Once peers have read this many bytes in a turn, their other reads wait. A short request can ask for a lot.
@@ -44,11 +46,12 @@ extension Forwarder {
         let traits: WorkTraits
         /// The peer that sent it, and its number there. Nil for a client of this node.
         let origin: (peer: NodeID, number: ForwardNumber)?
-        /// Monotonic milliseconds, as are `parkedAt` and `cut`.
+        /// Monotonic milliseconds, as are `parkedAt`, `sentAt` and `cut`.
         var deadline: UInt64
         /// Taken off the deadline of a change at its first try.
         var cut: UInt64 = 0
         var parkedAt: UInt64 = 0
+        var sentAt: UInt64 = 0
         var state = State.new
         var hasBegun = false
         /// How often it was sent, or ran in a reign that was lost.

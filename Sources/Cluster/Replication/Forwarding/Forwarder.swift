@@ -151,7 +151,13 @@ extension Forwarder {
             for request in slots.all(where: { $0.origin?.peer == peer }) where request.state != .finished {
                 request.work.withdraw()
             }
-            for request in slots.all(where: { $0.state == .sent(to: peer) }) { settle(request, .reroute) }
+            for request in slots.all(where: { $0.state == .sent(to: peer) }) {
+                if now > request.sentAt + Limits.heavyTime, request.work.isHeavy {
+                    finish(request, .unanswered(mayStand: request.mayStand))
+                } else {
+                    settle(request, .reroute)
+                }
+            }
         }
     }
 
@@ -166,7 +172,7 @@ extension Forwarder {
         }
     }
 
-    /// Takes back requests that went the old way, before any new one can overtake them.
+    /// Takes back requests that went the old way, before any new one can overtake them. Heavy ones stay.
     package func routesChanged(_ partitions: [PartitionID]) {
         guard slots.count > 0 else { return }
         call {
@@ -176,7 +182,7 @@ extension Forwarder {
                 switch route(request) {
                 case .forward(let nodes) where nodes.contains(peer): break
                 case .wait, .full: break
-                case .execute, .read, .forward: park(request)
+                case .execute, .read, .forward: if !request.work.isHeavy { park(request) }
                 }
             }
             for partition in partitions { retry(partition, at: now) }
@@ -285,6 +291,7 @@ extension Forwarder {
         guard let kind = request.work.prepareToSend() else { return finish(request, .answered(.refused(.tooLong))) }
         move(request, to: .sent(to: peer))
         request.tries += 1
+        request.sentAt = now
         var head = request.head
         head.hops += 1
         head.deadline -= request.cut

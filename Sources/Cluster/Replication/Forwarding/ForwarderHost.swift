@@ -28,6 +28,9 @@ package protocol ForwarderHost: AnyObject {
 package protocol Work: AnyObject {
     var traits: WorkTraits { get }
 
+    /// Whether it can keep a node busy for seconds, so that it must not be tried on a second one (Cache rule 39).
+    var isHeavy: Bool { get }
+
     /// Called before each `write`. Nil if the encoding would exceed `ExchangeCodec.bodyMax`.
     func prepareToSend() -> ForwardedWork.Kind?
 
@@ -49,6 +52,7 @@ package protocol Work: AnyObject {
 }
 
 extension Work {
+    package var isHeavy: Bool { false }
     package func needsContents(hasBase: Bool) -> Bool { false }
     package func withdraw() {}
 }

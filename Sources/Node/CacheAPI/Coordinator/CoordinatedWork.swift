@@ -12,6 +12,9 @@ package protocol CoordinatedWork: Sendable {
     /// The hash of its only key, if its client does not wait for each answer: see `Forwarder`.
     var orderedKey: UInt64? { get }
 
+    /// See `Work.isHeavy`.
+    var isHeavy: Bool { get }
+
     /// Bytes that it holds on to, about.
     var byteCount: Int { get }
 
@@ -32,6 +35,7 @@ package protocol CoordinatedWork: Sendable {
 
 extension CoordinatedWork {
     package var orderedKey: UInt64? { nil }
+    package var isHeavy: Bool { false }
 
     package func needsContents(in keyspace: ShardKeyspace, hasBase: Bool) -> Bool { false }
 
@@ -61,6 +65,8 @@ final class PlainWork: Work {
     var traits: WorkTraits {
         WorkTraits(isChange: work.isChange, byteCount: work.byteCount, orderedKey: work.orderedKey)
     }
+
+    var isHeavy: Bool { work.isHeavy }
 
     func prepareToSend() -> ForwardedWork.Kind? {
         let forwarded = work.forwarded

@@ -8,6 +8,14 @@ extension Command {
     private static let overwriting: Set<String> = ["set", "setex", "psetex", "mset", "getex", "getdel", "getset"]
     /// Commands outside the structures' groups that read structures.
     private static let readingStructures: Set<String> = ["sort_ro", "borrow", "borrowing-read", "stream-last-id"]
+    private static let heavy: Set<String> = [
+        "sort", "sort_ro", "sunion", "sinter", "sdiff", "sunionstore", "sinterstore", "sdiffstore", "sintercard",
+        "zunion", "zinter", "zdiff", "zunionstore", "zinterstore", "zdiffstore", "zintercard", "borrowing-read",
+        "borrowing-write",
+    ]
+
+    /// See `Work.isHeavy`.
+    var isHeavy: Bool { Self.heavy.contains(name) }
 
     /// See `Work.needsContents`. Changes of structures are left to `StructureGate`, which always demands the lease.
     func needsContents(_ arguments: Arguments, in keyspace: ShardKeyspace, hasBase: Bool) -> Bool {

@@ -76,6 +76,8 @@ struct CommandWork: CoordinatedWork {
         }
     }
 
+    var isHeavy: Bool { commands.contains(where: \.command.isHeavy) }
+
     func needsContents(in keyspace: ShardKeyspace, hasBase: Bool) -> Bool {
         commands.contains { $0.command.needsContents($0.list.arguments, in: keyspace, hasBase: hasBase) }
     }

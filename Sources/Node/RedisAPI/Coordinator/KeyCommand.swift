@@ -42,6 +42,8 @@ final class KeyCommand: Work {
             orderedKey: client == nil ? nil : CommandWork.orderedKey(arguments))
     }
 
+    var isHeavy: Bool { pool.table.commands[place].isHeavy }
+
     func needsContents(hasBase: Bool) -> Bool {
         let list = words
         return pool.table.commands[place].needsContents(list.arguments, in: pool.keyspace, hasBase: hasBase)
