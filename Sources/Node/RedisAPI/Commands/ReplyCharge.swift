@@ -10,6 +10,8 @@ final class ReplyCharge: @unchecked Sendable {
     private let budget: any MemoryBudget
     private var copied = 0
     private var charged = 0
+    /// A command was refused for lack of memory. The rest must not run: they may remove what it was to move.
+    private(set) var isOutOfMemory = false
 
     /// So much is charged at a time. The first of it is free, or most transactions would change what all loops share.
     private static let step = 64 << 10
@@ -20,6 +22,7 @@ final class ReplyCharge: @unchecked Sendable {
 
     /// `reply`, or the error in its place if there is no room for it. Its command was done all the same.
     func keep(_ reply: Reply) -> Reply {
+        if case .error(let error) = reply, error.text.hasPrefix("OOM ") { isOutOfMemory = true }
         let bytes = reply.copiedBytes
         guard bytes > 0 else { return reply }
         guard copied + bytes <= Reply.copiedMax else { return .error(.replyTooLarge) }

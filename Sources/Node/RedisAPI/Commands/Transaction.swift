@@ -144,6 +144,12 @@ extension Transaction {
         command.isMeasured || executor.node.live.measuresAll ? EventLoop.nanoseconds : 0
     }
 
+    /// The reply of a command that is not run, because an earlier one found no memory.
+    private func skip() -> Reply {
+        noteTime(since: 0)
+        return .error(.outOfMemory)
+    }
+
     private func noteTime(since start: UInt64) {
         times.append(start == 0 ? 0 : EventLoop.nanoseconds - start)
     }
@@ -182,7 +188,7 @@ extension Transaction {
         }
         keys.beginBatch()
         defer { keys.endBatch() }
-        return .done(commands.map { charge.keep(reply($0, keys)) }, charge)
+        return .done(commands.map { charge.isOutOfMemory ? skip() : charge.keep(reply($0, keys)) }, charge)
     }
 }
 
@@ -312,6 +318,7 @@ extension Transaction {
 
     private func runNext() {
         guard replies.count < commands.count else { return end(.done(replies, charge)) }
+        guard !charge.isOutOfMemory else { return goOn(skip()) }
         let queued = commands[replies.count]
         switch queued.command.handler {
         case .node(let handler):

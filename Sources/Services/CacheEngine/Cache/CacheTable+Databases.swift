@@ -31,7 +31,7 @@ extension CacheTable {
     }
 
     mutating func checkRoomToKeep(_ growth: Int) throws(CacheFault) {
-        guard !hasReservedRoom, !account.hasRoomToKeep(growth), !batch.hasChangedStructure else { return }
+        guard !hasReservedRoom, !account.hasRoomToKeep(growth), !batch.hasChanged else { return }
         counts.refused += 1
         throw .full
     }

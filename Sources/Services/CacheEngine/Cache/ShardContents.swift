@@ -131,7 +131,9 @@ struct ShardContents: ~Copyable {
     mutating func remove(_ key: Span<UInt8>, condition: CacheCondition, now: UInt64) -> RemoveOutcome {
         defer { table.settleChanges() }
         waitingRoom?.noteChange(of: key)
-        return table.remove(
+        let outcome = table.remove(
             table.key(key), condition: condition, now: now, version: clock.stamp(now: now), tags: tags)
+        if outcome == .removed { table.batch.noteChange() }
+        return outcome
     }
 }
