@@ -61,6 +61,11 @@ extension PartitionReplica {
 
     var needsMajority: Bool { view.order.count >= 3 }
 
+    /// It reigns although the newest contents may be only on nodes that are away.
+    package var isOrphan: Bool { isPrimary && awayCount > 0 }
+
+    private var awayCount: Int { record?.missed.count { view.peer($0)?.isPresent != true } ?? 0 }
+
     /// A request needs `structureAccess` to be open, or to stay open. True if a step has to follow.
     @discardableResult
     package mutating func wantStructures(at moment: Moment) -> Bool {
@@ -94,7 +99,6 @@ extension PartitionReplica {
         let since = isMajority(heard) ? nil : reigning?.lease.minoritySince ?? now
         reigning?.lease.minoritySince = since
         if let since, now >= since + Self.minorityPatience { structureGrant.otherwise = .noMajority }
-        let awayCount = record.missed.count { view.peer($0)?.isPresent != true }
         if record.isPartial, since != nil || record.base == nil || awayCount < record.missed.count {
             structureGrant.certainty = .unsure(hasBase: record.base != nil)
         }

@@ -7,12 +7,11 @@ extension CacheService {
     package nonisolated func gather(on loop: EventLoop, completion: @escaping @Sendable ([MetricFamily]) -> Void) {
         begin.group.gather(on: loop) { [self] loop in
             let shard = directory.shards[loop.index].assumeIsolated { $0.statistics }
-            return (shard: shard, snapshots: loop.index == 0 ? assumeIsolated { $0.snapshotStatistics } : nil)
+            let own = loop.index == 0 ? assumeIsolated { Self.snapshots($0.snapshotStatistics) + [$0.conditions] } : []
+            return (shard: shard, families: own)
         } completion: { [directory] readings in
             let shards = readings.map(\.shard)
-            completion(
-                Self.memory(of: shards, directory.account) + Self.work(of: shards)
-                    + Self.snapshots(readings[0].snapshots))
+            completion(Self.memory(of: shards, directory.account) + Self.work(of: shards) + readings[0].families)
         }
     }
 

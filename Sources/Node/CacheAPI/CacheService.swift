@@ -16,10 +16,10 @@ package actor CacheService: NodeService {
 
     /// Set once, if the node has a peer port. Outside the isolation, so that forwarded requests don't enter the actor.
     private let attachedReplication = AtomicLazyReference<NodeReplication>()
-    private nonisolated var replication: NodeReplication? { attachedReplication.load() }
+    nonisolated var replication: NodeReplication? { attachedReplication.load() }
     package nonisolated var loop: EventLoop { begin.group.loops[0] }
     /// The settings as they were last read, without what CONFIG SET has changed.
-    private var settings: NodeSettings
+    private(set) var settings: NodeSettings
     private var cluster: NodeCluster { LoopParts.of(loop).nodeCluster }
     /// Invalidates tags on all nodes.
     private(set) lazy var tags = makeTagInvalidator()

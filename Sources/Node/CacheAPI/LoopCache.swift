@@ -33,10 +33,6 @@ package final class LoopCache: LoopPart {
         guard loop.index == 0 else { return }
         reading.memoryUsed += cache.account.used
         reading.memoryBudget += cache.account.budget
-        guard let snapshots = CacheService.of(node).assumeIsolated({ $0.snapshotStatistics }) else { return }
-        var conditions = MetricFamily.conditions
-        conditions.add(snapshots.isFailing ? 1 : 0, ("name", "snapshot_failed"))
-        reading.families.append(conditions)
     }
 
     /// Handles a request whose first path parameter is a key: here if this loop owns it, else on the loop that does.

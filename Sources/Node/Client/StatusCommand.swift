@@ -10,8 +10,8 @@ package struct StatusCommand: ParsableCommand {
         abstract: "Show the nodes of a cluster and any problems.",
         discussion: """
             Any node answers for the whole cluster, and names nodes that do not reply within a second. Exits with 0 if \
-            all is well, with 1 if a node is down, not ready or silent, and with 3 if the node you asked does not \
-            answer.
+            all is well or there are only warnings, with 1 if a node is down, not ready or silent, and with 3 if the \
+            node you asked does not answer.
 
             EXAMPLES
               tribe status
@@ -32,7 +32,7 @@ package struct StatusCommand: ParsableCommand {
     private static let waitDefault = "30s"
     /// Milliseconds.
     private static let attemptTimeMin = 1_500
-    private static let path = "/v1/cluster/status"
+    static let path = "/v1/cluster/status"
 
     package init() {}
 
@@ -159,9 +159,10 @@ package struct StatusReport: Equatable {
             let port = node.resp.split(separator: ":").last.map(String.init) ?? node.resp
             return [node.id, Terminal.coloured(node.state, colour)] + Self.cells(node) + [node.http, port]
         }
-        return Terminal.table([header] + rows) + "\n\(versions), generation \(generation)\n\(verdict)\n"
-            + warnings.map { Terminal.wrapped($0, label: "warning: ") + "\n" }.joined()
+        return Terminal.table([header] + rows) + "\n\(versions), generation \(generation)\n\(verdict)\n" + warningLines
     }
+
+    var warningLines: String { warnings.map { Terminal.wrapped($0, label: "warning: ") + "\n" }.joined() }
 
     private static func cells(_ node: Node) -> [String] {
         let shares = node.partitions.map { ["\($0.primaries)", "\($0.copies)"] } ?? ["-", "-"]
@@ -183,7 +184,10 @@ package struct StatusReport: Equatable {
     }
 
     private var verdict: String {
-        guard !isWell else { return Terminal.coloured("all is well", .green) }
+        guard !isWell else {
+            let isAtRisk = nodes.contains { $0.figures?.warnings.isEmpty == false }
+            return isAtRisk ? "serving, with warnings" : Terminal.coloured("all is well", .green)
+        }
         let lines = issues.enumerated().map { index, issue in
             Terminal.wrapped(issue, label: index == 0 ? "degraded: " : "          ")
         }

@@ -38,6 +38,9 @@ package protocol NodeService: LoopActor {
     /// What keeps it from being well in the whole cluster, for `tribe status`.
     var issues: [String] { get }
 
+    /// Data of this node that is missing or at risk, for `tribe status`. Each text follows the node's id.
+    var warnings: [String] { get }
+
     /// Uses of this node, while it was alone, that stop working once there is a second one.
     var growthWarnings: [String] { get }
 
@@ -88,6 +91,7 @@ extension NodeService {
     package var needing: Int { 0 }
     package var holdsOnlyCopies: Bool { false }
     package var issues: [String] { [] }
+    package var warnings: [String] { [] }
     package var growthWarnings: [String] { [] }
     package func clusterChanged(_ view: ClusterView) {}
     package func registryChanged(_ view: RegistryView) {}

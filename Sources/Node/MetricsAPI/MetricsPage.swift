@@ -27,7 +27,7 @@ struct MetricsPage {
         for family in ownFamilies { page.write(family) }
         writeAccess(to: &page)
         writeHandshakes(to: &page)
-        for family in services { page.write(family) }
+        for family in services where !Self.isCondition(family) { page.write(family) }
         writeCluster(to: &page)
         return page.text
     }
@@ -136,8 +136,11 @@ struct MetricsPage {
             let holds = cluster.snapshot.conditions.contains { $0.0 == condition }
             conditions.add(holds ? 1 : 0, ("name", condition.rawValue))
         }
-        return MetricFamily.merged([[dropped, conditions]] + readings.map(\.families))
+        return MetricFamily.merged(
+            [[dropped, conditions], services.filter(Self.isCondition)] + readings.map(\.families))
     }
+
+    private static func isCondition(_ family: MetricFamily) -> Bool { family.name == MetricFamily.conditions.name }
 
     private func writeAccess(to page: inout PrometheusText) {
         page.single(

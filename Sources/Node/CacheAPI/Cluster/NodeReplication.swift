@@ -45,6 +45,8 @@ final class NodeReplication: ReplicatedPartitions, @unchecked Sendable {
 
     func holdings(of loop: EventLoop) -> ReplicaHoldings? { hosts[loop.index].holdings }
 
+    var orphanCount: Int { hosts.reduce(0) { $0 + $1.orphanCount } }
+
     /// Who has each partition; nil: nothing is known yet.
     var partitions: PartitionStates? { hub.partitions }
 

@@ -41,6 +41,7 @@ final class SnapshotKeeper: @unchecked Sendable {
         self.interval = interval
         startTimer(isDue: isNew)
         guard interval == nil else { return }
+        statistics.isFailing = false
         whenIdle { [self] in
             let (path, logger) = (path, logger)
             loop.offload {
@@ -146,6 +147,8 @@ extension SnapshotKeeper {
         var standings: [PartitionID: ReplicaStanding] = [:]
         var isDamaged = false
         var isOfCleanStop = false
+        /// A warning, if data of the snapshot is missing.
+        var loss: String?
     }
 
     /// Reads the last snapshot into a cache that has served nobody. Whatever is wrong with it is no reason not to
@@ -172,7 +175,9 @@ extension SnapshotKeeper {
                 SnapshotScanner(of: path), into: cache, formerBoot: dataDirectory.formerBoot)
             log(loading, milliseconds: (EventLoop.nanoseconds - began) / 1_000_000, logger)
             if !loading.isWhole { setAside(path, "damaged", logger) }
-            return Kept(standings: loading.standings, isDamaged: !loading.isWhole, isOfCleanStop: loading.isOfCleanStop)
+            return Kept(
+                standings: loading.standings, isDamaged: !loading.isWhole, isOfCleanStop: loading.isOfCleanStop,
+                loss: loss(in: loading))
         } catch SnapshotLoading.Fault.ofAnotherCluster {
             setAside(path, "foreign", logger)
         } catch SnapshotLoading.Fault.ofLaterVersion {
@@ -181,7 +186,13 @@ extension SnapshotKeeper {
             logger.warning("the snapshot of the cache cannot be read", metadata: ["reason": "\(error)"])
             setAside(path, "damaged", logger)
         }
-        return Kept()
+        return Kept(loss: "started without its snapshot, which it could not use: its log names the file")
+    }
+
+    private static func loss(in loading: SnapshotLoading) -> String? {
+        guard loading.isWhole else { return "started from a damaged snapshot, so entries may be missing" }
+        let count = loading.tally.keptUnfitting
+        return count > 0 ? "had no room for \(count) never-evicted entries of its snapshot: raise cache.memory" : nil
     }
 
     private static func log(_ loading: SnapshotLoading, milliseconds: UInt64, _ logger: Logger) {

@@ -68,8 +68,16 @@ package struct ImportCommand: ParsableCommand {
                 to: ImportServer("the target", into, trusted: node.certificatesFile, loop: loop, timeout: timeout)
             ).run()
             report.print(asJSON: options.json)
+            // The target of --to may be another cluster than the one that the options name.
+            if to == nil || options.url != nil { Self.printWarnings(of: node) }
             guard report.differentCount == 0 else { throw ExitCode(CommandFailure.Kind.negative.rawValue) }
         }
+    }
+
+    /// The imported keys may not be saved, for example. Prints nothing if the token may not read the status.
+    private static func printWarnings(of node: NodeClient) {
+        guard let answer = try? node.request("GET", StatusCommand.path) else { return }
+        HostProcess.writeToStandardError(StatusReport(answer.body)?.warningLines ?? "")
     }
 
     /// Asks a node for its Redis port. The HTTP port would not do for the copy, since JSON cannot carry all bytes.

@@ -8,8 +8,13 @@ package struct ClusterStatus {
     /// Of those that answered.
     let figures: [NodeID: NodeFigures]
     var serviceIssues: [String] = []
+    var growthWarnings: [String] = []
+
     /// Unlike issues, these do not make the cluster degraded.
-    var warnings: [String] = []
+    var warnings: [String] {
+        figures.sorted { $0.key < $1.key }.flatMap { id, figures in figures.warnings.map { "\(id) \($0)" } }
+            + growthWarnings
+    }
 
     var missing: [NodeID] { view.snapshot.members.map(\.id).filter { figures[$0] == nil } }
 

@@ -174,7 +174,7 @@ package final class NodeCluster: @unchecked Sendable {
             completion(
                 ClusterStatus(
                     view: view, figures: figures, serviceIssues: node.services.enterEach { $0.issues }.flatMap(\.self),
-                    warnings: members.count == 1 ? node.services.growthWarnings : []))
+                    growthWarnings: members.count == 1 ? node.services.growthWarnings : []))
         }
         for member in members {
             if member.id == view.snapshot.own.id {

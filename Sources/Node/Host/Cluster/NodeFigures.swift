@@ -1,6 +1,7 @@
 import Cluster
 package import Reactor
 import Settings
+import Web
 
 /// What a node says of itself for `tribe status`.
 package struct NodeFigures: Equatable, Sendable {
@@ -8,6 +9,8 @@ package struct NodeFigures: Equatable, Sendable {
     var isReady = true
     /// Why it is not ready.
     var reasons: [String] = []
+    /// See `NodeService.warnings`.
+    package var warnings: [String] = []
     package var uptimeSeconds = 0
     package var keys = 0
     /// Bytes.
@@ -41,6 +44,7 @@ package struct NodeFigures: Equatable, Sendable {
         json.member("connections", connections)
         json.member("generation", generation)
         json.member("rosterHash", rosterHash)
+        if !warnings.isEmpty { json.member("warnings", texts: warnings) }
         if let needing { json.member("needing", needing) }
     }
 }
@@ -60,6 +64,9 @@ extension NodeFigures {
         if var elements = value.member("reasons")?.elements {
             while let element = elements.next() { reasons.append(element.string ?? "") }
         }
+        if var elements = value.member("warnings")?.elements {
+            while let element = elements.next() { warnings.append(element.string ?? "") }
+        }
         self.uptimeSeconds = uptimeSeconds
         self.keys = keys
         self.memoryUsed = memoryUsed
@@ -78,7 +85,7 @@ extension NodeFigures {
 }
 
 extension NodeFigures {
-    /// Reads every loop and calls `completion` on `loop`.
+    /// Reads every loop and calls `completion` on `loop`, which is the first.
     static func gather(
         _ node: NodeContext, on loop: EventLoop, completion: @escaping @Sendable (NodeFigures) -> Void
     ) {
@@ -89,6 +96,7 @@ extension NodeFigures {
             var figures = NodeFigures()
             figures.isReady = readiness.isReady
             figures.reasons = readiness.reasons
+            figures.warnings = node.services.enterEach { $0.warnings }.flatMap(\.self)
             figures.uptimeSeconds = Int(node.uptimeSeconds)
             figures.keys = readings.reduce(0) { $0 + $1.keys }
             figures.memoryUsed = readings.reduce(0) { $0 + $1.memoryUsed }

@@ -86,6 +86,9 @@ extension AlertRule {
         AlertRule(
             "breaker-open", "A circuit breaker is open", series: "tribe_breaker_open", threshold: 0),
         AlertRule(
+            "cache-at-risk", "Data of the cache is missing or not saved: tribe status says why", severity: .critical,
+            series: "tribe_condition", threshold: 0, for: 60_000),
+        AlertRule(
             "dead-jobs", "There are new dead jobs", series: "tribe_jobs_dead_recently", threshold: 0),
         AlertRule(
             "errors", "Applications report many errors", severity: .critical,

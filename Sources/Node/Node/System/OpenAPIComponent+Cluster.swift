@@ -78,7 +78,7 @@ extension OpenAPIComponent {
     static let clusterStatusSchema = Schema.object([
         .required("status", .words(["ok", "degraded"]), "ok: all nodes are alive and ready and agree on the roster."),
         .required("issues", .array(.string), "Human-readable reasons why it is degraded."),
-        .optional("warnings", .array(.string), "Uses of a single node that a cluster would refuse."),
+        .optional("warnings", .array(.string), "Data at risk, and uses of a single node that a cluster would refuse."),
         .required("nodes", .array(.component(.nodeStatus)), "All nodes in the roster, by id."),
         .required("missing", .array(.string), "Nodes that did not answer in time."),
         .required("moving", .integer, "Partitions that are not yet where they belong."),
@@ -114,6 +114,7 @@ extension OpenAPIComponent {
         .required("connections", .integer, "Open client connections."),
         .required("generation", .integer, "The generation of its roster."),
         .required("rosterHash", .string, "The same."),
+        .optional("warnings", .array(.string), "Data of the node that is missing or at risk."),
         .optional("needing", .integer, "While draining: partitions that still need the node. At 0 it can be stopped."),
     ]
 

@@ -170,6 +170,8 @@ package final class MemoryAccount: MemoryBudget {
         keptBytes.wrappingAdd(bytes, ordering: .relaxed)
     }
 
+    package var hasKeptEntries: Bool { keptBytes.load(ordering: .relaxed) > 0 }
+
     package func hasRoomToKeep(_ growth: Int) -> Bool {
         growth <= 0 || keptBytes.load(ordering: .relaxed) + growth <= budget / 100 * Self.keptPercentMax
     }

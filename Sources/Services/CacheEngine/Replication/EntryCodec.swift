@@ -155,3 +155,8 @@ enum EntryCodec {
         }
     }
 }
+
+extension EntryCodec.Parts {
+    /// See `CacheTable.isKept`.
+    var isKept: Bool { CacheTable.isKept(kind.rawValue, expiresAt: deadlines.expiresAt, in: DatabaseID(of: key)) }
+}

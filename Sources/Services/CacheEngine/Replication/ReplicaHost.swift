@@ -1,6 +1,7 @@
 package import Cluster
 package import Reactor
 package import Replication
+import Synchronization
 
 /// The replicas of the partitions of one loop, and the shell around them: it tells them what happens, performs what
 /// they direct, and wakes them in time. It decides nothing but when the loop has stood still.
@@ -37,6 +38,9 @@ package final class ReplicaHost: @unchecked Sendable {
     var replicas: [PartitionReplica] = []
     private var reviews: [Review]
     private var soloCount = 0
+    private let orphans = Atomic(0)
+    /// See `PartitionReplica.isOrphan`. From any loop.
+    package var orphanCount: Int { orphans.load(ordering: .relaxed) }
     /// Partitions that this node evicts from for a follower that is short of memory.
     private(set) var pressed: Set<PartitionID> = []
     /// Of partitions that the shard held something of at the start, until there are replicas.
@@ -82,6 +86,7 @@ package final class ReplicaHost: @unchecked Sendable {
         var leavesMarks = true
         var isSolo = false
         var grant = StructureGrant()
+        var isOrphan = false
         var compared = PartitionReplica.Compared()
     }
 
@@ -309,12 +314,13 @@ extension ReplicaHost {
         let after = ask(place) {
             Review(
                 isServing: $0.isServing, leavesMarks: $0.dropsLeaveMarks, isSolo: $0.isSolo, grant: $0.structureGrant,
-                compared: $0.compared)
+                isOrphan: $0.isOrphan, compared: $0.compared)
         }
         reviews[place] = after
         if (before.isServing, before.leavesMarks) != (after.isServing, after.leavesMarks) {
             shard.setReign(partition, isPrimary: after.isServing, leavesMarks: after.leavesMarks)
         }
+        if after.isOrphan != before.isOrphan { orphans.add(after.isOrphan ? 1 : -1, ordering: .relaxed) }
         soloCount += (after.isSolo ? 1 : 0) - (before.isSolo ? 1 : 0)
         if after.isServing, ask(place, { $0.isFollowerPressed }) {
             pressed.insert(partition)

@@ -98,8 +98,7 @@ extension CacheTable {
         let ref = locate(key)
         guard ref == 0 || arena.record(ref).version < version else { return .outdone }
         let bytes = CacheArena.pageCost + (elements?.footprint ?? entry.count)
-        let isKept = Self.isKept(parts.kind.rawValue, expiresAt: deadlines.expiresAt, in: key.database)
-        guard account.hasRoomToLoad(bytes, isKept: isKept) else { return .full }
+        guard account.hasRoomToLoad(bytes, isKept: parts.isKept) else { return .full }
         hasReservedRoom = true
         defer { hasReservedRoom = false }
         let metadata = CacheMetadata(

@@ -9,6 +9,8 @@ package struct SnapshotTally: Hashable, Sendable {
     package internal(set) var expired = 0
     /// That the memory had no room for.
     package internal(set) var unfitting = 0
+    /// Those of `unfitting` that are never evicted.
+    package internal(set) var keptUnfitting = 0
     /// From a time that this machine's clock has not reached.
     package internal(set) var ahead = 0
 
@@ -16,6 +18,7 @@ package struct SnapshotTally: Hashable, Sendable {
         entries += other.entries
         expired += other.expired
         unfitting += other.unfitting
+        keptUnfitting += other.keptUnfitting
         ahead += other.ahead
     }
 
@@ -100,20 +103,23 @@ final class SnapshotIntake: @unchecked Sendable {
         let length = Int(try reader.number(UInt32.self))
         let version = Version(time: try reader.number(), node: try reader.number())
         let entry = try reader.span(length)
-        guard EntryCodec.isPart(entry) else {
-            return (version, keyspace.box.contents.table.restore(entry, version, at: place, now: now))
-        }
+        let outcome = take(entry, version, of: block.partition, at: place)
+        if outcome == .full, let parts = try? EntryCodec.Parts(entry), parts.isKept { tally.keptUnfitting += 1 }
+        return (version, outcome)
+    }
+
+    private func take(_ entry: Span<UInt8>, _ version: Version, of partition: PartitionID, at place: Int) -> Restored {
+        let (box, now) = (keyspace.box, keyspace.now)
+        guard EntryCodec.isPart(entry) else { return box.contents.table.restore(entry, version, at: place, now: now) }
         // A structure that has lost a part to damage is left out.
-        var tree = trees.removeValue(forKey: block.partition) ?? TreeEntry()
-        guard tree.add(part: entry) else { return (version, .foreign) }
-        guard shard.account.hasRoomToLoad(tree.footprint, isKept: tree.isKept) else { return (version, .full) }
+        var tree = trees.removeValue(forKey: partition) ?? TreeEntry()
+        guard tree.add(part: entry) else { return .foreign }
+        guard shard.account.hasRoomToLoad(tree.footprint, isKept: tree.isKept) else { return .full }
         guard tree.isWhole else {
-            trees[block.partition] = tree
-            return (version, .unfinished)
+            trees[partition] = tree
+            return .unfinished
         }
-        return (
-            version, keyspace.box.contents.table.restore(entry, elements: tree.elements, version, at: place, now: now)
-        )
+        return box.contents.table.restore(entry, elements: tree.elements, version, at: place, now: now)
     }
 }
 

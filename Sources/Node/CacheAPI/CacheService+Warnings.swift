@@ -1,0 +1,44 @@
+import CacheEngine
+import Host
+import Reactor
+import Settings
+import Web
+
+// Data that is missing or at risk, although the node serves.
+extension CacheService {
+    /// Seconds after a start for which an incomplete snapshot is reported.
+    private static let lossNoticeTime = 3_600
+
+    package var warnings: [String] {
+        var warnings: [String] = []
+        if directory.account.hasKeptEntries, settings.snapshotInterval == nil, !settings.isDevelopment {
+            warnings.append(
+                "holds never-evicted entries, such as lists or database 8, that are not saved to disk: set "
+                    + "cache.snapshot.every")
+        }
+        if snapshotStatistics?.isFailing == true {
+            warnings.append("could not save its last snapshot: its log says why")
+        }
+        if let recentLoss { warnings.append(recentLoss) }
+        if case let count = orphanCount, count > 0 {
+            warnings.append("serves \(count) partitions whose newest data may be only on nodes that are away")
+        }
+        return warnings
+    }
+
+    /// The alert `cache-at-risk` watches these.
+    var conditions: MetricFamily {
+        var family = MetricFamily.conditions
+        family.add(orphanCount > 0 ? 1 : 0, ("name", "copies_away"))
+        guard let snapshotStatistics else { return family }
+        family.add(snapshotStatistics.isFailing ? 1 : 0, ("name", "snapshot_failed"))
+        family.add(recentLoss == nil ? 0 : 1, ("name", "snapshot_incomplete"))
+        return family
+    }
+
+    private var orphanCount: Int { replication?.orphanCount ?? 0 }
+
+    private var recentLoss: String? {
+        Int(LoopParts.of(loop).node.uptimeSeconds) < Self.lossNoticeTime ? kept.loss : nil
+    }
+}

@@ -1,0 +1,72 @@
+"""The operator is told when cache data is missing or at risk."""
+import pytest
+from cluster import tribe
+from expectations import metrics, total
+from http_client import Connection
+from resp_client import OK
+from test_alerts import put_rule
+from test_cache_restarts import COUNT, ask_each_list, saving
+from test_snapshot import client, folder
+from waiting import wait_until
+
+
+def status(node, *more: str, code: int = 0) -> str:
+    result = tribe("status", "--url", node.url, *more)
+    assert result.returncode == code, result
+    return " ".join(result.stdout.split())
+
+
+def condition(node, name: str) -> float:
+    with Connection(node.port) as http:
+        return total(metrics(http), "tribe_condition", f'name="{name}"')
+
+
+def test_unsaved_entries_of_any_node_are_a_warning(start_cluster):
+    cluster = start_cluster(3, settings={"jobPartitions": 1})
+    node = cluster["n1"]
+    with client(node) as redis:
+        assert redis.call("SET", "page", "cached") == OK
+    assert "all is well" in status(node, "--wait", "all")
+    source = start_cluster(1)["n1"]
+    assert ask_each_list(source, "RPUSH", "job") == [1] * COUNT
+    imported = tribe("import", f"redis://127.0.0.1:{source.resp_port}", "--url", node.url)
+    assert imported.returncode == 0 and "cache.snapshot.every" in imported.stderr
+    text = status(node, "--wait", "all")
+    assert "serving, with warnings" in text and "all is well" not in text
+    assert all(f"warning: {each.id} holds never-evicted entries" in text for each in cluster.nodes)
+    assert ask_each_list(node, "DEL") == [1] * COUNT
+    wait_until(lambda: "all is well" in status(node, "--wait", "all"), "the warning ends")
+
+
+@pytest.mark.parametrize("cause", ["damaged", "no room"])
+def test_an_incomplete_snapshot_is_a_warning_and_an_alert(start_cluster, cause):
+    cluster = start_cluster(1, settings=saving("128MiB"))
+    node = cluster["n1"]
+    assert ask_each_list(node, "RPUSH", *[bytes(1 << 14)] * 64) == [64] * COUNT
+    assert "all is well" in status(node, "--wait", "all") and condition(node, "snapshot_incomplete") == 0
+    assert node.stop() == 0
+    if cause == "damaged":
+        file = folder(node) / "snapshot"
+        file.write_bytes(file.read_bytes()[:10_000_000])
+    else:
+        cluster.settings, cluster.generation = saving("32MiB"), 2
+        cluster.give_settings(node)
+    cluster.start()
+    text = status(node, "--wait", "all")
+    assert "serving, with warnings" in text and cause in text and condition(node, "snapshot_incomplete") == 1
+    put_rule(node, "cache-at-risk", **{"for": "0s"})
+    wait_until(lambda: any(line.get("label.name") == "snapshot_incomplete" for line in node.log()), "it alerts", 30)
+
+
+def test_the_last_survivor_tells_of_partitions_without_a_copy(start_cluster):
+    cluster = start_cluster(3, settings={"jobPartitions": 1})
+    cluster.wait_until_copied()
+    node, *others = cluster.nodes
+    assert condition(node, "copies_away") == 0
+    for other in others:
+        other.kill()
+    wait_until(lambda: condition(node, "copies_away") == 1, "it has taken over", 30)
+    assert "partitions whose newest data may be only on nodes that are away" in status(node, code=1)
+    for other in others:
+        other.start()
+    wait_until(lambda: condition(node, "copies_away") == 0, "the others are back", 30)
