@@ -1,4 +1,6 @@
 """The operator is told when cache data is missing or at risk."""
+import json
+
 import pytest
 from cluster import tribe
 from expectations import metrics, total
@@ -70,3 +72,13 @@ def test_the_last_survivor_tells_of_partitions_without_a_copy(start_cluster):
     for other in others:
         other.start()
     wait_until(lambda: condition(node, "copies_away") == 0, "the others are back", 30)
+
+
+def test_a_restore_fails_if_lists_find_no_room(start_cluster, tmp_path):
+    roomy, small = (start_cluster(1, settings=saving(memory))["n1"] for memory in ("128MiB", "32MiB"))
+    assert ask_each_list(roomy, "RPUSH", *[bytes(1 << 14)] * 40) == [40] * COUNT
+    file = str(tmp_path / "backup")
+    assert tribe("backup", file, "--cache", "--url", roomy.url).returncode == 0
+    result = tribe("restore", file, "--json", "--url", small.url)
+    assert result.returncode == 1 and "raise cache.memory" in result.stderr
+    assert 0 < json.loads(result.stdout)["keptEntriesSkipped"] == ask_each_list(small, "LLEN").count(0) < COUNT

@@ -56,23 +56,47 @@ package final class CacheRestore: RestoreSink {
     private var keepsTagged = true
     private var seen = 0
     private var stored = 0
+    /// Never-evicted entries that were seen and not stored.
+    private var keptSkipped = 0
+
+    private typealias Shares = [PartitionID: [[UInt8]]]
+
+    /// An entry that expires within so many milliseconds may do so on its way to its primary, which is no loss.
+    private static let travelTime: UInt64 = 15_000
 
     package init(_ node: NodeContext) { self.node = node }
 
     package func take(_ block: BackupBlock, completion: @escaping (Problem?) -> Void) {
         if case .header(let header) = block { keepsTagged = header.cluster == node.settings.cluster }
         guard case .cache(let entries) = block else { return completion(nil) }
-        var shares: [PartitionID: [[UInt8]]] = [:]
+        var (kept, others): (Shares, Shares) = ([:], [:])
+        let shard = node.cache.shards[0]
         for entry in entries {
-            let place = node.cache.shards[0].place(ofEntry: entry)
-            if place?.isLaterPart != true { seen += 1 }
+            let place = shard.place(ofEntry: entry, at: shard.loop.now + Self.travelTime)
+            if place?.isLaterPart != true {
+                seen += 1
+                if place?.isKept == true { keptSkipped += 1 }
+            }
             guard let place, keepsTagged || !place.hasTags else { continue }
-            shares[place.partition, default: []].append(entry)
+            if place.isKept {
+                kept[place.partition, default: []].append(entry)
+            } else {
+                others[place.partition, default: []].append(entry)
+            }
         }
+        // A primary answers with one count, so the two kinds go apart.
+        load(kept, areKept: true) { [self] problem in
+            if let problem { completion(problem) } else { load(others, areKept: false, completion: completion) }
+        }
+    }
+
+    private func load(_ shares: Shares, areKept: Bool, completion: @escaping (Problem?) -> Void) {
         node.ask(shares.map { WalkWork(partition: $0.key, task: .load($0.value)) }) { [self] result in
             switch result {
             case .success(let answers):
-                stored += answers.reduce(0) { $0 + $1.count }
+                let count = answers.reduce(0) { $0 + $1.count }
+                stored += count
+                if areKept { keptSkipped -= count }
                 completion(nil)
             case .failure(let problem): completion(problem)
             }
@@ -82,6 +106,7 @@ package final class CacheRestore: RestoreSink {
     package func write(to json: inout JSONWriter) {
         json.member("cacheEntries", stored)
         json.member("cacheEntriesSkipped", seen - stored)
+        json.member("keptEntriesSkipped", keptSkipped)
     }
 }
 

@@ -46,6 +46,12 @@ package struct RestoreCommand: ParsableCommand {
                 throw CommandFailure(kind: .negative, message: "the node has not confirmed the restore: run it again")
             }
             if options.json { Terminal.print(json: last) } else { HostProcess.writeToStandardOutput(text(document)) }
+            if let lost = document.root.member("keptEntriesSkipped")?.integer(as: Int.self), lost > 0 {
+                throw CommandFailure(
+                    kind: .negative,
+                    message: "\(lost) never-evicted entries, such as lists or keys of database 8, were left out: raise "
+                        + "cache.memory, and restore again into a cluster without jobs")
+            }
         }
     }
 

@@ -42,6 +42,9 @@ extension Operation {
                             .required(
                                 "cacheEntriesSkipped", .integer,
                                 "Entries that have expired, found no room, or have tags of a cluster of another name."),
+                            .required(
+                                "keptEntriesSkipped", .integer,
+                                "Those of them that had not expired and are never evicted."),
                         ]))
                 ])
         ],

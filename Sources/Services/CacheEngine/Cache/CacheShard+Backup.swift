@@ -45,12 +45,21 @@ extension CacheShard {
         return .part(bytes, next: next)
     }
 
-    /// The partition that the entry belongs to in this cluster. Nil: the bytes are no entry.
-    package nonisolated func place(
-        ofEntry entry: [UInt8]
-    ) -> (partition: PartitionID, hasTags: Bool, isLaterPart: Bool)? {
+    package struct EntryPlace: Sendable {
+        package let partition: PartitionID
+        package let hasTags: Bool
+        package let isLaterPart: Bool
+        /// It is never evicted, and has not expired.
+        package let isKept: Bool
+    }
+
+    /// The entry's place in this cluster at `time`, in milliseconds since 1970. Nil if the bytes are no entry.
+    package nonisolated func place(ofEntry entry: [UInt8], at time: UInt64) -> EntryPlace? {
         guard let parts = try? EntryCodec.Parts(entry.span) else { return nil }
-        return (partition(of: parts.key), !parts.tags.isEmpty, parts.part?.start ?? 0 > 0)
+        let expiresAt = parts.deadlines.expiresAt
+        return EntryPlace(
+            partition: partition(of: parts.key), hasTags: !parts.tags.isEmpty, isLaterPart: parts.part?.start ?? 0 > 0,
+            isKept: parts.isKept && (expiresAt == 0 || expiresAt > time))
     }
 
     /// Stores it unless its key has a value, which would be newer. False: it has expired, there is no room for it, or
