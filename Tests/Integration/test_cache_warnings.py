@@ -23,6 +23,11 @@ def condition(node, name: str) -> float:
         return total(metrics(http), "tribe_condition", f'name="{name}"')
 
 
+def readiness(node) -> list[int]:
+    with Connection(node.port) as http:
+        return [http.request("GET", f"/readyz{query}").status for query in ("", "?majority", "?verbose&majority")]
+
+
 def test_unsaved_entries_of_any_node_are_a_warning(start_cluster):
     cluster = start_cluster(3, settings={"jobPartitions": 1})
     node = cluster["n1"]
@@ -72,6 +77,17 @@ def test_the_last_survivor_tells_of_partitions_without_a_copy(start_cluster):
     for other in others:
         other.start()
     wait_until(lambda: condition(node, "copies_away") == 0, "the others are back", 30)
+
+
+def test_readyz_can_demand_a_majority(start_cluster):
+    cluster = start_cluster(3, settings={"jobPartitions": 1})
+    node, second, third = cluster.nodes
+    for lost, statuses in ((third, [200, 200, 200]), (second, [200, 503, 503])):
+        lost.kill()
+        cluster.wait_until_seen(lost.id, "unreachable", [node])
+        assert readiness(node) == statuses
+    second.start()
+    wait_until(lambda: readiness(node) == [200] * 3, "it has a majority again", 30)
 
 
 def test_a_restore_fails_if_lists_find_no_room(start_cluster, tmp_path):

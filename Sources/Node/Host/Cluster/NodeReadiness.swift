@@ -1,4 +1,4 @@
-import Cluster
+package import Cluster
 
 /// Whether this node can serve, as `/readyz` says it: the checks that decide, and those that only inform.
 package struct NodeReadiness {
@@ -10,7 +10,7 @@ package struct NodeReadiness {
         let decides: Bool
     }
 
-    let checks: [Check]
+    private(set) var checks: [Check]
 
     package init(_ node: NodeContext, _ view: ClusterView) {
         let snapshot = view.snapshot
@@ -42,6 +42,12 @@ package struct NodeReadiness {
                         : absent.map { "\($0.id) \($0.state.phrase)" }.joined(separator: ", "),
                     isMet: absent.isEmpty, decides: false),
             ] + [isolation].compactMap(\.self)
+    }
+
+    /// Also demands that the node hears most members. Not the default, which would take a last survivor out of service.
+    package mutating func demandMajority(of members: [Member]) {
+        let isMet = members.count(where: \.isPresent) * 2 > members.count
+        checks.append(Check(name: "majority", detail: isMet ? "ok" : "no majority", isMet: isMet, decides: true))
     }
 
     package var isReady: Bool { checks.allSatisfy { $0.isMet || !$0.decides } }

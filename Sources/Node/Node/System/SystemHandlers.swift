@@ -1,3 +1,4 @@
+import Cluster
 import Host
 import Reactor
 import Settings
@@ -12,14 +13,18 @@ enum SystemHandlers {
 
     static let readyz: APIRoute.Handler = { service, exchange, _ in
         let head = exchange.head
-        let readiness = NodeReadiness(service.node, LoopParts.of(service.loop).cluster.view)
-        var text = readiness.word + "\n"
-        if !head.query.isEmpty {
-            guard head.query.isEqual(to: "verbose") || head.query.starts(with: "verbose=") else {
-                return exchange.respond(invalid: [Problem.Fault(parameter: "?", "Known: verbose.")])
+        let view = LoopParts.of(service.loop).cluster.view
+        var (readiness, isVerbose) = (NodeReadiness(service.node, view), false)
+        for parameter in Set(String(decoding: [UInt8](span: head.query), as: UTF8.self).split(separator: "&")) {
+            if parameter == "verbose" || parameter.hasPrefix("verbose=") {
+                isVerbose = true
+            } else if ["majority", "majority=", "majority=true", "majority=1"].contains(parameter) {
+                readiness.demandMajority(of: view.snapshot.members)
+            } else {
+                return exchange.respond(invalid: [Problem.Fault(parameter: "?", "Known: verbose, majority.")])
             }
-            text = readiness.lines
         }
+        let text = isVerbose ? readiness.lines : readiness.word + "\n"
         answer(exchange, readiness.isReady ? .ok : HTTPStatus(503), text: text)
     }
 
