@@ -1,5 +1,7 @@
 """The operator is told when cache data is missing or at risk."""
 import json
+import time
+from contextlib import suppress
 
 import pytest
 from cluster import tribe
@@ -98,3 +100,25 @@ def test_a_restore_fails_if_lists_find_no_room(start_cluster, tmp_path):
     result = tribe("restore", file, "--json", "--url", small.url)
     assert result.returncode == 1 and "raise cache.memory" in result.stderr
     assert 0 < json.loads(result.stdout)["keptEntriesSkipped"] == ask_each_list(small, "LLEN").count(0) < COUNT
+
+
+def test_info_persistence_follows_the_snapshots(start_cluster):
+    began = int(time.time())
+    node = start_cluster(1, settings={"loops": 2, "cache": {"memory": "32MiB", "snapshot": {"every": "1s"}}})["n1"]
+    with client(node) as redis:
+        def field(name: str) -> str:
+            return redis.call("INFO", "persistence").decode().split(f"rdb_{name}:")[1].split()[0]
+
+        def block_the_file() -> bool:
+            file = folder(node) / "snapshot"
+            file.unlink(missing_ok=True)
+            with suppress(FileExistsError):
+                file.mkdir()
+            return file.is_dir()
+
+        wait_until(lambda: began <= int(field("last_save_time")) <= time.time(), "a snapshot is written")
+        assert (field("last_bgsave_status"), field("changes_since_last_save")) == ("ok", "0")
+        assert redis.call("SET", "page", "cached") == OK and field("changes_since_last_save") == "1"
+        wait_until(block_the_file, "a folder is in the way")
+        wait_until(lambda: field("last_bgsave_status") == "err", "a snapshot fails")
+    assert "could not save its last snapshot" in status(node, "--wait", "all")

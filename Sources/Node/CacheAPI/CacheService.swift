@@ -114,7 +114,7 @@ package actor CacheService: NodeService {
     }
 
     /// Nil if nothing is kept on disk.
-    var snapshotStatistics: SnapshotStatistics? { snapshots?.statistics }
+    package var snapshotStatistics: SnapshotStatistics? { snapshots?.statistics }
 }
 
 extension NodeContext {

@@ -95,11 +95,12 @@ final class SnapshotKeeper: @unchecked Sendable {
         let header = SnapshotHeader(
             seed: node.settings.placementSeed, boot: node.identity.boot, time: loop.now, isLast: isLast,
             hasStructures: node.cache.account.hasHeldStructures)
+        statistics.runningSince = header.time
         let group = node.group
         run = SnapshotRun(path, header, of: node.cache, on: loop) { partition in
             LoopCache.of(group.loops[Int(partition.rawValue) % group.loops.count]).replicas?.standing(of: partition)
         } completion: { [self] outcome in
-            run = nil
+            (run, statistics.runningSince) = (nil, nil)
             note(outcome, header, nanoseconds: EventLoop.nanoseconds - began)
             let next = afterRun
             afterRun = nil
@@ -129,14 +130,16 @@ final class SnapshotKeeper: @unchecked Sendable {
 }
 
 /// Of the snapshots that this process has written.
-struct SnapshotStatistics: Sendable {
+package struct SnapshotStatistics: Sendable {
     /// When the last one was begun, milliseconds since 1970; 0: there was none.
-    var time: UInt64 = 0
-    var nanoseconds: UInt64 = 0
+    package var time: UInt64 = 0
+    package var nanoseconds: UInt64 = 0
     var bytes = 0
     var failures = 0
     /// The last one that was tried.
-    var isFailing = false
+    package var isFailing = false
+    /// When the one that is being written was begun.
+    package var runningSince: UInt64?
 }
 
 // MARK: - The start

@@ -1,3 +1,4 @@
+import CacheAPI
 import CacheEngine
 import Cluster
 import Host
@@ -62,6 +63,8 @@ struct ServerReading: Sendable {
     let cache: CacheStatistics
     /// By database number.
     let databases: [DatabaseStatistics]
+    /// On the first loop, if the node has a data directory.
+    let snapshots: SnapshotStatistics?
 
     init(of loop: EventLoop) {
         let parts = LoopRedis.of(loop)
@@ -73,6 +76,8 @@ struct ServerReading: Sendable {
         commandsPerSecond = resp.rate.perSecond
         totals = resp.totals.since(resp.base)
         usedPeak = resp.usedPeak
+        let service = CacheService.of(parts.executor.node)
+        snapshots = loop === service.loop ? service.assumeIsolated { $0.snapshotStatistics } : nil
         let shard = parts.executor.shard
         cache = shard.assumeIsolated { $0.statistics }
         databases = DatabaseID.all.map { database in shard.assumeIsolated { $0.statistics(of: database) } }
