@@ -35,6 +35,8 @@ static int make_word(lua_State *lua, int index) {
 }
 
 static int run_command(lua_State *lua, int raises) {
+    // One command can take as long as millions of instructions. Before it, because the first look starts the clock.
+    look_between(lua);
     tribe_lua_word few[16];
     tribe_lua_word *words = few;
     tribe_lua *state = state_of(lua);
