@@ -8,3 +8,13 @@ def test_a_script_of_few_slow_commands_meets_its_time_limit(start_node):
         assert redis.call("CONFIG", "SET", "lua-time-limit", 10) == OK
         script = "for i = 1, 20 do redis.call('ZINTERCARD', #KEYS, unpack(KEYS)) end return 1"
         assert redis.call("EVAL", script, 30, *["day"] * 30) == redis.call("EVAL", "while true do end", 0)
+
+
+def test_many_declared_keys_allow_the_same_as_few(start_cluster):
+    script = "for _, key in ipairs(KEYS) do redis.call('EXISTS', key) end return redis.call('EXISTS', ARGV[1])"
+    cluster = start_cluster(2, settings={"jobPartitions": 1})
+    with RESPConnection(cluster["n1"].resp_port) as redis:
+        for count in (20_000, 17, 16):
+            keys = [f"{{{count}}}session:{number:08}" for number in range(count)]
+            assert redis.call("EVAL", script, count, *keys, f"{{{count}}}other") == 0
+            assert b"declare" in redis.call("EVAL", script, count, *keys, f"{{{count + 1}}}session:00000000").text

@@ -18,6 +18,8 @@ final class ScriptRun {
     /// Nil between scripts.
     private var keyspace: (any Keyspace)?
     private var declared = ArgumentList()
+    /// The same names and their hash tags, if there are too many to search.
+    private var lookup: (names: Set<[UInt8]>, tags: Set<[UInt8]>)?
     private var mayUseUndeclared = false
     /// The keyspace reaches all keys of this loop, or of all loops.
     private var isInPlace = false
@@ -40,6 +42,8 @@ final class ScriptRun {
     private static let heldOverhead = 160
     /// Containers with more elements than this are not reused.
     private static let reusedMax = 16
+    /// Declared keys that are searched one by one.
+    private static let searchedMax = 16
     /// Commands without keys that reveal and change nothing.
     private static let localNames: Set<String> = ["time", "echo", "ping"]
 
@@ -60,6 +64,10 @@ final class ScriptRun {
         for place in names where !arguments[place].isEmpty || executor.coordinator == nil {
             declared.append(arguments[place])
         }
+        guard declared.count > Self.searchedMax else { return }
+        let list = declared
+        let keys = (0..<list.count).map { list.arguments.bytes($0) }
+        lookup = (Set(keys), Set(keys.map { [UInt8](span: PartitionID.hashTag(of: $0.span)) }))
     }
 
     func undo() {
@@ -87,7 +95,7 @@ final class ScriptRun {
         }
         if declared.count > Self.reusedMax { declared = ArgumentList() } else { declared.removeAll() }
         if !replaced.isEmpty { replaced.removeAll(keepingCapacity: replaced.count <= Self.reusedMax) }
-        (keyspace, firstReplaced, heldBytes) = (nil, nil, 0)
+        (keyspace, lookup, firstReplaced, heldBytes) = (nil, nil, nil, 0)
     }
 
     func reply(to words: Arguments) throws(CommandError) -> Reply {
@@ -183,18 +191,29 @@ final class ScriptRun {
         }
     }
 
-    private func check(_ name: Span<UInt8>) throws(CommandError) {
+    private func declares(_ name: Span<UInt8>) -> Bool {
+        if let lookup { return lookup.names.contains([UInt8](span: name)) }
         let list = declared
         let names = list.arguments
-        for index in 0..<names.count where names[index].isEqual(to: name) { return }
+        for index in 0..<names.count where names[index].isEqual(to: name) { return true }
+        return false
+    }
+
+    private func declares(tag: Span<UInt8>) -> Bool {
+        if let lookup { return lookup.tags.contains([UInt8](span: tag)) }
+        let list = declared
+        let names = list.arguments
+        for index in 0..<names.count where PartitionID.hashTag(of: names[index]).isEqual(to: tag) { return true }
+        return false
+    }
+
+    private func check(_ name: Span<UInt8>) throws(CommandError) {
+        if declares(name) { return }
         guard name.count <= CacheKey.lengthMax else { throw .keyTooLong }
         guard !DatabaseID.isReserved(name) else { throw .reservedKey }
         guard mayUseUndeclared else { throw scope.isConfined ? CommandError.noPermissionForKey : .keyNotDeclared }
         if scope.database.isGroup { return try reach(isOnThisLoop: true) }
-        let tag = PartitionID.hashTag(of: name)
-        for index in 0..<names.count where PartitionID.hashTag(of: names[index]).isEqual(to: tag) {
-            return try reach(isOnThisLoop: true)
-        }
+        if declares(tag: PartitionID.hashTag(of: name)) { return try reach(isOnThisLoop: true) }
         guard !executor.hasOthers else { throw .keyNotDeclared }
         hasMadeUpKeys = true
         let partition = executor.shard.partition(of: name)
