@@ -9,13 +9,13 @@ import Web
 extension CommandTable {
     static let scriptCommands: [Command] = [
         Command(
-            "eval", arity: -3, [.noScript, .stale, .script], keys: .counted(at: 2), roles: .scripts,
+            "eval", arity: -3, [.noScript, .stale, .script, .mayReplicate], keys: .counted(at: 2), roles: .scripts,
             .scripting, since: "2.6.0", complexity: cost, "Runs a Lua script.",
             .keyed { keys, arguments throws(CommandError) in
                 try ScriptRunner.current.evaluate(arguments, ScriptScope(), on: keys)
             }),
         Command(
-            "evalsha", arity: -3, [.noScript, .stale, .script], keys: .counted(at: 2), roles: .scripts,
+            "evalsha", arity: -3, [.noScript, .stale, .script, .mayReplicate], keys: .counted(at: 2), roles: .scripts,
             .scripting, since: "2.6.0", complexity: cost, "Runs a cached script by its SHA-1 digest.",
             .keyed { keys, arguments throws(CommandError) in
                 try ScriptRunner.current.evaluate(arguments, ScriptScope(isByName: true), on: keys)

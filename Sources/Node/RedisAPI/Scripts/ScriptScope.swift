@@ -48,7 +48,8 @@ struct ScriptScope {
 
     private static func command(_ name: String, _ base: ScriptScope) -> Command {
         .hidden(
-            "scoped-\(name)", arity: -4, base.isReadOnly ? [.readonly, .script] : [.script], keys: .counted(at: 2),
+            "scoped-\(name)", arity: -4, base.isReadOnly ? [.readonly, .script] : [.script, .mayReplicate],
+            keys: .counted(at: 2),
             .keyed { keys, arguments throws(CommandError) in
                 var scope = base
                 let words = try scope.unbind(arguments)
