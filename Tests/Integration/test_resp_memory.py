@@ -209,3 +209,15 @@ def test_open_transactions_are_charged(small):
         for _ in range(100):
             assert clients[0].pipeline([("SET", "k", b"x" * 10_000)] * 5) == [QUEUED] * 5
         assert clients[0].call("EXEC") == [OK] * 500
+
+
+def test_repeated_data_is_limited_by_the_size_of_the_cache(start_node):
+    count = 16 * MIB // len(SHORT) + 1
+    with RESPConnection(start_node(memory="16MiB", loops=1).resp_port) as client:
+        client.pipeline([("SET", "k", SHORT), ("HSET", "h", "f", SHORT), ("SADD", "s", SHORT), ("ZADD", "z", 1, SHORT),
+                         ("XADD", "x", "*", "f", SHORT)])
+        for command in [("MGET", *["k"] * count), ("HMGET", "h", *["f"] * count), ("SRANDMEMBER", "s", -count),
+                        ("HRANDFIELD", "h", -count, "WITHVALUES"), ("ZRANDMEMBER", "z", -count),
+                        ("XREAD", "STREAMS", *["x"] * count, *[0] * count)]:
+            assert b"at most %d bytes" % (16 * MIB) in client.call(*command).text, command[0]
+        assert b"at most 16 MiB" in client.call("SORT", "s", "ALPHA", *["GET", "#"] * count).text

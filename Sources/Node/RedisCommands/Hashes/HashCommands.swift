@@ -76,12 +76,13 @@ package enum HashCommands {
 
     package static let getMany: KeyedHandler = { keys, arguments throws(CommandError) in
         let hash = try keys.read(HashValue.self, arguments[1])
+        let bytesMax = keys.repeatedBytesMax
         var (items, copied) = ([Reply](), 0)
         items.reserveCapacity(arguments.count - 2)
         for index in 2..<arguments.count {
             let value = hash.value(of: arguments[index])
             copied += value?.count ?? 0
-            guard copied <= Reply.copiedMax else { throw .replyTooLarge }
+            guard copied <= bytesMax else { throw .replyExceeds(bytesMax) }
             items.append(value.map { .bytes($0) } ?? .null)
         }
         return .array(items)
@@ -114,7 +115,7 @@ package enum HashCommands {
         let request = arguments.count > 2 ? try SampleRequest(arguments, pairedBy: "withvalues") : nil
         let hash = try keys.read(HashValue.self, arguments[1])
         let isPaired = request?.isPaired ?? false
-        var list = StringList(isPaired ? .pairs : .array)
+        var list = StringList(isPaired ? .pairs : .array, bytesMax: keys.repeatedBytesMax)
         for rank in try Sampling.positions(request?.count ?? -1, among: hash.count) where !list.isOverfull {
             hash.append(rank..<rank + 1, fields: true, values: isPaired, to: &list)
         }

@@ -15,8 +15,12 @@ package struct CommandError: Error, Equatable, Sendable {
     package static let notAFloat = CommandError("ERR value is not a valid float")
     package static let overflow = CommandError("ERR increment or decrement would overflow")
     package static let outOfMemory = CommandError("OOM command not allowed when used memory > 'maxmemory'.")
-    package static let replyTooLarge = CommandError(
-        "ERR the strings of a reply have at most \(Reply.copiedMax) bytes: ask for less at once")
+    package static let replyTooLarge = replyExceeds(Reply.copiedMax)
+
+    package static func replyExceeds(_ bytesMax: Int) -> CommandError {
+        CommandError("ERR the strings of a reply have at most \(bytesMax) bytes: ask for less at once")
+    }
+
     /// Short: there may be one for each command of a transaction.
     package static let noRoomForReply = CommandError("ERR no room for this reply")
     package static let noSuchKey = CommandError("ERR no such key")

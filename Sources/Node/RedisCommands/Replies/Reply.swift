@@ -1,3 +1,4 @@
+package import CacheEngine
 package import Reactor
 
 /// What a command answers: a value that knows nothing of the wire. `RESPWriter` and the Upstash front render it.
@@ -90,4 +91,9 @@ extension RESPWriter {
         case .error(let error): self.error(error.text)
         }
     }
+}
+
+extension Keyspace {
+    /// `Reply.copiedMax` for commands that can repeat stored data. A node with a small cache has little other memory.
+    package var repeatedBytesMax: Int { min(Reply.copiedMax, budget) }
 }

@@ -11,17 +11,21 @@ package struct StringList: Sendable {
     private var bytes: [UInt8] = []
     package private(set) var count = 0
     package let shape: Shape
+    /// Narrow, so that it fits beside `shape` and no `Reply` grows.
+    private let bytesMax: Int32
 
     private static let scoreMark = UInt32.max
     /// Room for most replies without growing, within the sizes that the allocator caches per thread.
     private static let capacityMin = 480
 
-    package init(_ shape: Shape) { self.shape = shape }
+    package init(_ shape: Shape, bytesMax: Int = Reply.copiedMax) {
+        (self.shape, self.bytesMax) = (shape, Int32(bytesMax))
+    }
 
     package var byteCount: Int { bytes.count }
 
     /// True once the list is too large to send. Loops that fill it stop then, and `reply()` throws.
-    package var isOverfull: Bool { bytes.count > Reply.copiedMax || count > Reply.itemsMax }
+    package var isOverfull: Bool { bytes.count > bytesMax || count > Reply.itemsMax }
 
     package mutating func append(_ string: Span<UInt8>) {
         appendHeader(UInt32(string.count))
@@ -34,7 +38,7 @@ package struct StringList: Sendable {
     }
 
     package func reply() throws(CommandError) -> Reply {
-        guard !isOverfull else { throw .replyTooLarge }
+        guard !isOverfull else { throw .replyExceeds(Int(bytesMax)) }
         return .strings(self)
     }
 

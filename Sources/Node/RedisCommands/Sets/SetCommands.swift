@@ -42,7 +42,7 @@ package enum SetCommands {
                 return reply
             }
             let ranks = try Sampling.positions(count ?? -1, among: set.count)
-            let list = members(at: ranks, of: set, as: .set)
+            let list = members(at: ranks, of: set, in: StringList(.set))
             let reply = count == nil ? list.onlyString : try list.reply()
             for rank in ranks.sorted(by: >) { set.remove(ranks: rank..<rank + 1) }
             return reply
@@ -53,7 +53,8 @@ package enum SetCommands {
         guard arguments.count <= 3 else { throw .syntax }
         let count = arguments.count == 3 ? try arguments.negatable(2) : nil
         let set = try keys.read(SetValue.self, arguments[1])
-        let list = members(at: try Sampling.positions(count ?? -1, among: set.count), of: set, as: .array)
+        let ranks = try Sampling.positions(count ?? -1, among: set.count)
+        let list = members(at: ranks, of: set, in: StringList(.array, bytesMax: keys.repeatedBytesMax))
         return count == nil ? list.onlyString : try list.reply()
     }
 
@@ -88,8 +89,8 @@ package enum SetCommands {
         return try list.reply()
     }
 
-    private static func members(at ranks: [Int], of set: SetValue, as shape: StringList.Shape) -> StringList {
-        var list = StringList(shape)
+    private static func members(at ranks: [Int], of set: SetValue, in empty: StringList) -> StringList {
+        var list = empty
         for rank in ranks where !list.isOverfull { set.append(rank..<rank + 1, to: &list) }
         return list
     }

@@ -8,7 +8,8 @@ package struct Sorting {
     private let request: SortRequest
     private let keys: any Keyspace
     private let database: DatabaseID
-    /// Items, weights and results are all copied, and together may take `Reply.copiedMax`.
+    private let bytesMax: Int
+    /// Items, weights and results are all copied, and together may take `bytesMax`.
     private var copied = 0
 
     /// The memory of an array beside its bytes.
@@ -18,7 +19,8 @@ package struct Sorting {
     package static func run(
         _ request: SortRequest, _ keys: any Keyspace, _ arguments: Arguments
     ) throws(CommandError) -> Reply {
-        var sorting = Sorting(request: request, keys: keys, database: DatabaseID(of: arguments[1]))
+        var sorting = Sorting(
+            request: request, keys: keys, database: DatabaseID(of: arguments[1]), bytesMax: keys.repeatedBytesMax)
         let results = try sorting.results(for: sorting.items(of: arguments[1]))
         guard let destination = request.destination else {
             return .array(results.map { $0.map { .bytes($0) } ?? .null })
@@ -47,7 +49,7 @@ package struct Sorting {
         func keep(_ item: Span<UInt8>) -> Bool {
             items.append([UInt8](span: item))
             copied += item.count + Self.copyOverhead
-            return copied <= Reply.copiedMax
+            return copied <= bytesMax
         }
         if kind == .set {
             let set = try keys.read(SetValue.self, key)
@@ -117,8 +119,8 @@ package struct Sorting {
 
     private mutating func charge(_ bytes: Int) throws(CommandError) {
         copied += bytes
-        guard copied <= Reply.copiedMax else {
-            throw CommandError("ERR SORT works on at most \(Reply.copiedMax >> 20) MiB of items and values")
+        guard copied <= bytesMax else {
+            throw CommandError("ERR SORT works on at most \(bytesMax >> 20) MiB of items and values")
         }
     }
 }

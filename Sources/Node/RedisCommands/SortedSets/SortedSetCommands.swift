@@ -134,7 +134,7 @@ package enum SortedSetCommands {
         let request = arguments.count > 2 ? try SampleRequest(arguments, pairedBy: "withscores") : nil
         let set = try keys.read(SortedSetValue.self, arguments[1])
         let isPaired = request?.isPaired ?? false
-        var list = StringList(isPaired ? .pairs : .array)
+        var list = StringList(isPaired ? .pairs : .array, bytesMax: keys.repeatedBytesMax)
         for rank in try Sampling.positions(request?.count ?? -1, among: set.count) where !list.isOverfull {
             set.append(rank..<rank + 1, withScores: isPaired, to: &list)
         }

@@ -136,6 +136,7 @@ extension StoredStream {
 
 /// Turns entries into replies, and keeps count of the memory that those take.
 struct EntryRenderer {
+    var bytesMax = Reply.copiedMax
     private(set) var byteCount = 0
 
     mutating func reply(_ element: Span<UInt8>) -> Reply {
@@ -159,7 +160,7 @@ struct EntryRenderer {
         var replies: [Reply] = []
         stream.elements.forEach(in: range, reversed: reversed) { element in
             replies.append(reply(element))
-            return byteCount <= Reply.copiedMax
+            return byteCount <= bytesMax
         }
         try check()
         return replies
@@ -169,7 +170,7 @@ struct EntryRenderer {
     mutating func add(bytes: Int) { byteCount += bytes }
 
     func check() throws(CommandError) {
-        guard byteCount <= Reply.copiedMax else { throw .replyTooLarge }
+        guard byteCount <= bytesMax else { throw .replyExceeds(bytesMax) }
     }
 }
 

@@ -84,7 +84,7 @@ struct StreamRead: Sendable {
     }
 
     func read(_ keys: any Keyspace, _ arguments: Arguments) throws(CommandError) -> Reply {
-        var (results, renderer) = ([Reply](), EntryRenderer())
+        var (results, renderer) = ([Reply](), EntryRenderer(bytesMax: keys.repeatedBytesMax))
         for place in places {
             let stream = try keys.stream(arguments[place])
             guard case .after(let id) = try cursor(place, arguments), let stream else { continue }

@@ -22,6 +22,7 @@ package final class GatheredKeyspace: Keyspace {
 
     package let now: UInt64
     package let valueMax: Int
+    package let budget: Int
     private let account: MemoryAccount
     private var slots: [[UInt8]: Slot] = [:]
     private var charged = 0
@@ -37,6 +38,7 @@ package final class GatheredKeyspace: Keyspace {
     package init(now: UInt64, in cache: CacheDirectory, entries: [(key: [UInt8], entry: StoredEntry?)]) {
         self.now = now
         valueMax = cache.account.valueMax
+        budget = cache.account.budget
         account = cache.account
         for (key, entry) in entries { slots[key] = Slot(entry: entry) }
         keptBytesAtStart = keptBytes

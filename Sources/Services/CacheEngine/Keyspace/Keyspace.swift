@@ -17,6 +17,9 @@ package protocol Keyspace: AnyObject {
     /// Bytes of the largest value that commands may make.
     var valueMax: Int { get }
 
+    /// Bytes that the whole cache may use.
+    var budget: Int { get }
+
     /// Shows the value under `key`, which counts as a use. Nil: there is none, and `body` was not called.
     @discardableResult
     func read(_ key: Span<UInt8>, isCounted: Bool, _ body: (Span<UInt8>) -> Void) -> EntryFacts?
