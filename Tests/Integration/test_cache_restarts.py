@@ -1,5 +1,7 @@
 """With `cache.snapshot`, a clean restart keeps the data (Cache rules 34 to 36, and 38)."""
 import json
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 
 import pytest
 from cluster import tribe
@@ -128,3 +130,18 @@ def test_the_shipped_settings_keep_lists_across_a_restart(start_cluster, file):
     assert node.stop() == 0
     cluster.start()
     assert ask_each_list(node, "LLEN") == [1] * COUNT
+
+
+def test_a_single_node_takes_any_keys_from_its_first_moment(start_cluster):
+    node = start_cluster(1, settings=saving(loops=2))["n1"]
+
+    def first_reply():
+        with suppress(ConnectionRefusedError), client(node) as redis:
+            return redis.call("EVAL", "return redis.call('INCR', 'made-up')", 2, "first", "second")
+
+    for count in range(1, 6):
+        assert node.stop() == 0
+        with ThreadPoolExecutor(1) as pool:
+            reply = pool.submit(wait_until, first_reply, "the port is open", 30, interval=0.0005)
+            node.start()
+        assert reply.result() == count

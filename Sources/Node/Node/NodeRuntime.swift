@@ -1,10 +1,12 @@
 import CacheAPI
 import CacheEngine
+import Client
 import Cluster
 import Host
 import JobsAPI
 import Logging
 import Reactor
+import Replication
 import Settings
 
 /// A running node: puts the parts together, and takes them apart when it is told to stop.
@@ -17,6 +19,9 @@ final class NodeRuntime: Sendable {
 
     /// Held while the node runs.
     private let dataDirectory: DataDirectory?
+
+    /// Milliseconds that the only node of a roster waits for its loops to learn that.
+    private static let aloneTime = 5_000
 
     /// Starts everything; requests are served when this returns. Throws what stops a node from starting.
     /// `files`: what the settings name; nil: nothing is named.
@@ -67,26 +72,44 @@ final class NodeRuntime: Sendable {
             JobService.of(context).assumeIsolated { $0.adopt(files?.pushKeys) }
             nodeCluster.registry.start(nodeCluster)
         }
-        for loop in group.loops {
+        let join = { [dataDirectory] in
+            try dataDirectory?.noteJoining()
+            try Self.start(nodeCluster, peerClaim, kept: kept?.roster, kept?.company ?? [], files?.secrets)
+        }
+        // Until it knows that it is alone, a node refuses commands over several partitions, as a cluster does.
+        let isAlone = settings.roster.count == 1 && kept?.roster?.nodes.count ?? 1 == 1
+        if isAlone {
+            try join()
+            Self.waitUntilAlone(context)
+        }
+        server = try Self.listen(context, on: claim, tls: files?.tls)
+        tls = NodeTLS(group: group, server: server, context: files?.tls, logger: logger)
+        if !isAlone { try join() }
+    }
+
+    /// Opens the ports of the services, and the HTTP port.
+    private static func listen(_ node: NodeContext, on claim: PortClaim, tls: TLSContext?) throws -> HTTPServer {
+        for loop in node.group.loops {
             try loop.wait { for part in LoopParts.of(loop).services { try part.listen() } }
         }
-        let server = try HTTPServer(
-            group: group, claim: claim, limits: settings.limits, tls: files?.tls, budget: context.cache.account
-        ) { loop in
-            LoopParts.of(loop).api
-        }
-        self.server = server
-        tls = NodeTLS(group: group, server: server, context: files?.tls, logger: logger)
-        try startCluster(peerClaim, kept: kept?.roster, company: kept?.company ?? [], secrets: files?.secrets)
+        return try HTTPServer(
+            group: node.group, claim: claim, limits: node.settings.limits, tls: tls, budget: node.cache.account
+        ) { LoopParts.of($0).api }
     }
 
     /// Finds the other nodes. Without a settings file there are none.
-    private func startCluster(_ claim: PortClaim?, kept: Roster?, company: [RosterNode], secrets: PeerSecrets?) throws {
-        try dataDirectory?.noteJoining()
+    private static func start(
+        _ cluster: NodeCluster, _ claim: PortClaim?, kept: Roster?, _ company: [RosterNode], _ secrets: PeerSecrets?
+    ) throws {
         guard let claim else { return }
-        let loop = context.group.loops[0]
-        try loop.wait {
-            try LoopParts.of(loop).nodeCluster.start(kept: kept, formerCompany: company, claim: claim, secrets: secrets)
+        try cluster.loop.wait { try cluster.start(kept: kept, formerCompany: company, claim: claim, secrets: secrets) }
+    }
+
+    private static func waitUntilAlone(_ node: NodeContext) {
+        _ = Polling(for: aloneTime, every: 1).until { _ in
+            node.group.loops.allSatisfy { loop in
+                loop.wait { LoopParts.of(loop)[LoopCache.self].coordinator?.replicas.isAlone ?? true }
+            }
         }
     }
 
