@@ -19,11 +19,12 @@ package actor RedisService: NodeService {
     nonisolated let claim: PortClaim
     /// Connections on all loops.
     nonisolated let connections = SharedCount()
-    private var cluster: NodeCluster { LoopParts.of(loop).nodeCluster }
+    var cluster: NodeCluster { LoopParts.of(loop).nodeCluster }
     /// Messages from and to subscribers on other nodes.
     private(set) lazy var relay = makeRelay()
 
     package static let settings = [KeyEventSwitch.setting]
+    package static let questions: [PeerQuestion] = [.subscribers]
     package static let messages: [FrameType] = [.publish]
 
     /// Besides these the Upstash front has every path whose first segment is a command, and takes other methods too.
@@ -67,6 +68,13 @@ package actor RedisService: NodeService {
     }
 
     package var growthWarnings: [String] { clusterRefusals.warning.map { [$0] } ?? [] }
+
+    package func answer(
+        _ question: PeerQuestion, _ payload: [UInt8], from peer: PeerIdentity,
+        completion: @escaping @Sendable ([UInt8]) -> Void
+    ) {
+        Task { completion(await answerSubscribers(payload)) }
+    }
 
     package nonisolated func received(_ type: FrameType, _ payload: [UInt8], from peer: PeerIdentity) {
         assumeIsolated { $0.relay.received(payload, from: peer) }

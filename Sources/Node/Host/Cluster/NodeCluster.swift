@@ -225,7 +225,8 @@ package final class NodeCluster: @unchecked Sendable {
         case .drain: completion([drain(true).rawValue])
         case .undrain: completion([drain(false).rawValue])
         case .registry: completion(registry.answer(Array(payload.dropFirst())))
-        case .clock, .invalidate, .breakers, .metrics, .jobs, .workers, .scripts, .hotKeys, nil: completion([])
+        case .clock, .invalidate, .breakers, .metrics, .jobs, .workers, .scripts, .hotKeys, .subscribers, nil:
+            completion([])
         }
     }
 

@@ -24,6 +24,8 @@ package enum PeerQuestion: UInt8, CaseIterable {
     case scripts = 11
     /// "Which keys with this prefix are read most?" See `HotKeyReport`.
     case hotKeys = 12
+    /// "How many clients have subscribed to these channels?" See `SubscriberQuestion`.
+    case subscribers = 13
 
     package var payload: [UInt8] { [rawValue] }
 

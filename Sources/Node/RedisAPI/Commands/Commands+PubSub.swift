@@ -124,15 +124,12 @@ enum PubSubCommands {
     static let subscriberCounts: NodeHandler = { context, list, completion in
         let arguments = list.arguments
         let channels = (2..<arguments.count).map { arguments.bytes($0) }
-        let isSharded = arguments.has("shardnumsub", at: 1)
-        context.node.group.gather(on: context.loop) { loop in
-            channels.map { PubSubHub.of(loop).subscriberCount(of: $0, isSharded: isSharded) }
-        } completion: { counts in
-            var items: [Reply] = []
-            for (index, channel) in channels.enumerated() {
-                items += [.bytes(channel), .integer(counts.reduce(0) { $0 + $1[index] })]
-            }
-            completion(.array(items))
+        let question = SubscriberQuestion(channels: channels, isSharded: arguments.has("shardnumsub", at: 1))
+        // ioredis adds up the answers of all nodes, and has sent READONLY to all but one.
+        let countsNone = context.client?.readsCopies == true && LoopRedis.of(context.loop).executor.hasOthers
+        context.loop.run {
+            let counts = countsNone ? channels.map { _ in 0 } : await context.node.redis.subscriberCounts(question)
+            completion(.array(zip(channels, counts).flatMap { [.bytes($0), .integer($1)] }))
         }
     }
 

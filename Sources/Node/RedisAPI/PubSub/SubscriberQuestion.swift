@@ -1,0 +1,90 @@
+import Cluster
+import Host
+import Reactor
+
+/// Asks how many clients of a node have subscribed to each of some channels.
+///
+///     question: sharded 1 | count 4 | for each channel: length 4, name
+///     answer:   count 4 | for each channel: subscribers 4
+struct SubscriberQuestion: Sendable {
+    let channels: [[UInt8]]
+    let isSharded: Bool
+
+    /// Bytes of the channels in one message. No client can subscribe to a name that is longer by itself.
+    private static let bytesMax = 48 << 10
+
+    /// The places of the channels, in groups that each fit one message.
+    fileprivate var pages: [[Int]] {
+        var (pages, room): ([[Int]], Int) = ([], 0)
+        for (place, channel) in channels.enumerated() where channel.count <= Self.bytesMax {
+            if channel.count + 4 > room {
+                pages.append([])
+                room = Self.bytesMax
+            }
+            pages[pages.count - 1].append(place)
+            room -= channel.count + 4
+        }
+        return pages
+    }
+
+    fileprivate func bytes(of page: [Int]) -> [UInt8] {
+        var writer = WireWriter()
+        writer.append(isSharded)
+        writer.append(list: page) { $0.append(data: channels[$1]) }
+        return writer.bytes
+    }
+
+    /// An earlier release answers with nothing, which is no count.
+    fileprivate static func counts(in answer: [UInt8]) -> [Int]? {
+        var reader = WireReader(answer.span)
+        return try? reader.list(max: bytesMax) { reader throws(WireFault) in Int(try reader.number(UInt32.self)) }
+    }
+}
+
+extension SubscriberQuestion {
+    fileprivate init(_ bytes: [UInt8]) throws(WireFault) {
+        var reader = WireReader(bytes.span)
+        isSharded = try reader.flag()
+        channels = try reader.list(max: Self.bytesMax) { reader throws(WireFault) in try reader.data() }
+    }
+}
+
+extension RedisService {
+    /// The subscribers of this node and of all linked members. One that does not answer counts as none.
+    func subscriberCounts(_ question: SubscriberQuestion) async -> [Int] {
+        let tasks = cluster.view.snapshot.links.keys.map { peer in Task { await counts(question, at: peer) } }
+        var sums = await ownCounts(question)
+        for task in tasks { sums = zip(sums, await task.value).map(+) }
+        return sums
+    }
+
+    func answerSubscribers(_ payload: [UInt8]) async -> [UInt8] {
+        guard let question = try? SubscriberQuestion(payload) else { return [] }
+        let counts = await ownCounts(question)
+        var writer = WireWriter()
+        writer.append(list: counts) { $0.append(UInt32(clamping: $1)) }
+        return writer.bytes
+    }
+
+    private func ownCounts(_ question: SubscriberQuestion) async -> [Int] {
+        await withCheckedContinuation { waiter in
+            cluster.node.group.gather(on: loop) { loop in
+                question.channels.map { PubSubHub.of(loop).subscriberCount(of: $0, isSharded: question.isSharded) }
+            } completion: { counts in
+                waiter.resume(returning: question.channels.indices.map { place in counts.reduce(0) { $0 + $1[place] } })
+            }
+        }
+    }
+
+    private func counts(_ question: SubscriberQuestion, at peer: NodeID) async -> [Int] {
+        var counts = question.channels.map { _ in 0 }
+        for page in question.pages {
+            let answer = await withCheckedContinuation { waiter in
+                cluster.ask(peer, .subscribers, question.bytes(of: page)) { waiter.resume(returning: $0) }
+            }
+            guard let found = answer.flatMap(SubscriberQuestion.counts) else { break }
+            for (place, count) in zip(page, found) { counts[place] = count }
+        }
+        return counts
+    }
+}
