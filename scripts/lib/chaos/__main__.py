@@ -24,6 +24,7 @@ SCENARIOS = {
     "loss": "links.run_loss",
     "delay": "links.run_delay",
     "rolling": "restarts.run",
+    "stops": "stops.run",
     "grow": "growth.run",
     "clock": "clocks.run",
     "volume": "volume.run",
