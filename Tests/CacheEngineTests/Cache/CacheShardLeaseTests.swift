@@ -357,3 +357,22 @@ import Testing
         #expect(cache.on("key") { $0.waiters.count + $0.leases.waiterCount + $0.leases.leaseCount } == 0)
     }
 }
+
+extension CacheShardLeaseTests {
+    @Test func afterAFailedLoadOneWaiterGetsTheLeaseAndTheRestAMiss() throws {
+        let (cache, callers) = (try TestCache(loops: 1), LeaseCallers())
+        cache.on("key") { shard in for caller in 0..<5 { callers.ask(caller, "key", on: shard) } }
+        callers.gone.withLock { _ = $0.insert(1) }
+        let first = try #require(callers.granted.first).token
+        cache.on("key") { $0.failLoad(first, "key".utf8.span) }
+        try #require(callers.granted.map(\.caller) == [0, 2])
+        #expect([1, 3, 4].map(callers.outcomes(of:)) == [[.miss], [.miss], [.miss]])
+
+        cache.on("key") { shard in
+            callers.ask(5, "key", on: shard)
+            shard.failLoad(first, "key".utf8.span)
+        }
+        let isStored = cache.on("key") { $0.settle(callers.granted[1].token, "key", "loaded") }
+        #expect(isStored && callers.outcomes(of: 5) == [.fresh], "an ended lease dismisses nobody")
+    }
+}

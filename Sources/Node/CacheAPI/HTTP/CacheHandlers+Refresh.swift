@@ -64,7 +64,7 @@ extension CacheHandlers {
                 invalid: [Problem.Fault(header: "X-Tribe-Refresh", "Missing: the token of the lease to give up.")])
         }
         // A lease that is over already is given up all the same.
-        if let token = LeaseToken(text: text) { _ = shard.giveUp(token, key) }
+        if let token = LeaseToken(text: text) { shard.failLoad(token, key) }
         exchange.respond(.noContent).finish()
     }
 }

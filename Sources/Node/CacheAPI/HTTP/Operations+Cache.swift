@@ -113,7 +113,7 @@ extension Operation {
 
     static let giveUpCacheRefresh = Operation(
         "giveUpCacheRefresh", "Give up a refresh lease",
-        detail: "The lease passes to the next waiting caller. It is no error if the lease has already ended.",
+        detail: "The next waiting caller gets the lease, and the others a miss. An ended lease is no error.",
         tag: .cache, role: .write,
         parameters: [key, .header("X-Tribe-Refresh", .string, "The lease.", isRequired: true)],
         answers: [Answer(204, "The caller no longer has the lease.")],

@@ -137,6 +137,12 @@ extension CacheShard {
         return true
     }
 
+    /// The load under this lease left nothing to store, and the next one may not either. One waiter gets the lease and
+    /// the others a miss, or each would wait for the loads of all before it.
+    package func failLoad(_ token: LeaseToken, _ key: Span<UInt8>) {
+        if giveUp(token, key) { perform(leases.dismissWaiters(of: key)) }
+    }
+
     /// A value was stored under `key`.
     ///
     /// - Parameter answersLater: those who wait are told in another call: what they ask next is in use in this one.

@@ -230,6 +230,14 @@ extension RefreshLeases {
         return directives
     }
 
+    /// Answers all that wait for `key` with a miss. Its lease stays in force.
+    package mutating func dismissWaiters(of key: Span<UInt8>) -> [Directive] {
+        guard let flight = flight(of: key) else { return [] }
+        var directives: [Directive] = []
+        while let waiter = flights[flight].firstWaiter { directives.append(.answerMiss(dequeue(waiter).id)) }
+        return directives
+    }
+
     /// The client of this request is gone. One that no longer waits is left alone.
     package mutating func cancelWaiter(_ id: WaiterID) {
         guard let waiter = waiterOfID[id] else { return }
