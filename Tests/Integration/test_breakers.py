@@ -198,3 +198,18 @@ def test_settings_and_overrides_survive_a_restart_of_all_nodes(start_cluster):
     for node in cluster.nodes:
         shown = ask(node, "GET", "/v1/breakers/kept").json()
         assert shown["state"] == "forced_open" and shown["settings"]["minimumCalls"] == 7
+
+
+def test_an_ignored_status_passes_a_probe(cluster):
+    node = cluster.nodes[0]
+    put(node, "lookups", openFor="500ms")
+    report(node, "lookups", *[FAILED] * 20)
+    probes = []
+
+    def is_closed_by_probes() -> bool:
+        answer = post(node, "lookups/acquire")
+        if answer["allow"] and answer["state"] != "closed":
+            probes.append(report(node, "lookups", FAILED | {"status": 404, "token": answer["token"]}))
+        return len(probes) >= 3 and answer["state"] == "closed"
+
+    wait_until(is_closed_by_probes, "answers of 404 close the breaker", 30)

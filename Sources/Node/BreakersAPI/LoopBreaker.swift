@@ -84,9 +84,10 @@ final class LoopBreaker {
     }
 
     func take(_ report: CallReport, of caller: CallerID, now: UInt64) {
-        let isIgnored = report.outcome == .ignored || report.status.map(status.settings.ignores) ?? false
+        // The error is the caller's own, but it shows that the service answers.
+        let isCallerError = report.outcome != .success && report.status.map(status.settings.ignores) ?? false
         let isSlow = report.isRunning || report.duration >= status.settings.slowCallDuration
-        let outcome = isIgnored && report.outcome != .success ? .ignored : report.outcome
+        let outcome = isCallerError ? .ignored : report.outcome
         if !report.isRunning { figures.count(outcome) }
         // How a call ended that was let through in an earlier epoch says nothing about this one.
         guard status.override?.state != .disabled, report.token.map({ $0.epoch == status.verdict.epoch }) ?? true else {
@@ -94,13 +95,16 @@ final class LoopBreaker {
         }
         switch status.verdict.state {
         case .closed:
-            guard let counts = Self.counts(of: report, outcome, isSlow: isSlow) else { return }
+            // A success that is no call ends a streak, and stays out of the failure rate.
+            let answer = isCallerError ? CallCounts(successes: 1) : nil
+            guard let counts = Self.counts(of: report, outcome, isSlow: isSlow) ?? answer else { return }
             news.count(counts, of: caller)
             guard outcome == .failure else { return }
             news.note(retryAt: report.retryAfter.map { now + $0 } ?? 0, errorClass: report.errorClass)
         case .halfOpen:
             guard !report.wasRunning else { return }
-            let outcome = report.isRunning || isSlow && outcome == .success ? .failure : outcome
+            let result = isCallerError ? .success : outcome
+            let outcome = report.isRunning || isSlow && result == .success ? .failure : result
             if let probe = report.token?.probe {
                 news.settle(probe, outcome)
             } else if !report.isLocal, report.duration <= now - heldSince {

@@ -22,7 +22,7 @@ package struct BreakerSettings: Hashable, Sendable {
     package var probes = 3
     /// Probes that must succeed.
     package var successesToClose = 3
-    /// Failures with these HTTP statuses are the caller's own fault, and count as no call at all.
+    /// Failures with these HTTP statuses are the caller's own fault, and stay out of the failure rate.
     package var ignoreStatus = StatusPattern.defaults
     /// JSON handed to callers that are refused.
     package var fallback: [UInt8]?
