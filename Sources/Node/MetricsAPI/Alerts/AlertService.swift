@@ -21,11 +21,8 @@ package actor AlertService: NodeService {
     private var evaluation: LoopTimer?
     /// Attempts to send again.
     private var retry: LoopTimer?
-    /// The members that are present, and since when (monotonic) that has been so.
-    private var present: (ids: [NodeID], since: UInt64) = ([], 0)
 
-    private var figures = AlertFigures()
-    private var book = AlertBook()
+    private var memory = AlertMemory()
     private var targets: [AlertTarget] = []
     private var queues: [String: AlertQueue] = [:]
     private var isEvaluating = false
@@ -33,7 +30,6 @@ package actor AlertService: NodeService {
     private var isDue = false
     /// Of the rules and silences that were evaluated last.
     private var versions: [RegistryVersion] = []
-    private var wasEvaluator = false
     /// Monotonic milliseconds.
     private var heartbeatAt: UInt64 = 0
 
@@ -84,11 +80,11 @@ package actor AlertService: NodeService {
 
     /// So does the end of the node that evaluated before.
     package func clusterChanged(_ view: ClusterView) {
-        let ids = view.snapshot.members.filter(\.isPresent).map(\.id)
-        if ids != present.ids { present = (ids, loop.monotonicNow) }
-        let isEvaluator = Self.evaluator(in: view) == view.snapshot.own.id
+        var present: [NodeID: BootID] = [:]
+        for member in view.snapshot.members where member.isPresent { present[member.id] = member.identity?.boot }
+        let (wasEvaluator, isEvaluator) = (memory.isEvaluator, Self.evaluator(in: view) == view.snapshot.own.id)
+        memory.adopt(present, isEvaluator: isEvaluator, at: loop.monotonicNow)
         guard isEvaluator != wasEvaluator else { return }
-        wasEvaluator = isEvaluator
         queues = [:]
         if isEvaluator { evaluateSoon() }
     }
@@ -132,15 +128,15 @@ package actor AlertService: NodeService {
     private func judge(_ answers: ClusterFigures, _ node: NodeContext, _ cluster: NodeCluster) {
         let (now, view) = (Moment(monotonic: loop.monotonicNow, wall: loop.now), cluster.registry.view)
         var random = SystemRandom()
-        let isSettled = now.monotonic >= present.since + Self.settlingTime
+        let isSettled = now.monotonic >= memory.membersChangedAt + Self.settlingTime
         let input = AlertBook.Input(
             rules: AlertDocument.rules(in: view).map(\.rule),
-            figures: figures.read(answers.families, cluster.view.snapshot.members),
+            figures: memory.figures.read(answers.families, cluster.view.snapshot.members),
             isComplete: answers.missing.isEmpty && answers.hasAllQueues && isSettled,
             silences: AlertDocument.silences(in: view),
             targets: targets.map(\.name), repeatInterval: settings.repeatInterval,
             message: UUIDText.v4(using: &random).text, own: node.identity.peer.id, now: now)
-        store(book.evaluate(input, AlertDocument.alerts(in: view))) { [self] in
+        store(memory.book.evaluate(input, AlertDocument.alerts(in: view))) { [self] in
             isEvaluating = false
             send()
             beat()
