@@ -148,7 +148,8 @@ def test_alerts_about_applications_jobs_and_breakers_survive_the_node_that_sends
     ask(node, "POST", "/v1/breakers/payments/reset")
     for rule in ("errors", "slow-responses"):
         put_rule(node, rule, threshold=1_000, endsAt=1_000)
-    wait_until(lambda: told(recorder, "resolved").keys() >= about_applications, "another node tells of the end", 90)
+    # Two of them stay for 70 s after the loss of a member.
+    wait_until(lambda: told(recorder, "resolved").keys() >= about_applications, "another node tells of the end", 160)
 
     cluster["n1"].start()
     with Connection(node.port) as client:

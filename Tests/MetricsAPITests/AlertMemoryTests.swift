@@ -15,6 +15,23 @@ struct AlertMemoryTests {
             message: "m", own: n2, now: Moment(monotonic: second * 1_000, wall: second * 1_000))
     }
 
+    /// The alert begins at second 100, and its figure is 0 from then on.
+    @Test(arguments: [
+        ("tribe_app_errors_per_minute", 110, 180), ("tribe_app_errors_per_minute", 90, 120),
+        ("tribe_memory_usage_ratio", 110, 120),
+    ])
+    func anAlertOutlastsTheLossOfItsFigures(series: String, restartAt: UInt64, endsAt: UInt64) {
+        var (book, alerts) = (AlertBook(), [Alert]())
+        _ = book.evaluate(input(series, 20, at: 10), [])
+        for case .store(let alert) in book.evaluate(input(series, 20, at: 100), []) { alerts.append(alert) }
+        let end = stride(from: 120, to: 300 as UInt64, by: 10).first { second in
+            var calm = input(series, 0, at: second)
+            calm.steadyTime = (second - restartAt) * 1_000
+            return !book.evaluate(calm, alerts).isEmpty
+        }
+        #expect(end == endsAt)
+    }
+
     @Test func aRulesWaitStartsAgainWithEachTurnAsEvaluator() {
         var memory = AlertMemory()
         func fires(at second: UInt64) -> Bool {

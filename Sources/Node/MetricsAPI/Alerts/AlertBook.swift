@@ -12,6 +12,8 @@ struct AlertBook {
         var figures: [AlertFigure]
         /// Every member has answered: what the figures lack does not exist.
         var isComplete = true
+        /// Milliseconds for which the same members have been running and answering.
+        var steadyTime = UInt64.max
         var silences: [AlertSilence] = []
         /// The names of those that are told.
         var targets: [String] = []
@@ -57,6 +59,9 @@ struct AlertBook {
 
     /// While so many alerts fire, no others begin.
     static let alertsMax = 500
+
+    /// Milliseconds until applications' figures of the last minute are whole again, after a member has lost its part.
+    private static let refillTime: UInt64 = 70_000
 
     /// `alerts`: those in the registry.
     mutating func evaluate(_ input: Input, _ alerts: [Alert]) -> [Directive] {
@@ -104,16 +109,19 @@ struct AlertBook {
     ) -> Verdict {
         guard let rule else { return .fine }
         let isFiring = alert.map { $0.endedAt == nil } ?? false
+        let mayLackFigures =
+            isFiring && rule.series.hasPrefix("tribe_app_") && input.steadyTime < Self.refillTime
+            && (alert?.since ?? 0) + input.steadyTime <= input.now.wall
         let (isWrong, value): (Bool, Double)
         switch reading {
         case .value(let number):
             (isWrong, value) = (isFiring ? !rule.ends(at: number) : rule.begins(at: number), number)
         case .absent: (isWrong, value) = (true, 0)
-        case nil: return input.isComplete && rule.missing == .ends ? .fine : .unknown
+        case nil: return input.isComplete && rule.missing == .ends && !mayLackFigures ? .fine : .unknown
         }
         guard isWrong else {
             held[instance] = nil
-            return .fine
+            return mayLackFigures ? .unknown : .fine
         }
         let since = held[instance] ?? input.now.monotonic
         held[instance] = since

@@ -129,10 +129,12 @@ package actor AlertService: NodeService {
         let (now, view) = (Moment(monotonic: loop.monotonicNow, wall: loop.now), cluster.registry.view)
         var random = SystemRandom()
         let isSettled = now.monotonic >= memory.membersChangedAt + Self.settlingTime
+        let isOneSilent = answers.missing.contains { cluster.view.snapshot[$0]?.isPresent == true }
         let input = AlertBook.Input(
             rules: AlertDocument.rules(in: view).map(\.rule),
             figures: memory.figures.read(answers.families, cluster.view.snapshot.members),
             isComplete: answers.missing.isEmpty && answers.hasAllQueues && isSettled,
+            steadyTime: isOneSilent ? 0 : now.monotonic - memory.membersChangedAt,
             silences: AlertDocument.silences(in: view),
             targets: targets.map(\.name), repeatInterval: settings.repeatInterval,
             message: UUIDText.v4(using: &random).text, own: node.identity.peer.id, now: now)
