@@ -215,3 +215,11 @@ def test_a_test_message_says_what_each_target_answers(cluster, recorder):
 def test_all_faults_of_a_rule_are_named_at_once(start_node, rule, body, places):
     problem = ask(start_node(), "PUT", f"{ALERTS}/rules/{rule}", body, status=422)
     assert sorted(fault["pointer"] for fault in problem["errors"]) == sorted(places)
+
+
+def test_an_evaluator_that_keeps_dying_raises_an_alert(cluster, recorder):
+    for _ in range(4):
+        cluster["n1"].kill()
+        cluster["n1"].start()
+        cluster.wait_until_well(30)
+    wait_until(lambda: any("keeps restarting (member: n1)" in line for line in recorder.lines()), "it alerts", 60)

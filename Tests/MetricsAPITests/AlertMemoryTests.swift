@@ -32,6 +32,17 @@ struct AlertMemoryTests {
         #expect(end == endsAt)
     }
 
+    @Test func restartsCountForAQuarterOfAnHourAndAbsencesDoNot() {
+        var memory = AlertMemory()
+        for minute in 0...4 as ClosedRange<UInt64> {
+            let now = minute * 60_000
+            memory.adopt([:], isEvaluator: true, at: now)
+            memory.adopt([n1: BootID(rawValue: minute + 1), n2: BootID(rawValue: 1)], isEvaluator: false, at: now)
+        }
+        #expect([5, 16, 19].map { memory.restartCount(of: n1, at: $0 * 60_000) } == [4, 3, 0])
+        #expect(memory.restartCount(of: n2, at: 300_000) == 0)
+    }
+
     @Test func aRulesWaitStartsAgainWithEachTurnAsEvaluator() {
         var memory = AlertMemory()
         func fires(at second: UInt64) -> Bool {

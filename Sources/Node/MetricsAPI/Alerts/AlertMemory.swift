@@ -8,10 +8,23 @@ struct AlertMemory {
     /// When a member last came, went or restarted.
     private(set) var membersChangedAt: UInt64 = 0
     private var present: [NodeID: BootID] = [:]
+    /// Each member's latest start, and when its recent restarts were seen. Every node counts, because the evaluator may
+    /// be the one that keeps dying.
+    private var starts: [NodeID: (boot: BootID, times: [UInt64])] = [:]
+
+    private static let restartTime: UInt64 = 15 * 60_000
+    private static let restartsMax = 100
+
+    func restartCount(of member: NodeID, at now: UInt64) -> Int {
+        starts[member]?.times.count { $0 + Self.restartTime > now } ?? 0
+    }
 
     /// `present`: the members that are there.
     mutating func adopt(_ present: [NodeID: BootID], isEvaluator: Bool, at now: UInt64) {
         if present != self.present { (self.present, membersChangedAt) = (present, now) }
+        for (id, boot) in present where starts[id]?.boot != boot {
+            starts[id] = (boot, starts[id].map { Array($0.times.suffix(Self.restartsMax - 1)) + [now] } ?? [])
+        }
         guard isEvaluator != self.isEvaluator else { return }
         // Trouble that this node saw in its last turn may have ended since, so each rule's wait starts again.
         (self.isEvaluator, book, figures) = (isEvaluator, AlertBook(), AlertFigures())

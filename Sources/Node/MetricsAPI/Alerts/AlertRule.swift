@@ -109,6 +109,9 @@ extension AlertRule {
             "jobs-without-workers", "Jobs are waiting and no worker takes them", severity: .critical,
             series: AlertFigures.jobsWithoutWorkers, threshold: 0, for: cronPatience),
         AlertRule(
+            "member-restarting", "A node of the cluster keeps restarting", severity: .critical,
+            series: "tribe_member_recent_restarts", threshold: 3, endLevel: 1),
+        AlertRule(
             "member-unreachable", "A node of the cluster is unreachable", severity: .critical,
             series: AlertFigures.memberUnreachable, threshold: 0, for: 10_000),
         AlertRule(

@@ -223,7 +223,17 @@ package actor AlertService: NodeService {
     }
 
     package nonisolated func gather(on home: EventLoop, completion: @escaping @Sendable ([MetricFamily]) -> Void) {
-        home.run { completion([await self.failingTargets]) }
+        home.run { completion(await [self.failingTargets, self.restarts]) }
+    }
+
+    private var restarts: MetricFamily {
+        var family = MetricFamily(
+            "tribe_member_recent_restarts", .gauge, "Restarts of a member that others saw in the last 15 minutes.",
+            merging: .highest)
+        for member in cluster?.view.snapshot.members ?? [] {
+            family.add(memory.restartCount(of: member.id, at: loop.monotonicNow), ("member", member.id.text))
+        }
+        return family
     }
 
     private var failingTargets: MetricFamily {
