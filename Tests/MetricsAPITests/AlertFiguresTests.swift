@@ -4,7 +4,7 @@ import Web
 
 @testable import MetricsAPI
 
-/// The default rules about queues, evaluated every 10 s as a node does.
+/// The default rules about queues and responses, evaluated every 10 s as a node does.
 struct AlertFiguresTests {
     private func families(ready: Int, age: Int = 0, workers: Int = 0, done: Int = 0, isPaused: Bool = false)
         -> [MetricFamily]
@@ -40,6 +40,15 @@ struct AlertFiguresTests {
     }
 
     @Test func aQueueThatCronEmptiesEveryFiveMinutesRaisesNothing() { #expect(day() == [:]) }
+
+    @Test(arguments: [(count: 1, median: 20.0, figure: 0.0), (12, 0.05, 0.05), (12, 3, 2), (100, 0.05, 2)])
+    func aSlowAverageOfFewRequestsNeedsASlowMedian(count: Int, median: Double, figure: Double) {
+        var (figures, percentiles) = (AlertFigures(), MetricFamily("tribe_app_response_seconds", .summary, ""))
+        percentiles.add(median, ("quantile", "0.5"))
+        let average = MetricFamily("tribe_app_response_average_seconds", .gauge, "", 2.0)
+        let requests = MetricFamily("tribe_app_requests_per_minute", .gauge, "", count)
+        #expect(figures.read([average, requests, percentiles], []).first?.value == figure)
+    }
 
     @Test func aPausedQueueRaisesNothing() { #expect(day(cronStopsAt: 0, isPaused: true) == [:]) }
 

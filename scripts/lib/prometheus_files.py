@@ -49,7 +49,8 @@ ALERTS = [
     Alert("TribeErrors", "sum(tribe_app_errors_per_minute) > 10", "30s",
           "critical", "Applications report {{ $value }} errors a minute"),
     Alert("TribeSlowResponses",
-          "sum(rate(tribe_app_request_seconds_total[2m])) / sum(rate(tribe_app_requests_total[2m])) > 1", "1m",
+          "sum(rate(tribe_app_request_seconds_total[2m])) / sum(rate(tribe_app_requests_total[2m])) > 1"
+          " and sum(increase(tribe_app_requests_total[2m])) >= 100", "1m",
           "warning", "Applications take {{ $value | humanizeDuration }} to respond on average"),
     Alert("TribeBreakerOpen", "max by (name) (tribe_breaker_open) > 0", "0s",
           "warning", "The circuit breaker {{ $labels.name }} is open"),

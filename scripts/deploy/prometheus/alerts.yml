@@ -33,7 +33,7 @@ groups:
         labels: {severity: critical}
         annotations: {summary: "Applications report {{ $value }} errors a minute"}
       - alert: TribeSlowResponses
-        expr: "sum(rate(tribe_app_request_seconds_total[2m])) / sum(rate(tribe_app_requests_total[2m])) > 1"
+        expr: "sum(rate(tribe_app_request_seconds_total[2m])) / sum(rate(tribe_app_requests_total[2m])) > 1 and sum(increase(tribe_app_requests_total[2m])) >= 100"
         for: 1m
         labels: {severity: warning}
         annotations: {summary: "Applications take {{ $value | humanizeDuration }} to respond on average"}

@@ -22,6 +22,17 @@ struct AlertFigures {
     /// By member: 1 if it is unreachable, else 0.
     static let memberUnreachable = "tribe_alerts_member_unreachable"
 
+    private static let responseAverage = "tribe_app_response_average_seconds"
+
+    /// The average response time, unless few requests outweigh the rest: at night a cron route that takes its time may
+    /// be nearly the only one.
+    private static func responseSeconds(in families: [MetricFamily]) -> Double {
+        let average = MetricFamily.value(responseAverage, in: families) ?? 0
+        let count = MetricFamily.value("tribe_app_requests_per_minute", in: families) ?? 0
+        let median = MetricFamily.value("tribe_app_response_seconds", ("quantile", "0.5"), in: families) ?? 0
+        return count >= 100 ? average : count >= 3 ? min(average, median) : 0
+    }
+
     /// Whether a rule on `series` can have a value.
     static func has(_ series: String, _ families: [MetricFamily]) -> Bool {
         [jobsWithoutWorkers, memberUnreachable].contains(series) || families.contains { $0.name == series }
@@ -32,6 +43,9 @@ struct AlertFigures {
         let metrics = families.flatMap { family in
             family.samples.map { sample in
                 let labels = sample.labels.map { AlertLabel(name: $0.0, value: $0.1) }
+                guard family.name != Self.responseAverage else {
+                    return AlertFigure(family.name, labels, Self.responseSeconds(in: families))
+                }
                 // The jobs of a paused queue are meant to wait.
                 let isExcused = family.name == "tribe_jobs_oldest_ready_seconds" && paused.contains(sample.firstLabel)
                 return AlertFigure(family.name, labels, isExcused ? 0 : sample.value.number)
