@@ -1,4 +1,5 @@
 """The client for web applications as it is built, packed and served."""
+import re
 import subprocess
 import tarfile
 from pathlib import Path
@@ -23,6 +24,13 @@ def test_the_built_files_are_those_of_the_source(tmp_path):
     for built in [SOURCE, CLIENT, CLIENT.with_suffix(".d.ts")]:
         assert built.read_bytes() == (tmp_path / built.name).read_bytes(), "run scripts/client and commit the result"
     assert unpacked(PACKAGE) == unpacked(tmp_path / PACKAGE.name), "run scripts/client and commit the result"
+
+
+def test_the_copied_file_suits_the_settings_of_a_new_nextjs_project():
+    source = SOURCE.read_text()
+    assert source.startswith("/* eslint-disable */\n")
+    # Its target is ES2017. Debian's tsc is too old to check regular expressions against the target.
+    assert not re.findall(r"\S/[gimuy]*[sdv][gimuy]*(?:\.exec|\.test|[,)\n])|\(\?<", source)
 
 
 @pytest.fixture

@@ -218,7 +218,7 @@ function withMetrics(r,i){return async(...a)=>{const o=performance.now();functio
 const e=e=>{const t=i??routeOf(String(Object(a[0]).url),Object(e));if(r)u.error(r.error,t);u.request(t,n,s)};
 const t=i===undefined&&Object(a[1]).params;c((async()=>e(t?.then?await within(100,t,()=>({})):t))())}try{
 const e=await r(...a);count(e?.status??200);return e}catch(e){if(!isSignal(e))count(500,{error:e});const[,t,n
-]=/^NEXT_(REDIRECT|NOT_FOUND|HTTP).*?(?:;(\d{3});?)?$/s.exec(Object(e).digest)??[];if(t)count(Number(n??(
+]=/^NEXT_(REDIRECT|NOT_FOUND|HTTP)[^]*?(?:;(\d{3});?)?$/.exec(Object(e).digest)??[];if(t)count(Number(n??(
 t==="REDIRECT"?307:404)));throw e}}}return{track:u,withMetrics:withMetrics}}
 const idLike=/^(\d+|[\da-f]{8}-[\da-f-]{27}|[\da-f]{24,}|(?=.*\d)([a-z\d]{20,}|[a-z]+_[a-z\d]{14,}))$/i;
 function routeOf(e,t){const r=e.replace(/^\w+:\/\/[^/]+|[?#].*/g,"").split("/");let s=r.length;for(const[a,o

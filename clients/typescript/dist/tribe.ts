@@ -1,3 +1,4 @@
+/* eslint-disable */
 /**
  * Tribe for web applications: a cache, a job queue, circuit breakers and metrics, in one file without dependencies.
  *
@@ -1437,7 +1438,7 @@ function metricsOver({ tryToAsk, batched, inBackground }: Connection) {
       } catch (error) {
         if (!isSignal(error)) count(500, { error })
         // Next.js also answers by throwing: NEXT_REDIRECT;push;/pay;307; and NEXT_HTTP_ERROR_FALLBACK;404.
-        const [, kind, status] = /^NEXT_(REDIRECT|NOT_FOUND|HTTP).*?(?:;(\d{3});?)?$/s.exec(Object(error).digest) ?? []
+        const [, kind, status] = /^NEXT_(REDIRECT|NOT_FOUND|HTTP)[^]*?(?:;(\d{3});?)?$/.exec(Object(error).digest) ?? []
         if (kind) count(Number(status ?? (kind === 'REDIRECT' ? 307 : 404)))
         throw error
       }

@@ -1,3 +1,4 @@
+/* eslint-disable */
 /**
  * Tribe for web applications: a cache, a job queue, circuit breakers and metrics, in one file without dependencies.
  *

@@ -54,7 +54,7 @@ export function metricsOver({ tryToAsk, batched, inBackground }: Connection) {
       } catch (error) {
         if (!isSignal(error)) count(500, { error })
         // Next.js also answers by throwing: NEXT_REDIRECT;push;/pay;307; and NEXT_HTTP_ERROR_FALLBACK;404.
-        const [, kind, status] = /^NEXT_(REDIRECT|NOT_FOUND|HTTP).*?(?:;(\d{3});?)?$/s.exec(Object(error).digest) ?? []
+        const [, kind, status] = /^NEXT_(REDIRECT|NOT_FOUND|HTTP)[^]*?(?:;(\d{3});?)?$/.exec(Object(error).digest) ?? []
         if (kind) count(Number(status ?? (kind === 'REDIRECT' ? 307 : 404)))
         throw error
       }
