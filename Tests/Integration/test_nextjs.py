@@ -49,6 +49,10 @@ class Application(Server):
         source = shutil.copytree(EXAMPLE, self.folder / "source")
         (source / "lib/tribe.ts").write_bytes(send(node, "GET", "/assets/tribe.ts").body)
         (source / "next-env.d.ts").write_text("declare const process: { env: Record<string, string | undefined> }\n")
+        package = self.folder / "node_modules/next"
+        package.mkdir(parents=True)
+        (package / "server.js").write_text("exports.connection = async () => {}\n")
+        (package / "server.d.ts").write_text("export function connection(): Promise<void>\n")
         for route in source.rglob("route.ts"):
             route.write_text(route.read_text() + RESPONSE_JSON)
         subprocess.run(["tsc", "--strict", "--target", "es2022", "--module", "commonjs",

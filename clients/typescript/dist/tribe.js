@@ -1,8 +1,8 @@
 export class TribeError extends Error{name="TribeError";status;code;constructor(e,t=0,n="unreachable"){super(e);
-this.status=t;this.code=n}}export class Discard extends Error{name="Discard";isDiscard=true}const units={ms:1,s:1e3,
-m:6e4,h:36e5,d:864e5};function inMilliseconds(e,t){const[,n,r="s"
-]=/^(-?[\d.]+(?:e[+-]?\d+)?|Infinity)(ms|s|m|h|d)?$/.exec(String(e))??[];const s=Number(n)*units[r];if(Number.isNaN(s)
-)throw optionError(`${t}: '${e}' is not a time span such as 300, '5m' or '250ms'`);return s}
+this.status=t;this.code=n}}export class Discard extends Error{name="Discard";isDiscard=true}const clock=()=>Math.floor(
+performance.timeOrigin+performance.now());const units={ms:1,s:1e3,m:6e4,h:36e5,d:864e5};function inMilliseconds(e,t){
+const[,n,r="s"]=/^(-?[\d.]+(?:e[+-]?\d+)?|Infinity)(ms|s|m|h|d)?$/.exec(String(e))??[];const s=Number(n)*units[r];if(
+Number.isNaN(s))throw optionError(`${t}: '${e}' is not a time span such as 300, '5m' or '250ms'`);return s}
 const optionError=e=>new TribeError(e,422,"invalid_option");const spanText=e=>`${Math.ceil(e)}ms`;const after=(e,t
 )=>setTimeout(t,Math.min(Math.max(e,0),2**31-1));const sleep=t=>new Promise(e=>after(t,e));async function within(t,e,n){
 if(t===Infinity)return e;let r;const s=new Promise(e=>{r=after(t,e)}).then(n);try{return await Promise.race([e,s])
@@ -49,34 +49,34 @@ function checkOptions(e,t,n){const r=n.split(" ");for(const s of typeof t==="obj
 !r.includes(s))warn(`${e} ignores the option '${s}'; it knows ${r.join(", ")}`)}}function inBackground(e){
 const t=e.catch(()=>undefined);const n=globalThis;try{const r=n[Symbol.for("@next/request-context")]??n[Symbol.for(
 "@vercel/request-context")];if(s.waitUntil)s.waitUntil(t);else r?.get?.()?.waitUntil?.(t)}catch{}}function batched(n,r){
-let s=[];let a=0;let o=0;async function sendLater(){o=Math.max(a+n,Date.now());await sleep(Math.min(o-Date.now(),n));
-a=Date.now();const e=s;s=[];while(e.length){let n=0;const t=e.findIndex((e,t)=>(n+=e.length)>3e5||t===1e3);await r(
-`[${e.splice(0,t>0?t:e.length)}]`)}}return e=>{if(!s.length||Date.now()>o+1e3)inBackground(sendLater());if(s.length<1e4
-)s.push(JSON.stringify(e))}}return{warn:warn,checkOptions:checkOptions,inBackground:inBackground,batched:batched}}
+let s=[];let a=0;let o=0;async function sendLater(){o=Math.max(a+n,clock());await sleep(Math.min(o-clock(),n));a=clock()
+const e=s;s=[];while(e.length){let n=0;const t=e.findIndex((e,t)=>(n+=e.length)>3e5||t===1e3);await r(`[${e.splice(0,
+t>0?t:e.length)}]`)}}return e=>{if(!s.length||clock()>o+1e3)inBackground(sendLater());if(s.length<1e4)s.push(
+JSON.stringify(e))}}return{warn:warn,checkOptions:checkOptions,inBackground:inBackground,batched:batched}}
 const connectionTime=3e3;function connect(t){const e=platformOf(t);const{warn:c,inBackground:i}=e;let n;let w;
 e.checkOptions("createTribe",t,"url token waitUntil");function allNodes(){if(n)return n;w=(t.token??variable(
 "TRIBE_TOKEN",t.url===undefined))?.trim();if(w&&/[^ -~]/.test(w)){c(
 "TRIBE_TOKEN has a character that no token has, and is not sent");w=undefined}const e=(t.url??variable("TRIBE_URL",true
 )??"").split(",");return n=e.map(e=>e.trim().replace(/\/+$/,"")).filter(e=>e).map(e=>({url:e.includes("://"
-)?e:`http://${e}`,idle:[],distance:0,failingSince:0,askAgainAt:0}))}async function exchange(e,t,n,r){const s=Date.now();
+)?e:`http://${e}`,idle:[],distance:0,failingSince:0,askAgainAt:0}))}async function exchange(e,t,n,r){const s=clock();
 e.idle=e.idle.filter(e=>s-e<connectionTime);const a=e.idle.pop()===undefined;const o=(!e.failingSince&&r.patience||250
-)+(a?750:0);const i=o+e.distance*(a?3:1)+(r.wait??0);const c=new AbortController;const u=()=>c.abort(new Error(
-`no answer in ${i} ms`));if(r.signal?.aborted)u();r.signal?.addEventListener("abort",u);let l=after(i/2,()=>{
-const e=Date.now()+i/2;l=after(i/2,()=>{l=after(Date.now()>e+100?o:0,u)})});try{const d=await fetch(e.url+n,{method:t,
+)+(a?750:0);const i=o+e.distance*(a?3:1)+(r.wait??0);const c=new AbortController;const l=()=>c.abort(new Error(
+`no answer in ${i} ms`));if(r.signal?.aborted)l();r.signal?.addEventListener("abort",l);let u=after(i/2,()=>{
+const e=clock()+i/2;u=after(i/2,()=>{u=after(clock()>e+100?o:0,l)})});try{const d=await fetch(e.url+n,{method:t,
 headers:{"X-Request-Timeout":`${Math.round(o*.8)}ms`,...w&&{Authorization:`Bearer ${w}`},...r.body!==undefined&&{
 "Content-Type":"application/json"},...r.headers},...r.body!==undefined&&{body:r.body},signal:c.signal,cache:"no-store"})
-clearTimeout(l);l=after(1e4,u);const{status:f,headers:h}=d;const p=await d.text();if(
-f===503&&/^(draining|joining|refused)|"code":"draining"/.test(p)){throw new Error("it does not serve now")}
-const m=h.get("Content-Type")?.includes("html")&&!h.has("Cache-Status");if(m&&f!==413)throw new Error(
-`a web page came back, with status ${f}`);e.idle.push(Date.now());e.distance=Math.max(Math.min(e.distance||500,Date.now(
-)-s),1);e.failingSince=0;return{status:f,headers:h,text:p}}finally{clearTimeout(l);r.signal?.removeEventListener("abort"
-,u)}}async function askNode(n,e,r,s){for(let t=n.distance>0;;t=false){try{return await exchange(n,e,r,s)}catch(e){if(
+clearTimeout(u);u=after(1e4,l);const{status:f,headers:h}=d;const m=await d.text();if(
+f===503&&/^(draining|joining|refused)|"code":"draining"/.test(m)){throw new Error("it does not serve now")}
+const p=h.get("Content-Type")?.includes("html")&&!h.has("Cache-Status");if(p&&f!==413)throw new Error(
+`a web page came back, with status ${f}`);e.idle.push(clock());e.distance=Math.max(Math.min(e.distance||500,clock()-s),1
+);e.failingSince=0;return{status:f,headers:h,text:m}}finally{clearTimeout(u);r.signal?.removeEventListener("abort",l)}}
+async function askNode(n,e,r,s){for(let t=n.distance>0;;t=false){try{return await exchange(n,e,r,s)}catch(e){if(
 isSignal(e))throw e;const{message:a}=describe(e);const o=`${n.url.replace(/\/\/.*@/,"//")}: ${a.replace(/\/\/\S*@/,"//"
 )}`;if(s.signal?.aborted)throw new TribeError(o);n.idle=[];if(t&&/ECONNRESET|EPIPE|other side closed/.test(a))continue;
-const i=Date.now();n.failingSince||=i;n.askAgainAt=i+Math.min(Math.max(i-n.failingSince,500),1e4);if(
+const i=clock();n.failingSince||=i;n.askAgainAt=i+Math.min(Math.max(i-n.failingSince,500),1e4);if(
 !n.distance||/cert/i.test(a))c(`cannot reach ${o}`,n.url);throw new TribeError(o)}}}async function ask(e,t,n={}){
 const r=allNodes();if(!r.length)throw new TribeError("TRIBE_URL is not set",0,"no_url");const s=r.filter(
-e=>e.failingSince);for(const o of s.filter(e=>e.askAgainAt<Date.now())){o.askAgainAt=Date.now()+1e4;i(askNode(o,"GET",
+e=>e.failingSince);for(const o of s.filter(e=>e.askAgainAt<clock())){o.askAgainAt=clock()+1e4;i(askNode(o,"GET",
 "/readyz",{}))}let a="none did lately";for(const o of[...r.filter(e=>!e.failingSince),...n.insist?s:[]]){try{
 return await askNode(o,e,t,n)}catch(e){if(!(e instanceof TribeError))throw e;a=e.message;if(n.signal?.aborted)break}}
 throw new TribeError(`No Tribe node answers (${a})`)}async function tryToAsk(e,t,n){const r=await ask(e,t,n).catch(e=>{
@@ -86,12 +86,12 @@ return{...e,ask:ask,tryToAsk:tryToAsk,hasNodes:()=>allNodes().length>0}}function
 try{n=Object(JSON.parse(t))}catch{}const{title:r="Refused",detail:s="no reason given",code:a="unknown",errors:o=[]}=n;
 const i=o.map(e=>`${e.pointer??e.parameter??e.header??""} ${e.detail}`.trim());return new TribeError(
 `${e} ${r}: ${i.join("; ")||s}`,e,a)}const leaseField="X-Tribe-Refresh";const loadTime=2e4;const memoryMax=8e6;
-const memoryTime=6e4;function cacheOver({tryToAsk:i,inBackground:c,hasNodes:o,warn:a,checkOptions:u}){const s=new Map;
-let l=0;const d=new Map;let f=0;function forget(e){l-=s.get(e)?.text.length??0;s.delete(e)}function remember(e,t,n){
-forget(e);s.set(e,{text:t,until:Date.now()+(o()?Math.min(n,memoryTime):n)});l+=t.length;for(const r of s.keys()){if(
-l<=memoryMax)break;forget(r)}}function recall(e){const t=s.get(e);return t&&t.until>Date.now()?t.text:undefined}
+const memoryTime=6e4;function cacheOver({tryToAsk:i,inBackground:c,hasNodes:o,warn:a,checkOptions:l}){const s=new Map;
+let u=0;const d=new Map;let f=0;function forget(e){u-=s.get(e)?.text.length??0;s.delete(e)}function remember(e,t,n){
+forget(e);s.set(e,{text:t,until:clock()+(o()?Math.min(n,memoryTime):n)});u+=t.length;for(const r of s.keys()){if(
+u<=memoryMax)break;forget(r)}}function recall(e){const t=s.get(e);return t&&t.until>clock()?t.text:undefined}
 function rememberAnswer(e,{headers:t,text:n}){const r=/ttl=(-?\d+)/.exec(t.get("Cache-Status")??"")?.[1];remember(e,n,
-r===undefined?Infinity:Number(r)*1e3)}function readOptions(t,e){u(t,e,"ttl stale tags");try{const n=inMilliseconds(
+r===undefined?Infinity:Number(r)*1e3)}function readOptions(t,e){l(t,e,"ttl stale tags");try{const n=inMilliseconds(
 e.ttl??Infinity,"ttl");const r=inMilliseconds(e.stale??0,"stale");if(n<=0)throw new Error(
 `ttl: ${e.ttl} is over at once`);const s=[n<Infinity&&`ttl=${spanText(n)}`,n<Infinity&&r>0&&`stale=${spanText(Math.min(r
 ,3650*864e5))}`,e.tags?.length&&`tags=${[e.tags].flat().map(segment)}`];return{ttl:n,query:s.filter(e=>e).join("&")}
@@ -105,9 +105,9 @@ return()=>decode(a)}async function findOrLoad(e,t,n){const r=`/v1/cache/${segmen
 let s=await i("GET",r);if(s?.status===404&&!s.headers.has(leaseField)){s=await i("GET",`${r}&wait=${spanText(loadTime)}`
 ,{wait:loadTime})}const a=s?.headers.get(leaseField);if(s?.status===200){const{text:o}=s;rememberAnswer(e,s);if(a)c(
 loadAndStore(e,t,n,a));return()=>decode(o)}const o=s?undefined:recall(e);return o===undefined?loadAndStore(e,t,n,a):(
-)=>decode(o)}function share(e,t,n=false){const r=d.get(e);const s=(r?.until??0)-Date.now();if(r&&s>0){
+)=>decode(o)}function share(e,t,n=false){const r=d.get(e);const s=(r?.until??0)-clock();if(r&&s>0){
 const o=r.found.catch(e=>isSignal(e)?t():Promise.reject(e));return n?o:within(s+10,o,()=>share(e,t,true))}const a=t(
-).finally(()=>{if(d.get(e)?.found===a)d.delete(e)});d.set(e,{found:a,until:Date.now()+loadTime});return a}
+).finally(()=>{if(d.get(e)?.found===a)d.delete(e)});d.set(e,{found:a,until:clock()+loadTime});return a}
 function hasChanged(e){f++;for(const t of e===undefined?[...s.keys()]:[e])forget(t);if(e===undefined)d.clear(
 );else d.delete(e)}async function remove(e,t){const n=await i("DELETE",e,{patience:t===undefined?5e3:2e3,insist:true});
 hasChanged(t);return n?n.status<300:!o()}return{async cacheWithRefresh(e,t,n={}){const r=readOptions("cacheWithRefresh",
@@ -115,17 +115,17 @@ n);return r?(await share(e,()=>findOrLoad(e,t,r)))():t()},async get(e){const t=a
 if(t?.status===200)rememberAnswer(e,t);else if(t)forget(e);const n=t?.status===200?t.text:recall(e);
 return n===undefined?null:decode(n)},async set(e,t,n={}){const r=readOptions("set",n);const s=textOf(t);if(
 !r||s===undefined)return false;const a=await store(e,s,r);hasChanged(e);remember(e,s,r.ttl);return a||!o()},
-del:e=>remove(`/v1/cache/${segment(e)}`,e),invalidate(t){u("invalidate",t,"tag prefix");const e=["tag","prefix"].filter(
+del:e=>remove(`/v1/cache/${segment(e)}`,e),invalidate(t){l("invalidate",t,"tag prefix");const e=["tag","prefix"].filter(
 e=>t[e]!==undefined);return remove(`/v1/cache?${e.map(e=>`${e}=${segment(t[e])}`).join("&")}`)}}}const restartTime=2e3;
 const typedTag="tribe:typed";const payloadOf=({payload:e,tags:t})=>t?.includes(typedTag)?decode(JSON.stringify(e)):e;
 const isPassing=e=>e instanceof TribeError&&(e.status>=500||e.status===429||["unreachable","idempotency_key_in_flight"
 ].includes(e.code));function jobRequestsOver({ask:o}){const a=new Set;async function insist(e,t,n,r={}){const s=t&&{
 body:JSON.stringify(t)};for(let t=100;;t=Math.min(t*2,2e3)){try{const a=await o(r.method??(s?"POST":"GET"),e,{
 patience:5e3,...r,...s,insist:true});if(a.status>=300)throw problemOf(a);return JSON.parse(a.text||"{}")}catch(e){if(
-!isPassing(e)||Date.now()+t>n||r.signal?.aborted)throw e}await sleep(t*(.5+Math.random()/2))}}async function askQueue(t,
-e,n,r){try{const s=await insist(e,n,Date.now()+(a.has(t)?0:restartTime),r);a.delete(t);return s}catch(e){if(isPassing(e)
+!isPassing(e)||clock()+t>n||r.signal?.aborted)throw e}await sleep(t*(.5+Math.random()/2))}}async function askQueue(t,e,n
+,r){try{const s=await insist(e,n,clock()+(a.has(t)?0:restartTime),r);a.delete(t);return s}catch(e){if(isPassing(e)
 )a.add(t);throw e}}return{insist:insist,askQueue:askQueue}}function jobsOver({warn:i},{insist:d,askQueue:c}){const s=(e,
-t,n)=>d(e,t,Date.now()+restartTime,n).catch(e=>{if(e instanceof TribeError&&[404,409].includes(e.status))return null;
+t,n)=>d(e,t,clock()+restartTime,n).catch(e=>{if(e instanceof TribeError&&[404,409].includes(e.status))return null;
 throw e});const a=(e,t,n,r=0)=>s(`/v1/jobs/${segment(e)}${t}`,n,{wait:r});const f=(e,t="default"
 )=>`/v1/queues/${segment(t)}/schedules/${segment(e)}`;function jobOf(e,t,{delay:n,unique:r,...s}){if(
 s.runAt instanceof Date&&Number.isNaN(+s.runAt))throw optionError("runAt is an invalid Date");const{text:a,hasTypes:o
@@ -134,92 +134,92 @@ s.runAt instanceof Date&&Number.isNaN(+s.runAt))throw optionError("runAt is an i
 until:"finished"}}}}return{async enqueue(e,t,{idempotencyKey:n,...r}={}){const s=`/v1/jobs${n?"":"?keyFor=10m"}`;
 const a=n?String(n).replace(/[^ -~]+/g,segment):newKey();const{id:o,duplicate:i}=await c(r.queue??"default",s,jobOf(e,t,
 r),{headers:{"Idempotency-Key":a}});return{id:o,duplicate:i===true}},async schedule(e,t,n,r,s={}){const{queue:a,
-timeZone:o,misfire:i,...c}=s;const u={cron:t,timeZone:o,misfire:i,job:jobOf(n,r,c)};const{next:l}=await d(f(e,a),u,
-Date.now()+restartTime,{method:"PUT"});return{next:l}},unschedule:async(e,t={})=>await s(f(e,t.queue),undefined,{
+timeZone:o,misfire:i,...c}=s;const l={cron:t,timeZone:o,misfire:i,job:jobOf(n,r,c)};const{next:u}=await d(f(e,a),l,
+clock()+restartTime,{method:"PUT"});return{next:u}},unschedule:async(e,t={})=>await s(f(e,t.queue),undefined,{
 method:"DELETE"})!==null,async getJob(e,t={}){const n=Math.max(inMilliseconds(t.wait??0,"wait"),0);const r=e?await a(e,
 n?`?wait=${spanText(n)}`:"",undefined,n):null;return r&&{...r,payload:payloadOf(r)}},cancelJob:async e=>await a(e,
 "/cancel",{})!==null,retryJob:async e=>await a(e,"/retry",{})!==null}}const newKey=()=>`${Date.now().toString(36
 )}-${randomName()}`;const bytesOf=e=>Uint8Array.from(atob(e),e=>e.charCodeAt(0));async function isSigned(t,e,n){const[r,
 s,a]=["id","timestamp","signature"].map(e=>t.get(`webhook-${e}`)??"");if(!(Math.abs(Date.now()/1e3-+s)<300))return false
 const o=(new TextEncoder).encode(`${r}.${s}.${e}`);for(const[,i]of n.matchAll(/whsec_([\w+/=]+)/g)){
-const c=await crypto.subtle.importKey("raw",bytesOf(i),{name:"HMAC",hash:"SHA-256"},false,["verify"]);for(const[,u
-]of a.matchAll(/v1,([a-z\d+/]{43}=)/gi)){if(await crypto.subtle.verify("HMAC",c,bytesOf(u),o))return true}}return false}
+const c=await crypto.subtle.importKey("raw",bytesOf(i),{name:"HMAC",hash:"SHA-256"},false,["verify"]);for(const[,l
+]of a.matchAll(/v1,([a-z\d+/]{43}=)/gi)){if(await crypto.subtle.verify("HMAC",c,bytesOf(l),o))return true}}return false}
 const workOptions="queue concurrency lease timeout isFailure keepResult waitsForBreakers";const resultMax=65536;
-const pauseMax=1e4;function workersOver({warn:b,checkOptions:a},{insist:l,askQueue:k}){function kept(e){try{
+const pauseMax=1e4;function workersOver({warn:b,checkOptions:a},{insist:u,askQueue:k}){function kept(e){try{
 const t=plainJSON(e)??"null";if((new TextEncoder).encode(t).length>resultMax)throw new Error("it has more than 64 KiB");
 return{result:JSON.parse(t)}}catch(e){b(`the result of a job is not kept: ${describe(e).message}`);return{}}}
 async function attempt(e,t,n){const{token:r,payload:s,...a}=e;try{const o=await limited(t.timeout,n,()=>t.handler(
 payloadOf(e),{...a,signal:n.signal}));const i=returnedError(o,t.isFailure);if(i)throw i;return{word:"complete",
 report:t.keepResult?kept(o):{}}}catch(i){if(isSignal(i)){b(
 `the handler of '${e.type}' ended with a signal of Next.js, so its job stays in the queue`);return{word:"release",
-report:{retryIn:"1m"},error:i}}const{name:c,...u}=describe(i);if(Object(i).code==="breaker_open"&&t.waitsForBreakers){
-return{word:"release",report:{retryIn:"5s"}}}const l=Object(i).isDiscard===true||c==="Discard";return{word:"fail",
-report:{error:{class:c,...u},...l&&{retry:false}},error:i}}}async function perform(e,t){const{token:n}=e;const{lease:r
-}=t;const s=`/v1/jobs/${segment(e.id)}`;const a=new AbortController;let o=Date.now();const i=setInterval(()=>{l(
-`${s}/extend`,{token:n,lease:spanText(r)},Date.now()+r/3).then(()=>{o=Date.now()},e=>{if([404,409].includes(e.status
-)||Date.now()>o+r)a.abort()})},r/3);const c=await attempt(e,t,a).finally(()=>clearInterval(i));const u=await l(
-`${s}/${c.word}`,{token:n,...c.report},Date.now()+r).then(()=>true,()=>false);return{...c,isNoted:u}}
-async function work(t,e,n,r){const{queue:s="default",concurrency:a=1,max:o=Infinity}=n;const i=inMilliseconds(
-n.lease??"30s","lease");const c={...n,handler:e,lease:i,timeout:inMilliseconds(n.timeout??Infinity,"timeout")};
-const u=r?2e4:0;const l=r?Infinity:Date.now()+inMilliseconds(n.time??"50s","time");const d=`${variable("HOSTNAME"
-)||"client"}-${randomName().slice(-6)}`;const f={done:0,failed:0};const h=new Set;let[p,m]=[0,0];let w;function start(e
-){const r=perform(e,c).then(({word:e,error:t,isNoted:n})=>{h.delete(r);if(e==="release")w??=t;else f[
-n&&e==="complete"?"done":"failed"]++;if(statusOf(t)===429)m=Date.now()+Math.min(retryAfterOf(t)??1e3,pauseMax)});h.add(r
-);p++}while(p<o&&Math.max(Date.now(),m)<l&&!r?.aborted){if(m>Date.now())await sleep(m-Date.now());const y=h.size>0;
-let e=[];try{({jobs:e}=await k(s,`/v1/queues/${segment(s)}/lease`,{worker:d,types:[t],max:Math.min(a-h.size,o-p,1e3),
-lease:spanText(i),wait:spanText(u)},{wait:u,signal:r}))}catch(e){if(!r&&!p)throw e;if(isSignal(e))w=e;if(!r||r.aborted
-)break;if(!isPassing(e))b(`the worker for '${t}' gets no jobs: ${describe(e).message}`);await sleep(1e3)}e.forEach(start
-);const g=!e.length&&!r;if(g&&!y)break;if(h.size&&(g||h.size>=a))await Promise.race(h)}await Promise.all(h);if(w&&!r
-)throw w;return f}return{processQueue(e,t,n={}){a("processQueue",n,`${workOptions} max time`);return work(e,t,n)},
-receive:(f,h={})=>async e=>{const t=await e.text();const n=h.key??variable("TRIBE_SIGNING_KEY",true);if(!n)b(
+report:{retryIn:"1m"},error:i}}const{name:c,...l}=describe(i);if(Object(i).code==="breaker_open"&&t.waitsForBreakers){
+return{word:"release",report:{retryIn:"5s"}}}const u=Object(i).isDiscard===true||c==="Discard";return{word:"fail",
+report:{error:{class:c,...l},...u&&{retry:false}},error:i}}}async function perform(e,t){const{token:n}=e;const{lease:r
+}=t;const s=`/v1/jobs/${segment(e.id)}`;const a=new AbortController;let o=clock();const i=setInterval(()=>{u(
+`${s}/extend`,{token:n,lease:spanText(r)},clock()+r/3).then(()=>{o=clock()},e=>{if([404,409].includes(e.status)||clock(
+)>o+r)a.abort()})},r/3);const c=await attempt(e,t,a).finally(()=>clearInterval(i));const l=await u(`${s}/${c.word}`,{
+token:n,...c.report},clock()+r).then(()=>true,()=>false);return{...c,isNoted:l}}async function work(t,e,n,r){const{
+queue:s="default",concurrency:a=1,max:o=Infinity}=n;const i=inMilliseconds(n.lease??"30s","lease");const c={...n,
+handler:e,lease:i,timeout:inMilliseconds(n.timeout??Infinity,"timeout")};const l=r?2e4:0;const u=r?Infinity:clock(
+)+inMilliseconds(n.time??"50s","time");const d=`${variable("HOSTNAME")||"client"}-${randomName().slice(-6)}`;const f={
+done:0,failed:0};const h=new Set;let[m,p]=[0,0];let w;function start(e){const r=perform(e,c).then(({word:e,error:t,
+isNoted:n})=>{h.delete(r);if(e==="release")w??=t;else f[n&&e==="complete"?"done":"failed"]++;if(statusOf(t)===429
+)p=clock()+Math.min(retryAfterOf(t)??1e3,pauseMax)});h.add(r);m++}while(m<o&&Math.max(clock(),p)<u&&!r?.aborted){if(
+p>clock())await sleep(p-clock());const y=h.size>0;let e=[];try{({jobs:e}=await k(s,`/v1/queues/${segment(s)}/lease`,{
+worker:d,types:[t],max:Math.min(a-h.size,o-m,1e3),lease:spanText(i),wait:spanText(l)},{wait:l,signal:r}))}catch(e){if(
+!r&&!m)throw e;if(isSignal(e))w=e;if(!r||r.aborted)break;if(!isPassing(e))b(
+`the worker for '${t}' gets no jobs: ${describe(e).message}`);await sleep(1e3)}e.forEach(start);const g=!e.length&&!r;
+if(g&&!y)break;if(h.size&&(g||h.size>=a))await Promise.race(h)}await Promise.all(h);if(w&&!r)throw w;return f}return{
+processQueue(e,t,n={}){a("processQueue",n,`${workOptions} max time`);return work(e,t,n)},receive:(f,h={})=>async e=>{
+const t=await e.text();const n=h.key??variable("TRIBE_SIGNING_KEY",true);if(!n)b(
 "receive refuses all jobs: set TRIBE_SIGNING_KEY");if(!n||!await isSigned(e.headers,t,n))return new Response(
 "Wrong signature",{status:401});const r=JSON.parse(t);if(!Object.keys(f).includes(r.type))return new Response(
 `No handler for '${r.type}'`,{status:501});const s={...h,handler:f[r.type],lease:0};const a=inMilliseconds(
 h.timeout??Infinity,"timeout");const{word:o,report:i,error:c}=await attempt(r,{...s,timeout:a},new AbortController);if(
-isSignal(c))throw c;const{result:u,retry:l}=Object(i);const d=retryAfterOf(c);return new Response(JSON.stringify(
-o==="complete"?u:i),{status:o==="complete"?200:l===false?410:500,headers:d?{"Retry-After":`${Math.ceil(d/1e3)}`}:{}})},
+isSignal(c))throw c;const{result:l,retry:u}=Object(i);const d=retryAfterOf(c);return new Response(JSON.stringify(
+o==="complete"?l:i),{status:o==="complete"?200:u===false?410:500,headers:d?{"Retry-After":`${Math.ceil(d/1e3)}`}:{}})},
 worker(t,e,n={}){a("worker",n,workOptions);const r=new AbortController;const s=work(t,e,n,r.signal).catch(e=>b(
 `the worker for '${t}' cannot start: ${describe(e).message}`));return{async stop(){r.abort();await s}}}}}
 const verdictTime=5e3;const doubtTime=200;const ownRule={calls:20,window:3e4,inARow:5,openFor:5e3};function ownBreaker(
-){let s=[];let a={since:0,count:0};let o=0;return{allows(){if(Date.now()<o)return false;if(o)o=Date.now(
-)+ownRule.openFor;return true},note(e){const t=Date.now();if(!e&&o){o=0;s=[]}a={since:a.count?a.since:t,
-count:e?a.count+1:0};s=[...s,{at:t,failed:e}].slice(-ownRule.calls).filter(e=>t-e.at<ownRule.window);
-const n=s.length===ownRule.calls&&s.filter(e=>e.failed).length*2>=s.length;
-const r=a.count>=ownRule.inARow&&t-a.since>ownRule.window;if(n||r)o=t+ownRule.openFor}}}function makeBreaker(l,{
-tryToAsk:r,batched:e,checkOptions:d},c){const s=`/v1/breakers/${segment(l)}`;const u=ownBreaker();let f={state:"",
-heardAt:0,deniedUntil:0};let h;let p=0;function hear(e){if(e?.status!==200||!e.headers.get("Content-Type")?.includes(
-"json"))return undefined;const t=JSON.parse(e.text);const{state:n,retryAfter:r="5s"}=t;const s=Date.now();
-const a=n==="open"||n==="forced_open"||t.allow===false;f={state:n,heardAt:s,deniedUntil:a?s+inMilliseconds(r,
-"retryAfter"):0};h=t.slowAfter&&inMilliseconds(t.slowAfter,"slowAfter");return t}const m=e(200,async e=>{hear(await r(
-"POST",`${s}/report`,{body:`{"reports":${e}}`}))});async function askPermission(){const e=Date.now();const t=e-f.heardAt
-if(t<verdictTime&&e<f.deniedUntil)return{allow:false};const n=t<(f.heardAt<p+1e3?doubtTime:verdictTime);if(n&&["closed",
-"disabled","observe"].includes(f.state))return{allow:true};return hear(await r("POST",`${s}/acquire`))??{allow:u.allows(
-)}}function watch(r){const s=performance.now();const a=f.state==="half_open";let o=false;function report(e,t){if(
-e==="failure"||e==="running")p=Date.now();const n=spanText(Math.min(performance.now()-s,864e5));m({outcome:e,duration:n,
-...t,...r?{token:r}:{local:true},...o&&{wasRunning:o}})}const i=h&&after(h,()=>{report("running");o=true});return e=>{
-clearTimeout(i);if(e&&isSignal(e.error)){if(a||o)report("ignored");return}c.operation(l,!e,performance.now()-s);u.note(
-!!e&&(e.isCertain||!isCallerError(e.error)));if(!e)return report("success");const{error:t,isCertain:n}=e;
-const r=retryAfterOf(t);report(isBadQuery(t)?"ignored":"failure",{class:describe(t).name,status:n?undefined:statusOf(t),
-retryAfter:r&&spanText(r)})}}async function call(e,t,n){d("a breaker",n??{},"timeout throwCallerErrors isFailure");
-const r=inMilliseconds(n?.timeout??Infinity,"timeout");const{allow:s,token:a}=await askPermission();if(!s){if(
-t!==undefined)return t;throw new TribeError(`The circuit breaker '${l}' is open`,503,"breaker_open")}const o=watch(a);
-try{const i=new AbortController;const c=await limited(r,i,()=>n?e(i.signal):e());const u=returnedError(c,n?.isFailure);
-o(u&&{error:u,isCertain:!!n?.isFailure});return c}catch(u){o({error:u});if(t===undefined||isSignal(u
-)||n?.throwCallerErrors&&isCallerError(u))throw u;return t}}return{call:call}}function breakersOver(n,r){const s=new Map
+){let s=[];let a={since:0,count:0};let o=0;return{allows(){if(clock()<o)return false;if(o)o=clock()+ownRule.openFor;
+return true},note(e){const t=clock();if(!e&&o){o=0;s=[]}a={since:a.count?a.since:t,count:e?a.count+1:0};s=[...s,{at:t,
+failed:e}].slice(-ownRule.calls).filter(e=>t-e.at<ownRule.window);const n=s.length===ownRule.calls&&s.filter(e=>e.failed
+).length*2>=s.length;const r=a.count>=ownRule.inARow&&t-a.since>ownRule.window;if(n||r)o=t+ownRule.openFor}}}
+function makeBreaker(u,{tryToAsk:r,batched:e,checkOptions:d},c){const s=`/v1/breakers/${segment(u)}`;const l=ownBreaker(
+);let f={state:"",heardAt:0,deniedUntil:0};let h;let m=0;function hear(e){if(e?.status!==200||!e.headers.get(
+"Content-Type")?.includes("json"))return undefined;const t=JSON.parse(e.text);const{state:n,retryAfter:r="5s"}=t;
+const s=clock();const a=n==="open"||n==="forced_open"||t.allow===false;f={state:n,heardAt:s,
+deniedUntil:a?s+inMilliseconds(r,"retryAfter"):0};h=t.slowAfter&&inMilliseconds(t.slowAfter,"slowAfter");return t}
+const p=e(200,async e=>{hear(await r("POST",`${s}/report`,{body:`{"reports":${e}}`}))});async function askPermission(){
+const e=clock();const t=e-f.heardAt;if(t<verdictTime&&e<f.deniedUntil)return{allow:false};const n=t<(
+f.heardAt<m+1e3?doubtTime:verdictTime);if(n&&["closed","disabled","observe"].includes(f.state))return{allow:true};
+return hear(await r("POST",`${s}/acquire`))??{allow:l.allows()}}function watch(r){const s=performance.now();
+const a=f.state==="half_open";let o=false;function report(e,t){if(e==="failure"||e==="running")m=clock();
+const n=spanText(Math.min(performance.now()-s,864e5));p({outcome:e,duration:n,...t,...r?{token:r}:{local:true},...o&&{
+wasRunning:o}})}const i=h&&after(h,()=>{report("running");o=true});return e=>{clearTimeout(i);if(e&&isSignal(e.error)){
+if(a||o)report("ignored");return}c.operation(u,!e,performance.now()-s);l.note(!!e&&(e.isCertain||!isCallerError(e.error)
+));if(!e)return report("success");const{error:t,isCertain:n}=e;const r=retryAfterOf(t);report(isBadQuery(t
+)?"ignored":"failure",{class:describe(t).name,status:n?undefined:statusOf(t),retryAfter:r&&spanText(r)})}}
+async function call(e,t,n){d("a breaker",n??{},"timeout throwCallerErrors isFailure");const r=inMilliseconds(
+n?.timeout??Infinity,"timeout");const{allow:s,token:a}=await askPermission();if(!s){if(t!==undefined)return t;
+throw new TribeError(`The circuit breaker '${u}' is open`,503,"breaker_open")}const o=watch(a);try{
+const i=new AbortController;const c=await limited(r,i,()=>n?e(i.signal):e());const l=returnedError(c,n?.isFailure);o(
+l&&{error:l,isCertain:!!n?.isFailure});return c}catch(l){o({error:l});if(t===undefined||isSignal(l
+)||n?.throwCallerErrors&&isCallerError(l))throw l;return t}}return{call:call}}function breakersOver(n,r){const s=new Map
 function breaker(e){const t=s.get(e)??makeBreaker(e,n,r);s.set(e,t);return t}return{breaker:breaker,
 safeStripeCall:breaker("stripe").call,safeEmailCall:breaker("email").call,safeDatabaseCall:breaker("database").call}}
 function metricsOver({tryToAsk:t,batched:e,inBackground:c}){const s=e(1e3,e=>t("POST","/v1/metrics/events",{
 body:`{"events":${e}}`,patience:1e3}));const a=e=>shortened(e,80)||"unknown";const r=e=>Math.min(Math.max(Number(e),0),
-864e5)/1e3||0;const o=e=>e>=100&&e<600?Math.floor(Number(e)):500;const u={request:(e,t,n)=>s({kind:"request",route:a(e),
+864e5)/1e3||0;const o=e=>e>=100&&e<600?Math.floor(Number(e)):500;const l={request:(e,t,n)=>s({kind:"request",route:a(e),
 status:o(t),duration:r(n)}),query:e=>s({kind:"query",duration:r(e)}),user:e=>s({kind:"user",id:a(e)}),error(e,t){if(
 isSignal(e))return;const{name:n,message:r}=describe(e);s({kind:"error",class:a(n),message:shortened(r,500),...t&&{
 route:a(t)}})},operation:(e,t,n)=>s({kind:"operation",name:a(e),outcome:t?"success":"failure",duration:r(n)})};
 function withMetrics(r,i){return async(...a)=>{const o=performance.now();function count(n,r){const s=performance.now()-o
-const e=e=>{const t=i??routeOf(String(Object(a[0]).url),Object(e));if(r)u.error(r.error,t);u.request(t,n,s)};
+const e=e=>{const t=i??routeOf(String(Object(a[0]).url),Object(e));if(r)l.error(r.error,t);l.request(t,n,s)};
 const t=i===undefined&&Object(a[1]).params;c((async()=>e(t?.then?await within(100,t,()=>({})):t))())}try{
 const e=await r(...a);count(e?.status??200);return e}catch(e){if(!isSignal(e))count(500,{error:e});const[,t,n
 ]=/^NEXT_(REDIRECT|NOT_FOUND|HTTP)[^]*?(?:;(\d{3});?)?$/.exec(Object(e).digest)??[];if(t)count(Number(n??(
-t==="REDIRECT"?307:404)));throw e}}}return{track:u,withMetrics:withMetrics}}
+t==="REDIRECT"?307:404)));throw e}}}return{track:l,withMetrics:withMetrics}}
 const idLike=/^(\d+|[\da-f]{8}-[\da-f-]{27}|[\da-f]{24,}|(?=.*\d)([a-z\d]{20,}|[a-z]+_[a-z\d]{14,}))$/i;
 function routeOf(e,t){const r=e.replace(/^\w+:\/\/[^/]+|[?#].*/g,"").split("/");let s=r.length;for(const[a,o
 ]of Object.entries(t).reverse()){const i=[o].flat().map(e=>unescaped(String(e)));let n=i.length?s-i.length:-1;while(
@@ -228,12 +228,12 @@ s=n}return r.map(e=>idLike.test(e)?":id":e).join("/")||"/"}function unescaped(e)
 return e}}const adminRoutes={"/api/health":["GET","HEAD"],"/api/admin/metrics":["GET","HEAD"],
 "/api/admin/circuit-breakers":["GET","HEAD","POST"]};const respond=(e,t)=>new Response(
 typeof t==="string"?t:JSON.stringify(t),{status:e,headers:{"Content-Type":"application/json","Cache-Control":"no-store"}
-});const adminOver=({ask:l,warn:d})=>u=>async e=>{const{pathname:t}=new URL(e.url);const n=Object.keys(adminRoutes
+});const adminOver=({ask:u,warn:d})=>l=>async e=>{const{pathname:t}=new URL(e.url);const n=Object.keys(adminRoutes
 ).find(e=>t.replace(/\/$/,"").endsWith(e));if(!n)return respond(404,{error:"Not found"});if(!adminRoutes[n].includes(
-e.method))return respond(405,{error:"Method not allowed"});const r=await u(e)===true;if(!r&&n!=="/api/health"
+e.method))return respond(405,{error:"Method not allowed"});const r=await l(e)===true;if(!r&&n!=="/api/health"
 )return respond(403,{error:"For administrators only"});const s=e.method==="POST";if(s&&!e.headers.get("Content-Type"
 )?.startsWith("application/json")){return respond(415,{error:"Send Content-Type: application/json"})}try{
-const a=await l(s?"POST":"GET",n,{patience:3e3,insist:true,...s&&{body:await e.text()}});if([401,403].includes(a.status)
+const a=await u(s?"POST":"GET",n,{patience:3e3,insist:true,...s&&{body:await e.text()}});if([401,403].includes(a.status)
 )throw problemOf(a);if(r)return respond(a.status,a.text);const{status:o,score:i}=JSON.parse(a.text);return respond(
 a.status,{status:i===undefined?"unknown":o,score:i})}catch(e){if(isSignal(e))throw e;const{message:c}=describe(e);d(
 `${n} cannot be served: ${c}`,n);return respond(503,{status:"unknown",...r&&{error:c}})}};export function createTribe(

@@ -290,6 +290,9 @@ export class Discard extends Error {
 
 // ---- Time ----
 
+/** Milliseconds since about 1970. Next.js fails a prerender that calls `Date.now()` before its first fetch. */
+const clock = () => Math.floor(performance.timeOrigin + performance.now())
+
 const units: Record<string, number> = { ms: 1, s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 }
 
 /** Takes text without a unit too, as a variable of the environment has it. Throws if it is no time span. */
@@ -538,9 +541,9 @@ function platformOf(settings: Settings) {
     let sentAt = 0
     let dueAt = 0
     async function sendLater() {
-      dueAt = Math.max(sentAt + interval, Date.now())
-      await sleep(Math.min(dueAt - Date.now(), interval))
-      sentAt = Date.now()
+      dueAt = Math.max(sentAt + interval, clock())
+      await sleep(Math.min(dueAt - clock(), interval))
+      sentAt = clock()
       const all = items
       items = []
       while (all.length) {
@@ -552,7 +555,7 @@ function platformOf(settings: Settings) {
     }
     return item => {
       // Some platforms drop the timers of a request that has ended.
-      if (!items.length || Date.now() > dueAt + 1000) inBackground(sendLater())
+      if (!items.length || clock() > dueAt + 1000) inBackground(sendLater())
       if (items.length < 10_000) items.push(JSON.stringify(item))
     }
   }
@@ -620,7 +623,7 @@ function connect(settings: Settings) {
 
   /** Throws if the node does not answer, or says that it does not serve now. */
   async function exchange(node: Node, method: string, path: string, question: Question): Promise<Answer> {
-    const began = Date.now()
+    const began = clock()
     node.idle = node.idle.filter(since => began - since < connectionTime)
     // A new connection takes two more round trips, and a name lookup.
     const isNew = node.idle.pop() === undefined
@@ -632,8 +635,8 @@ function connect(settings: Settings) {
     question.signal?.addEventListener('abort', abort)
     // A process that was busy or frozen until the time was over still gets to read what came meanwhile.
     let timer = after(limit / 2, () => {
-      const due = Date.now() + limit / 2
-      timer = after(limit / 2, () => { timer = after(Date.now() > due + 100 ? patience : 0, abort) })
+      const due = clock() + limit / 2
+      timer = after(limit / 2, () => { timer = after(clock() > due + 100 ? patience : 0, abort) })
     })
     try {
       const response = await fetch(node.url + path, {
@@ -658,8 +661,8 @@ function connect(settings: Settings) {
       }
       const isWebPage = headers.get('Content-Type')?.includes('html') && !headers.has('Cache-Status')
       if (isWebPage && status !== 413) throw new Error(`a web page came back, with status ${status}`)
-      node.idle.push(Date.now())
-      node.distance = Math.max(Math.min(node.distance || 500, Date.now() - began), 1)
+      node.idle.push(clock())
+      node.distance = Math.max(Math.min(node.distance || 500, clock() - began), 1)
       node.failingSince = 0
       return { status, headers, text }
     } finally {
@@ -681,7 +684,7 @@ function connect(settings: Settings) {
         node.idle = []
         // A connection may have been closed while this process was frozen.
         if (mayRepeat && /ECONNRESET|EPIPE|other side closed/.test(message)) continue
-        const now = Date.now()
+        const now = clock()
         node.failingSince ||= now
         node.askAgainAt = now + Math.min(Math.max(now - node.failingSince, 500), 10_000)
         if (!node.distance || /cert/i.test(message)) warn(`cannot reach ${reason}`, node.url)
@@ -695,9 +698,9 @@ function connect(settings: Settings) {
     const all = allNodes()
     if (!all.length) throw new TribeError('TRIBE_URL is not set', 0, 'no_url')
     const failing = all.filter(node => node.failingSince)
-    for (const node of failing.filter(node => node.askAgainAt < Date.now())) {
+    for (const node of failing.filter(node => node.askAgainAt < clock())) {
       // Sooner, unless the platform drops this request.
-      node.askAgainAt = Date.now() + 10_000
+      node.askAgainAt = clock() + 10_000
       inBackground(askNode(node, 'GET', '/readyz', {}))
     }
     let reason = 'none did lately'
@@ -775,7 +778,7 @@ function cacheOver({ tryToAsk, inBackground, hasNodes, warn, checkOptions }: Con
 
   function remember(key: string, text: string, milliseconds: number) {
     forget(key)
-    memory.set(key, { text, until: Date.now() + (hasNodes() ? Math.min(milliseconds, memoryTime) : milliseconds) })
+    memory.set(key, { text, until: clock() + (hasNodes() ? Math.min(milliseconds, memoryTime) : milliseconds) })
     memorySize += text.length
     for (const oldest of memory.keys()) {
       if (memorySize <= memoryMax) break
@@ -785,7 +788,7 @@ function cacheOver({ tryToAsk, inBackground, hasNodes, warn, checkOptions }: Con
 
   function recall(key: string): string | undefined {
     const entry = memory.get(key)
-    return entry && entry.until > Date.now() ? entry.text : undefined
+    return entry && entry.until > clock() ? entry.text : undefined
   }
 
   function rememberAnswer(key: string, { headers, text }: Answer) {
@@ -870,7 +873,7 @@ function cacheOver({ tryToAsk, inBackground, hasNodes, warn, checkOptions }: Con
   /** Joins the load that this process has under way. If that takes too long, callers share one more. */
   function share(key: string, begin: () => Found, isPatient = false): Found {
     const other = loading.get(key)
-    const left = (other?.until ?? 0) - Date.now()
+    const left = (other?.until ?? 0) - clock()
     if (other && left > 0) {
       // A redirect or a prerender belongs to the request that began the load.
       const joined = other.found.catch(error => isSignal(error) ? begin() : Promise.reject(error))
@@ -879,7 +882,7 @@ function cacheOver({ tryToAsk, inBackground, hasNodes, warn, checkOptions }: Con
     const found = begin().finally(() => {
       if (loading.get(key)?.found === found) loading.delete(key)
     }) as Found
-    loading.set(key, { found, until: Date.now() + loadTime })
+    loading.set(key, { found, until: clock() + loadTime })
     return found
   }
 
@@ -962,7 +965,7 @@ function jobRequestsOver({ ask }: Connection) {
         if (answer.status >= 300) throw problemOf(answer)
         return JSON.parse(answer.text || '{}')
       } catch (error) {
-        if (!isPassing(error) || Date.now() + pause > deadline || question.signal?.aborted) throw error
+        if (!isPassing(error) || clock() + pause > deadline || question.signal?.aborted) throw error
       }
       await sleep(pause * (0.5 + Math.random() / 2))
     }
@@ -971,7 +974,7 @@ function jobRequestsOver({ ask }: Connection) {
   /** The first caller in an outage waits for its end; those after it hear at once that there is one. */
   async function askQueue(queue: string, path: string, content: object, question: Question) {
     try {
-      const answer = await insist(path, content, Date.now() + (outages.has(queue) ? 0 : restartTime), question)
+      const answer = await insist(path, content, clock() + (outages.has(queue) ? 0 : restartTime), question)
       outages.delete(queue)
       return answer
     } catch (error) {
@@ -986,7 +989,7 @@ function jobRequestsOver({ ask }: Connection) {
 function jobsOver({ warn }: Connection, { insist, askQueue }: JobRequests) {
   /** Null: it is unknown, or not in a state for this. */
   const askIfThere = (path: string, content?: object, question?: Asking) =>
-    insist(path, content, Date.now() + restartTime, question).catch(error => {
+    insist(path, content, clock() + restartTime, question).catch(error => {
       if (error instanceof TribeError && [404, 409].includes(error.status)) return null
       throw error
     })
@@ -1019,7 +1022,7 @@ function jobsOver({ warn }: Connection, { insist, askQueue }: JobRequests) {
     async schedule(id: string, cron: string, type: string, payload?: unknown, options: ScheduleOptions = {}) {
       const { queue, timeZone, misfire, ...rest } = options
       const content = { cron, timeZone, misfire, job: jobOf(type, payload, rest) }
-      const { next } = await insist(schedulePath(id, queue), content, Date.now() + restartTime, { method: 'PUT' })
+      const { next } = await insist(schedulePath(id, queue), content, clock() + restartTime, { method: 'PUT' })
       return { next }
     },
 
@@ -1127,15 +1130,15 @@ function workersOver({ warn, checkOptions }: Connection, { insist, askQueue }: J
     const { lease } = plan
     const path = `/v1/jobs/${segment(job.id)}`
     const controller = new AbortController()
-    let extendedAt = Date.now()
+    let extendedAt = clock()
     const heartbeat = setInterval(() => {
-      insist(`${path}/extend`, { token, lease: spanText(lease) }, Date.now() + lease / 3).then(
-        () => { extendedAt = Date.now() },
-        error => { if ([404, 409].includes(error.status) || Date.now() > extendedAt + lease) controller.abort() })
+      insist(`${path}/extend`, { token, lease: spanText(lease) }, clock() + lease / 3).then(
+        () => { extendedAt = clock() },
+        error => { if ([404, 409].includes(error.status) || clock() > extendedAt + lease) controller.abort() })
     }, lease / 3)
     const ending = await attempt(job, plan, controller).finally(() => clearInterval(heartbeat))
     // As long as the lease lasts: what is done but not noted would be done again.
-    const isNoted = await insist(`${path}/${ending.word}`, { token, ...ending.report }, Date.now() + lease).then(
+    const isNoted = await insist(`${path}/${ending.word}`, { token, ...ending.report }, clock() + lease).then(
       () => true, () => false)
     return { ...ending, isNoted }
   }
@@ -1146,7 +1149,7 @@ function workersOver({ warn, checkOptions }: Connection, { insist, askQueue }: J
     const lease = inMilliseconds(options.lease ?? '30s', 'lease')
     const plan = { ...options, handler, lease, timeout: inMilliseconds(options.timeout ?? Infinity, 'timeout') }
     const wait = stopping ? 20_000 : 0
-    const ends = stopping ? Infinity : Date.now() + inMilliseconds(options.time ?? '50s', 'time')
+    const ends = stopping ? Infinity : clock() + inMilliseconds(options.time ?? '50s', 'time')
     const worker = `${variable('HOSTNAME') || 'client'}-${randomName().slice(-6)}`
     const counts = { done: 0, failed: 0 }
     const running = new Set<Promise<unknown>>()
@@ -1159,14 +1162,14 @@ function workersOver({ warn, checkOptions }: Connection, { insist, askQueue }: J
         if (word === 'release') signal ??= error
         else counts[isNoted && word === 'complete' ? 'done' : 'failed']++
         // Otherwise every waiting job would spend an attempt on the same rate limit.
-        if (statusOf(error) === 429) pausedUntil = Date.now() + Math.min(retryAfterOf(error) ?? 1000, pauseMax)
+        if (statusOf(error) === 429) pausedUntil = clock() + Math.min(retryAfterOf(error) ?? 1000, pauseMax)
       })
       running.add(run)
       started++
     }
 
-    while (started < max && Math.max(Date.now(), pausedUntil) < ends && !stopping?.aborted) {
-      if (pausedUntil > Date.now()) await sleep(pausedUntil - Date.now())
+    while (started < max && Math.max(clock(), pausedUntil) < ends && !stopping?.aborted) {
+      if (pausedUntil > clock()) await sleep(pausedUntil - clock())
       const wasBusy = running.size > 0
       let jobs: LeasedJob[] = []
       try {
@@ -1254,14 +1257,14 @@ function ownBreaker() {
 
   return {
     allows(): boolean {
-      if (Date.now() < openUntil) return false
+      if (clock() < openUntil) return false
       // After a break one call goes first, and the others wait for how it ends.
-      if (openUntil) openUntil = Date.now() + ownRule.openFor
+      if (openUntil) openUntil = clock() + ownRule.openFor
       return true
     },
 
     note(failed: boolean) {
-      const now = Date.now()
+      const now = clock()
       if (!failed && openUntil) {
         openUntil = 0
         calls = []
@@ -1287,7 +1290,7 @@ function makeBreaker(name: string, { tryToAsk, batched, checkOptions }: Connecti
     if (answer?.status !== 200 || !answer.headers.get('Content-Type')?.includes('json')) return undefined
     const said = JSON.parse(answer.text)
     const { state, retryAfter = '5s' } = said
-    const heardAt = Date.now()
+    const heardAt = clock()
     const isOpen = state === 'open' || state === 'forced_open' || said.allow === false
     verdict = { state, heardAt, deniedUntil: isOpen ? heardAt + inMilliseconds(retryAfter, 'retryAfter') : 0 }
     slowAfter = said.slowAfter && inMilliseconds(said.slowAfter, 'slowAfter')
@@ -1300,7 +1303,7 @@ function makeBreaker(name: string, { tryToAsk, batched, checkOptions }: Connecti
 
   /** Asks a node only if there is no recent verdict, or if the breaker is about to let single calls through. */
   async function askPermission(): Promise<Permission> {
-    const now = Date.now()
+    const now = clock()
     const age = now - verdict.heardAt
     if (age < verdictTime && now < verdict.deniedUntil) return { allow: false }
     const isTrusted = age < (verdict.heardAt < failedAt + 1000 ? doubtTime : verdictTime)
@@ -1315,7 +1318,7 @@ function makeBreaker(name: string, { tryToAsk, batched, checkOptions }: Connecti
     let wasRunning = false
 
     function report(outcome: string, details?: object) {
-      if (outcome === 'failure' || outcome === 'running') failedAt = Date.now()
+      if (outcome === 'failure' || outcome === 'running') failedAt = clock()
       const duration = spanText(Math.min(performance.now() - began, 86_400_000))
       send({ outcome, duration, ...details, ...token ? { token } : { local: true }, ...wasRunning && { wasRunning } })
     }

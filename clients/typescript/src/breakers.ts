@@ -1,7 +1,7 @@
 import { TribeError, type Breaker, type CallOptions, type Tracker } from './api.js'
 import type { Answer, Connection } from './connection.js'
 import { describe, isBadQuery, isCallerError, isSignal, retryAfterOf, returnedError, statusOf } from './failures.js'
-import { after, inMilliseconds, limited, spanText } from './time.js'
+import { after, clock, inMilliseconds, limited, spanText } from './time.js'
 import { segment } from './values.js'
 
 // ---- Circuit breakers ----
@@ -26,14 +26,14 @@ function ownBreaker() {
 
   return {
     allows(): boolean {
-      if (Date.now() < openUntil) return false
+      if (clock() < openUntil) return false
       // After a break one call goes first, and the others wait for how it ends.
-      if (openUntil) openUntil = Date.now() + ownRule.openFor
+      if (openUntil) openUntil = clock() + ownRule.openFor
       return true
     },
 
     note(failed: boolean) {
-      const now = Date.now()
+      const now = clock()
       if (!failed && openUntil) {
         openUntil = 0
         calls = []
@@ -59,7 +59,7 @@ function makeBreaker(name: string, { tryToAsk, batched, checkOptions }: Connecti
     if (answer?.status !== 200 || !answer.headers.get('Content-Type')?.includes('json')) return undefined
     const said = JSON.parse(answer.text)
     const { state, retryAfter = '5s' } = said
-    const heardAt = Date.now()
+    const heardAt = clock()
     const isOpen = state === 'open' || state === 'forced_open' || said.allow === false
     verdict = { state, heardAt, deniedUntil: isOpen ? heardAt + inMilliseconds(retryAfter, 'retryAfter') : 0 }
     slowAfter = said.slowAfter && inMilliseconds(said.slowAfter, 'slowAfter')
@@ -72,7 +72,7 @@ function makeBreaker(name: string, { tryToAsk, batched, checkOptions }: Connecti
 
   /** Asks a node only if there is no recent verdict, or if the breaker is about to let single calls through. */
   async function askPermission(): Promise<Permission> {
-    const now = Date.now()
+    const now = clock()
     const age = now - verdict.heardAt
     if (age < verdictTime && now < verdict.deniedUntil) return { allow: false }
     const isTrusted = age < (verdict.heardAt < failedAt + 1000 ? doubtTime : verdictTime)
@@ -87,7 +87,7 @@ function makeBreaker(name: string, { tryToAsk, batched, checkOptions }: Connecti
     let wasRunning = false
 
     function report(outcome: string, details?: object) {
-      if (outcome === 'failure' || outcome === 'running') failedAt = Date.now()
+      if (outcome === 'failure' || outcome === 'running') failedAt = clock()
       const duration = spanText(Math.min(performance.now() - began, 86_400_000))
       send({ outcome, duration, ...details, ...token ? { token } : { local: true }, ...wasRunning && { wasRunning } })
     }

@@ -1,7 +1,7 @@
 import type { CacheOptions } from './api.js'
 import type { Answer, Connection } from './connection.js'
 import { describe, isSignal } from './failures.js'
-import { inMilliseconds, spanText, within } from './time.js'
+import { clock, inMilliseconds, spanText, within } from './time.js'
 import { decode, encode, segment } from './values.js'
 
 // ---- The cache ----
@@ -37,7 +37,7 @@ export function cacheOver({ tryToAsk, inBackground, hasNodes, warn, checkOptions
 
   function remember(key: string, text: string, milliseconds: number) {
     forget(key)
-    memory.set(key, { text, until: Date.now() + (hasNodes() ? Math.min(milliseconds, memoryTime) : milliseconds) })
+    memory.set(key, { text, until: clock() + (hasNodes() ? Math.min(milliseconds, memoryTime) : milliseconds) })
     memorySize += text.length
     for (const oldest of memory.keys()) {
       if (memorySize <= memoryMax) break
@@ -47,7 +47,7 @@ export function cacheOver({ tryToAsk, inBackground, hasNodes, warn, checkOptions
 
   function recall(key: string): string | undefined {
     const entry = memory.get(key)
-    return entry && entry.until > Date.now() ? entry.text : undefined
+    return entry && entry.until > clock() ? entry.text : undefined
   }
 
   function rememberAnswer(key: string, { headers, text }: Answer) {
@@ -132,7 +132,7 @@ export function cacheOver({ tryToAsk, inBackground, hasNodes, warn, checkOptions
   /** Joins the load that this process has under way. If that takes too long, callers share one more. */
   function share(key: string, begin: () => Found, isPatient = false): Found {
     const other = loading.get(key)
-    const left = (other?.until ?? 0) - Date.now()
+    const left = (other?.until ?? 0) - clock()
     if (other && left > 0) {
       // A redirect or a prerender belongs to the request that began the load.
       const joined = other.found.catch(error => isSignal(error) ? begin() : Promise.reject(error))
@@ -141,7 +141,7 @@ export function cacheOver({ tryToAsk, inBackground, hasNodes, warn, checkOptions
     const found = begin().finally(() => {
       if (loading.get(key)?.found === found) loading.delete(key)
     }) as Found
-    loading.set(key, { found, until: Date.now() + loadTime })
+    loading.set(key, { found, until: clock() + loadTime })
     return found
   }
 

@@ -1,7 +1,7 @@
 import { TribeError, type Settings } from './api.js'
 import { describe, isSignal } from './failures.js'
 import { platformOf, variable } from './platform.js'
-import { after } from './time.js'
+import { after, clock } from './time.js'
 
 // ---- Asking nodes ----
 
@@ -63,7 +63,7 @@ export function connect(settings: Settings) {
 
   /** Throws if the node does not answer, or says that it does not serve now. */
   async function exchange(node: Node, method: string, path: string, question: Question): Promise<Answer> {
-    const began = Date.now()
+    const began = clock()
     node.idle = node.idle.filter(since => began - since < connectionTime)
     // A new connection takes two more round trips, and a name lookup.
     const isNew = node.idle.pop() === undefined
@@ -75,8 +75,8 @@ export function connect(settings: Settings) {
     question.signal?.addEventListener('abort', abort)
     // A process that was busy or frozen until the time was over still gets to read what came meanwhile.
     let timer = after(limit / 2, () => {
-      const due = Date.now() + limit / 2
-      timer = after(limit / 2, () => { timer = after(Date.now() > due + 100 ? patience : 0, abort) })
+      const due = clock() + limit / 2
+      timer = after(limit / 2, () => { timer = after(clock() > due + 100 ? patience : 0, abort) })
     })
     try {
       const response = await fetch(node.url + path, {
@@ -101,8 +101,8 @@ export function connect(settings: Settings) {
       }
       const isWebPage = headers.get('Content-Type')?.includes('html') && !headers.has('Cache-Status')
       if (isWebPage && status !== 413) throw new Error(`a web page came back, with status ${status}`)
-      node.idle.push(Date.now())
-      node.distance = Math.max(Math.min(node.distance || 500, Date.now() - began), 1)
+      node.idle.push(clock())
+      node.distance = Math.max(Math.min(node.distance || 500, clock() - began), 1)
       node.failingSince = 0
       return { status, headers, text }
     } finally {
@@ -124,7 +124,7 @@ export function connect(settings: Settings) {
         node.idle = []
         // A connection may have been closed while this process was frozen.
         if (mayRepeat && /ECONNRESET|EPIPE|other side closed/.test(message)) continue
-        const now = Date.now()
+        const now = clock()
         node.failingSince ||= now
         node.askAgainAt = now + Math.min(Math.max(now - node.failingSince, 500), 10_000)
         if (!node.distance || /cert/i.test(message)) warn(`cannot reach ${reason}`, node.url)
@@ -138,9 +138,9 @@ export function connect(settings: Settings) {
     const all = allNodes()
     if (!all.length) throw new TribeError('TRIBE_URL is not set', 0, 'no_url')
     const failing = all.filter(node => node.failingSince)
-    for (const node of failing.filter(node => node.askAgainAt < Date.now())) {
+    for (const node of failing.filter(node => node.askAgainAt < clock())) {
       // Sooner, unless the platform drops this request.
-      node.askAgainAt = Date.now() + 10_000
+      node.askAgainAt = clock() + 10_000
       inBackground(askNode(node, 'GET', '/readyz', {}))
     }
     let reason = 'none did lately'

@@ -1,7 +1,7 @@
 import { TribeError, type EnqueueOptions, type JobDetails, type ScheduleOptions, type TimeSpan } from './api.js'
 import { problemOf, type Connection, type Question } from './connection.js'
 import { randomName } from './platform.js'
-import { inMilliseconds, optionError, sleep, spanText } from './time.js'
+import { clock, inMilliseconds, optionError, sleep, spanText } from './time.js'
 import { decode, encode, segment } from './values.js'
 
 // ---- Jobs ----
@@ -35,7 +35,7 @@ export function jobRequestsOver({ ask }: Connection) {
         if (answer.status >= 300) throw problemOf(answer)
         return JSON.parse(answer.text || '{}')
       } catch (error) {
-        if (!isPassing(error) || Date.now() + pause > deadline || question.signal?.aborted) throw error
+        if (!isPassing(error) || clock() + pause > deadline || question.signal?.aborted) throw error
       }
       await sleep(pause * (0.5 + Math.random() / 2))
     }
@@ -44,7 +44,7 @@ export function jobRequestsOver({ ask }: Connection) {
   /** The first caller in an outage waits for its end; those after it hear at once that there is one. */
   async function askQueue(queue: string, path: string, content: object, question: Question) {
     try {
-      const answer = await insist(path, content, Date.now() + (outages.has(queue) ? 0 : restartTime), question)
+      const answer = await insist(path, content, clock() + (outages.has(queue) ? 0 : restartTime), question)
       outages.delete(queue)
       return answer
     } catch (error) {
@@ -59,7 +59,7 @@ export function jobRequestsOver({ ask }: Connection) {
 export function jobsOver({ warn }: Connection, { insist, askQueue }: JobRequests) {
   /** Null: it is unknown, or not in a state for this. */
   const askIfThere = (path: string, content?: object, question?: Asking) =>
-    insist(path, content, Date.now() + restartTime, question).catch(error => {
+    insist(path, content, clock() + restartTime, question).catch(error => {
       if (error instanceof TribeError && [404, 409].includes(error.status)) return null
       throw error
     })
@@ -92,7 +92,7 @@ export function jobsOver({ warn }: Connection, { insist, askQueue }: JobRequests
     async schedule(id: string, cron: string, type: string, payload?: unknown, options: ScheduleOptions = {}) {
       const { queue, timeZone, misfire, ...rest } = options
       const content = { cron, timeZone, misfire, job: jobOf(type, payload, rest) }
-      const { next } = await insist(schedulePath(id, queue), content, Date.now() + restartTime, { method: 'PUT' })
+      const { next } = await insist(schedulePath(id, queue), content, clock() + restartTime, { method: 'PUT' })
       return { next }
     },
 

@@ -1,5 +1,5 @@
 import type { Settings } from './api.js'
-import { sleep } from './time.js'
+import { clock, sleep } from './time.js'
 
 // ---- The runtime ----
 
@@ -59,9 +59,9 @@ export function platformOf(settings: Settings) {
     let sentAt = 0
     let dueAt = 0
     async function sendLater() {
-      dueAt = Math.max(sentAt + interval, Date.now())
-      await sleep(Math.min(dueAt - Date.now(), interval))
-      sentAt = Date.now()
+      dueAt = Math.max(sentAt + interval, clock())
+      await sleep(Math.min(dueAt - clock(), interval))
+      sentAt = clock()
       const all = items
       items = []
       while (all.length) {
@@ -73,7 +73,7 @@ export function platformOf(settings: Settings) {
     }
     return item => {
       // Some platforms drop the timers of a request that has ended.
-      if (!items.length || Date.now() > dueAt + 1000) inBackground(sendLater())
+      if (!items.length || clock() > dueAt + 1000) inBackground(sendLater())
       if (items.length < 10_000) items.push(JSON.stringify(item))
     }
   }

@@ -2,6 +2,9 @@ import { TribeError, type TimeSpan } from './api.js'
 
 // ---- Time ----
 
+/** Milliseconds since about 1970. Next.js fails a prerender that calls `Date.now()` before its first fetch. */
+export const clock = () => Math.floor(performance.timeOrigin + performance.now())
+
 const units: Record<string, number> = { ms: 1, s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 }
 
 /** Takes text without a unit too, as a variable of the environment has it. Throws if it is no time span. */

@@ -4,7 +4,7 @@ import { describe, isSignal, retryAfterOf, returnedError, statusOf } from './fai
 import { isPassing, payloadOf, type JobRequests } from './jobs.js'
 import { randomName, variable } from './platform.js'
 import { isSigned } from './signatures.js'
-import { inMilliseconds, limited, sleep, spanText } from './time.js'
+import { clock, inMilliseconds, limited, sleep, spanText } from './time.js'
 import { plainJSON, segment } from './values.js'
 
 // ---- Workers ----
@@ -76,15 +76,15 @@ export function workersOver({ warn, checkOptions }: Connection, { insist, askQue
     const { lease } = plan
     const path = `/v1/jobs/${segment(job.id)}`
     const controller = new AbortController()
-    let extendedAt = Date.now()
+    let extendedAt = clock()
     const heartbeat = setInterval(() => {
-      insist(`${path}/extend`, { token, lease: spanText(lease) }, Date.now() + lease / 3).then(
-        () => { extendedAt = Date.now() },
-        error => { if ([404, 409].includes(error.status) || Date.now() > extendedAt + lease) controller.abort() })
+      insist(`${path}/extend`, { token, lease: spanText(lease) }, clock() + lease / 3).then(
+        () => { extendedAt = clock() },
+        error => { if ([404, 409].includes(error.status) || clock() > extendedAt + lease) controller.abort() })
     }, lease / 3)
     const ending = await attempt(job, plan, controller).finally(() => clearInterval(heartbeat))
     // As long as the lease lasts: what is done but not noted would be done again.
-    const isNoted = await insist(`${path}/${ending.word}`, { token, ...ending.report }, Date.now() + lease).then(
+    const isNoted = await insist(`${path}/${ending.word}`, { token, ...ending.report }, clock() + lease).then(
       () => true, () => false)
     return { ...ending, isNoted }
   }
@@ -95,7 +95,7 @@ export function workersOver({ warn, checkOptions }: Connection, { insist, askQue
     const lease = inMilliseconds(options.lease ?? '30s', 'lease')
     const plan = { ...options, handler, lease, timeout: inMilliseconds(options.timeout ?? Infinity, 'timeout') }
     const wait = stopping ? 20_000 : 0
-    const ends = stopping ? Infinity : Date.now() + inMilliseconds(options.time ?? '50s', 'time')
+    const ends = stopping ? Infinity : clock() + inMilliseconds(options.time ?? '50s', 'time')
     const worker = `${variable('HOSTNAME') || 'client'}-${randomName().slice(-6)}`
     const counts = { done: 0, failed: 0 }
     const running = new Set<Promise<unknown>>()
@@ -108,14 +108,14 @@ export function workersOver({ warn, checkOptions }: Connection, { insist, askQue
         if (word === 'release') signal ??= error
         else counts[isNoted && word === 'complete' ? 'done' : 'failed']++
         // Otherwise every waiting job would spend an attempt on the same rate limit.
-        if (statusOf(error) === 429) pausedUntil = Date.now() + Math.min(retryAfterOf(error) ?? 1000, pauseMax)
+        if (statusOf(error) === 429) pausedUntil = clock() + Math.min(retryAfterOf(error) ?? 1000, pauseMax)
       })
       running.add(run)
       started++
     }
 
-    while (started < max && Math.max(Date.now(), pausedUntil) < ends && !stopping?.aborted) {
-      if (pausedUntil > Date.now()) await sleep(pausedUntil - Date.now())
+    while (started < max && Math.max(clock(), pausedUntil) < ends && !stopping?.aborted) {
+      if (pausedUntil > clock()) await sleep(pausedUntil - clock())
       const wasBusy = running.size > 0
       let jobs: LeasedJob[] = []
       try {

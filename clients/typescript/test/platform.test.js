@@ -2,12 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { createTribe } from '../dist/tribe.js'
-import { connect, passTime, silence, startNode } from './scripted-node.js'
-
-const warnings = test => {
-  const { mock } = test.mock.method(console, 'warn', () => {})
-  return () => mock.calls.map(call => call.arguments[0]).join('\n')
-}
+import { connect, passTime, silence, startNode, stubNode, warnings } from './scripted-node.js'
 
 test('after a pause, and beside a running request, there is time for a new connection', async test => {
   const node = await startNode(test, () => ({ body: 'value' }))
@@ -129,4 +124,17 @@ test('the admin routes let in only those for whom the check says true', async te
     [503, false, '/api/health', {}, connect({ url: 'http://127.0.0.1:1' })],
   ]) assert.equal((await ask(...request)).status, status)
   assert.deepEqual(node.requests.at(-1).body, { action: 'reset' })
+})
+
+test('the calls of a page use neither the date nor a random number, which would fail a prerender', async test => {
+  for (const call of [
+    tribe => tribe.get('key'), tribe => tribe.cacheWithRefresh('key', () => 1), tribe => tribe.getJob('1'),
+    tribe => tribe.safeDatabaseCall(() => 1, null),
+  ]) {
+    const mocks = [test.mock.method(Date, 'now').mock, test.mock.method(Math, 'random').mock]
+    await call(connect(stubNode(() => ({}))))
+    const callers = mocks.flatMap(mock => mock.calls).map(({ stack }) => stack.stack.split('\n')[2])
+    assert.deepEqual(callers.filter(caller => caller.includes('tribe.js')), [])
+    for (const mock of mocks) mock.restore()
+  }
 })

@@ -29,20 +29,51 @@ export async function startNode(test, answer) {
   return { url: `http://127.0.0.1:${server.address().port}`, requests }
 }
 
+const stubs = new Map()
+const realFetch = fetch
+globalThis.fetch = (url, init) => (stubs.get(new URL(url).host) ?? realFetch)(url, init)
+
+/** Like `startNode`, but without a socket, so a busy machine cannot make an answer late. */
+export function stubNode(answer) {
+  const [host, requests] = [`node${stubs.size}`, []]
+  stubs.set(host, async (url, { method, signal, ...init }) => {
+    const { pathname: path, searchParams } = new URL(url)
+    const request = {
+      method, path, query: Object.fromEntries(searchParams), headers: Object.fromEntries(new Headers(init.headers)),
+      body: JSON.parse(init.body ?? '""'),
+    }
+    requests.push(request)
+    const aborted = once(signal, 'abort').then(() => { throw signal.reason })
+    const { status = 200, headers = {}, body = {} } = await Promise.race([answer(request), aborted])
+    return new Response(JSON.stringify(body), { status, headers: { 'Content-Type': 'application/json', ...headers } })
+  })
+  return { url: `stub://${host}`, requests }
+}
+
 export const silence = { status: 0 }
 
 /** A client of these nodes, and how to wait for what it does behind the caller's back. */
 export function connect(...nodes) {
   const background = []
   const tribe = createTribe({ url: nodes.map(node => node.url).join(), waitUntil: work => background.push(work) })
-  return { ...tribe, settled: () => Promise.all(background) }
+  async function settled() {
+    while (background.length) await background.shift()
+  }
+  return { ...tribe, settled }
 }
 
 /** Moves the clock that the client reads. */
 export function passTime(test, milliseconds) {
-  const { now } = Date
-  Date.now = () => now() + milliseconds
-  test.after(() => { Date.now = now })
+  const shift = by =>
+    Object.defineProperty(performance, 'timeOrigin', { value: performance.timeOrigin + by, configurable: true })
+  shift(milliseconds)
+  test.after(() => { shift(-milliseconds) })
+}
+
+/** Silences `console.warn`, and returns a function that lists the warnings so far. */
+export function warnings(test) {
+  const { mock } = test.mock.method(console, 'warn', () => {})
+  return () => mock.calls.map(call => call.arguments[0]).join('\n')
 }
 
 /** What a call returned, and how many milliseconds it took. */
