@@ -29,8 +29,9 @@ def ask(url: str, content=None, method: str | None = None) -> tuple[int, object]
 class Shop(Server):
     name = "shop"
 
-    def __init__(self, cluster: Cluster):
+    def __init__(self, cluster: Cluster, **variables: str):
         super().__init__()
+        self.variables = variables
         self.urls = ",".join(node.url for node in cluster.nodes)
         # The mails of a shop that closed early wait for the next one.
         self.domain = f"{self.port}.example.com"
@@ -39,7 +40,7 @@ class Shop(Server):
         return ["node", str(REPOSITORY / "examples/shop")]
 
     def environment(self) -> dict[str, str]:
-        return super().environment() | {"PORT": "0", "TRIBE_URL": self.urls}
+        return super().environment() | {"PORT": "0", "TRIBE_URL": self.urls} | self.variables
 
     def is_ready(self) -> bool:
         return "circuit-breakers" in self.output()
@@ -62,6 +63,16 @@ class Shop(Server):
 
     def send_mail(self) -> int:
         return ask(f"{self.url}/cron/mail", method="POST")[0]
+
+    def settle_payments(self):
+        ask(f"{self.url}/cron/payments", method="POST")
+
+    def payment(self, booking: dict) -> str:
+        return ask(f"{self.url}/payment?booking={booking['id']}")[1]["payment"]
+
+    def charges(self) -> Counter:
+        """How often each customer was charged."""
+        return Counter(charge["receipt_email"] for charge in ask(self.payments_url)[1])
 
     def mails(self) -> Counter:
         """How many each customer got."""
@@ -146,11 +157,46 @@ def test_the_shop_does_without_payments_and_recovers_by_itself(cluster, shop):
 
     ask(f"{shop.payments_url}/down", method="POST")
     for number in range(25):
-        assert shop.book(number)["payment"] == "due on arrival"
+        assert shop.book(number)["payment"] in ("payment pending", "due on arrival")
     wait_until(lambda: states() == {"OPEN"}, "all nodes know that payments are down")
+    wait_until(lambda: shop.book(0)["payment"] == "due on arrival", "payments are no longer tried", 20)
     ask(f"{shop.payments_url}/up", method="POST")
     wait_until(lambda: shop.book(0)["payment"] == "paid", "payments are tried again", 20)
     wait_until(lambda: shop.book(0)["payment"] == "paid" and states() == {"CLOSED"}, "the breaker closes", 20)
+
+
+@pytest.mark.parametrize("is_pushed", [False, True], ids=["cron", "push"])
+def test_a_payment_service_that_answers_after_the_timeout_charges_nobody_twice(is_pushed):
+    push = {"keysFile": "push.keys", "allow": ["127.0.0.1", "::1"]}
+    with pushing(1, jobs={"push": push}) as cluster, Shop(cluster, PAYMENT_TIMEOUT="1s") as shop:
+        node = cluster.nodes[0]
+        if not is_pushed:
+            assert ask(f"{node.url}/v1/queues/payments", {}, "PUT")[0] == 200
+        assert ask(f"{node.url}/v1/breakers/stripe/disable", {"reason": "every charge is tried"})[0] == 200
+
+        def jobs(state: str) -> list[dict]:
+            return node.get(f"/v1/jobs?queue=payments&state={state}")["items"]
+
+        def has_reached(**counts: int) -> bool:
+            if not is_pushed:
+                shop.settle_payments()
+            return all(len(jobs(state)) == count for state, count in counts.items())
+
+        def is_settled() -> bool:
+            for job in jobs("retrying"):
+                ask(f"{node.url}/v1/jobs/{job['id']}/retry", method="POST")
+            return has_reached(completed=2, dead=1)
+
+        ask(f"{shop.payments_url}/late", method="POST")
+        cards = ["tok_visa", "tok_chargeDeclined", "tok_serverError"]
+        good, _, unclear = bookings = [shop.order(number, card)[1] for number, card in enumerate(cards)]
+        wait_until(lambda: has_reached(retrying=3), "each job has found its key in use", 60)
+        assert [shop.payment(booking) for booking in bookings] == ["payment pending"] * 3
+
+        ask(f"{shop.payments_url}/up", method="POST")
+        wait_until(is_settled, "each job has the first answer", 60)
+        assert [shop.payment(booking) for booking in bookings] == ["paid", "due on arrival", "payment pending"]
+        assert shop.charges() == {good["email"]: 1, unclear["email"]: 1}
 
 
 def test_no_page_fails_and_no_mail_is_lost_when_a_node_is_killed(cluster, shop):

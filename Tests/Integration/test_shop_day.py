@@ -105,23 +105,23 @@ def test_a_day_with_three_outages(node, slack, request):
             expected.update(f"✅ (name: {name})" for name in outages)
             wait_until(lambda: news(slack) == expected, "Slack hears of its end", 60)
             skip_backoff(node)
+            shop.settle_payments()
         if not request.config.getoption("--quick"):
             day.wait_for_orders(BOOKINGS_OF_A_DAY)
     finally:
         orders = day.end()
 
-    booked = {booking["email"]: booking["payment"] for status, booking in orders if status == 201}
+    booked = {booking["email"]: shop.payment(booking) for status, booking in orders if status == 201}
     began = time.monotonic()
     while len(shop.mails()) < len(booked):
         assert time.monotonic() - began < 60, "mails are missing"
         skip_backoff(node)
         shop.send_mail()
     assert shop.mails() == dict.fromkeys(booked, 1)
-    charged = {charge["receipt_email"] for charge in ask(shop.payments_url)[1]}
-    assert {email for email, payment in booked.items() if payment == "paid"} == charged
-    # While payments are down, nobody knows that a card would be declined: it is booked as due, and never as paid.
+    assert shop.charges() == {email: 1 for email, payment in booked.items() if payment == "paid"}
+    # While payments are down, nobody knows that a card would be declined: it is booked, but never as paid.
     declined = orders[::7]
-    assert all(status == 402 or booking["payment"] == "due on arrival" for status, booking in declined)
+    assert all(status == 402 or booked[booking["email"]] != "paid" for status, booking in declined)
     assert [status for status, _ in declined[:2]] == [402, 402]
     assert all(status == 201 for number, (status, _) in enumerate(orders) if number % 7)
     assert news(slack) == expected

@@ -1,5 +1,4 @@
 // Stands for the shop's database: as slow as a real one, and gone when the process ends.
-import { randomUUID } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
 
 const tours = [
@@ -20,8 +19,16 @@ export async function addTour({ name, price }) {
 }
 
 export async function addBooking(booking) {
-  bookings.push({ id: randomUUID(), ...booking, isConfirmed: false })
+  bookings.push({ ...booking, isConfirmed: false })
   return bookings.at(-1)
+}
+
+export async function findBooking(id) {
+  return bookings.find(booking => booking.id === id)
+}
+
+export async function setPayment(booking, payment) {
+  booking.payment = payment
 }
 
 export async function countBookings() {

@@ -20,8 +20,10 @@ const url = await serve({
   'GET /tours': shop.listTours,
   'POST /tours': shop.addTour,
   'POST /bookings': shop.book,
+  'GET /payment': shop.showPayment,
   'POST /api/jobs': shop.jobs,
   'POST /cron/mail': shop.sendMail,
+  'POST /cron/payments': shop.settlePayments,
   'GET /api/health': shop.admin,
   'GET /api/admin/metrics': shop.admin,
   'GET /api/admin/circuit-breakers': shop.admin,
@@ -34,13 +36,17 @@ async function setUpPush() {
   const keys = await fetch(`${node}/v2/keys`).catch(() => undefined)
   if (!keys?.ok) return false
   process.env.TRIBE_SIGNING_KEY ??= (await keys.json()).current
-  const rules = { push: { url: `${url}/api/jobs` }, rate: { count: 2, per: '1s' }, breaker: 'email' }
-  if (!(await fetch(`${node}/v1/queues/default`, { method: 'PUT', body: new Blob([JSON.stringify(rules)]) })).ok) return false
+  const queues = { default: { rate: { count: 2, per: '1s' }, breaker: 'email' }, payments: { breaker: 'stripe' } }
+  for (const [name, rules] of Object.entries(queues)) {
+    const body = new Blob([JSON.stringify({ push: { url: `${url}/api/jobs` }, ...rules })])
+    if (!(await fetch(`${node}/v1/queues/${name}`, { method: 'PUT', body })).ok) return false
+  }
   await shop.scheduleReport()
   return true
 }
 
-const mailing = await setUpPush()
+const isPushed = await setUpPush()
+const mailing = isPushed
   ? `Tribe pushes it to the shop at once:
 
     curl ${url}/bookings -d '{"tour": 1, "email": "ada@example.com"}'
@@ -72,6 +78,14 @@ The mail service has the same switches.
     curl -X POST ${payments}/down
     curl -X POST ${payments}/hang
     curl -X POST ${payments}/up
+
+Let payments charge the card but answer too late. The booking says "payment pending" until a job has asked again,
+and the card is charged once.
+
+    curl -X POST ${payments}/late
+    curl ${url}/bookings -d '{"tour": 1, "email": "ada@example.com"}'
+    curl -X POST ${payments}/up${isPushed ? '' : `\n    curl -X POST ${url}/cron/payments`}
+    curl '${url}/payment?booking=ID'
 
 Ask the shop itself how it is doing:
 

@@ -10,9 +10,10 @@ export const stripeAt = url => ({
       const response = await post(`${url}/charges`, charge, options)
       const answer = await response.json()
       if (response.ok) return answer
-      const { type, code, message } = answer.error
+      const { type, code, param, message } = answer.error
       throw Object.assign(new Error(message), {
-        type: type === 'card_error' ? 'StripeCardError' : 'StripeAPIError', code, statusCode: response.status,
+        type: type === 'card_error' ? 'StripeCardError' : 'StripeAPIError', code, param, statusCode: response.status,
+        headers: Object.fromEntries(response.headers),
       })
     },
   },

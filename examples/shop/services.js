@@ -1,46 +1,79 @@
 // Stand-ins for the payment and mail services on the internet. They fail as Stripe and Resend do.
 import { randomUUID } from 'node:crypto'
+import { EventEmitter, once } from 'node:events'
 import { serve } from './serve.js'
 
 /**
- * Starts a service and returns its address. `refuse` may answer a request instead; otherwise its content is kept, once
- * for each `Idempotency-Key`. `GET /` lists what it has kept. `POST /down`, `/hang` and `/up` set how it behaves.
+ * Starts a service and returns its address. `handle` gets the content and the `Idempotency-Key` of each request, and
+ * `GET /` shows `list()`. After `POST /down` or `/hang` no request reaches `handle`. After `POST /late` they do, but
+ * the promise that it gets as well is pending until `POST /up`.
  */
-function startService(path, port, outage, refuse) {
-  const kept = new Map()
+function startService({ path, port, outage, list }, handle) {
+  const modes = new EventEmitter().setMaxListeners(0)
   let mode = 'up'
 
   async function receive(request) {
     if (mode === 'hang') return new Promise(() => {})
     if (mode === 'down') return Response.json(outage, { status: 500 })
-    const content = await request.json()
-    const refusal = refuse(content)
-    if (refusal) return refusal
-    const key = request.headers.get('Idempotency-Key') ?? randomUUID()
-    if (!kept.has(key)) kept.set(key, { id: randomUUID(), ...content })
-    return Response.json(kept.get(key))
+    const delay = mode === 'late' ? once(modes, 'up') : Promise.resolve()
+    return handle(await request.json(), request.headers.get('Idempotency-Key') ?? randomUUID(), delay)
   }
 
-  const switches = ['up', 'down', 'hang'].map(name => [`POST /${name}`, () => Response.json({ mode: mode = name })])
+  const switches = ['up', 'down', 'hang', 'late'].map(name => [`POST /${name}`, () => {
+    modes.emit(mode = name)
+    return Response.json({ mode })
+  }])
   return serve({
-    'GET /': () => Response.json([...kept.values()]), [`POST ${path}`]: receive, ...Object.fromEntries(switches),
+    'GET /': () => Response.json(list()), [`POST ${path}`]: receive, ...Object.fromEntries(switches),
   }, port)
 }
 
-/** Declines the card `tok_chargeDeclined`, as Stripe does in its test mode. */
+/**
+ * Declines the card `tok_chargeDeclined`, as Stripe does in its test mode, and answers 500 after it has charged
+ * `tok_serverError`. A known key gets its first answer again, errors included. It is refused if the parameters differ,
+ * or if its first request is still running.
+ */
 export function startPayments(port) {
-  const declined = { error: { type: 'card_error', code: 'card_declined', message: 'Your card was declined.' } }
-  return startService('/charges', port, { error: { type: 'api_error', message: 'Payments are down.' } }, charge =>
-    charge.source === 'tok_chargeDeclined' && Response.json(declined, { status: 402 }))
+  const charges = []
+  const requests = new Map()
+  const failure = (status, type, message, code) => ({ status, body: { error: { type, code, message } } })
+  const respond = ({ status, body }, headers) => Response.json(body, { status, headers })
+  const outage = failure(500, 'api_error', 'Payments are down.')
+  const declined = failure(402, 'card_error', 'Your card was declined.', 'card_declined')
+  const changed = failure(400, 'idempotency_error', 'This key was used with other parameters.')
+  const inUse = failure(409, 'idempotency_error', 'This key is in use.', 'idempotency_key_in_use')
+
+  function charge(order) {
+    if (order.source === 'tok_chargeDeclined') return declined
+    charges.push({ id: randomUUID(), ...order })
+    return order.source === 'tok_serverError' ? outage : { status: 200, body: charges.at(-1) }
+  }
+
+  const service = { path: '/charges', port, outage: outage.body, list: () => charges }
+  return startService(service, async (order, key, delay) => {
+    const [first, parameters] = [requests.get(key), JSON.stringify(order)]
+    if (first && first.parameters !== parameters) return respond(changed)
+    if (first) return first.answer ? respond(first.answer, { 'Idempotent-Replayed': 'true' }) : respond(inUse)
+    requests.set(key, { parameters })
+    const answer = charge(order)
+    await delay
+    requests.set(key, { parameters, answer })
+    return respond(answer)
+  })
 }
 
-/** Takes two mails a second. */
+/** Takes two mails a second, and sends one for each key. */
 export function startMail(port) {
   const tooMany = { statusCode: 429, name: 'rate_limit_exceeded', message: 'Only 2 requests a second are allowed.' }
+  const outage = { statusCode: 500, name: 'application_error', message: 'Mail is down.' }
+  const sent = new Map()
   let times = []
-  return startService('/emails', port, { statusCode: 500, name: 'application_error', message: 'Mail is down.' }, () => {
+  return startService({ path: '/emails', port, outage, list: () => [...sent.values()] }, async (mail, key, delay) => {
     times = times.filter(time => Date.now() - time < 1000)
     if (times.length >= 2) return Response.json(tooMany, { status: 429, headers: { 'Retry-After': '1' } })
     times.push(Date.now())
+    if (!sent.has(key)) sent.set(key, { id: randomUUID(), ...mail })
+    await delay
+    return Response.json(sent.get(key))
   })
 }

@@ -4,8 +4,8 @@ import { randomUUID } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
 // An application imports this from 'tribe-client', or from its own copy of tribe.ts.
 import {
-  adminHandler, cacheWithRefresh, enqueue, invalidate, processQueue, receive, safeEmailCall, safeStripeCall, schedule,
-  track, withMetrics,
+  adminHandler, cacheWithRefresh, Discard, enqueue, invalidate, processQueue, receive, safeEmailCall, safeStripeCall,
+  schedule, track, withMetrics,
 } from '../../clients/typescript/dist/tribe.js'
 import * as database from './database.js'
 import { resendAt, stripeAt } from './libraries.js'
@@ -38,26 +38,64 @@ export const book = withMetrics(async request => {
   const tour = (await findTours()).find(tour => tour.id === id)
   if (!tour) return Response.json({ error: 'There is no such tour.' }, { status: 404 })
 
-  let charge
+  const order = { amount: tour.price * 100, currency: 'eur', source: card, receipt_email: email }
+  const details = { id: randomUUID(), tour: tour.name, email, bookedAt: Date.now() }
+  let payment
   try {
-    const order = { amount: tour.price * 100, currency: 'eur', source: card, receipt_email: email }
-    charge = await safeStripeCall(() => stripe.charges.create(order), null, { timeout: '10s', throwCallerErrors: true })
+    payment = await charge(order, details.id, null) ? 'paid' : 'due on arrival'
   } catch (error) {
-    if (error.type !== 'StripeCardError') throw error
-    return Response.json({ error: error.message }, { status: 402 })
+    if (isRefused(error)) return Response.json({ error: error.message }, { status: 402 })
+    // The card may have been charged, so the customer must not be asked to pay on arrival.
+    payment = 'payment pending'
   }
-  const booking = await database.addBooking({ tour: tour.name, email, payment: charge ? 'paid' : 'due on arrival' })
-  await confirm(booking)
-  return Response.json(booking, { status: 201 })
+  await confirm(await database.addBooking({ ...details, order, payment }))
+  return Response.json({ ...details, payment }, { status: 201 })
 })
 
+export const showPayment = withMetrics(async request => {
+  const booking = await database.findBooking(new URL(request.url).searchParams.get('booking'))
+  if (!booking) return Response.json({ error: 'There is no such booking.' }, { status: 404 })
+  return Response.json({ payment: booking.payment })
+})
+
+/** Gives the fallback only if Stripe was not called. However often it is called with one key, Stripe charges once. */
+const charge = (order, idempotencyKey, fallback) =>
+  safeStripeCall(() => stripe.charges.create(order, { idempotencyKey }), fallback, {
+    timeout: process.env.PAYMENT_TIMEOUT ?? '10s', throwIfTried: true,
+  })
+
+/** A declined or invalid card was not charged. Other 4xx, such as 409 for a key in use, leave that open. */
+const isRefused = error => error.type === 'StripeCardError' || error.param === 'source'
+
+/** Stripe may forget a key after 24 hours, and would then charge again. */
+const repeatTime = 23 * 3_600_000
+
+/** Repeats a charge to learn how it ended. If that cannot be learned, the dead job tells the owner to look it up. */
+async function settlePayment({ id }) {
+  const booking = await database.findBooking(id)
+  if (booking?.payment !== 'payment pending') return
+  if (Date.now() - booking.bookedAt > repeatTime) throw new Discard('Too late to repeat: look the charge up at Stripe.')
+  try {
+    await charge(booking.order, id)
+    await database.setPayment(booking, 'paid')
+  } catch (error) {
+    if (isRefused(error)) return database.setPayment(booking, 'due on arrival')
+    // Stripe has saved this error under the key, so further attempts would get it too.
+    if (error.headers?.['idempotent-replayed']) throw new Discard('Look the charge up at Stripe.', { cause: error })
+    throw error
+  }
+}
+
 /**
- * Leaves the mail to a job. Should no node take it, the report or the cron route tries again: the first try may have got
- * through all the same, so all give the job the same key, under which it is added once.
+ * Leaves the mail and a pending payment to jobs. Should no node take them, the report or a cron route tries again: the
+ * first try may have got through all the same, so all give a job the same key, under which it is added once.
  */
 async function confirm(booking) {
   const mail = { to: booking.email, subject: `Your booking: ${booking.tour}` }
   try {
+    if (booking.payment === 'payment pending') {
+      await enqueue('settle_payment', { id: booking.id }, { queue: 'payments', idempotencyKey: `pay:${booking.id}` })
+    }
     await enqueue('send_mail', mail, { idempotencyKey: booking.id })
     await database.markConfirmed(booking)
   } catch (error) {
@@ -76,6 +114,7 @@ const deliver = (mail, job) =>
 /** Tribe calls this route the moment a job is ready, at the rate that the queue allows. */
 export const jobs = receive({
   send_mail: deliver,
+  settle_payment: settlePayment,
   async report(_, job) {
     await confirmTheRest()
     const mail = { to: 'owner@example.com', subject: `Bookings so far: ${await database.countBookings()}` }
@@ -94,6 +133,12 @@ export async function sendMail() {
     await sleep(500)
     return result
   }))
+}
+
+/** The cron route for pending payments. */
+export async function settlePayments() {
+  await confirmTheRest()
+  return Response.json(await processQueue('settle_payment', settlePayment, { queue: 'payments' }))
 }
 
 /** A real shop looks at the user's session instead. */

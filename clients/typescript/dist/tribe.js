@@ -200,13 +200,13 @@ wasRunning:o}})}const i=h&&after(h,()=>{report("running");o=true});return e=>{cl
 if(a||o)report("ignored");return}c.operation(u,!e,performance.now()-s);l.note(!!e&&(e.isCertain||!isCallerError(e.error)
 ));if(!e)return report("success");const{error:t,isCertain:n}=e;const r=retryAfterOf(t);report(isBadQuery(t
 )?"ignored":"failure",{class:describe(t).name,status:n?undefined:statusOf(t),retryAfter:r&&spanText(r)})}}
-async function call(e,t,n){d("a breaker",n??{},"timeout throwCallerErrors isFailure");const r=inMilliseconds(
-n?.timeout??Infinity,"timeout");const{allow:s,token:a}=await askPermission();if(!s){if(t!==undefined)return t;
-throw new TribeError(`The circuit breaker '${u}' is open`,503,"breaker_open")}const o=watch(a);try{
-const i=new AbortController;const c=await limited(r,i,()=>n?e(i.signal):e());const l=returnedError(c,n?.isFailure);o(
-l&&{error:l,isCertain:!!n?.isFailure});return c}catch(l){o({error:l});if(t===undefined||isSignal(l
-)||n?.throwCallerErrors&&isCallerError(l))throw l;return t}}return{call:call}}function breakersOver(n,r){const s=new Map
-function breaker(e){const t=s.get(e)??makeBreaker(e,n,r);s.set(e,t);return t}return{breaker:breaker,
+async function call(e,t,n){d("a breaker",n??{},"timeout throwCallerErrors throwIfTried isFailure");
+const r=inMilliseconds(n?.timeout??Infinity,"timeout");const{allow:s,token:a}=await askPermission();if(!s){if(
+t!==undefined)return t;throw new TribeError(`The circuit breaker '${u}' is open`,503,"breaker_open")}const o=watch(a);
+try{const i=new AbortController;const c=await limited(r,i,()=>n?e(i.signal):e());const l=returnedError(c,n?.isFailure);
+o(l&&{error:l,isCertain:!!n?.isFailure});return c}catch(l){o({error:l});if(t===undefined||isSignal(l)||n?.throwIfTried
+)throw l;if(n?.throwCallerErrors&&isCallerError(l))throw l;return t}}return{call:call}}function breakersOver(n,r){
+const s=new Map;function breaker(e){const t=s.get(e)??makeBreaker(e,n,r);s.set(e,t);return t}return{breaker:breaker,
 safeStripeCall:breaker("stripe").call,safeEmailCall:breaker("email").call,safeDatabaseCall:breaker("database").call}}
 function metricsOver({tryToAsk:t,batched:e,inBackground:c}){const s=e(1e3,e=>t("POST","/v1/metrics/events",{
 body:`{"events":${e}}`,patience:1e3}));const a=e=>shortened(e,80)||"unknown";const r=e=>Math.min(Math.max(Number(e),0),

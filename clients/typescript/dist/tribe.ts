@@ -140,6 +140,11 @@ export interface CallOptions<Result = unknown> {
   timeout?: TimeSpan
   /** Throws the caller's own mistakes, such as a declined card, instead of giving the fallback. */
   throwCallerErrors?: boolean
+  /**
+   * Gives the fallback only if the call was not made, and throws every error. For payments and the like: a call that
+   * failed or timed out may still have taken effect.
+   */
+  throwIfTried?: boolean
   /** Whether a returned value counts as a failure. Default: `{ data: null, error }`, a `Response` with 5xx or 429. */
   isFailure?: (result: Result) => boolean
 }
@@ -1349,7 +1354,7 @@ function makeBreaker(name: string, { tryToAsk, batched, checkOptions }: Connecti
   }
 
   async function call(work: (signal?: AbortSignal) => unknown, fallback?: unknown, options?: CallOptions) {
-    checkOptions('a breaker', options ?? {}, 'timeout throwCallerErrors isFailure')
+    checkOptions('a breaker', options ?? {}, 'timeout throwCallerErrors throwIfTried isFailure')
     const timeout = inMilliseconds(options?.timeout ?? Infinity, 'timeout')
     const { allow, token } = await askPermission()
     if (!allow) {
@@ -1366,7 +1371,8 @@ function makeBreaker(name: string, { tryToAsk, batched, checkOptions }: Connecti
       return result
     } catch (error) {
       finish({ error })
-      if (fallback === undefined || isSignal(error) || options?.throwCallerErrors && isCallerError(error)) throw error
+      if (fallback === undefined || isSignal(error) || options?.throwIfTried) throw error
+      if (options?.throwCallerErrors && isCallerError(error)) throw error
       return fallback
     }
   }

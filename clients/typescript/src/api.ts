@@ -140,6 +140,11 @@ export interface CallOptions<Result = unknown> {
   timeout?: TimeSpan
   /** Throws the caller's own mistakes, such as a declined card, instead of giving the fallback. */
   throwCallerErrors?: boolean
+  /**
+   * Gives the fallback only if the call was not made, and throws every error. For payments and the like: a call that
+   * failed or timed out may still have taken effect.
+   */
+  throwIfTried?: boolean
   /** Whether a returned value counts as a failure. Default: `{ data: null, error }`, a `Response` with 5xx or 429. */
   isFailure?: (result: Result) => boolean
 }

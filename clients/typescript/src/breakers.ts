@@ -118,7 +118,7 @@ function makeBreaker(name: string, { tryToAsk, batched, checkOptions }: Connecti
   }
 
   async function call(work: (signal?: AbortSignal) => unknown, fallback?: unknown, options?: CallOptions) {
-    checkOptions('a breaker', options ?? {}, 'timeout throwCallerErrors isFailure')
+    checkOptions('a breaker', options ?? {}, 'timeout throwCallerErrors throwIfTried isFailure')
     const timeout = inMilliseconds(options?.timeout ?? Infinity, 'timeout')
     const { allow, token } = await askPermission()
     if (!allow) {
@@ -135,7 +135,8 @@ function makeBreaker(name: string, { tryToAsk, batched, checkOptions }: Connecti
       return result
     } catch (error) {
       finish({ error })
-      if (fallback === undefined || isSignal(error) || options?.throwCallerErrors && isCallerError(error)) throw error
+      if (fallback === undefined || isSignal(error) || options?.throwIfTried) throw error
+      if (options?.throwCallerErrors && isCallerError(error)) throw error
       return fallback
     }
   }

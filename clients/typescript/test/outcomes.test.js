@@ -1,0 +1,26 @@
+// How the end of a guarded call reaches its caller, the node and the log.
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { connect, stubNode } from './scripted-node.js'
+
+const thrown = members => Object.assign(new Error('thrown'), members)
+const closedNode = () => stubNode(() => ({ body: { allow: true, state: 'closed' } }))
+
+/** Makes a call that throws. Returns 'thrown' or 'fallback', and the reported outcome and status. */
+async function guard(error, options = { throwCallerErrors: true }) {
+  const node = closedNode()
+  const { safeStripeCall, settled } = connect(node)
+  const result = await safeStripeCall(() => { throw error }, 'fallback', options).catch(() => 'thrown')
+  await settled()
+  const [{ outcome, status }] = node.requests.flatMap(({ body }) => body.reports ?? [])
+  return [result, outcome, status]
+}
+
+test('with throwIfTried the fallback means that the call was not made', async () => {
+  const options = { timeout: '1ms', throwIfTried: true }
+  assert.deepEqual(await guard(thrown({ statusCode: 500 }), options), ['thrown', 'failure', 500])
+  const hanging = connect(closedNode()).safeStripeCall(() => new Promise(() => {}), null, options)
+  await assert.rejects(hanging, { name: 'TimeoutError' })
+  const open = stubNode(() => ({ body: { allow: false, state: 'open' } }))
+  assert.equal(await connect(open).safeStripeCall(assert.fail, null, options), null)
+})
