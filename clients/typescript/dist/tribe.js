@@ -26,7 +26,9 @@ const signalDigest=/^(NEXT_|DYNAMIC_SERVER_USAGE|BAILOUT_TO_C|HANGING_PROMISE_RE
 function statusOf(e){return causes(e).flatMap(e=>[e?.statusCode,e?.status,e?.response?.status,e?.response?.statusCode,
 e?.$metadata?.httpStatusCode,e?.errors&&e.code]).map(e=>typeof e==="string"?Number(e):e).find(e=>Number.isInteger(e
 )&&e>=100&&e<600)}const isBadQuery=e=>causes(e).some(
-e=>e?.name==="PrismaClientValidationError"||/^P2(?!024|028|036|037)\d{3}$/.test(e?.code));function isCallerError(e){
+e=>e?.name==="PrismaClientValidationError"||/^P2(?!024|028|036|037)\d{3}$/.test(e?.code));const isRateLimit=e=>statusOf(
+e)===429||statusOf(e)===400&&causes(e).some(e=>e?.code==="rate_limit");const isDisguisedOutage=e=>statusOf(e
+)===424||statusOf(e)===400&&isRateLimit(e);function isCallerError(e){if(isDisguisedOutage(e))return false;
 const t=statusOf(e)??0;return t>=400&&t<500&&![408,425,429].includes(t)||isBadQuery(e)}function retryAfterOf(e){
 const t=e?.headers??e?.response?.headers;const n=Number(typeof t?.get==="function"?t.get("retry-after"):t?.[
 "retry-after"]);return n>0?Math.min(n,86400)*1e3:undefined}function returnedError(e,t){
@@ -34,8 +36,8 @@ const n=typeof e?.ok==="boolean"&&typeof e.status==="number"&&"headers"in e;cons
 e.data===null||typeof e.data==="object"&&!Array.isArray(e.data)&&Object.values(e.data).every(e=>e===null));if(!(t?t(e
 ):r||n&&(e.status>=500||e.status===429))){return undefined}const{name:s,message:a}=describe(e?.error??e);
 return Object.assign(new Error(n?`The answer was ${e.status} ${e.statusText}`.trim():a),{name:n?"Response":s,stack:"",
-headers:e?.headers,status:statusOf(e?.error)??statusOf(e)})}function describe(e){try{const t=causes(e).flatMap(e=>[e,
-...Array.isArray(e?.errors)?e.errors.slice(0,5):[]]);const n=t.map(
+headers:e?.headers,status:statusOf(e?.error)??statusOf(e),code:e?.error?.code})}function describe(e){try{const t=causes(
+e).flatMap(e=>[e,...Array.isArray(e?.errors)?e.errors.slice(0,5):[]]);const n=t.map(
 e=>typeof e?.message==="string"?e.message||e.code:typeof e==="object"?plainJSON(e):String(e));const{name:r="Error",
 constructor:s}=typeof e==="object"&&e||{};const a=t.map(e=>e?.stack??(e?.message&&plainJSON(e))).filter(e=>e);return{
 name:shortened(r==="Error"&&e instanceof Error&&s.name||r,80),message:shortened([...new Set(n)].filter(e=>e).join(": "),
@@ -163,50 +165,50 @@ queue:s="default",concurrency:a=1,max:o=Infinity}=n;const i=inMilliseconds(n.lea
 handler:e,lease:i,timeout:inMilliseconds(n.timeout??Infinity,"timeout")};const l=r?2e4:0;const u=r?Infinity:clock(
 )+inMilliseconds(n.time??"50s","time");const d=`${variable("HOSTNAME")||"client"}-${randomName().slice(-6)}`;const f={
 done:0,failed:0};const h=new Set;let[m,p]=[0,0];let w;function start(e){const r=perform(e,c).then(({word:e,error:t,
-isNoted:n})=>{h.delete(r);if(e==="release")w??=t;else f[n&&e==="complete"?"done":"failed"]++;if(statusOf(t)===429
-)p=clock()+Math.min(retryAfterOf(t)??1e3,pauseMax)});h.add(r);m++}while(m<o&&Math.max(clock(),p)<u&&!r?.aborted){if(
-p>clock())await sleep(p-clock());const y=h.size>0;let e=[];try{({jobs:e}=await k(s,`/v1/queues/${segment(s)}/lease`,{
-worker:d,types:[t],max:Math.min(a-h.size,o-m,1e3),lease:spanText(i),wait:spanText(l)},{wait:l,signal:r}))}catch(e){if(
-!r&&!m)throw e;if(isSignal(e))w=e;if(!r||r.aborted)break;if(!isPassing(e))b(
-`the worker for '${t}' gets no jobs: ${describe(e).message}`);await sleep(1e3)}e.forEach(start);const g=!e.length&&!r;
-if(g&&!y)break;if(h.size&&(g||h.size>=a))await Promise.race(h)}await Promise.all(h);if(w&&!r)throw w;return f}return{
-processQueue(e,t,n={}){a("processQueue",n,`${workOptions} max time`);return work(e,t,n)},receive:(f,h={})=>async e=>{
-const t=await e.text();const n=h.key??variable("TRIBE_SIGNING_KEY",true);if(!n)b(
-"receive refuses all jobs: set TRIBE_SIGNING_KEY");if(!n||!await isSigned(e.headers,t,n))return new Response(
-"Wrong signature",{status:401});const r=JSON.parse(t);if(!Object.keys(f).includes(r.type))return new Response(
-`No handler for '${r.type}'`,{status:501});const s={...h,handler:f[r.type],lease:0};const a=inMilliseconds(
-h.timeout??Infinity,"timeout");const{word:o,report:i,error:c}=await attempt(r,{...s,timeout:a},new AbortController);if(
-isSignal(c))throw c;const{result:l,retry:u}=Object(i);const d=retryAfterOf(c);return new Response(JSON.stringify(
-o==="complete"?l:i),{status:o==="complete"?200:u===false?410:500,headers:d?{"Retry-After":`${Math.ceil(d/1e3)}`}:{}})},
-worker(t,e,n={}){a("worker",n,workOptions);const r=new AbortController;const s=work(t,e,n,r.signal).catch(e=>b(
-`the worker for '${t}' cannot start: ${describe(e).message}`));return{async stop(){r.abort();await s}}}}}
-const verdictTime=5e3;const doubtTime=200;const ownRule={calls:20,window:3e4,inARow:5,openFor:5e3};function ownBreaker(
-){let s=[];let a={since:0,count:0};let o=0;return{allows(){if(clock()<o)return false;if(o)o=clock()+ownRule.openFor;
-return true},note(e){const t=clock();if(!e&&o){o=0;s=[]}a={since:a.count?a.since:t,count:e?a.count+1:0};s=[...s,{at:t,
-failed:e}].slice(-ownRule.calls).filter(e=>t-e.at<ownRule.window);const n=s.length===ownRule.calls&&s.filter(e=>e.failed
-).length*2>=s.length;const r=a.count>=ownRule.inARow&&t-a.since>ownRule.window;if(n||r)o=t+ownRule.openFor}}}
-function makeBreaker(u,{tryToAsk:r,batched:e,checkOptions:d},c){const s=`/v1/breakers/${segment(u)}`;const l=ownBreaker(
-);let f={state:"",heardAt:0,deniedUntil:0};let h;let m=0;function hear(e){if(e?.status!==200||!e.headers.get(
-"Content-Type")?.includes("json"))return undefined;const t=JSON.parse(e.text);const{state:n,retryAfter:r="5s"}=t;
-const s=clock();const a=n==="open"||n==="forced_open"||t.allow===false;f={state:n,heardAt:s,
-deniedUntil:a?s+inMilliseconds(r,"retryAfter"):0};h=t.slowAfter&&inMilliseconds(t.slowAfter,"slowAfter");return t}
-const p=e(200,async e=>{hear(await r("POST",`${s}/report`,{body:`{"reports":${e}}`}))});async function askPermission(){
-const e=clock();const t=e-f.heardAt;if(t<verdictTime&&e<f.deniedUntil)return{allow:false};const n=t<(
-f.heardAt<m+1e3?doubtTime:verdictTime);if(n&&["closed","disabled","observe"].includes(f.state))return{allow:true};
-return hear(await r("POST",`${s}/acquire`))??{allow:l.allows()}}function watch(r){const s=performance.now();
-const a=f.state==="half_open";let o=false;function report(e,t){if(e==="failure"||e==="running")m=clock();
-const n=spanText(Math.min(performance.now()-s,864e5));p({outcome:e,duration:n,...t,...r?{token:r}:{local:true},...o&&{
-wasRunning:o}})}const i=h&&after(h,()=>{report("running");o=true});return e=>{clearTimeout(i);if(e&&isSignal(e.error)){
-if(a||o)report("ignored");return}c.operation(u,!e,performance.now()-s);l.note(!!e&&(e.isCertain||!isCallerError(e.error)
-));if(!e)return report("success");const{error:t,isCertain:n}=e;const r=retryAfterOf(t);report(isBadQuery(t
-)?"ignored":"failure",{class:describe(t).name,status:n?undefined:statusOf(t),retryAfter:r&&spanText(r)})}}
-async function call(e,t,n){d("a breaker",n??{},"timeout throwCallerErrors throwIfTried isFailure");
-const r=inMilliseconds(n?.timeout??Infinity,"timeout");const{allow:s,token:a}=await askPermission();if(!s){if(
-t!==undefined)return t;throw new TribeError(`The circuit breaker '${u}' is open`,503,"breaker_open")}const o=watch(a);
-try{const i=new AbortController;const c=await limited(r,i,()=>n?e(i.signal):e());const l=returnedError(c,n?.isFailure);
-o(l&&{error:l,isCertain:!!n?.isFailure});return c}catch(l){o({error:l});if(t===undefined||isSignal(l)||n?.throwIfTried
-)throw l;if(n?.throwCallerErrors&&isCallerError(l))throw l;return t}}return{call:call}}function breakersOver(n,r){
-const s=new Map;function breaker(e){const t=s.get(e)??makeBreaker(e,n,r);s.set(e,t);return t}return{breaker:breaker,
+isNoted:n})=>{h.delete(r);if(e==="release")w??=t;else f[n&&e==="complete"?"done":"failed"]++;if(isRateLimit(t))p=clock(
+)+Math.min(retryAfterOf(t)??1e3,pauseMax)});h.add(r);m++}while(m<o&&Math.max(clock(),p)<u&&!r?.aborted){if(p>clock()
+)await sleep(p-clock());const g=h.size>0;let e=[];try{({jobs:e}=await k(s,`/v1/queues/${segment(s)}/lease`,{worker:d,
+types:[t],max:Math.min(a-h.size,o-m,1e3),lease:spanText(i),wait:spanText(l)},{wait:l,signal:r}))}catch(e){if(!r&&!m
+)throw e;if(isSignal(e))w=e;if(!r||r.aborted)break;if(!isPassing(e))b(`the worker for '${t}' gets no jobs: ${describe(e
+).message}`);await sleep(1e3)}e.forEach(start);const y=!e.length&&!r;if(y&&!g)break;if(h.size&&(y||h.size>=a)
+)await Promise.race(h)}await Promise.all(h);if(w&&!r)throw w;return f}return{processQueue(e,t,n={}){a("processQueue",n,
+`${workOptions} max time`);return work(e,t,n)},receive:(f,h={})=>async e=>{const t=await e.text();
+const n=h.key??variable("TRIBE_SIGNING_KEY",true);if(!n)b("receive refuses all jobs: set TRIBE_SIGNING_KEY");if(
+!n||!await isSigned(e.headers,t,n))return new Response("Wrong signature",{status:401});const r=JSON.parse(t);if(
+!Object.keys(f).includes(r.type))return new Response(`No handler for '${r.type}'`,{status:501});const s={...h,handler:f[
+r.type],lease:0};const a=inMilliseconds(h.timeout??Infinity,"timeout");const{word:o,report:i,error:c}=await attempt(r,{
+...s,timeout:a},new AbortController);if(isSignal(c))throw c;const{result:l,retry:u}=Object(i);const d=retryAfterOf(c);
+return new Response(JSON.stringify(o==="complete"?l:i),{status:o==="complete"?200:u===false?410:500,headers:d?{
+"Retry-After":`${Math.ceil(d/1e3)}`}:{}})},worker(t,e,n={}){a("worker",n,workOptions);const r=new AbortController;
+const s=work(t,e,n,r.signal).catch(e=>b(`the worker for '${t}' cannot start: ${describe(e).message}`));return{
+async stop(){r.abort();await s}}}}}const verdictTime=5e3;const doubtTime=200;const ownRule={calls:20,window:3e4,
+inARow:5,openFor:5e3};function ownBreaker(){let s=[];let a={since:0,count:0};let o=0;return{allows(){if(clock()<o
+)return false;if(o)o=clock()+ownRule.openFor;return true},note(e){const t=clock();if(!e&&o){o=0;s=[]}a={
+since:a.count?a.since:t,count:e?a.count+1:0};s=[...s,{at:t,failed:e}].slice(-ownRule.calls).filter(
+e=>t-e.at<ownRule.window);const n=s.length===ownRule.calls&&s.filter(e=>e.failed).length*2>=s.length;
+const r=a.count>=ownRule.inARow&&t-a.since>ownRule.window;if(n||r)o=t+ownRule.openFor}}}function makeBreaker(u,{
+tryToAsk:r,batched:e,checkOptions:d},c){const s=`/v1/breakers/${segment(u)}`;const l=ownBreaker();let f={state:"",
+heardAt:0,deniedUntil:0};let h;let m=0;function hear(e){if(e?.status!==200||!e.headers.get("Content-Type")?.includes(
+"json"))return undefined;const t=JSON.parse(e.text);const{state:n,retryAfter:r="5s"}=t;const s=clock();
+const a=n==="open"||n==="forced_open"||t.allow===false;f={state:n,heardAt:s,deniedUntil:a?s+inMilliseconds(r,
+"retryAfter"):0};h=t.slowAfter&&inMilliseconds(t.slowAfter,"slowAfter");return t}const p=e(200,async e=>{hear(await r(
+"POST",`${s}/report`,{body:`{"reports":${e}}`}))});async function askPermission(){const e=clock();const t=e-f.heardAt;
+if(t<verdictTime&&e<f.deniedUntil)return{allow:false};const n=t<(f.heardAt<m+1e3?doubtTime:verdictTime);if(n&&["closed",
+"disabled","observe"].includes(f.state))return{allow:true};return hear(await r("POST",`${s}/acquire`))??{allow:l.allows(
+)}}function watch(r){const s=performance.now();const a=f.state==="half_open";let o=false;function report(e,t){if(
+e==="failure"||e==="running")m=clock();const n=spanText(Math.min(performance.now()-s,864e5));p({outcome:e,duration:n,
+...t,...r?{token:r}:{local:true},...o&&{wasRunning:o}})}const i=h&&after(h,()=>{report("running");o=true});return e=>{
+clearTimeout(i);if(e&&isSignal(e.error)){if(a||o)report("ignored");return}c.operation(u,!e,performance.now()-s);l.note(
+!!e&&(e.isCertain||!isCallerError(e.error)));if(!e)return report("success");const{error:t,isCertain:n}=e;
+const r=retryAfterOf(t);report(!n&&isBadQuery(t)?"ignored":"failure",{class:describe(t).name,
+status:n||isDisguisedOutage(t)?undefined:statusOf(t),retryAfter:r&&spanText(r)})}}async function call(e,t,n){d(
+"a breaker",n??{},"timeout throwCallerErrors throwIfTried isFailure");const r=inMilliseconds(n?.timeout??Infinity,
+"timeout");const{allow:s,token:a}=await askPermission();if(!s){if(t!==undefined)return t;throw new TribeError(
+`The circuit breaker '${u}' is open`,503,"breaker_open")}const o=watch(a);try{const i=new AbortController;
+const c=await limited(r,i,()=>n?e(i.signal):e());const l=returnedError(c,n?.isFailure);o(l&&{error:l,
+isCertain:!!n?.isFailure});return c}catch(l){o({error:l});if(t===undefined||isSignal(l)||n?.throwIfTried)throw l;if(
+n?.throwCallerErrors&&isCallerError(l))throw l;return t}}return{call:call}}function breakersOver(n,r){const s=new Map;
+function breaker(e){const t=s.get(e)??makeBreaker(e,n,r);s.set(e,t);return t}return{breaker:breaker,
 safeStripeCall:breaker("stripe").call,safeEmailCall:breaker("email").call,safeDatabaseCall:breaker("database").call}}
 function metricsOver({tryToAsk:t,batched:e,inBackground:c}){const s=e(1e3,e=>t("POST","/v1/metrics/events",{
 body:`{"events":${e}}`,patience:1e3}));const a=e=>shortened(e,80)||"unknown";const r=e=>Math.min(Math.max(Number(e),0),

@@ -438,8 +438,17 @@ function statusOf(error: unknown): number | undefined {
 const isBadQuery = (error: unknown) => causes(error).some(each =>
   each?.name === 'PrismaClientValidationError' || /^P2(?!024|028|036|037)\d{3}$/.test(each?.code))
 
+/** Stripe reports some of its rate limits with status 400. */
+const isRateLimit = (error: unknown) =>
+  statusOf(error) === 429 || statusOf(error) === 400 && causes(error).some(each => each?.code === 'rate_limit')
+
+/** An outage with a status that nodes ignore by default. 424: a service behind the called one has failed. */
+const isDisguisedOutage = (error: unknown) =>
+  statusOf(error) === 424 || statusOf(error) === 400 && isRateLimit(error)
+
 /** A declined card or a duplicate row says nothing about the service. */
 function isCallerError(error: unknown): boolean {
+  if (isDisguisedOutage(error)) return false
   const status = statusOf(error) ?? 0
   return status >= 400 && status < 500 && ![408, 425, 429].includes(status) || isBadQuery(error)
 }
@@ -464,7 +473,7 @@ function returnedError(result: any, isFailure?: (result: any) => boolean): Error
   const { name, message } = describe(result?.error ?? result)
   return Object.assign(new Error(isResponse ? `The answer was ${result.status} ${result.statusText}`.trim() : message), {
     name: isResponse ? 'Response' : name, stack: '', headers: result?.headers,
-    status: statusOf(result?.error) ?? statusOf(result),
+    status: statusOf(result?.error) ?? statusOf(result), code: result?.error?.code,
   })
 }
 
@@ -1167,7 +1176,7 @@ function workersOver({ warn, checkOptions }: Connection, { insist, askQueue }: J
         if (word === 'release') signal ??= error
         else counts[isNoted && word === 'complete' ? 'done' : 'failed']++
         // Otherwise every waiting job would spend an attempt on the same rate limit.
-        if (statusOf(error) === 429) pausedUntil = clock() + Math.min(retryAfterOf(error) ?? 1000, pauseMax)
+        if (isRateLimit(error)) pausedUntil = clock() + Math.min(retryAfterOf(error) ?? 1000, pauseMax)
       })
       running.add(run)
       started++
@@ -1346,8 +1355,8 @@ function makeBreaker(name: string, { tryToAsk, batched, checkOptions }: Connecti
       const { error, isCertain } = failure
       const retryAfter = retryAfterOf(error)
       // The node knows which statuses count.
-      report(isBadQuery(error) ? 'ignored' : 'failure', {
-        class: describe(error).name, status: isCertain ? undefined : statusOf(error),
+      report(!isCertain && isBadQuery(error) ? 'ignored' : 'failure', {
+        class: describe(error).name, status: isCertain || isDisguisedOutage(error) ? undefined : statusOf(error),
         retryAfter: retryAfter && spanText(retryAfter),
       })
     }

@@ -1,6 +1,7 @@
 import { TribeError, type Breaker, type CallOptions, type Tracker } from './api.js'
 import type { Answer, Connection } from './connection.js'
-import { describe, isBadQuery, isCallerError, isSignal, retryAfterOf, returnedError, statusOf } from './failures.js'
+import { describe, isBadQuery, isCallerError, isDisguisedOutage, isSignal } from './failures.js'
+import { retryAfterOf, returnedError, statusOf } from './failures.js'
 import { after, clock, inMilliseconds, limited, spanText } from './time.js'
 import { segment } from './values.js'
 
@@ -110,8 +111,8 @@ function makeBreaker(name: string, { tryToAsk, batched, checkOptions }: Connecti
       const { error, isCertain } = failure
       const retryAfter = retryAfterOf(error)
       // The node knows which statuses count.
-      report(isBadQuery(error) ? 'ignored' : 'failure', {
-        class: describe(error).name, status: isCertain ? undefined : statusOf(error),
+      report(!isCertain && isBadQuery(error) ? 'ignored' : 'failure', {
+        class: describe(error).name, status: isCertain || isDisguisedOutage(error) ? undefined : statusOf(error),
         retryAfter: retryAfter && spanText(retryAfter),
       })
     }

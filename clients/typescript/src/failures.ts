@@ -30,8 +30,17 @@ export function statusOf(error: unknown): number | undefined {
 export const isBadQuery = (error: unknown) => causes(error).some(each =>
   each?.name === 'PrismaClientValidationError' || /^P2(?!024|028|036|037)\d{3}$/.test(each?.code))
 
+/** Stripe reports some of its rate limits with status 400. */
+export const isRateLimit = (error: unknown) =>
+  statusOf(error) === 429 || statusOf(error) === 400 && causes(error).some(each => each?.code === 'rate_limit')
+
+/** An outage with a status that nodes ignore by default. 424: a service behind the called one has failed. */
+export const isDisguisedOutage = (error: unknown) =>
+  statusOf(error) === 424 || statusOf(error) === 400 && isRateLimit(error)
+
 /** A declined card or a duplicate row says nothing about the service. */
 export function isCallerError(error: unknown): boolean {
+  if (isDisguisedOutage(error)) return false
   const status = statusOf(error) ?? 0
   return status >= 400 && status < 500 && ![408, 425, 429].includes(status) || isBadQuery(error)
 }
@@ -56,7 +65,7 @@ export function returnedError(result: any, isFailure?: (result: any) => boolean)
   const { name, message } = describe(result?.error ?? result)
   return Object.assign(new Error(isResponse ? `The answer was ${result.status} ${result.statusText}`.trim() : message), {
     name: isResponse ? 'Response' : name, stack: '', headers: result?.headers,
-    status: statusOf(result?.error) ?? statusOf(result),
+    status: statusOf(result?.error) ?? statusOf(result), code: result?.error?.code,
   })
 }
 

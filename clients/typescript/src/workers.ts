@@ -1,6 +1,6 @@
 import type { Handler, Job, ProcessOptions, ReceiveOptions, WorkOptions } from './api.js'
 import type { Connection } from './connection.js'
-import { describe, isSignal, retryAfterOf, returnedError, statusOf } from './failures.js'
+import { describe, isRateLimit, isSignal, retryAfterOf, returnedError } from './failures.js'
 import { isPassing, payloadOf, type JobRequests } from './jobs.js'
 import { randomName, variable } from './platform.js'
 import { isSigned } from './signatures.js'
@@ -108,7 +108,7 @@ export function workersOver({ warn, checkOptions }: Connection, { insist, askQue
         if (word === 'release') signal ??= error
         else counts[isNoted && word === 'complete' ? 'done' : 'failed']++
         // Otherwise every waiting job would spend an attempt on the same rate limit.
-        if (statusOf(error) === 429) pausedUntil = clock() + Math.min(retryAfterOf(error) ?? 1000, pauseMax)
+        if (isRateLimit(error)) pausedUntil = clock() + Math.min(retryAfterOf(error) ?? 1000, pauseMax)
       })
       running.add(run)
       started++

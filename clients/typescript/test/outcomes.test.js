@@ -24,3 +24,16 @@ test('with throwIfTried the fallback means that the call was not made', async ()
   const open = stubNode(() => ({ body: { allow: false, state: 'open' } }))
   assert.equal(await connect(open).safeStripeCall(assert.fail, null, options), null)
 })
+
+test('424, and 400 for a rate limit, are outages whose status the node must not see', async () => {
+  for (const members of [{ statusCode: 424 }, { statusCode: 400, code: 'rate_limit' }]) {
+    assert.deepEqual(await guard(thrown(members)), ['fallback', 'failure', undefined])
+  }
+  assert.deepEqual(await guard(thrown({ statusCode: 400 })), ['thrown', 'failure', 400])
+})
+
+test('a rate limit with status 400 pauses a worker', async () => {
+  const node = stubNode(() => ({ body: { jobs: [{ id: '1', type: 'pay', attempt: 1, token: 't' }] } }))
+  const limited = () => { throw thrown({ statusCode: 400, code: 'rate_limit', headers: { 'retry-after': '10' } }) }
+  assert.deepEqual(await connect(node).processQueue('pay', limited, { time: '9s', max: 2 }), { done: 0, failed: 1 })
+})
