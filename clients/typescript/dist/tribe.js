@@ -101,25 +101,26 @@ e.ttl??Infinity,"ttl");const r=inMilliseconds(e.stale??0,"stale");if(n<=0)throw 
 ,a).text}catch(e){a(`cannot cache this value: ${describe(e).message}`);return undefined}}const h=(e,t)=>i("DELETE",
 `/v1/cache/${segment(e)}/refresh`,{headers:{[leaseField]:t}});async function store(e,t,{query:n},r){const s=await i(
 "PUT",`/v1/cache/${segment(e)}?${n}`,{body:t,patience:1e3,...r&&{headers:{[leaseField]:r}}});if(r&&!s)await h(e,r);
-return s!==undefined&&s.status<300}async function loadAndStore(e,t,n,r){const s=f;let a;try{const o=await t();a=textOf(o
-);if(a===undefined)return()=>o}finally{if(r&&a===undefined)c(h(e,r))}if(f===s)remember(e,a,n.ttl);if(r)c(store(e,a,n,r))
-return()=>decode(a)}async function findOrLoad(e,t,n){const r=`/v1/cache/${segment(e)}?refresh=${spanText(loadTime)}`;
-let s=await i("GET",r);if(s?.status===404&&!s.headers.has(leaseField)){s=await i("GET",`${r}&wait=${spanText(loadTime)}`
-,{wait:loadTime})}const a=s?.headers.get(leaseField);if(s?.status===200){const{text:o}=s;rememberAnswer(e,s);if(a)c(
-loadAndStore(e,t,n,a));return()=>decode(o)}const o=s?undefined:recall(e);return o===undefined?loadAndStore(e,t,n,a):(
-)=>decode(o)}function share(e,t,n=false){const r=d.get(e);const s=(r?.until??0)-clock();if(r&&s>0){
-const o=r.found.catch(e=>isSignal(e)?t():Promise.reject(e));return n?o:within(s+10,o,()=>share(e,t,true))}const a=t(
-).finally(()=>{if(d.get(e)?.found===a)d.delete(e)});d.set(e,{found:a,until:clock()+loadTime});return a}
-function hasChanged(e){f++;for(const t of e===undefined?[...s.keys()]:[e])forget(t);if(e===undefined)d.clear(
-);else d.delete(e)}async function remove(e,t){const n=await i("DELETE",e,{patience:t===undefined?5e3:2e3,insist:true});
-hasChanged(t);return n?n.status<300:!o()}return{async cacheWithRefresh(e,t,n={}){const r=readOptions("cacheWithRefresh",
-n);return r?(await share(e,()=>findOrLoad(e,t,r)))():t()},async get(e){const t=await i("GET",`/v1/cache/${segment(e)}`);
-if(t?.status===200)rememberAnswer(e,t);else if(t)forget(e);const n=t?.status===200?t.text:recall(e);
-return n===undefined?null:decode(n)},async set(e,t,n={}){const r=readOptions("set",n);const s=textOf(t);if(
-!r||s===undefined)return false;const a=await store(e,s,r);hasChanged(e);remember(e,s,r.ttl);return a||!o()},
-del:e=>remove(`/v1/cache/${segment(e)}`,e),invalidate(t){l("invalidate",t,"tag prefix");const e=["tag","prefix"].filter(
-e=>t[e]!==undefined);return remove(`/v1/cache?${e.map(e=>`${e}=${segment(t[e])}`).join("&")}`)}}}const restartTime=2e3;
-const typedTag="tribe:typed";const payloadOf=({payload:e,tags:t})=>t?.includes(typedTag)?decode(JSON.stringify(e)):e;
+return s!==undefined&&s.status<300}async function loadAndStore(e,t,n,r){const s=f;let a;try{const o=await t();if(
+returnedError(o))return()=>o;a=textOf(o);if(a===undefined)return()=>o}finally{if(r&&a===undefined)c(h(e,r))}if(f===s
+)remember(e,a,n.ttl);if(r)c(store(e,a,n,r));return()=>decode(a)}async function findOrLoad(e,t,n){
+const r=`/v1/cache/${segment(e)}?refresh=${spanText(loadTime)}`;let s=await i("GET",r);if(
+s?.status===404&&!s.headers.has(leaseField)){s=await i("GET",`${r}&wait=${spanText(loadTime)}`,{wait:loadTime})}
+const a=s?.headers.get(leaseField);if(s?.status===200){const{text:o}=s;rememberAnswer(e,s);if(a)c(loadAndStore(e,t,n,a))
+return()=>decode(o)}const o=s?undefined:recall(e);return o===undefined?loadAndStore(e,t,n,a):()=>decode(o)}
+function share(e,t,n=false){const r=d.get(e);const s=(r?.until??0)-clock();if(r&&s>0){const o=r.found.catch(e=>isSignal(
+e)?t():Promise.reject(e));return n?o:within(s+10,o,()=>share(e,t,true))}const a=t().finally(()=>{if(d.get(e)?.found===a
+)d.delete(e)});d.set(e,{found:a,until:clock()+loadTime});return a}function hasChanged(e){f++;for(
+const t of e===undefined?[...s.keys()]:[e])forget(t);if(e===undefined)d.clear();else d.delete(e)}async function remove(e
+,t){const n=await i("DELETE",e,{patience:t===undefined?5e3:2e3,insist:true});hasChanged(t);return n?n.status<300:!o()}
+return{async cacheWithRefresh(e,t,n={}){const r=readOptions("cacheWithRefresh",n);return r?(await share(e,(
+)=>findOrLoad(e,t,r)))():t()},async get(e){const t=await i("GET",`/v1/cache/${segment(e)}`);if(t?.status===200
+)rememberAnswer(e,t);else if(t)forget(e);const n=t?.status===200?t.text:recall(e);return n===undefined?null:decode(n)},
+async set(e,t,n={}){const r=readOptions("set",n);const s=textOf(t);if(!r||s===undefined)return false;
+const a=await store(e,s,r);hasChanged(e);remember(e,s,r.ttl);return a||!o()},del:e=>remove(`/v1/cache/${segment(e)}`,e),
+invalidate(t){l("invalidate",t,"tag prefix");const e=["tag","prefix"].filter(e=>t[e]!==undefined);return remove(
+`/v1/cache?${e.map(e=>`${e}=${segment(t[e])}`).join("&")}`)}}}const restartTime=2e3;const typedTag="tribe:typed";
+const payloadOf=({payload:e,tags:t})=>t?.includes(typedTag)?decode(JSON.stringify(e)):e;
 const isPassing=e=>e instanceof TribeError&&(e.status>=500||e.status===429||["unreachable","idempotency_key_in_flight"
 ].includes(e.code));function jobRequestsOver({ask:o}){const a=new Set;async function insist(e,t,n,r={}){const s=t&&{
 body:JSON.stringify(t)};for(let t=100;;t=Math.min(t*2,2e3)){try{const a=await o(r.method??(s?"POST":"GET"),e,{

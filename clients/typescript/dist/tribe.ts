@@ -855,6 +855,7 @@ function cacheOver({ tryToAsk, inBackground, hasNodes, warn, checkOptions }: Con
     let text: string | undefined
     try {
       const value = await load()
+      if (returnedError(value)) return () => value
       text = textOf(value)
       if (text === undefined) return () => value
     } finally {

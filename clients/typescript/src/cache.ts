@@ -1,6 +1,6 @@
 import type { CacheOptions } from './api.js'
 import type { Answer, Connection } from './connection.js'
-import { describe, isSignal } from './failures.js'
+import { describe, isSignal, returnedError } from './failures.js'
 import { clock, inMilliseconds, spanText, within } from './time.js'
 import { decode, encode, segment } from './values.js'
 
@@ -100,6 +100,7 @@ export function cacheOver({ tryToAsk, inBackground, hasNodes, warn, checkOptions
     let text: string | undefined
     try {
       const value = await load()
+      if (returnedError(value)) return () => value
       text = textOf(value)
       if (text === undefined) return () => value
     } finally {
