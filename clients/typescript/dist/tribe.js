@@ -55,72 +55,76 @@ let s=[];let a=0;let o=0;async function sendLater(){o=Math.max(a+n,clock());awai
 const e=s;s=[];while(e.length){let n=0;const t=e.findIndex((e,t)=>(n+=e.length)>3e5||t===1e3);await r(`[${e.splice(0,
 t>0?t:e.length)}]`)}}return e=>{if(!s.length||clock()>o+1e3)inBackground(sendLater());if(s.length<1e4)s.push(
 JSON.stringify(e))}}return{warn:warn,checkOptions:checkOptions,inBackground:inBackground,batched:batched}}
-const connectionTime=3e3;function connect(t){const e=platformOf(t);const{warn:c,inBackground:i}=e;let n;let w;
-e.checkOptions("createTribe",t,"url token waitUntil");function allNodes(){if(n)return n;w=(t.token??variable(
-"TRIBE_TOKEN",t.url===undefined))?.trim();if(w&&/[^ -~]/.test(w)){c(
-"TRIBE_TOKEN has a character that no token has, and is not sent");w=undefined}const e=(t.url??variable("TRIBE_URL",true
-)??"").split(",");return n=e.map(e=>e.trim().replace(/\/+$/,"")).filter(e=>e).map(e=>({url:e.includes("://"
-)?e:`http://${e}`,idle:[],distance:0,failingSince:0,askAgainAt:0}))}async function exchange(e,t,n,r){const s=clock();
-e.idle=e.idle.filter(e=>s-e<connectionTime);const a=e.idle.pop()===undefined;const o=(!e.failingSince&&r.patience||250
-)+(a?750:0);const i=o+e.distance*(a?3:1)+(r.wait??0);const c=new AbortController;const l=()=>c.abort(new Error(
-`no answer in ${i} ms`));if(r.signal?.aborted)l();r.signal?.addEventListener("abort",l);let u=after(i/2,()=>{
-const e=clock()+i/2;u=after(i/2,()=>{u=after(clock()>e+100?o:0,l)})});try{const d=await fetch(e.url+n,{method:t,
-headers:{"X-Request-Timeout":`${Math.round(o*.8)}ms`,...w&&{Authorization:`Bearer ${w}`},...r.body!==undefined&&{
-"Content-Type":"application/json"},...r.headers},...r.body!==undefined&&{body:r.body},signal:c.signal,cache:"no-store"})
-clearTimeout(u);u=after(1e4,l);const{status:f,headers:h}=d;const m=await d.text();if(
-f===503&&/^(draining|joining|refused)|"code":"draining"/.test(m)){throw new Error("it does not serve now")}
-const p=h.get("Content-Type")?.includes("html")&&!h.has("Cache-Status");if(p&&f!==413)throw new Error(
-`a web page came back, with status ${f}`);e.idle.push(clock());e.distance=Math.max(Math.min(e.distance||500,clock()-s),1
-);e.failingSince=0;return{status:f,headers:h,text:m}}finally{clearTimeout(u);r.signal?.removeEventListener("abort",l)}}
-async function askNode(n,e,r,s){for(let t=n.distance>0;;t=false){try{return await exchange(n,e,r,s)}catch(e){if(
-isSignal(e))throw e;const{message:a}=describe(e);const o=`${n.url.replace(/\/\/.*@/,"//")}: ${a.replace(/\/\/\S*@/,"//"
-)}`;if(s.signal?.aborted)throw new TribeError(o);n.idle=[];if(t&&/ECONNRESET|EPIPE|other side closed/.test(a))continue;
-const i=clock();n.failingSince||=i;n.askAgainAt=i+Math.min(Math.max(i-n.failingSince,500),1e4);if(
-!n.distance||/cert/i.test(a))c(`cannot reach ${o}`,n.url);throw new TribeError(o)}}}async function ask(e,t,n={}){
+const connectionTime=3e3;const lateTime=5e3;function lateAnswer(e,t){const n=after(lateTime,t);return e.then(async e=>({
+status:e.status,headers:e.headers,text:await e.text()})).catch(()=>undefined).finally(()=>clearTimeout(n))}
+function connect(t){const e=platformOf(t);const{warn:l,inBackground:i}=e;let n;let b;e.checkOptions("createTribe",t,
+"url token waitUntil");function allNodes(){if(n)return n;b=(t.token??variable("TRIBE_TOKEN",t.url===undefined))?.trim();
+if(b&&/[^ -~]/.test(b)){l("TRIBE_TOKEN has a character that no token has, and is not sent");b=undefined}const e=(
+t.url??variable("TRIBE_URL",true)??"").split(",");return n=e.map(e=>e.trim().replace(/\/+$/,"")).filter(e=>e).map(e=>({
+url:e.includes("://")?e:`http://${e}`,idle:[],distance:0,failingSince:0,askAgainAt:0}))}async function exchange(e,t,n,r
+){const s=clock();e.idle=e.idle.filter(e=>s-e<connectionTime);const a=e.idle.pop()===undefined;const o=(
+!e.failingSince&&r.patience||250)+(a?750:0);const i=o+e.distance*(a?3:1)+(r.wait??0);const c=new AbortController;
+const l=()=>new Error(`no answer in ${i} ms`);const u=()=>c.abort(l());let d=u;if(r.signal?.aborted)u();
+r.signal?.addEventListener("abort",u);let f=after(i/2,()=>{const e=clock()+i/2;f=after(i/2,()=>{f=after(clock(
+)>e+100?o:0,d)})});try{const h=fetch(e.url+n,{method:t,headers:{"X-Request-Timeout":`${Math.round(o*.8)}ms`,...b&&{
+Authorization:`Bearer ${b}`},...r.body!==undefined&&{"Content-Type":"application/json"},...r.headers},
+...r.body!==undefined&&{body:r.body},signal:c.signal,cache:"no-store"});const p=await new Promise((e,t)=>{h.then(e,t);
+d=()=>{t(l());if(r.onGivenUp)r.onGivenUp(lateAnswer(h,u));else u()}});clearTimeout(f);f=after(1e4,u);const{status:m,
+headers:w}=p;const g=await p.text();if(m===503&&/^(draining|joining|refused)|"code":"draining"/.test(g)){
+throw new Error("it does not serve now")}const y=w.get("Content-Type")?.includes("html")&&!w.has("Cache-Status");if(
+y&&m!==413)throw new Error(`a web page came back, with status ${m}`);e.idle.push(clock());e.distance=Math.max(Math.min(
+e.distance||500,clock()-s),1);e.failingSince=0;return{status:m,headers:w,text:g}}finally{clearTimeout(f);
+r.signal?.removeEventListener("abort",u)}}async function askNode(n,e,r,s){for(let t=n.distance>0;;t=false){try{
+return await exchange(n,e,r,s)}catch(e){if(isSignal(e))throw e;const{message:a}=describe(e);const o=`${n.url.replace(
+/\/\/.*@/,"//")}: ${a.replace(/\/\/\S*@/,"//")}`;if(s.signal?.aborted)throw new TribeError(o);n.idle=[];
+const i=/ECONNRESET|EPIPE|other side closed/.test(a);if(i)s.onGivenUp?.(Promise.resolve(undefined));if(t&&i)continue;
+const c=clock();n.failingSince||=c;n.askAgainAt=c+Math.min(Math.max(c-n.failingSince,500),1e4);if(
+!n.distance||/cert/i.test(a))l(`cannot reach ${o}`,n.url);throw new TribeError(o)}}}async function ask(e,t,n={}){
 const r=allNodes();if(!r.length)throw new TribeError("TRIBE_URL is not set",0,"no_url");const s=r.filter(
 e=>e.failingSince);for(const o of s.filter(e=>e.askAgainAt<clock())){o.askAgainAt=clock()+1e4;i(askNode(o,"GET",
 "/readyz",{}))}let a="none did lately";for(const o of[...r.filter(e=>!e.failingSince),...n.insist?s:[]]){try{
 return await askNode(o,e,t,n)}catch(e){if(!(e instanceof TribeError))throw e;a=e.message;if(n.signal?.aborted)break}}
 throw new TribeError(`No Tribe node answers (${a})`)}async function tryToAsk(e,t,n){const r=await ask(e,t,n).catch(e=>{
 if(isSignal(e))throw e;return undefined});if(!r||r.status<400||[404,409].includes(r.status))return r;const{status:s,
-code:a,message:o}=problemOf(r);if(s<500)c(`a node refuses ${e} ${t.replace(/\?.*/,"")}: ${o}`,a+s);return undefined}
+code:a,message:o}=problemOf(r);if(s<500)l(`a node refuses ${e} ${t.replace(/\?.*/,"")}: ${o}`,a+s);return undefined}
 return{...e,ask:ask,tryToAsk:tryToAsk,hasNodes:()=>allNodes().length>0}}function problemOf({status:e,text:t}){let n={};
 try{n=Object(JSON.parse(t))}catch{}const{title:r="Refused",detail:s="no reason given",code:a="unknown",errors:o=[]}=n;
 const i=o.map(e=>`${e.pointer??e.parameter??e.header??""} ${e.detail}`.trim());return new TribeError(
 `${e} ${r}: ${i.join("; ")||s}`,e,a)}const leaseField="X-Tribe-Refresh";const loadTime=2e4;const memoryMax=8e6;
-const memoryTime=6e4;function cacheOver({tryToAsk:i,inBackground:c,hasNodes:o,warn:a,checkOptions:l}){const s=new Map;
+const memoryTime=6e4;function cacheOver({tryToAsk:c,inBackground:l,hasNodes:o,warn:a,checkOptions:i}){const s=new Map;
 let u=0;const d=new Map;let f=0;function forget(e){u-=s.get(e)?.text.length??0;s.delete(e)}function remember(e,t,n){
 forget(e);s.set(e,{text:t,until:clock()+(o()?Math.min(n,memoryTime):n)});u+=t.length;for(const r of s.keys()){if(
 u<=memoryMax)break;forget(r)}}function recall(e){const t=s.get(e);return t&&t.until>clock()?t.text:undefined}
 function rememberAnswer(e,{headers:t,text:n}){const r=/ttl=(-?\d+)/.exec(t.get("Cache-Status")??"")?.[1];remember(e,n,
-r===undefined?Infinity:Number(r)*1e3)}function readOptions(t,e){l(t,e,"ttl stale tags");try{const n=inMilliseconds(
+r===undefined?Infinity:Number(r)*1e3)}function readOptions(t,e){i(t,e,"ttl stale tags");try{const n=inMilliseconds(
 e.ttl??Infinity,"ttl");const r=inMilliseconds(e.stale??0,"stale");if(n<=0)throw new Error(
 `ttl: ${e.ttl} is over at once`);const s=[n<Infinity&&`ttl=${spanText(n)}`,n<Infinity&&r>0&&`stale=${spanText(Math.min(r
 ,3650*864e5))}`,e.tags?.length&&`tags=${[e.tags].flat().map(segment)}`];return{ttl:n,query:s.filter(e=>e).join("&")}
 }catch(e){a(`${t} caches nothing: ${describe(e).message}`);return undefined}}function textOf(e){try{return encode(e,true
-,a).text}catch(e){a(`cannot cache this value: ${describe(e).message}`);return undefined}}const h=(e,t)=>i("DELETE",
-`/v1/cache/${segment(e)}/refresh`,{headers:{[leaseField]:t}});async function store(e,t,{query:n},r){const s=await i(
-"PUT",`/v1/cache/${segment(e)}?${n}`,{body:t,patience:1e3,...r&&{headers:{[leaseField]:r}}});if(r&&!s)await h(e,r);
-return s!==undefined&&s.status<300}async function loadAndStore(e,t,n,r){const s=f;let a;try{const o=await t();if(
-returnedError(o))return()=>o;a=textOf(o);if(a===undefined)return()=>o}finally{if(r&&a===undefined)c(h(e,r))}if(f===s
-)remember(e,a,n.ttl);if(r)c(store(e,a,n,r));return()=>decode(a)}async function findOrLoad(e,t,n){
-const r=`/v1/cache/${segment(e)}?refresh=${spanText(loadTime)}`;let s=await i("GET",r);if(
-s?.status===404&&!s.headers.has(leaseField)){s=await i("GET",`${r}&wait=${spanText(loadTime)}`,{wait:loadTime})}
-const a=s?.headers.get(leaseField);if(s?.status===200){const{text:o}=s;rememberAnswer(e,s);if(a)c(loadAndStore(e,t,n,a))
-return()=>decode(o)}const o=s?undefined:recall(e);return o===undefined?loadAndStore(e,t,n,a):()=>decode(o)}
-function share(e,t,n=false){const r=d.get(e);const s=(r?.until??0)-clock();if(r&&s>0){const o=r.found.catch(e=>isSignal(
-e)?t():Promise.reject(e));return n?o:within(s+10,o,()=>share(e,t,true))}const a=t().finally(()=>{if(d.get(e)?.found===a
-)d.delete(e)});d.set(e,{found:a,until:clock()+loadTime});return a}function hasChanged(e){f++;for(
-const t of e===undefined?[...s.keys()]:[e])forget(t);if(e===undefined)d.clear();else d.delete(e)}async function remove(e
-,t){const n=await i("DELETE",e,{patience:t===undefined?5e3:2e3,insist:true});hasChanged(t);return n?n.status<300:!o()}
-return{async cacheWithRefresh(e,t,n={}){const r=readOptions("cacheWithRefresh",n);return r?(await share(e,(
-)=>findOrLoad(e,t,r)))():t()},async get(e){const t=await i("GET",`/v1/cache/${segment(e)}`);if(t?.status===200
-)rememberAnswer(e,t);else if(t)forget(e);const n=t?.status===200?t.text:recall(e);return n===undefined?null:decode(n)},
-async set(e,t,n={}){const r=readOptions("set",n);const s=textOf(t);if(!r||s===undefined)return false;
-const a=await store(e,s,r);hasChanged(e);remember(e,s,r.ttl);return a||!o()},del:e=>remove(`/v1/cache/${segment(e)}`,e),
-invalidate(t){l("invalidate",t,"tag prefix");const e=["tag","prefix"].filter(e=>t[e]!==undefined);return remove(
-`/v1/cache?${e.map(e=>`${e}=${segment(t[e])}`).join("&")}`)}}}const restartTime=2e3;const typedTag="tribe:typed";
-const payloadOf=({payload:e,tags:t})=>t?.includes(typedTag)?decode(JSON.stringify(e)):e;
+,a).text}catch(e){a(`cannot cache this value: ${describe(e).message}`);return undefined}}const h=(e,t)=>c("DELETE",
+`/v1/cache/${segment(e)}/refresh`,{headers:{[leaseField]:t},insist:true});async function store(e,t,{query:n},r){
+const s=await c("PUT",`/v1/cache/${segment(e)}?${n}`,{body:t,patience:1e3,...r&&{headers:{[leaseField]:r}}});if(r&&!s
+)await h(e,r);return s!==undefined&&s.status<300}async function loadAndStore(e,t,n,r){const s=f;let a;try{
+const o=await t();if(returnedError(o))return()=>o;a=textOf(o);if(a===undefined)return()=>o}finally{if(r&&a===undefined
+)l(h(e,r))}if(f===s)remember(e,a,n.ttl);if(r)l(store(e,a,n,r));return()=>decode(a)}async function findOrLoad(n,e,t){
+let r=false;function onGivenUp(e){r=true;l(e.then(async e=>{const t=e?.headers.get(leaseField);if(t)await h(n,t)}))}
+const s=`/v1/cache/${segment(n)}?refresh=${spanText(loadTime)}`;let a=await c("GET",s,{onGivenUp:onGivenUp});if(
+a?.status===404&&!a.headers.has(leaseField)&&!r){a=await c("GET",`${s}&wait=${spanText(loadTime)}`,{wait:loadTime,
+onGivenUp:onGivenUp})}const o=a?.headers.get(leaseField);if(a?.status===200){const{text:i}=a;rememberAnswer(n,a);if(o)l(
+loadAndStore(n,e,t,o));return()=>decode(i)}const i=a?undefined:recall(n);return i===undefined?loadAndStore(n,e,t,o):(
+)=>decode(i)}function share(e,t,n=false){const r=d.get(e);const s=(r?.until??0)-clock();if(r&&s>0){
+const o=r.found.catch(e=>isSignal(e)?t():Promise.reject(e));return n?o:within(s+10,o,()=>share(e,t,true))}const a=t(
+).finally(()=>{if(d.get(e)?.found===a)d.delete(e)});d.set(e,{found:a,until:clock()+loadTime});return a}
+function hasChanged(e){f++;for(const t of e===undefined?[...s.keys()]:[e])forget(t);if(e===undefined)d.clear(
+);else d.delete(e)}async function remove(e,t){const n=await c("DELETE",e,{patience:t===undefined?5e3:2e3,insist:true});
+hasChanged(t);return n?n.status<300:!o()}return{async cacheWithRefresh(e,t,n={}){const r=readOptions("cacheWithRefresh",
+n);return r?(await share(e,()=>findOrLoad(e,t,r)))():t()},async get(e){const t=await c("GET",`/v1/cache/${segment(e)}`);
+if(t?.status===200)rememberAnswer(e,t);else if(t)forget(e);const n=t?.status===200?t.text:recall(e);
+return n===undefined?null:decode(n)},async set(e,t,n={}){const r=readOptions("set",n);const s=textOf(t);if(
+!r||s===undefined)return false;const a=await store(e,s,r);hasChanged(e);remember(e,s,r.ttl);return a||!o()},
+del:e=>remove(`/v1/cache/${segment(e)}`,e),invalidate(t){i("invalidate",t,"tag prefix");const e=["tag","prefix"].filter(
+e=>t[e]!==undefined);return remove(`/v1/cache?${e.map(e=>`${e}=${segment(t[e])}`).join("&")}`)}}}const restartTime=2e3;
+const typedTag="tribe:typed";const payloadOf=({payload:e,tags:t})=>t?.includes(typedTag)?decode(JSON.stringify(e)):e;
 const isPassing=e=>e instanceof TribeError&&(e.status>=500||e.status===429||["unreachable","idempotency_key_in_flight"
 ].includes(e.code));function jobRequestsOver({ask:o}){const a=new Set;async function insist(e,t,n,r={}){const s=t&&{
 body:JSON.stringify(t)};for(let t=100;;t=Math.min(t*2,2e3)){try{const a=await o(r.method??(s?"POST":"GET"),e,{
@@ -165,11 +169,11 @@ token:n,...c.report},clock()+r).then(()=>true,()=>false);return{...c,isNoted:l}}
 queue:s="default",concurrency:a=1,max:o=Infinity}=n;const i=inMilliseconds(n.lease??"30s","lease");const c={...n,
 handler:e,lease:i,timeout:inMilliseconds(n.timeout??Infinity,"timeout")};const l=r?2e4:0;const u=r?Infinity:clock(
 )+inMilliseconds(n.time??"50s","time");const d=`${variable("HOSTNAME")||"client"}-${randomName().slice(-6)}`;const f={
-done:0,failed:0};const h=new Set;let[m,p]=[0,0];let w;function start(e){const r=perform(e,c).then(({word:e,error:t,
-isNoted:n})=>{h.delete(r);if(e==="release")w??=t;else f[n&&e==="complete"?"done":"failed"]++;if(isRateLimit(t))p=clock(
-)+Math.min(retryAfterOf(t)??1e3,pauseMax)});h.add(r);m++}while(m<o&&Math.max(clock(),p)<u&&!r?.aborted){if(p>clock()
-)await sleep(p-clock());const g=h.size>0;let e=[];try{({jobs:e}=await k(s,`/v1/queues/${segment(s)}/lease`,{worker:d,
-types:[t],max:Math.min(a-h.size,o-m,1e3),lease:spanText(i),wait:spanText(l)},{wait:l,signal:r}))}catch(e){if(!r&&!m
+done:0,failed:0};const h=new Set;let[p,m]=[0,0];let w;function start(e){const r=perform(e,c).then(({word:e,error:t,
+isNoted:n})=>{h.delete(r);if(e==="release")w??=t;else f[n&&e==="complete"?"done":"failed"]++;if(isRateLimit(t))m=clock(
+)+Math.min(retryAfterOf(t)??1e3,pauseMax)});h.add(r);p++}while(p<o&&Math.max(clock(),m)<u&&!r?.aborted){if(m>clock()
+)await sleep(m-clock());const g=h.size>0;let e=[];try{({jobs:e}=await k(s,`/v1/queues/${segment(s)}/lease`,{worker:d,
+types:[t],max:Math.min(a-h.size,o-p,1e3),lease:spanText(i),wait:spanText(l)},{wait:l,signal:r}))}catch(e){if(!r&&!p
 )throw e;if(isSignal(e))w=e;if(!r||r.aborted)break;if(!isPassing(e))b(`the worker for '${t}' gets no jobs: ${describe(e
 ).message}`);await sleep(1e3)}e.forEach(start);const y=!e.length&&!r;if(y&&!g)break;if(h.size&&(y||h.size>=a)
 )await Promise.race(h)}await Promise.all(h);if(w&&!r)throw w;return f}return{processQueue(e,t,n={}){a("processQueue",n,
@@ -187,24 +191,27 @@ inARow:5,openFor:5e3};function ownBreaker(){let s=[];let a={since:0,count:0};let
 )return false;if(o)o=clock()+ownRule.openFor;return true},note(e){const t=clock();if(!e&&o){o=0;s=[]}a={
 since:a.count?a.since:t,count:e?a.count+1:0};s=[...s,{at:t,failed:e}].slice(-ownRule.calls).filter(
 e=>t-e.at<ownRule.window);const n=s.length===ownRule.calls&&s.filter(e=>e.failed).length*2>=s.length;
-const r=a.count>=ownRule.inARow&&t-a.since>ownRule.window;if(n||r)o=t+ownRule.openFor}}}function makeBreaker(u,{
-tryToAsk:r,batched:e,checkOptions:d},c){const s=`/v1/breakers/${segment(u)}`;const l=ownBreaker();let f={state:"",
-heardAt:0,deniedUntil:0};let h;let m=0;function hear(e){if(e?.status!==200||!e.headers.get("Content-Type")?.includes(
-"json"))return undefined;const t=JSON.parse(e.text);const{state:n,retryAfter:r="5s"}=t;const s=clock();
-const a=n==="open"||n==="forced_open"||t.allow===false;f={state:n,heardAt:s,deniedUntil:a?s+inMilliseconds(r,
-"retryAfter"):0};h=t.slowAfter&&inMilliseconds(t.slowAfter,"slowAfter");return t}const p=e(200,async e=>{hear(await r(
-"POST",`${s}/report`,{body:`{"reports":${e}}`}))});async function askPermission(){const e=clock();const t=e-f.heardAt;
-if(t<verdictTime&&e<f.deniedUntil)return{allow:false};const n=t<(f.heardAt<m+1e3?doubtTime:verdictTime);if(n&&["closed",
-"disabled","observe"].includes(f.state))return{allow:true};return hear(await r("POST",`${s}/acquire`))??{allow:l.allows(
-)}}function watch(r){const s=performance.now();const a=f.state==="half_open";let o=false;function report(e,t){if(
-e==="failure"||e==="running")m=clock();const n=spanText(Math.min(performance.now()-s,864e5));p({outcome:e,duration:n,
-...t,...r?{token:r}:{local:true},...o&&{wasRunning:o}})}const i=h&&after(h,()=>{report("running");o=true});return e=>{
-clearTimeout(i);if(e&&isSignal(e.error)){if(a||o)report("ignored");return}c.operation(u,!e,performance.now()-s);l.note(
-!!e&&(e.isCertain||!isCallerError(e.error)));if(!e)return report("success");const{error:t,isCertain:n}=e;
-const r=retryAfterOf(t);report(!n&&isBadQuery(t)?"ignored":"failure",{class:describe(t).name,
-status:n||isDisguisedOutage(t)?undefined:statusOf(t),retryAfter:r&&spanText(r)})}}async function call(e,t,n){d(
-"a breaker",n??{},"timeout throwCallerErrors throwIfTried isFailure");const r=inMilliseconds(n?.timeout??Infinity,
-"timeout");const{allow:s,token:a}=await askPermission();if(!s){if(t!==undefined)return t;throw new TribeError(
+const r=a.count>=ownRule.inARow&&t-a.since>ownRule.window;if(n||r)o=t+ownRule.openFor}}}function makeBreaker(u,e,c){
+const{tryToAsk:s,batched:t,checkOptions:d,inBackground:n}=e;const a=`/v1/breakers/${segment(u)}`;const l=ownBreaker();
+let f={state:"",heardAt:0,deniedUntil:0};let h;let p=0;function hear(e){if(e?.status!==200||!e.headers.get(
+"Content-Type")?.includes("json"))return undefined;const t=JSON.parse(e.text);const{state:n,retryAfter:r="5s"}=t;
+const s=clock();const a=n==="open"||n==="forced_open"||t.allow===false;f={state:n,heardAt:s,
+deniedUntil:a?s+inMilliseconds(r,"retryAfter"):0};h=t.slowAfter&&inMilliseconds(t.slowAfter,"slowAfter");return t}
+const m=t(200,async e=>{hear(await s("POST",`${a}/report`,{body:`{"reports":${e}}`}))});const r=e=>n(e.then(async e=>{
+const{state:t,token:n}=JSON.parse(e?.status===200?e.text:"{}");if(t!=="half_open"||!n)return;const r=JSON.stringify({
+reports:[{token:n,outcome:"ignored",duration:spanText(0)}]});await s("POST",`${a}/report`,{body:r,insist:true})}));
+async function askPermission(){const e=clock();const t=e-f.heardAt;if(t<verdictTime&&e<f.deniedUntil)return{allow:false}
+const n=t<(f.heardAt<p+1e3?doubtTime:verdictTime);if(n&&["closed","disabled","observe"].includes(f.state))return{
+allow:true};return hear(await s("POST",`${a}/acquire`,{onGivenUp:r}))??{allow:l.allows()}}function watch(r){
+const s=performance.now();const a=f.state==="half_open";let o=false;function report(e,t){if(e==="failure"||e==="running"
+)p=clock();const n=spanText(Math.min(performance.now()-s,864e5));m({outcome:e,duration:n,...t,...r?{token:r}:{local:true
+},...o&&{wasRunning:o}})}const i=h&&after(h,()=>{report("running");o=true});return e=>{clearTimeout(i);if(e&&isSignal(
+e.error)){if(a||o)report("ignored");return}c.operation(u,!e,performance.now()-s);l.note(!!e&&(
+e.isCertain||!isCallerError(e.error)));if(!e)return report("success");const{error:t,isCertain:n}=e;const r=retryAfterOf(
+t);report(!n&&isBadQuery(t)?"ignored":"failure",{class:describe(t).name,status:n||isDisguisedOutage(t
+)?undefined:statusOf(t),retryAfter:r&&spanText(r)})}}async function call(e,t,n){d("a breaker",n??{},
+"timeout throwCallerErrors throwIfTried isFailure");const r=inMilliseconds(n?.timeout??Infinity,"timeout");const{
+allow:s,token:a}=await askPermission();if(!s){if(t!==undefined)return t;throw new TribeError(
 `The circuit breaker '${u}' is open`,503,"breaker_open")}const o=watch(a);try{const i=new AbortController;
 const c=await limited(r,i,()=>n?e(i.signal):e());const l=returnedError(c,n?.isFailure);o(l&&{error:l,
 isCertain:!!n?.isFailure});return c}catch(l){o({error:l});if(t===undefined||isSignal(l)||n?.throwIfTried)throw l;if(

@@ -601,6 +601,8 @@ interface Question {
   /** Ask failing nodes too, after the others. */
   insist?: boolean
   signal?: AbortSignal | undefined
+  /** Called for each request that is given up but may have taken effect. `late`: its answer, if one still comes. */
+  onGivenUp?: (late: Promise<Answer | undefined>) => void
 }
 
 interface Answer {
@@ -613,6 +615,15 @@ type Connection = ReturnType<typeof connect>
 
 /** An idle connection is sure to last this long. Nodes offer more, but not every runtime or proxy listens. */
 const connectionTime = 3000
+/** A request with `onGivenUp` runs on for this long after it was given up. */
+const lateTime = 5000
+
+function lateAnswer(sent: Promise<Response>, abort: () => void): Promise<Answer | undefined> {
+  const timer = after(lateTime, abort)
+  return sent
+    .then(async response => ({ status: response.status, headers: response.headers, text: await response.text() }))
+    .catch(() => undefined).finally(() => clearTimeout(timer))
+}
 
 function connect(settings: Settings) {
   const platform = platformOf(settings)
@@ -644,16 +655,18 @@ function connect(settings: Settings) {
     const patience = (!node.failingSince && question.patience || 250) + (isNew ? 750 : 0)
     const limit = patience + node.distance * (isNew ? 3 : 1) + (question.wait ?? 0)
     const controller = new AbortController()
-    const abort = () => controller.abort(new Error(`no answer in ${limit} ms`))
+    const timedOut = () => new Error(`no answer in ${limit} ms`)
+    const abort = () => controller.abort(timedOut())
+    let giveUp = abort
     if (question.signal?.aborted) abort()
     question.signal?.addEventListener('abort', abort)
     // A process that was busy or frozen until the time was over still gets to read what came meanwhile.
     let timer = after(limit / 2, () => {
       const due = clock() + limit / 2
-      timer = after(limit / 2, () => { timer = after(clock() > due + 100 ? patience : 0, abort) })
+      timer = after(limit / 2, () => { timer = after(clock() > due + 100 ? patience : 0, giveUp) })
     })
     try {
-      const response = await fetch(node.url + path, {
+      const sent = fetch(node.url + path, {
         method,
         headers: {
           // So that a node which waits for another one says so in time, and is not taken for dead itself.
@@ -665,6 +678,14 @@ function connect(settings: Settings) {
         ...question.body !== undefined && { body: question.body },
         signal: controller.signal,
         cache: 'no-store',
+      })
+      const response = await new Promise<Response>((resolve, reject) => {
+        sent.then(resolve, reject)
+        giveUp = () => {
+          reject(timedOut())
+          if (question.onGivenUp) question.onGivenUp(lateAnswer(sent, abort))
+          else abort()
+        }
       })
       clearTimeout(timer)
       timer = after(10_000, abort)
@@ -696,8 +717,10 @@ function connect(settings: Settings) {
         const reason = `${node.url.replace(/\/\/.*@/, '//')}: ${message.replace(/\/\/\S*@/, '//')}`
         if (question.signal?.aborted) throw new TribeError(reason)
         node.idle = []
+        const wasCut = /ECONNRESET|EPIPE|other side closed/.test(message)
+        if (wasCut) question.onGivenUp?.(Promise.resolve(undefined))
         // A connection may have been closed while this process was frozen.
-        if (mayRepeat && /ECONNRESET|EPIPE|other side closed/.test(message)) continue
+        if (mayRepeat && wasCut) continue
         const now = clock()
         node.failingSince ||= now
         node.askAgainAt = now + Math.min(Math.max(now - node.failingSince, 500), 10_000)
@@ -839,7 +862,7 @@ function cacheOver({ tryToAsk, inBackground, hasNodes, warn, checkOptions }: Con
   }
 
   const giveBack = (key: string, lease: string) =>
-    tryToAsk('DELETE', `/v1/cache/${segment(key)}/refresh`, { headers: { [leaseField]: lease } })
+    tryToAsk('DELETE', `/v1/cache/${segment(key)}/refresh`, { headers: { [leaseField]: lease }, insist: true })
 
   async function store(key: string, text: string, { query }: Storing, lease?: string): Promise<boolean> {
     const answer = await tryToAsk('PUT', `/v1/cache/${segment(key)}?${query}`, {
@@ -867,12 +890,22 @@ function cacheOver({ tryToAsk, inBackground, hasNodes, warn, checkOptions }: Con
   }
 
   async function findOrLoad(key: string, load: () => unknown, storing: Storing): Found {
+    // A request that was given up may still get the lease, and this caller must not wait for itself.
+    let mayHoldLease = false
+    function onGivenUp(late: Promise<Answer | undefined>) {
+      mayHoldLease = true
+      inBackground(late.then(async answer => {
+        const lease = answer?.headers.get(leaseField)
+        if (lease) await giveBack(key, lease)
+      }))
+    }
+
     // One caller gets the lease and loads; the others ask again and wait for the value. The first question finds out,
     // without that wait, whether the node hangs.
     const path = `/v1/cache/${segment(key)}?refresh=${spanText(loadTime)}`
-    let answer = await tryToAsk('GET', path)
-    if (answer?.status === 404 && !answer.headers.has(leaseField)) {
-      answer = await tryToAsk('GET', `${path}&wait=${spanText(loadTime)}`, { wait: loadTime })
+    let answer = await tryToAsk('GET', path, { onGivenUp })
+    if (answer?.status === 404 && !answer.headers.has(leaseField) && !mayHoldLease) {
+      answer = await tryToAsk('GET', `${path}&wait=${spanText(loadTime)}`, { wait: loadTime, onGivenUp })
     }
     const lease = answer?.headers.get(leaseField)
     if (answer?.status === 200) {
@@ -1293,7 +1326,8 @@ function ownBreaker() {
   }
 }
 
-function makeBreaker(name: string, { tryToAsk, batched, checkOptions }: Connection, track: Tracker): Breaker {
+function makeBreaker(name: string, connection: Connection, track: Tracker): Breaker {
+  const { tryToAsk, batched, checkOptions, inBackground } = connection
   const path = `/v1/breakers/${segment(name)}`
   const own = ownBreaker()
   let verdict = { state: '', heardAt: 0, deniedUntil: 0 }
@@ -1316,6 +1350,14 @@ function makeBreaker(name: string, { tryToAsk, batched, checkOptions }: Connecti
     hear(await tryToAsk('POST', `${path}/report`, { body: `{"reports":${reports}}` }))
   })
 
+  /** Gives back a probe that came too late. Unreported, it would count as failed. */
+  const onGivenUp = (late: Promise<Answer | undefined>) => inBackground(late.then(async answer => {
+    const { state, token } = JSON.parse(answer?.status === 200 ? answer.text : '{}')
+    if (state !== 'half_open' || !token) return
+    const body = JSON.stringify({ reports: [{ token, outcome: 'ignored', duration: spanText(0) }] })
+    await tryToAsk('POST', `${path}/report`, { body, insist: true })
+  }))
+
   /** Asks a node only if there is no recent verdict, or if the breaker is about to let single calls through. */
   async function askPermission(): Promise<Permission> {
     const now = clock()
@@ -1323,7 +1365,7 @@ function makeBreaker(name: string, { tryToAsk, batched, checkOptions }: Connecti
     if (age < verdictTime && now < verdict.deniedUntil) return { allow: false }
     const isTrusted = age < (verdict.heardAt < failedAt + 1000 ? doubtTime : verdictTime)
     if (isTrusted && ['closed', 'disabled', 'observe'].includes(verdict.state)) return { allow: true }
-    return hear(await tryToAsk('POST', `${path}/acquire`)) ?? { allow: own.allows() }
+    return hear(await tryToAsk('POST', `${path}/acquire`, { onGivenUp })) ?? { allow: own.allows() }
   }
 
   /** Reports one call: once it is slow, and when it ends. */

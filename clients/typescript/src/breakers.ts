@@ -48,7 +48,8 @@ function ownBreaker() {
   }
 }
 
-function makeBreaker(name: string, { tryToAsk, batched, checkOptions }: Connection, track: Tracker): Breaker {
+function makeBreaker(name: string, connection: Connection, track: Tracker): Breaker {
+  const { tryToAsk, batched, checkOptions, inBackground } = connection
   const path = `/v1/breakers/${segment(name)}`
   const own = ownBreaker()
   let verdict = { state: '', heardAt: 0, deniedUntil: 0 }
@@ -71,6 +72,14 @@ function makeBreaker(name: string, { tryToAsk, batched, checkOptions }: Connecti
     hear(await tryToAsk('POST', `${path}/report`, { body: `{"reports":${reports}}` }))
   })
 
+  /** Gives back a probe that came too late. Unreported, it would count as failed. */
+  const onGivenUp = (late: Promise<Answer | undefined>) => inBackground(late.then(async answer => {
+    const { state, token } = JSON.parse(answer?.status === 200 ? answer.text : '{}')
+    if (state !== 'half_open' || !token) return
+    const body = JSON.stringify({ reports: [{ token, outcome: 'ignored', duration: spanText(0) }] })
+    await tryToAsk('POST', `${path}/report`, { body, insist: true })
+  }))
+
   /** Asks a node only if there is no recent verdict, or if the breaker is about to let single calls through. */
   async function askPermission(): Promise<Permission> {
     const now = clock()
@@ -78,7 +87,7 @@ function makeBreaker(name: string, { tryToAsk, batched, checkOptions }: Connecti
     if (age < verdictTime && now < verdict.deniedUntil) return { allow: false }
     const isTrusted = age < (verdict.heardAt < failedAt + 1000 ? doubtTime : verdictTime)
     if (isTrusted && ['closed', 'disabled', 'observe'].includes(verdict.state)) return { allow: true }
-    return hear(await tryToAsk('POST', `${path}/acquire`)) ?? { allow: own.allows() }
+    return hear(await tryToAsk('POST', `${path}/acquire`, { onGivenUp })) ?? { allow: own.allows() }
   }
 
   /** Reports one call: once it is slow, and when it ends. */

@@ -84,7 +84,7 @@ export function cacheOver({ tryToAsk, inBackground, hasNodes, warn, checkOptions
   }
 
   const giveBack = (key: string, lease: string) =>
-    tryToAsk('DELETE', `/v1/cache/${segment(key)}/refresh`, { headers: { [leaseField]: lease } })
+    tryToAsk('DELETE', `/v1/cache/${segment(key)}/refresh`, { headers: { [leaseField]: lease }, insist: true })
 
   async function store(key: string, text: string, { query }: Storing, lease?: string): Promise<boolean> {
     const answer = await tryToAsk('PUT', `/v1/cache/${segment(key)}?${query}`, {
@@ -112,12 +112,22 @@ export function cacheOver({ tryToAsk, inBackground, hasNodes, warn, checkOptions
   }
 
   async function findOrLoad(key: string, load: () => unknown, storing: Storing): Found {
+    // A request that was given up may still get the lease, and this caller must not wait for itself.
+    let mayHoldLease = false
+    function onGivenUp(late: Promise<Answer | undefined>) {
+      mayHoldLease = true
+      inBackground(late.then(async answer => {
+        const lease = answer?.headers.get(leaseField)
+        if (lease) await giveBack(key, lease)
+      }))
+    }
+
     // One caller gets the lease and loads; the others ask again and wait for the value. The first question finds out,
     // without that wait, whether the node hangs.
     const path = `/v1/cache/${segment(key)}?refresh=${spanText(loadTime)}`
-    let answer = await tryToAsk('GET', path)
-    if (answer?.status === 404 && !answer.headers.has(leaseField)) {
-      answer = await tryToAsk('GET', `${path}&wait=${spanText(loadTime)}`, { wait: loadTime })
+    let answer = await tryToAsk('GET', path, { onGivenUp })
+    if (answer?.status === 404 && !answer.headers.has(leaseField) && !mayHoldLease) {
+      answer = await tryToAsk('GET', `${path}&wait=${spanText(loadTime)}`, { wait: loadTime, onGivenUp })
     }
     const lease = answer?.headers.get(leaseField)
     if (answer?.status === 200) {

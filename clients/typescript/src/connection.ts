@@ -27,6 +27,8 @@ export interface Question {
   /** Ask failing nodes too, after the others. */
   insist?: boolean
   signal?: AbortSignal | undefined
+  /** Called for each request that is given up but may have taken effect. `late`: its answer, if one still comes. */
+  onGivenUp?: (late: Promise<Answer | undefined>) => void
 }
 
 export interface Answer {
@@ -39,6 +41,15 @@ export type Connection = ReturnType<typeof connect>
 
 /** An idle connection is sure to last this long. Nodes offer more, but not every runtime or proxy listens. */
 const connectionTime = 3000
+/** A request with `onGivenUp` runs on for this long after it was given up. */
+const lateTime = 5000
+
+function lateAnswer(sent: Promise<Response>, abort: () => void): Promise<Answer | undefined> {
+  const timer = after(lateTime, abort)
+  return sent
+    .then(async response => ({ status: response.status, headers: response.headers, text: await response.text() }))
+    .catch(() => undefined).finally(() => clearTimeout(timer))
+}
 
 export function connect(settings: Settings) {
   const platform = platformOf(settings)
@@ -70,16 +81,18 @@ export function connect(settings: Settings) {
     const patience = (!node.failingSince && question.patience || 250) + (isNew ? 750 : 0)
     const limit = patience + node.distance * (isNew ? 3 : 1) + (question.wait ?? 0)
     const controller = new AbortController()
-    const abort = () => controller.abort(new Error(`no answer in ${limit} ms`))
+    const timedOut = () => new Error(`no answer in ${limit} ms`)
+    const abort = () => controller.abort(timedOut())
+    let giveUp = abort
     if (question.signal?.aborted) abort()
     question.signal?.addEventListener('abort', abort)
     // A process that was busy or frozen until the time was over still gets to read what came meanwhile.
     let timer = after(limit / 2, () => {
       const due = clock() + limit / 2
-      timer = after(limit / 2, () => { timer = after(clock() > due + 100 ? patience : 0, abort) })
+      timer = after(limit / 2, () => { timer = after(clock() > due + 100 ? patience : 0, giveUp) })
     })
     try {
-      const response = await fetch(node.url + path, {
+      const sent = fetch(node.url + path, {
         method,
         headers: {
           // So that a node which waits for another one says so in time, and is not taken for dead itself.
@@ -91,6 +104,14 @@ export function connect(settings: Settings) {
         ...question.body !== undefined && { body: question.body },
         signal: controller.signal,
         cache: 'no-store',
+      })
+      const response = await new Promise<Response>((resolve, reject) => {
+        sent.then(resolve, reject)
+        giveUp = () => {
+          reject(timedOut())
+          if (question.onGivenUp) question.onGivenUp(lateAnswer(sent, abort))
+          else abort()
+        }
       })
       clearTimeout(timer)
       timer = after(10_000, abort)
@@ -122,8 +143,10 @@ export function connect(settings: Settings) {
         const reason = `${node.url.replace(/\/\/.*@/, '//')}: ${message.replace(/\/\/\S*@/, '//')}`
         if (question.signal?.aborted) throw new TribeError(reason)
         node.idle = []
+        const wasCut = /ECONNRESET|EPIPE|other side closed/.test(message)
+        if (wasCut) question.onGivenUp?.(Promise.resolve(undefined))
         // A connection may have been closed while this process was frozen.
-        if (mayRepeat && /ECONNRESET|EPIPE|other side closed/.test(message)) continue
+        if (mayRepeat && wasCut) continue
         const now = clock()
         node.failingSince ||= now
         node.askAgainAt = now + Math.min(Math.max(now - node.failingSince, 500), 10_000)

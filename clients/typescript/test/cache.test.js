@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { connect, stubNode } from './scripted-node.js'
+import { connect, gate, stubNode } from './scripted-node.js'
 
 const lease = { 'X-Tribe-Refresh': 'lease' }
 const miss = { status: 404, headers: lease }
@@ -25,5 +25,26 @@ test('a returned failure is handed on, and is not cached by a load, a refresh or
     const { cacheWithRefresh } = connect()
     await cacheWithRefresh('key', () => failure)
     assert.equal(await cacheWithRefresh('key', () => 'good'), 'good')
+  }
+})
+
+test('a caller does not wait for the lease of a request that it gave up, and gives that lease back', async () => {
+  for (const others of [[], [stubNode(() => ({ status: 404 }))]]) {
+    const pause = gate()
+    const nodes = [stubNode(({ query }) => query.refresh ? pause : {}), ...others]
+    const { cacheWithRefresh, settled } = connect(...nodes)
+    assert.equal(await cacheWithRefresh('key', () => 'loaded'), 'loaded')
+    pause.open(miss)
+    await settled()
+    assert(nodes.every(node => node.requests.every(({ query }) => !query.wait)))
+    assert.deepEqual(nodes.flatMap(changes), [givenBack])
+  }
+})
+
+test('after a cut connection a caller loads at once, but after a refused one it waits as usual', async () => {
+  for (const [reason, value] of [['read ECONNRESET', 'own'], ['connect ECONNREFUSED', 'shared']]) {
+    const lost = stubNode(() => Promise.reject(new Error(reason)))
+    const next = stubNode(({ query }) => query.wait ? { body: 'shared' } : { status: 404 })
+    assert.equal(await connect(lost, next).cacheWithRefresh('key', () => 'own'), value)
   }
 })

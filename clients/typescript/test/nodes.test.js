@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { connect, passTime, silence, startNode, timed } from './scripted-node.js'
+import { connect, gate, passTime, silence, startNode, stubNode, timed } from './scripted-node.js'
 
 const miss = { status: 404 }
 
@@ -17,7 +17,8 @@ test('the next node is asked when one does not answer, which is then left alone'
 
 test('an outage costs one time-out, and ends in the background', async test => {
   let isHanging = false
-  const node = await startNode(test, ({ path }) => isHanging ? silence : { body: path === '/readyz' ? 'ok' : 'value' })
+  const outage = gate()
+  const node = stubNode(({ path }) => isHanging ? outage : { body: path === '/readyz' ? 'ok' : 'value' })
   const { cacheWithRefresh, settled } = connect(node)
   const load = () => 'loaded'
   assert.equal(await cacheWithRefresh('key', load), 'value')
@@ -29,6 +30,7 @@ test('an outage costs one time-out, and ends in the background', async test => {
   assert.equal(node.requests.filter(({ path }) => path !== '/readyz').length, 2)
 
   isHanging = false
+  outage.open(miss)
   passTime(test, 5000)
   await cacheWithRefresh('again', load)
   await settled()

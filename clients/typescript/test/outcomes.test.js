@@ -1,7 +1,7 @@
 // How the end of a guarded call reaches its caller, the node and the log.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { connect, stubNode } from './scripted-node.js'
+import { connect, gate, stubNode } from './scripted-node.js'
 
 const thrown = members => Object.assign(new Error('thrown'), members)
 const closedNode = () => stubNode(() => ({ body: { allow: true, state: 'closed' } }))
@@ -36,4 +36,14 @@ test('a rate limit with status 400 pauses a worker', async () => {
   const node = stubNode(() => ({ body: { jobs: [{ id: '1', type: 'pay', attempt: 1, token: 't' }] } }))
   const limited = () => { throw thrown({ statusCode: 400, code: 'rate_limit', headers: { 'retry-after': '10' } }) }
   assert.deepEqual(await connect(node).processQueue('pay', limited, { time: '9s', max: 2 }), { done: 0, failed: 1 })
+})
+
+test('a probe that is granted too late is given back', async () => {
+  const pause = gate()
+  const node = stubNode(({ path }) => path.endsWith('/acquire') ? pause : {})
+  const { safeStripeCall, settled } = connect(node)
+  await safeStripeCall(() => 1)
+  pause.open({ body: { allow: true, state: 'half_open', token: 'probe' } })
+  await settled()
+  assert.equal(node.requests.flatMap(({ body }) => body.reports ?? []).find(({ token }) => token).outcome, 'ignored')
 })

@@ -50,6 +50,12 @@ export function stubNode(answer) {
   return { url: `stub://${host}`, requests }
 }
 
+/** A promise that is pending until its `open` is called. */
+export function gate() {
+  let open
+  return Object.assign(new Promise(resolve => { open = resolve }), { open })
+}
+
 export const silence = { status: 0 }
 
 /** A client of these nodes, and how to wait for what it does behind the caller's back. */
