@@ -23,9 +23,10 @@ t.slice(6));if(t.startsWith("$bigint:"))return BigInt(t.slice(8));return t==="$m
 Object(t.at(-1)).cause);return t}
 const signalDigest=/^(NEXT_|DYNAMIC_SERVER_USAGE|BAILOUT_TO_C|HANGING_PROMISE_REJECTION)/;const isSignal=e=>causes(e
 ).some(e=>signalDigest.test(e?.digest)||e?.code==="NEXT_STATIC_GEN_BAILOUT"||e?.$$typeof===Symbol.for("react.postpone"))
-function statusOf(e){return causes(e).flatMap(e=>[e?.statusCode,e?.status,e?.response?.status,e?.response?.statusCode,
-e?.$metadata?.httpStatusCode,e?.errors&&e.code]).map(e=>typeof e==="string"?Number(e):e).find(e=>Number.isInteger(e
-)&&e>=100&&e<600)}const isBadQuery=e=>causes(e).some(
+const isNotFound=e=>causes(e).some(e=>/^NEXT_(NOT_FOUND|HTTP_ERROR_FALLBACK;404)/.test(e?.digest)||["P2025","PGRST116"
+].includes(e?.code));function statusOf(e){return causes(e).flatMap(e=>[e?.statusCode,e?.status,e?.response?.status,
+e?.response?.statusCode,e?.$metadata?.httpStatusCode,e?.errors&&e.code]).map(e=>typeof e==="string"?Number(e):e).find(
+e=>Number.isInteger(e)&&e>=100&&e<600)}const isBadQuery=e=>causes(e).some(
 e=>e?.name==="PrismaClientValidationError"||/^P2(?!024|028|036|037)\d{3}$/.test(e?.code));const isRateLimit=e=>statusOf(
 e)===429||statusOf(e)===400&&causes(e).some(e=>e?.code==="rate_limit");const isDisguisedOutage=e=>statusOf(e
 )===424||statusOf(e)===400&&isRateLimit(e);function isCallerError(e){if(isDisguisedOutage(e))return false;
@@ -106,35 +107,37 @@ e.ttl??Infinity,"ttl");const r=inMilliseconds(e.stale??0,"stale");if(n<=0)throw 
 const s=await c("PUT",`/v1/cache/${segment(e)}?${n}`,{body:t,patience:1e3,...r&&{headers:{[leaseField]:r}}});if(r&&!s
 )await h(e,r);return s!==undefined&&s.status<300}async function loadAndStore(e,t,n,r){const s=f;let a;try{
 const o=await t();if(returnedError(o))return()=>o;a=textOf(o);if(a===undefined)return()=>o}finally{if(r&&a===undefined
-)l(h(e,r))}if(f===s)remember(e,a,n.ttl);if(r)l(store(e,a,n,r));return()=>decode(a)}async function findOrLoad(n,e,t){
-let r=false;function onGivenUp(e){r=true;l(e.then(async e=>{const t=e?.headers.get(leaseField);if(t)await h(n,t)}))}
-const s=`/v1/cache/${segment(n)}?refresh=${spanText(loadTime)}`;let a=await c("GET",s,{onGivenUp:onGivenUp});if(
-a?.status===404&&!a.headers.has(leaseField)&&!r){a=await c("GET",`${s}&wait=${spanText(loadTime)}`,{wait:loadTime,
-onGivenUp:onGivenUp})}const o=a?.headers.get(leaseField);if(a?.status===200){const{text:i}=a;rememberAnswer(n,a);if(o)l(
-loadAndStore(n,e,t,o));return()=>decode(i)}const i=a?undefined:recall(n);return i===undefined?loadAndStore(n,e,t,o):(
-)=>decode(i)}function share(e,t,n=false){const r=d.get(e);const s=(r?.until??0)-clock();if(r&&s>0){
-const o=r.found.catch(e=>isSignal(e)?t():Promise.reject(e));return n?o:within(s+10,o,()=>share(e,t,true))}const a=t(
-).finally(()=>{if(d.get(e)?.found===a)d.delete(e)});d.set(e,{found:a,until:clock()+loadTime});return a}
-function hasChanged(e){f++;for(const t of e===undefined?[...s.keys()]:[e])forget(t);if(e===undefined)d.clear(
-);else d.delete(e)}async function remove(e,t){const n=await c("DELETE",e,{patience:t===undefined?5e3:2e3,insist:true});
-hasChanged(t);return n?n.status<300:!o()}return{async cacheWithRefresh(e,t,n={}){const r=readOptions("cacheWithRefresh",
-n);return r?(await share(e,()=>findOrLoad(e,t,r)))():t()},async get(e){const t=await c("GET",`/v1/cache/${segment(e)}`);
-if(t?.status===200)rememberAnswer(e,t);else if(t)forget(e);const n=t?.status===200?t.text:recall(e);
-return n===undefined?null:decode(n)},async set(e,t,n={}){const r=readOptions("set",n);const s=textOf(t);if(
-!r||s===undefined)return false;const a=await store(e,s,r);hasChanged(e);remember(e,s,r.ttl);return a||!o()},
-del:e=>remove(`/v1/cache/${segment(e)}`,e),invalidate(t){i("invalidate",t,"tag prefix");const e=["tag","prefix"].filter(
-e=>t[e]!==undefined);return remove(`/v1/cache?${e.map(e=>`${e}=${segment(t[e])}`).join("&")}`)}}}const restartTime=2e3;
-const typedTag="tribe:typed";const payloadOf=({payload:e,tags:t})=>t?.includes(typedTag)?decode(JSON.stringify(e)):e;
-const isPassing=e=>e instanceof TribeError&&(e.status>=500||e.status===429||["unreachable","idempotency_key_in_flight"
-].includes(e.code));function jobRequestsOver({ask:o}){const a=new Set;async function insist(e,t,n,r={}){const s=t&&{
-body:JSON.stringify(t)};for(let t=100;;t=Math.min(t*2,2e3)){try{const a=await o(r.method??(s?"POST":"GET"),e,{
-patience:5e3,...r,...s,insist:true});if(a.status>=300)throw problemOf(a);return JSON.parse(a.text||"{}")}catch(e){if(
-!isPassing(e)||clock()+t>n||r.signal?.aborted)throw e}await sleep(t*(.5+Math.random()/2))}}async function askQueue(t,e,n
-,r){try{const s=await insist(e,n,clock()+(a.has(t)?0:restartTime),r);a.delete(t);return s}catch(e){if(isPassing(e)
-)a.add(t);throw e}}return{insist:insist,askQueue:askQueue}}function jobsOver({warn:i},{insist:d,askQueue:c}){const s=(e,
-t,n)=>d(e,t,clock()+restartTime,n).catch(e=>{if(e instanceof TribeError&&[404,409].includes(e.status))return null;
-throw e});const a=(e,t,n,r=0)=>s(`/v1/jobs/${segment(e)}${t}`,n,{wait:r});const f=(e,t="default"
-)=>`/v1/queues/${segment(t)}/schedules/${segment(e)}`;function jobOf(e,t,{delay:n,unique:r,...s}){if(
+)l(h(e,r))}if(f===s)remember(e,a,n.ttl);if(r)l(store(e,a,n,r));return()=>decode(a)}async function refresh(e,t,n,r){try{
+const s=(await loadAndStore(e,t,n,r))();const a=returnedError(s);if(a&&statusOf(a)!==404)throw a;if(!a&&s!==undefined
+)return}catch(a){if(!isNotFound(a))throw a}forget(e);await c("DELETE",`/v1/cache/${segment(e)}`,{patience:1e3})}
+async function findOrLoad(n,e,t){let r=false;function onGivenUp(e){r=true;l(e.then(async e=>{const t=e?.headers.get(
+leaseField);if(t)await h(n,t)}))}const s=`/v1/cache/${segment(n)}?refresh=${spanText(loadTime)}`;let a=await c("GET",s,{
+onGivenUp:onGivenUp});if(a?.status===404&&!a.headers.has(leaseField)&&!r){a=await c("GET",`${s}&wait=${spanText(loadTime
+)}`,{wait:loadTime,onGivenUp:onGivenUp})}const o=a?.headers.get(leaseField);if(a?.status===200){const{text:i}=a;
+rememberAnswer(n,a);if(o)l(refresh(n,e,t,o));return()=>decode(i)}const i=a?undefined:recall(n);
+return i===undefined?loadAndStore(n,e,t,o):()=>decode(i)}function share(e,t,n=false){const r=d.get(e);const s=(
+r?.until??0)-clock();if(r&&s>0){const o=r.found.catch(e=>isSignal(e)?t():Promise.reject(e));return n?o:within(s+10,o,(
+)=>share(e,t,true))}const a=t().finally(()=>{if(d.get(e)?.found===a)d.delete(e)});d.set(e,{found:a,until:clock(
+)+loadTime});return a}function hasChanged(e){f++;for(const t of e===undefined?[...s.keys()]:[e])forget(t);if(
+e===undefined)d.clear();else d.delete(e)}async function remove(e,t){const n=await c("DELETE",e,{
+patience:t===undefined?5e3:2e3,insist:true});hasChanged(t);return n?n.status<300:!o()}return{async cacheWithRefresh(e,t,
+n={}){const r=readOptions("cacheWithRefresh",n);return r?(await share(e,()=>findOrLoad(e,t,r)))():t()},async get(e){
+const t=await c("GET",`/v1/cache/${segment(e)}`);if(t?.status===200)rememberAnswer(e,t);else if(t)forget(e);
+const n=t?.status===200?t.text:recall(e);return n===undefined?null:decode(n)},async set(e,t,n={}){const r=readOptions(
+"set",n);const s=textOf(t);if(!r||s===undefined)return false;const a=await store(e,s,r);hasChanged(e);remember(e,s,r.ttl
+);return a||!o()},del:e=>remove(`/v1/cache/${segment(e)}`,e),invalidate(t){i("invalidate",t,"tag prefix");const e=["tag"
+,"prefix"].filter(e=>t[e]!==undefined);return remove(`/v1/cache?${e.map(e=>`${e}=${segment(t[e])}`).join("&")}`)}}}
+const restartTime=2e3;const typedTag="tribe:typed";const payloadOf=({payload:e,tags:t})=>t?.includes(typedTag)?decode(
+JSON.stringify(e)):e;const isPassing=e=>e instanceof TribeError&&(e.status>=500||e.status===429||["unreachable",
+"idempotency_key_in_flight"].includes(e.code));function jobRequestsOver({ask:o}){const a=new Set;async function insist(e
+,t,n,r={}){const s=t&&{body:JSON.stringify(t)};for(let t=100;;t=Math.min(t*2,2e3)){try{const a=await o(r.method??(
+s?"POST":"GET"),e,{patience:5e3,...r,...s,insist:true});if(a.status>=300)throw problemOf(a);return JSON.parse(
+a.text||"{}")}catch(e){if(!isPassing(e)||clock()+t>n||r.signal?.aborted)throw e}await sleep(t*(.5+Math.random()/2))}}
+async function askQueue(t,e,n,r){try{const s=await insist(e,n,clock()+(a.has(t)?0:restartTime),r);a.delete(t);return s
+}catch(e){if(isPassing(e))a.add(t);throw e}}return{insist:insist,askQueue:askQueue}}function jobsOver({warn:i},{
+insist:d,askQueue:c}){const s=(e,t,n)=>d(e,t,clock()+restartTime,n).catch(e=>{if(e instanceof TribeError&&[404,409
+].includes(e.status))return null;throw e});const a=(e,t,n,r=0)=>s(`/v1/jobs/${segment(e)}${t}`,n,{wait:r});const f=(e,
+t="default")=>`/v1/queues/${segment(t)}/schedules/${segment(e)}`;function jobOf(e,t,{delay:n,unique:r,...s}){if(
 s.runAt instanceof Date&&Number.isNaN(+s.runAt))throw optionError("runAt is an invalid Date");const{text:a,hasTypes:o
 }=encode(t,false,i);return{type:e,payload:t,...s,...o&&{payload:JSON.parse(a),tags:[...s.tags??[],typedTag]},
 ...n!==undefined&&{delay:spanText(Math.max(inMilliseconds(n,"delay"),0))},...r!==undefined&&{unique:{key:r,

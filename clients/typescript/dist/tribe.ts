@@ -425,6 +425,10 @@ const isSignal = (error: unknown) => causes(error).some(each =>
   signalDigest.test(each?.digest) || each?.code === 'NEXT_STATIC_GEN_BAILOUT'
   || each?.$$typeof === Symbol.for('react.postpone'))
 
+/** `notFound()` of Next.js, or "no such row" from Prisma's `…OrThrow` and Supabase's `single`. */
+const isNotFound = (error: unknown) => causes(error).some(each =>
+  /^NEXT_(NOT_FOUND|HTTP_ERROR_FALLBACK;404)/.test(each?.digest) || ['P2025', 'PGRST116'].includes(each?.code))
+
 /** The HTTP status, wherever Stripe, Resend, axios, got, the AWS SDK and Google's libraries put it. */
 function statusOf(error: unknown): number | undefined {
   return causes(error).flatMap(each => [
@@ -889,6 +893,20 @@ function cacheOver({ tryToAsk, inBackground, hasNodes, warn, checkOptions }: Con
     return () => decode(text!)
   }
 
+  /** Replaces a stale value. If the load finds that the thing is gone, deletes it; after a failure it stays. */
+  async function refresh(key: string, load: () => unknown, storing: Storing, lease: string) {
+    try {
+      const value = (await loadAndStore(key, load, storing, lease))()
+      const error = returnedError(value)
+      if (error && statusOf(error) !== 404) throw error
+      if (!error && value !== undefined) return
+    } catch (error) {
+      if (!isNotFound(error)) throw error
+    }
+    forget(key)
+    await tryToAsk('DELETE', `/v1/cache/${segment(key)}`, { patience: 1000 })
+  }
+
   async function findOrLoad(key: string, load: () => unknown, storing: Storing): Found {
     // A request that was given up may still get the lease, and this caller must not wait for itself.
     let mayHoldLease = false
@@ -911,7 +929,7 @@ function cacheOver({ tryToAsk, inBackground, hasNodes, warn, checkOptions }: Con
     if (answer?.status === 200) {
       const { text } = answer
       rememberAnswer(key, answer)
-      if (lease) inBackground(loadAndStore(key, load, storing, lease))
+      if (lease) inBackground(refresh(key, load, storing, lease))
       return () => decode(text)
     }
     const text = answer ? undefined : recall(key)

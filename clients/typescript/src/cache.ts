@@ -1,6 +1,6 @@
 import type { CacheOptions } from './api.js'
 import type { Answer, Connection } from './connection.js'
-import { describe, isSignal, returnedError } from './failures.js'
+import { describe, isNotFound, isSignal, returnedError, statusOf } from './failures.js'
 import { clock, inMilliseconds, spanText, within } from './time.js'
 import { decode, encode, segment } from './values.js'
 
@@ -111,6 +111,20 @@ export function cacheOver({ tryToAsk, inBackground, hasNodes, warn, checkOptions
     return () => decode(text!)
   }
 
+  /** Replaces a stale value. If the load finds that the thing is gone, deletes it; after a failure it stays. */
+  async function refresh(key: string, load: () => unknown, storing: Storing, lease: string) {
+    try {
+      const value = (await loadAndStore(key, load, storing, lease))()
+      const error = returnedError(value)
+      if (error && statusOf(error) !== 404) throw error
+      if (!error && value !== undefined) return
+    } catch (error) {
+      if (!isNotFound(error)) throw error
+    }
+    forget(key)
+    await tryToAsk('DELETE', `/v1/cache/${segment(key)}`, { patience: 1000 })
+  }
+
   async function findOrLoad(key: string, load: () => unknown, storing: Storing): Found {
     // A request that was given up may still get the lease, and this caller must not wait for itself.
     let mayHoldLease = false
@@ -133,7 +147,7 @@ export function cacheOver({ tryToAsk, inBackground, hasNodes, warn, checkOptions
     if (answer?.status === 200) {
       const { text } = answer
       rememberAnswer(key, answer)
-      if (lease) inBackground(loadAndStore(key, load, storing, lease))
+      if (lease) inBackground(refresh(key, load, storing, lease))
       return () => decode(text)
     }
     const text = answer ? undefined : recall(key)

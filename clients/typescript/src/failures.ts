@@ -17,6 +17,10 @@ export const isSignal = (error: unknown) => causes(error).some(each =>
   signalDigest.test(each?.digest) || each?.code === 'NEXT_STATIC_GEN_BAILOUT'
   || each?.$$typeof === Symbol.for('react.postpone'))
 
+/** `notFound()` of Next.js, or "no such row" from Prisma's `…OrThrow` and Supabase's `single`. */
+export const isNotFound = (error: unknown) => causes(error).some(each =>
+  /^NEXT_(NOT_FOUND|HTTP_ERROR_FALLBACK;404)/.test(each?.digest) || ['P2025', 'PGRST116'].includes(each?.code))
+
 /** The HTTP status, wherever Stripe, Resend, axios, got, the AWS SDK and Google's libraries put it. */
 export function statusOf(error: unknown): number | undefined {
   return causes(error).flatMap(each => [

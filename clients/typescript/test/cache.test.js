@@ -10,8 +10,8 @@ const changes = node =>
   node.requests.filter(({ method }) => method !== 'GET').map(({ method, path }) => `${method} ${path}`)
 
 /** Reads a key at a node that answers GET with `found`. Returns the result, and then the changes that followed. */
-async function visit(found, load, otherwise = {}) {
-  const node = stubNode(({ method }) => method === 'GET' ? found : otherwise)
+async function visit(found, load) {
+  const node = stubNode(({ method }) => method === 'GET' ? found : {})
   const { cacheWithRefresh, settled } = connect(node)
   const result = await cacheWithRefresh('key', load)
   await settled()
@@ -47,4 +47,18 @@ test('after a cut connection a caller loads at once, but after a refused one it 
     const next = stubNode(({ query }) => query.wait ? { body: 'shared' } : { status: 404 })
     assert.equal(await connect(lost, next).cacheWithRefresh('key', () => 'own'), value)
   }
+})
+
+test('a refresh deletes the stale value if the thing is gone, and only then', async () => {
+  const throwing = error => () => { throw error }
+  for (const load of [
+    () => undefined, throwing({ digest: 'NEXT_NOT_FOUND' }), throwing({ digest: 'NEXT_HTTP_ERROR_FALLBACK;404' }),
+    throwing({ code: 'P2025' }), () => ({ data: null, error: { code: 'PGRST116' }, status: 406 }),
+    () => ({ data: null, error: { statusCode: 404 } }),
+  ]) assert.deepEqual(await visit(stale, load), ['old', givenBack, 'DELETE /v1/cache/key'])
+  for (const error of [new Error('down'), { digest: 'NEXT_HTTP_ERROR_FALLBACK;403' }]) {
+    assert.deepEqual(await visit(stale, throwing(error)), ['old', givenBack])
+  }
+  assert.deepEqual(await visit(stale, () => null), ['old', 'PUT /v1/cache/key'])
+  assert.deepEqual(await visit(miss, () => undefined), [undefined, givenBack])
 })
