@@ -9,18 +9,21 @@ if(t===Infinity)return e;let r;const s=new Promise(e=>{r=after(t,e)}).then(n);tr
 }finally{clearTimeout(r)}}async function limited(t,n,e){return within(t,e(),()=>{const e=Object.assign(new Error(
 `No result within ${t} ms`),{name:"TimeoutError"});after(0,()=>n.abort(e));throw e})}const halves=/[\ud800-\udfff]/gu;
 const segment=e=>encodeURIComponent(String(e).replace(halves,e=>`%${e.charCodeAt(0).toString(16)}`));const shortened=(e,
-t)=>String(e).slice(0,t).replace(halves,"");const marked=/^\$+(date|bigint|map|set):/;function encode(e,s,a){let o=false
-const i=new WeakSet;const t=JSON.stringify(e,function(e,t){if(e==="0"&&i.has(this))return t;const n=s?this[e]:t;if(
-n instanceof Date&&t)return`$date:${t}`;if(typeof n==="bigint"){o=true;return`$bigint:${n}`}if(
-t instanceof Map||t instanceof Set){o=true;const r=[t instanceof Map?"$map:":"$set:",...t];i.add(r);return r}if(
-t instanceof RegExp||t instanceof Error||t instanceof Promise||ArrayBuffer.isView(t)){a(
+t)=>String(e).slice(0,t).replace(halves,"");const marked=/^\$+(date|bigint|map|set):/;
+const isBytes=e=>ArrayBuffer.isView(e)||e instanceof ArrayBuffer||typeof Blob!=="undefined"&&e instanceof Blob;
+function encode(e,o,a){let i=false;const c=new WeakSet;const t=JSON.stringify(e,function(e,t){if(e==="0"&&c.has(this)
+)return t;const n=o?this[e]:t;if(n instanceof Date&&t)return`$date:${t}`;if(typeof n==="bigint"){i=true;
+return`$bigint:${n}`}if(t instanceof Map||t instanceof Set){i=true;const s=[t instanceof Map?"$map:":"$set:",...t];
+c.add(s);return s}const r=typeof t==="object"&&[this[e],t].find(isBytes);if(r)a(
+`the bytes of this ${r.constructor.name} will not come back as such; pass them as base64 text`);if(
+t instanceof RegExp||t instanceof Error||t instanceof Promise){a(
 `a ${t.constructor.name} travels as JSON, and will not come back as such`)}return typeof t==="string"&&marked.test(t
-)?`$${t}`:t});return{text:t,hasTypes:o}}function decode(e){const t=(e,t)=>{if(Array.isArray(t)&&(t[0]===Map||t[0]===Set)
-)return new t[0](t.slice(1));if(typeof t!=="string"||!marked.test(t))return t;if(t.startsWith("$date:"))return new Date(
-t.slice(6));if(t.startsWith("$bigint:"))return BigInt(t.slice(8));return t==="$map:"?Map:t==="$set:"?Set:t.replace(
-/^\$\$/,"$")};try{return JSON.parse(e,e.includes('"$')?t:undefined)}catch{return e}}const plainJSON=e=>JSON.stringify(e,
-(e,t)=>typeof t==="bigint"?String(t):t);function causes(e){const t=[e];while(t.length<5&&Object(t.at(-1)).cause)t.push(
-Object(t.at(-1)).cause);return t}
+)?`$${t}`:t});return{text:t,hasTypes:i}}function warnOfLosses(e,t){encode(e,false,t)}function decode(e){const t=(e,t)=>{
+if(Array.isArray(t)&&(t[0]===Map||t[0]===Set))return new t[0](t.slice(1));if(typeof t!=="string"||!marked.test(t)
+)return t;if(t.startsWith("$date:"))return new Date(t.slice(6));if(t.startsWith("$bigint:"))return BigInt(t.slice(8));
+return t==="$map:"?Map:t==="$set:"?Set:t.replace(/^\$\$/,"$")};try{return JSON.parse(e,e.includes('"$')?t:undefined)
+}catch{return e}}const plainJSON=e=>JSON.stringify(e,(e,t)=>typeof t==="bigint"?String(t):t);function causes(e){
+const t=[e];while(t.length<5&&Object(t.at(-1)).cause)t.push(Object(t.at(-1)).cause);return t}
 const signalDigest=/^(NEXT_|DYNAMIC_SERVER_USAGE|BAILOUT_TO_C|HANGING_PROMISE_REJECTION)/;const isSignal=e=>causes(e
 ).some(e=>signalDigest.test(e?.digest)||e?.code==="NEXT_STATIC_GEN_BAILOUT"||e?.$$typeof===Symbol.for("react.postpone"))
 const isNotFound=e=>causes(e).some(e=>/^NEXT_(NOT_FOUND|HTTP_ERROR_FALLBACK;404)/.test(e?.digest)||["P2025","PGRST116"
@@ -35,14 +38,14 @@ const t=e?.headers??e?.response?.headers;const n=Number(typeof t?.get==="functio
 "retry-after"]);return n>0?Math.min(n,86400)*1e3:undefined}function returnedError(e,t){
 const n=typeof e?.ok==="boolean"&&typeof e.status==="number"&&"headers"in e;const r=!n&&e?.error&&"data"in e&&(
 e.data===null||typeof e.data==="object"&&!Array.isArray(e.data)&&Object.values(e.data).every(e=>e===null));if(!(t?t(e
-):r||n&&(e.status>=500||e.status===429))){return undefined}const{name:s,message:a}=describe(e?.error??e);
-return Object.assign(new Error(n?`The answer was ${e.status} ${e.statusText}`.trim():a),{name:n?"Response":s,stack:"",
+):r||n&&(e.status>=500||e.status===429))){return undefined}const{name:s,message:o}=describe(e?.error??e);
+return Object.assign(new Error(n?`The answer was ${e.status} ${e.statusText}`.trim():o),{name:n?"Response":s,stack:"",
 headers:e?.headers,status:statusOf(e?.error)??statusOf(e),code:e?.error?.code})}function describe(e){try{const t=causes(
 e).flatMap(e=>[e,...Array.isArray(e?.errors)?e.errors.slice(0,5):[]]);const n=t.map(
 e=>typeof e?.message==="string"?e.message||e.code:typeof e==="object"?plainJSON(e):String(e));const{name:r="Error",
-constructor:s}=typeof e==="object"&&e||{};const a=t.map(e=>e?.stack??(e?.message&&plainJSON(e))).filter(e=>e);return{
+constructor:s}=typeof e==="object"&&e||{};const o=t.map(e=>e?.stack??(e?.message&&plainJSON(e))).filter(e=>e);return{
 name:shortened(r==="Error"&&e instanceof Error&&s.name||r,80),message:shortened([...new Set(n)].filter(e=>e).join(": "),
-1e3),detail:a.map(e=>shortened(e,4e3/a.length)).join("\nCaused by: ")}}catch{return{name:"Error",
+1e3),detail:o.map(e=>shortened(e,4e3/o.length)).join("\nCaused by: ")}}catch{return{name:"Error",
 message:Object.prototype.toString.call(e),detail:""}}}function variable(e,t=false){try{
 const n=t||typeof Deno==="undefined"||Deno.permissions.querySync({name:"env",variable:e}).state==="granted";
 return n?process.env[e]:undefined}catch{return undefined}}const randomName=()=>globalThis.crypto?.randomUUID?.()??[
@@ -52,9 +55,9 @@ function checkOptions(e,t,n){const r=n.split(" ");for(const s of typeof t==="obj
 !r.includes(s))warn(`${e} ignores the option '${s}'; it knows ${r.join(", ")}`)}}function inBackground(e){
 const t=e.catch(()=>undefined);const n=globalThis;try{const r=n[Symbol.for("@next/request-context")]??n[Symbol.for(
 "@vercel/request-context")];if(s.waitUntil)s.waitUntil(t);else r?.get?.()?.waitUntil?.(t)}catch{}}function batched(n,r){
-let s=[];let a=0;let o=0;async function sendLater(){o=Math.max(a+n,clock());await sleep(Math.min(o-clock(),n));a=clock()
+let s=[];let o=0;let a=0;async function sendLater(){a=Math.max(o+n,clock());await sleep(Math.min(a-clock(),n));o=clock()
 const e=s;s=[];while(e.length){let n=0;const t=e.findIndex((e,t)=>(n+=e.length)>3e5||t===1e3);await r(`[${e.splice(0,
-t>0?t:e.length)}]`)}}return e=>{if(!s.length||clock()>o+1e3)inBackground(sendLater());if(s.length<1e4)s.push(
+t>0?t:e.length)}]`)}}return e=>{if(!s.length||clock()>a+1e3)inBackground(sendLater());if(s.length<1e4)s.push(
 JSON.stringify(e))}}return{warn:warn,checkOptions:checkOptions,inBackground:inBackground,batched:batched}}
 const connectionTime=3e3;const lateTime=5e3;function lateAnswer(e,t){const n=after(lateTime,t);return e.then(async e=>({
 status:e.status,headers:e.headers,text:await e.text()})).catch(()=>undefined).finally(()=>clearTimeout(n))}
@@ -63,180 +66,181 @@ function connect(t){const e=platformOf(t);const{warn:l,inBackground:i}=e;let n;l
 if(b&&/[^ -~]/.test(b)){l("TRIBE_TOKEN has a character that no token has, and is not sent");b=undefined}const e=(
 t.url??variable("TRIBE_URL",true)??"").split(",");return n=e.map(e=>e.trim().replace(/\/+$/,"")).filter(e=>e).map(e=>({
 url:e.includes("://")?e:`http://${e}`,idle:[],distance:0,failingSince:0,askAgainAt:0}))}async function exchange(e,t,n,r
-){const s=clock();e.idle=e.idle.filter(e=>s-e<connectionTime);const a=e.idle.pop()===undefined;const o=(
-!e.failingSince&&r.patience||250)+(a?750:0);const i=o+e.distance*(a?3:1)+(r.wait??0);const c=new AbortController;
+){const s=clock();e.idle=e.idle.filter(e=>s-e<connectionTime);const o=e.idle.pop()===undefined;const a=(
+!e.failingSince&&r.patience||250)+(o?750:0);const i=a+e.distance*(o?3:1)+(r.wait??0);const c=new AbortController;
 const l=()=>new Error(`no answer in ${i} ms`);const u=()=>c.abort(l());let d=u;if(r.signal?.aborted)u();
 r.signal?.addEventListener("abort",u);let f=after(i/2,()=>{const e=clock()+i/2;f=after(i/2,()=>{f=after(clock(
-)>e+100?o:0,d)})});try{const h=fetch(e.url+n,{method:t,headers:{"X-Request-Timeout":`${Math.round(o*.8)}ms`,...b&&{
+)>e+100?a:0,d)})});try{const h=fetch(e.url+n,{method:t,headers:{"X-Request-Timeout":`${Math.round(a*.8)}ms`,...b&&{
 Authorization:`Bearer ${b}`},...r.body!==undefined&&{"Content-Type":"application/json"},...r.headers},
 ...r.body!==undefined&&{body:r.body},signal:c.signal,cache:"no-store"});const p=await new Promise((e,t)=>{h.then(e,t);
 d=()=>{t(l());if(r.onGivenUp)r.onGivenUp(lateAnswer(h,u));else u()}});clearTimeout(f);f=after(1e4,u);const{status:m,
-headers:w}=p;const g=await p.text();if(m===503&&/^(draining|joining|refused)|"code":"draining"/.test(g)){
-throw new Error("it does not serve now")}const y=w.get("Content-Type")?.includes("html")&&!w.has("Cache-Status");if(
-y&&m!==413)throw new Error(`a web page came back, with status ${m}`);e.idle.push(clock());e.distance=Math.max(Math.min(
-e.distance||500,clock()-s),1);e.failingSince=0;return{status:m,headers:w,text:g}}finally{clearTimeout(f);
+headers:w}=p;const y=await p.text();if(m===503&&/^(draining|joining|refused)|"code":"draining"/.test(y)){
+throw new Error("it does not serve now")}const g=w.get("Content-Type")?.includes("html")&&!w.has("Cache-Status");if(
+g&&m!==413)throw new Error(`a web page came back, with status ${m}`);e.idle.push(clock());e.distance=Math.max(Math.min(
+e.distance||500,clock()-s),1);e.failingSince=0;return{status:m,headers:w,text:y}}finally{clearTimeout(f);
 r.signal?.removeEventListener("abort",u)}}async function askNode(n,e,r,s){for(let t=n.distance>0;;t=false){try{
-return await exchange(n,e,r,s)}catch(e){if(isSignal(e))throw e;const{message:a}=describe(e);const o=`${n.url.replace(
-/\/\/.*@/,"//")}: ${a.replace(/\/\/\S*@/,"//")}`;if(s.signal?.aborted)throw new TribeError(o);n.idle=[];
-const i=/ECONNRESET|EPIPE|other side closed/.test(a);if(i)s.onGivenUp?.(Promise.resolve(undefined));if(t&&i)continue;
+return await exchange(n,e,r,s)}catch(e){if(isSignal(e))throw e;const{message:o}=describe(e);const a=`${n.url.replace(
+/\/\/.*@/,"//")}: ${o.replace(/\/\/\S*@/,"//")}`;if(s.signal?.aborted)throw new TribeError(a);n.idle=[];
+const i=/ECONNRESET|EPIPE|other side closed/.test(o);if(i)s.onGivenUp?.(Promise.resolve(undefined));if(t&&i)continue;
 const c=clock();n.failingSince||=c;n.askAgainAt=c+Math.min(Math.max(c-n.failingSince,500),1e4);if(
-!n.distance||/cert/i.test(a))l(`cannot reach ${o}`,n.url);throw new TribeError(o)}}}async function ask(e,t,n={}){
+!n.distance||/cert/i.test(o))l(`cannot reach ${a}`,n.url);throw new TribeError(a)}}}async function ask(e,t,n={}){
 const r=allNodes();if(!r.length)throw new TribeError("TRIBE_URL is not set",0,"no_url");const s=r.filter(
-e=>e.failingSince);for(const o of s.filter(e=>e.askAgainAt<clock())){o.askAgainAt=clock()+1e4;i(askNode(o,"GET",
-"/readyz",{}))}let a="none did lately";for(const o of[...r.filter(e=>!e.failingSince),...n.insist?s:[]]){try{
-return await askNode(o,e,t,n)}catch(e){if(!(e instanceof TribeError))throw e;a=e.message;if(n.signal?.aborted)break}}
-throw new TribeError(`No Tribe node answers (${a})`)}async function tryToAsk(e,t,n){const r=await ask(e,t,n).catch(e=>{
+e=>e.failingSince);for(const a of s.filter(e=>e.askAgainAt<clock())){a.askAgainAt=clock()+1e4;i(askNode(a,"GET",
+"/readyz",{}))}let o="none did lately";for(const a of[...r.filter(e=>!e.failingSince),...n.insist?s:[]]){try{
+return await askNode(a,e,t,n)}catch(e){if(!(e instanceof TribeError))throw e;o=e.message;if(n.signal?.aborted)break}}
+throw new TribeError(`No Tribe node answers (${o})`)}async function tryToAsk(e,t,n){const r=await ask(e,t,n).catch(e=>{
 if(isSignal(e))throw e;return undefined});if(!r||r.status<400||[404,409].includes(r.status))return r;const{status:s,
-code:a,message:o}=problemOf(r);if(s<500)l(`a node refuses ${e} ${t.replace(/\?.*/,"")}: ${o}`,a+s);return undefined}
+code:o,message:a}=problemOf(r);if(s<500)l(`a node refuses ${e} ${t.replace(/\?.*/,"")}: ${a}`,o+s);return undefined}
 return{...e,ask:ask,tryToAsk:tryToAsk,hasNodes:()=>allNodes().length>0}}function problemOf({status:e,text:t}){let n={};
-try{n=Object(JSON.parse(t))}catch{}const{title:r="Refused",detail:s="no reason given",code:a="unknown",errors:o=[]}=n;
-const i=o.map(e=>`${e.pointer??e.parameter??e.header??""} ${e.detail}`.trim());return new TribeError(
-`${e} ${r}: ${i.join("; ")||s}`,e,a)}const leaseField="X-Tribe-Refresh";const loadTime=2e4;const memoryMax=8e6;
-const memoryTime=6e4;function cacheOver({tryToAsk:c,inBackground:l,hasNodes:o,warn:a,checkOptions:i}){const s=new Map;
+try{n=Object(JSON.parse(t))}catch{}const{title:r="Refused",detail:s="no reason given",code:o="unknown",errors:a=[]}=n;
+const i=a.map(e=>`${e.pointer??e.parameter??e.header??""} ${e.detail}`.trim());return new TribeError(
+`${e} ${r}: ${i.join("; ")||s}`,e,o)}const leaseField="X-Tribe-Refresh";const loadTime=2e4;const memoryMax=8e6;
+const memoryTime=6e4;function cacheOver({tryToAsk:c,inBackground:l,hasNodes:a,warn:o,checkOptions:i}){const s=new Map;
 let u=0;const d=new Map;let f=0;function forget(e){u-=s.get(e)?.text.length??0;s.delete(e)}function remember(e,t,n){
-forget(e);s.set(e,{text:t,until:clock()+(o()?Math.min(n,memoryTime):n)});u+=t.length;for(const r of s.keys()){if(
+forget(e);s.set(e,{text:t,until:clock()+(a()?Math.min(n,memoryTime):n)});u+=t.length;for(const r of s.keys()){if(
 u<=memoryMax)break;forget(r)}}function recall(e){const t=s.get(e);return t&&t.until>clock()?t.text:undefined}
 function rememberAnswer(e,{headers:t,text:n}){const r=/ttl=(-?\d+)/.exec(t.get("Cache-Status")??"")?.[1];remember(e,n,
 r===undefined?Infinity:Number(r)*1e3)}function readOptions(t,e){i(t,e,"ttl stale tags");try{const n=inMilliseconds(
 e.ttl??Infinity,"ttl");const r=inMilliseconds(e.stale??0,"stale");if(n<=0)throw new Error(
 `ttl: ${e.ttl} is over at once`);const s=[n<Infinity&&`ttl=${spanText(n)}`,n<Infinity&&r>0&&`stale=${spanText(Math.min(r
 ,3650*864e5))}`,e.tags?.length&&`tags=${[e.tags].flat().map(segment)}`];return{ttl:n,query:s.filter(e=>e).join("&")}
-}catch(e){a(`${t} caches nothing: ${describe(e).message}`);return undefined}}function textOf(e){try{return encode(e,true
-,a).text}catch(e){a(`cannot cache this value: ${describe(e).message}`);return undefined}}const h=(e,t)=>c("DELETE",
+}catch(e){o(`${t} caches nothing: ${describe(e).message}`);return undefined}}function textOf(e){try{return encode(e,true
+,o).text}catch(e){o(`cannot cache this value: ${describe(e).message}`);return undefined}}const h=(e,t)=>c("DELETE",
 `/v1/cache/${segment(e)}/refresh`,{headers:{[leaseField]:t},insist:true});async function store(e,t,{query:n},r){
 const s=await c("PUT",`/v1/cache/${segment(e)}?${n}`,{body:t,patience:1e3,...r&&{headers:{[leaseField]:r}}});if(r&&!s
-)await h(e,r);return s!==undefined&&s.status<300}async function loadAndStore(e,t,n,r){const s=f;let a;try{
-const o=await t();if(returnedError(o))return()=>o;a=textOf(o);if(a===undefined)return()=>o}finally{if(r&&a===undefined
-)l(h(e,r))}if(f===s)remember(e,a,n.ttl);if(r)l(store(e,a,n,r));return()=>decode(a)}async function refresh(e,t,n,r){try{
-const s=(await loadAndStore(e,t,n,r))();const a=returnedError(s);if(a&&statusOf(a)!==404)throw a;if(!a&&s!==undefined
-)return}catch(a){if(!isNotFound(a))throw a}forget(e);await c("DELETE",`/v1/cache/${segment(e)}`,{patience:1e3})}
+)await h(e,r);return s!==undefined&&s.status<300}async function loadAndStore(e,t,n,r){const s=f;let o;try{
+const a=await t();if(returnedError(a))return()=>a;o=textOf(a);if(o===undefined)return()=>a}finally{if(r&&o===undefined
+)l(h(e,r))}if(f===s)remember(e,o,n.ttl);if(r)l(store(e,o,n,r));return()=>decode(o)}async function refresh(e,t,n,r){try{
+const s=(await loadAndStore(e,t,n,r))();const o=returnedError(s);if(o&&statusOf(o)!==404)throw o;if(!o&&s!==undefined
+)return}catch(o){if(!isNotFound(o))throw o}forget(e);await c("DELETE",`/v1/cache/${segment(e)}`,{patience:1e3})}
 async function findOrLoad(n,e,t){let r=false;function onGivenUp(e){r=true;l(e.then(async e=>{const t=e?.headers.get(
-leaseField);if(t)await h(n,t)}))}const s=`/v1/cache/${segment(n)}?refresh=${spanText(loadTime)}`;let a=await c("GET",s,{
-onGivenUp:onGivenUp});if(a?.status===404&&!a.headers.has(leaseField)&&!r){a=await c("GET",`${s}&wait=${spanText(loadTime
-)}`,{wait:loadTime,onGivenUp:onGivenUp})}const o=a?.headers.get(leaseField);if(a?.status===200){const{text:i}=a;
-rememberAnswer(n,a);if(o)l(refresh(n,e,t,o));return()=>decode(i)}const i=a?undefined:recall(n);
-return i===undefined?loadAndStore(n,e,t,o):()=>decode(i)}function share(e,t,n=false){const r=d.get(e);const s=(
-r?.until??0)-clock();if(r&&s>0){const o=r.found.catch(e=>isSignal(e)?t():Promise.reject(e));return n?o:within(s+10,o,(
-)=>share(e,t,true))}const a=t().finally(()=>{if(d.get(e)?.found===a)d.delete(e)});d.set(e,{found:a,until:clock(
-)+loadTime});return a}function hasChanged(e){f++;for(const t of e===undefined?[...s.keys()]:[e])forget(t);if(
+leaseField);if(t)await h(n,t)}))}const s=`/v1/cache/${segment(n)}?refresh=${spanText(loadTime)}`;let o=await c("GET",s,{
+onGivenUp:onGivenUp});if(o?.status===404&&!o.headers.has(leaseField)&&!r){o=await c("GET",`${s}&wait=${spanText(loadTime
+)}`,{wait:loadTime,onGivenUp:onGivenUp})}const a=o?.headers.get(leaseField);if(o?.status===200){const{text:i}=o;
+rememberAnswer(n,o);if(a)l(refresh(n,e,t,a));return()=>decode(i)}const i=o?undefined:recall(n);
+return i===undefined?loadAndStore(n,e,t,a):()=>decode(i)}function share(e,t,n=false){const r=d.get(e);const s=(
+r?.until??0)-clock();if(r&&s>0){const a=r.found.catch(e=>isSignal(e)?t():Promise.reject(e));return n?a:within(s+10,a,(
+)=>share(e,t,true))}const o=t().finally(()=>{if(d.get(e)?.found===o)d.delete(e)});d.set(e,{found:o,until:clock(
+)+loadTime});return o}function hasChanged(e){f++;for(const t of e===undefined?[...s.keys()]:[e])forget(t);if(
 e===undefined)d.clear();else d.delete(e)}async function remove(e,t){const n=await c("DELETE",e,{
-patience:t===undefined?5e3:2e3,insist:true});hasChanged(t);return n?n.status<300:!o()}return{async cacheWithRefresh(e,t,
+patience:t===undefined?5e3:2e3,insist:true});hasChanged(t);return n?n.status<300:!a()}return{async cacheWithRefresh(e,t,
 n={}){const r=readOptions("cacheWithRefresh",n);return r?(await share(e,()=>findOrLoad(e,t,r)))():t()},async get(e){
 const t=await c("GET",`/v1/cache/${segment(e)}`);if(t?.status===200)rememberAnswer(e,t);else if(t)forget(e);
 const n=t?.status===200?t.text:recall(e);return n===undefined?null:decode(n)},async set(e,t,n={}){const r=readOptions(
-"set",n);const s=textOf(t);if(!r||s===undefined)return false;const a=await store(e,s,r);hasChanged(e);remember(e,s,r.ttl
-);return a||!o()},del:e=>remove(`/v1/cache/${segment(e)}`,e),invalidate(t){i("invalidate",t,"tag prefix");const e=["tag"
+"set",n);const s=textOf(t);if(!r||s===undefined)return false;const o=await store(e,s,r);hasChanged(e);remember(e,s,r.ttl
+);return o||!a()},del:e=>remove(`/v1/cache/${segment(e)}`,e),invalidate(t){i("invalidate",t,"tag prefix");const e=["tag"
 ,"prefix"].filter(e=>t[e]!==undefined);return remove(`/v1/cache?${e.map(e=>`${e}=${segment(t[e])}`).join("&")}`)}}}
 const restartTime=2e3;const typedTag="tribe:typed";const payloadOf=({payload:e,tags:t})=>t?.includes(typedTag)?decode(
 JSON.stringify(e)):e;const isPassing=e=>e instanceof TribeError&&(e.status>=500||e.status===429||["unreachable",
-"idempotency_key_in_flight"].includes(e.code));function jobRequestsOver({ask:o}){const a=new Set;async function insist(e
-,t,n,r={}){const s=t&&{body:JSON.stringify(t)};for(let t=100;;t=Math.min(t*2,2e3)){try{const a=await o(r.method??(
-s?"POST":"GET"),e,{patience:5e3,...r,...s,insist:true});if(a.status>=300)throw problemOf(a);return JSON.parse(
-a.text||"{}")}catch(e){if(!isPassing(e)||clock()+t>n||r.signal?.aborted)throw e}await sleep(t*(.5+Math.random()/2))}}
-async function askQueue(t,e,n,r){try{const s=await insist(e,n,clock()+(a.has(t)?0:restartTime),r);a.delete(t);return s
-}catch(e){if(isPassing(e))a.add(t);throw e}}return{insist:insist,askQueue:askQueue}}function jobsOver({warn:i},{
+"idempotency_key_in_flight"].includes(e.code));function jobRequestsOver({ask:a}){const o=new Set;async function insist(e
+,t,n,r={}){const s=t&&{body:JSON.stringify(t)};for(let t=100;;t=Math.min(t*2,2e3)){try{const o=await a(r.method??(
+s?"POST":"GET"),e,{patience:5e3,...r,...s,insist:true});if(o.status>=300)throw problemOf(o);return JSON.parse(
+o.text||"{}")}catch(e){if(!isPassing(e)||clock()+t>n||r.signal?.aborted)throw e}await sleep(t*(.5+Math.random()/2))}}
+async function askQueue(t,e,n,r){try{const s=await insist(e,n,clock()+(o.has(t)?0:restartTime),r);o.delete(t);return s
+}catch(e){if(isPassing(e))o.add(t);throw e}}return{insist:insist,askQueue:askQueue}}function jobsOver({warn:i},{
 insist:d,askQueue:c}){const s=(e,t,n)=>d(e,t,clock()+restartTime,n).catch(e=>{if(e instanceof TribeError&&[404,409
-].includes(e.status))return null;throw e});const a=(e,t,n,r=0)=>s(`/v1/jobs/${segment(e)}${t}`,n,{wait:r});const f=(e,
+].includes(e.status))return null;throw e});const o=(e,t,n,r=0)=>s(`/v1/jobs/${segment(e)}${t}`,n,{wait:r});const f=(e,
 t="default")=>`/v1/queues/${segment(t)}/schedules/${segment(e)}`;function jobOf(e,t,{delay:n,unique:r,...s}){if(
-s.runAt instanceof Date&&Number.isNaN(+s.runAt))throw optionError("runAt is an invalid Date");const{text:a,hasTypes:o
-}=encode(t,false,i);return{type:e,payload:t,...s,...o&&{payload:JSON.parse(a),tags:[...s.tags??[],typedTag]},
-...n!==undefined&&{delay:spanText(Math.max(inMilliseconds(n,"delay"),0))},...r!==undefined&&{unique:{key:r,
-until:"finished"}}}}return{async enqueue(e,t,{idempotencyKey:n,...r}={}){const s=`/v1/jobs${n?"":"?keyFor=10m"}`;
-const a=n?String(n).replace(/[^ -~]+/g,segment):newKey();const{id:o,duplicate:i}=await c(r.queue??"default",s,jobOf(e,t,
-r),{headers:{"Idempotency-Key":a}});return{id:o,duplicate:i===true}},async schedule(e,t,n,r,s={}){const{queue:a,
-timeZone:o,misfire:i,...c}=s;const l={cron:t,timeZone:o,misfire:i,job:jobOf(n,r,c)};const{next:u}=await d(f(e,a),l,
-clock()+restartTime,{method:"PUT"});return{next:u}},unschedule:async(e,t={})=>await s(f(e,t.queue),undefined,{
-method:"DELETE"})!==null,async getJob(e,t={}){const n=Math.max(inMilliseconds(t.wait??0,"wait"),0);const r=e?await a(e,
-n?`?wait=${spanText(n)}`:"",undefined,n):null;return r&&{...r,payload:payloadOf(r)}},cancelJob:async e=>await a(e,
-"/cancel",{})!==null,retryJob:async e=>await a(e,"/retry",{})!==null}}const newKey=()=>`${Date.now().toString(36
-)}-${randomName()}`;const bytesOf=e=>Uint8Array.from(atob(e),e=>e.charCodeAt(0));async function isSigned(t,e,n){const[r,
-s,a]=["id","timestamp","signature"].map(e=>t.get(`webhook-${e}`)??"");if(!(Math.abs(Date.now()/1e3-+s)<300))return false
-const o=(new TextEncoder).encode(`${r}.${s}.${e}`);for(const[,i]of n.matchAll(/whsec_([\w+/=]+)/g)){
-const c=await crypto.subtle.importKey("raw",bytesOf(i),{name:"HMAC",hash:"SHA-256"},false,["verify"]);for(const[,l
-]of a.matchAll(/v1,([a-z\d+/]{43}=)/gi)){if(await crypto.subtle.verify("HMAC",c,bytesOf(l),o))return true}}return false}
+s.runAt instanceof Date&&Number.isNaN(+s.runAt))throw optionError("runAt is an invalid Date");const{text:o,hasTypes:a
+}=encode(t,false,i);warnOfLosses([s.onComplete,s.onDead],i);return{type:e,payload:t,...s,...a&&{payload:JSON.parse(o),
+tags:[...s.tags??[],typedTag]},...n!==undefined&&{delay:spanText(Math.max(inMilliseconds(n,"delay"),0))},
+...r!==undefined&&{unique:{key:r,until:"finished"}}}}return{async enqueue(e,t,{idempotencyKey:n,...r}={}){
+const s=`/v1/jobs${n?"":"?keyFor=10m"}`;const o=n?String(n).replace(/[^ -~]+/g,segment):newKey();const{id:a,duplicate:i
+}=await c(r.queue??"default",s,jobOf(e,t,r),{headers:{"Idempotency-Key":o}});return{id:a,duplicate:i===true}},
+async schedule(e,t,n,r,s={}){const{queue:o,timeZone:a,misfire:i,...c}=s;const l={cron:t,timeZone:a,misfire:i,job:jobOf(n
+,r,c)};const{next:u}=await d(f(e,o),l,clock()+restartTime,{method:"PUT"});return{next:u}},unschedule:async(e,t={}
+)=>await s(f(e,t.queue),undefined,{method:"DELETE"})!==null,async getJob(e,t={}){const n=Math.max(inMilliseconds(
+t.wait??0,"wait"),0);const r=e?await o(e,n?`?wait=${spanText(n)}`:"",undefined,n):null;return r&&{...r,
+payload:payloadOf(r)}},cancelJob:async e=>await o(e,"/cancel",{})!==null,retryJob:async e=>await o(e,"/retry",{})!==null
+}}const newKey=()=>`${Date.now().toString(36)}-${randomName()}`;const bytesOf=e=>Uint8Array.from(atob(e),
+e=>e.charCodeAt(0));async function isSigned(t,e,n){const[r,s,o]=["id","timestamp","signature"].map(e=>t.get(
+`webhook-${e}`)??"");if(!(Math.abs(Date.now()/1e3-+s)<300))return false;const a=(new TextEncoder).encode(
+`${r}.${s}.${e}`);for(const[,i]of n.matchAll(/whsec_([\w+/=]+)/g)){const c=await crypto.subtle.importKey("raw",bytesOf(i
+),{name:"HMAC",hash:"SHA-256"},false,["verify"]);for(const[,l]of o.matchAll(/v1,([a-z\d+/]{43}=)/gi)){if(
+await crypto.subtle.verify("HMAC",c,bytesOf(l),a))return true}}return false}
 const workOptions="queue concurrency lease timeout isFailure keepResult waitsForBreakers";const resultMax=65536;
-const pauseMax=1e4;function workersOver({warn:b,checkOptions:a},{insist:u,askQueue:k}){function kept(e){try{
+const pauseMax=1e4;function workersOver({warn:b,checkOptions:o},{insist:u,askQueue:k}){function kept(e){try{
 const t=plainJSON(e)??"null";if((new TextEncoder).encode(t).length>resultMax)throw new Error("it has more than 64 KiB");
-return{result:JSON.parse(t)}}catch(e){b(`the result of a job is not kept: ${describe(e).message}`);return{}}}
-async function attempt(e,t,n){const{token:r,payload:s,...a}=e;try{const o=await limited(t.timeout,n,()=>t.handler(
-payloadOf(e),{...a,signal:n.signal}));const i=returnedError(o,t.isFailure);if(i)throw i;return{word:"complete",
-report:t.keepResult?kept(o):{}}}catch(i){if(isSignal(i)){b(
+warnOfLosses(e,b);return{result:JSON.parse(t)}}catch(e){b(`the result of a job is not kept: ${describe(e).message}`);
+return{}}}async function attempt(e,t,n){const{token:r,payload:s,...o}=e;try{const a=await limited(t.timeout,n,(
+)=>t.handler(payloadOf(e),{...o,signal:n.signal}));const i=returnedError(a,t.isFailure);if(i)throw i;return{
+word:"complete",report:t.keepResult?kept(a):{}}}catch(i){if(isSignal(i)){b(
 `the handler of '${e.type}' ended with a signal of Next.js, so its job stays in the queue`);return{word:"release",
 report:{retryIn:"1m"},error:i}}const{name:c,...l}=describe(i);if(Object(i).code==="breaker_open"&&t.waitsForBreakers){
 return{word:"release",report:{retryIn:"5s"}}}const u=Object(i).isDiscard===true||c==="Discard";return{word:"fail",
 report:{error:{class:c,...l},...u&&{retry:false}},error:i}}}async function perform(e,t){const{token:n}=e;const{lease:r
-}=t;const s=`/v1/jobs/${segment(e.id)}`;const a=new AbortController;let o=clock();const i=setInterval(()=>{u(
-`${s}/extend`,{token:n,lease:spanText(r)},clock()+r/3).then(()=>{o=clock()},e=>{if([404,409].includes(e.status)||clock(
-)>o+r)a.abort()})},r/3);const c=await attempt(e,t,a).finally(()=>clearInterval(i));const l=await u(`${s}/${c.word}`,{
+}=t;const s=`/v1/jobs/${segment(e.id)}`;const o=new AbortController;let a=clock();const i=setInterval(()=>{u(
+`${s}/extend`,{token:n,lease:spanText(r)},clock()+r/3).then(()=>{a=clock()},e=>{if([404,409].includes(e.status)||clock(
+)>a+r)o.abort()})},r/3);const c=await attempt(e,t,o).finally(()=>clearInterval(i));const l=await u(`${s}/${c.word}`,{
 token:n,...c.report},clock()+r).then(()=>true,()=>false);return{...c,isNoted:l}}async function work(t,e,n,r){const{
-queue:s="default",concurrency:a=1,max:o=Infinity}=n;const i=inMilliseconds(n.lease??"30s","lease");const c={...n,
+queue:s="default",concurrency:o=1,max:a=Infinity}=n;const i=inMilliseconds(n.lease??"30s","lease");const c={...n,
 handler:e,lease:i,timeout:inMilliseconds(n.timeout??Infinity,"timeout")};const l=r?2e4:0;const u=r?Infinity:clock(
 )+inMilliseconds(n.time??"50s","time");const d=`${variable("HOSTNAME")||"client"}-${randomName().slice(-6)}`;const f={
 done:0,failed:0};const h=new Set;let[p,m]=[0,0];let w;function start(e){const r=perform(e,c).then(({word:e,error:t,
 isNoted:n})=>{h.delete(r);if(e==="release")w??=t;else f[n&&e==="complete"?"done":"failed"]++;if(isRateLimit(t))m=clock(
-)+Math.min(retryAfterOf(t)??1e3,pauseMax)});h.add(r);p++}while(p<o&&Math.max(clock(),m)<u&&!r?.aborted){if(m>clock()
-)await sleep(m-clock());const g=h.size>0;let e=[];try{({jobs:e}=await k(s,`/v1/queues/${segment(s)}/lease`,{worker:d,
-types:[t],max:Math.min(a-h.size,o-p,1e3),lease:spanText(i),wait:spanText(l)},{wait:l,signal:r}))}catch(e){if(!r&&!p
+)+Math.min(retryAfterOf(t)??1e3,pauseMax)});h.add(r);p++}while(p<a&&Math.max(clock(),m)<u&&!r?.aborted){if(m>clock()
+)await sleep(m-clock());const y=h.size>0;let e=[];try{({jobs:e}=await k(s,`/v1/queues/${segment(s)}/lease`,{worker:d,
+types:[t],max:Math.min(o-h.size,a-p,1e3),lease:spanText(i),wait:spanText(l)},{wait:l,signal:r}))}catch(e){if(!r&&!p
 )throw e;if(isSignal(e))w=e;if(!r||r.aborted)break;if(!isPassing(e))b(`the worker for '${t}' gets no jobs: ${describe(e
-).message}`);await sleep(1e3)}e.forEach(start);const y=!e.length&&!r;if(y&&!g)break;if(h.size&&(y||h.size>=a)
-)await Promise.race(h)}await Promise.all(h);if(w&&!r)throw w;return f}return{processQueue(e,t,n={}){a("processQueue",n,
+).message}`);await sleep(1e3)}e.forEach(start);const g=!e.length&&!r;if(g&&!y)break;if(h.size&&(g||h.size>=o)
+)await Promise.race(h)}await Promise.all(h);if(w&&!r)throw w;return f}return{processQueue(e,t,n={}){o("processQueue",n,
 `${workOptions} max time`);return work(e,t,n)},receive:(f,h={})=>async e=>{const t=await e.text();
 const n=h.key??variable("TRIBE_SIGNING_KEY",true);if(!n)b("receive refuses all jobs: set TRIBE_SIGNING_KEY");if(
 !n||!await isSigned(e.headers,t,n))return new Response("Wrong signature",{status:401});const r=JSON.parse(t);if(
 !Object.keys(f).includes(r.type))return new Response(`No handler for '${r.type}'`,{status:501});const s={...h,handler:f[
-r.type],lease:0};const a=inMilliseconds(h.timeout??Infinity,"timeout");const{word:o,report:i,error:c}=await attempt(r,{
-...s,timeout:a},new AbortController);if(isSignal(c))throw c;const{result:l,retry:u}=Object(i);const d=retryAfterOf(c);
-return new Response(JSON.stringify(o==="complete"?l:i),{status:o==="complete"?200:u===false?410:500,headers:d?{
-"Retry-After":`${Math.ceil(d/1e3)}`}:{}})},worker(t,e,n={}){a("worker",n,workOptions);const r=new AbortController;
+r.type],lease:0};const o=inMilliseconds(h.timeout??Infinity,"timeout");const{word:a,report:i,error:c}=await attempt(r,{
+...s,timeout:o},new AbortController);if(isSignal(c))throw c;const{result:l,retry:u}=Object(i);const d=retryAfterOf(c);
+return new Response(JSON.stringify(a==="complete"?l:i),{status:a==="complete"?200:u===false?410:500,headers:d?{
+"Retry-After":`${Math.ceil(d/1e3)}`}:{}})},worker(t,e,n={}){o("worker",n,workOptions);const r=new AbortController;
 const s=work(t,e,n,r.signal).catch(e=>b(`the worker for '${t}' cannot start: ${describe(e).message}`));return{
 async stop(){r.abort();await s}}}}}const verdictTime=5e3;const doubtTime=200;const ownRule={calls:20,window:3e4,
-inARow:5,openFor:5e3};function ownBreaker(){let s=[];let a={since:0,count:0};let o=0;return{allows(){if(clock()<o
-)return false;if(o)o=clock()+ownRule.openFor;return true},note(e){const t=clock();if(!e&&o){o=0;s=[]}a={
-since:a.count?a.since:t,count:e?a.count+1:0};s=[...s,{at:t,failed:e}].slice(-ownRule.calls).filter(
+inARow:5,openFor:5e3};function ownBreaker(){let s=[];let o={since:0,count:0};let a=0;return{allows(){if(clock()<a
+)return false;if(a)a=clock()+ownRule.openFor;return true},note(e){const t=clock();if(!e&&a){a=0;s=[]}o={
+since:o.count?o.since:t,count:e?o.count+1:0};s=[...s,{at:t,failed:e}].slice(-ownRule.calls).filter(
 e=>t-e.at<ownRule.window);const n=s.length===ownRule.calls&&s.filter(e=>e.failed).length*2>=s.length;
-const r=a.count>=ownRule.inARow&&t-a.since>ownRule.window;if(n||r)o=t+ownRule.openFor}}}function makeBreaker(u,e,c){
-const{tryToAsk:s,batched:t,checkOptions:d,inBackground:n}=e;const a=`/v1/breakers/${segment(u)}`;const l=ownBreaker();
+const r=o.count>=ownRule.inARow&&t-o.since>ownRule.window;if(n||r)a=t+ownRule.openFor}}}function makeBreaker(u,e,c){
+const{tryToAsk:s,batched:t,checkOptions:d,inBackground:n}=e;const o=`/v1/breakers/${segment(u)}`;const l=ownBreaker();
 let f={state:"",heardAt:0,deniedUntil:0};let h;let p=0;function hear(e){if(e?.status!==200||!e.headers.get(
 "Content-Type")?.includes("json"))return undefined;const t=JSON.parse(e.text);const{state:n,retryAfter:r="5s"}=t;
-const s=clock();const a=n==="open"||n==="forced_open"||t.allow===false;f={state:n,heardAt:s,
-deniedUntil:a?s+inMilliseconds(r,"retryAfter"):0};h=t.slowAfter&&inMilliseconds(t.slowAfter,"slowAfter");return t}
-const m=t(200,async e=>{hear(await s("POST",`${a}/report`,{body:`{"reports":${e}}`}))});const r=e=>n(e.then(async e=>{
+const s=clock();const o=n==="open"||n==="forced_open"||t.allow===false;f={state:n,heardAt:s,
+deniedUntil:o?s+inMilliseconds(r,"retryAfter"):0};h=t.slowAfter&&inMilliseconds(t.slowAfter,"slowAfter");return t}
+const m=t(200,async e=>{hear(await s("POST",`${o}/report`,{body:`{"reports":${e}}`}))});const r=e=>n(e.then(async e=>{
 const{state:t,token:n}=JSON.parse(e?.status===200?e.text:"{}");if(t!=="half_open"||!n)return;const r=JSON.stringify({
-reports:[{token:n,outcome:"ignored",duration:spanText(0)}]});await s("POST",`${a}/report`,{body:r,insist:true})}));
+reports:[{token:n,outcome:"ignored",duration:spanText(0)}]});await s("POST",`${o}/report`,{body:r,insist:true})}));
 async function askPermission(){const e=clock();const t=e-f.heardAt;if(t<verdictTime&&e<f.deniedUntil)return{allow:false}
 const n=t<(f.heardAt<p+1e3?doubtTime:verdictTime);if(n&&["closed","disabled","observe"].includes(f.state))return{
-allow:true};return hear(await s("POST",`${a}/acquire`,{onGivenUp:r}))??{allow:l.allows()}}function watch(r){
-const s=performance.now();const a=f.state==="half_open";let o=false;function report(e,t){if(e==="failure"||e==="running"
+allow:true};return hear(await s("POST",`${o}/acquire`,{onGivenUp:r}))??{allow:l.allows()}}function watch(r){
+const s=performance.now();const o=f.state==="half_open";let a=false;function report(e,t){if(e==="failure"||e==="running"
 )p=clock();const n=spanText(Math.min(performance.now()-s,864e5));m({outcome:e,duration:n,...t,...r?{token:r}:{local:true
-},...o&&{wasRunning:o}})}const i=h&&after(h,()=>{report("running");o=true});return e=>{clearTimeout(i);if(e&&isSignal(
-e.error)){if(a||o)report("ignored");return}c.operation(u,!e,performance.now()-s);l.note(!!e&&(
+},...a&&{wasRunning:a}})}const i=h&&after(h,()=>{report("running");a=true});return e=>{clearTimeout(i);if(e&&isSignal(
+e.error)){if(o||a)report("ignored");return}c.operation(u,!e,performance.now()-s);l.note(!!e&&(
 e.isCertain||!isCallerError(e.error)));if(!e)return report("success");const{error:t,isCertain:n}=e;const r=retryAfterOf(
 t);report(!n&&isBadQuery(t)?"ignored":"failure",{class:describe(t).name,status:n||isDisguisedOutage(t
 )?undefined:statusOf(t),retryAfter:r&&spanText(r)})}}async function call(e,t,n){d("a breaker",n??{},
 "timeout throwCallerErrors throwIfTried isFailure");const r=inMilliseconds(n?.timeout??Infinity,"timeout");const{
-allow:s,token:a}=await askPermission();if(!s){if(t!==undefined)return t;throw new TribeError(
-`The circuit breaker '${u}' is open`,503,"breaker_open")}const o=watch(a);try{const i=new AbortController;
-const c=await limited(r,i,()=>n?e(i.signal):e());const l=returnedError(c,n?.isFailure);o(l&&{error:l,
-isCertain:!!n?.isFailure});return c}catch(l){o({error:l});if(t===undefined||isSignal(l)||n?.throwIfTried)throw l;if(
+allow:s,token:o}=await askPermission();if(!s){if(t!==undefined)return t;throw new TribeError(
+`The circuit breaker '${u}' is open`,503,"breaker_open")}const a=watch(o);try{const i=new AbortController;
+const c=await limited(r,i,()=>n?e(i.signal):e());const l=returnedError(c,n?.isFailure);a(l&&{error:l,
+isCertain:!!n?.isFailure});return c}catch(l){a({error:l});if(t===undefined||isSignal(l)||n?.throwIfTried)throw l;if(
 n?.throwCallerErrors&&isCallerError(l))throw l;return t}}return{call:call}}function breakersOver(n,r){const s=new Map;
 function breaker(e){const t=s.get(e)??makeBreaker(e,n,r);s.set(e,t);return t}return{breaker:breaker,
 safeStripeCall:breaker("stripe").call,safeEmailCall:breaker("email").call,safeDatabaseCall:breaker("database").call}}
 function metricsOver({tryToAsk:t,batched:e,inBackground:c}){const s=e(1e3,e=>t("POST","/v1/metrics/events",{
-body:`{"events":${e}}`,patience:1e3}));const a=e=>shortened(e,80)||"unknown";const r=e=>Math.min(Math.max(Number(e),0),
-864e5)/1e3||0;const o=e=>e>=100&&e<600?Math.floor(Number(e)):500;const l={request:(e,t,n)=>s({kind:"request",route:a(e),
-status:o(t),duration:r(n)}),query:e=>s({kind:"query",duration:r(e)}),user:e=>s({kind:"user",id:a(e)}),error(e,t){if(
-isSignal(e))return;const{name:n,message:r}=describe(e);s({kind:"error",class:a(n),message:shortened(r,500),...t&&{
-route:a(t)}})},operation:(e,t,n)=>s({kind:"operation",name:a(e),outcome:t?"success":"failure",duration:r(n)})};
-function withMetrics(r,i){return async(...a)=>{const o=performance.now();function count(n,r){const s=performance.now()-o
-const e=e=>{const t=i??routeOf(String(Object(a[0]).url),Object(e));if(r)l.error(r.error,t);l.request(t,n,s)};
-const t=i===undefined&&Object(a[1]).params;c((async()=>e(t?.then?await within(100,t,()=>({})):t))())}try{
-const e=await r(...a);count(e?.status??200);return e}catch(e){if(!isSignal(e))count(500,{error:e});const[,t,n
+body:`{"events":${e}}`,patience:1e3}));const o=e=>shortened(e,80)||"unknown";const r=e=>Math.min(Math.max(Number(e),0),
+864e5)/1e3||0;const a=e=>e>=100&&e<600?Math.floor(Number(e)):500;const l={request:(e,t,n)=>s({kind:"request",route:o(e),
+status:a(t),duration:r(n)}),query:e=>s({kind:"query",duration:r(e)}),user:e=>s({kind:"user",id:o(e)}),error(e,t){if(
+isSignal(e))return;const{name:n,message:r}=describe(e);s({kind:"error",class:o(n),message:shortened(r,500),...t&&{
+route:o(t)}})},operation:(e,t,n)=>s({kind:"operation",name:o(e),outcome:t?"success":"failure",duration:r(n)})};
+function withMetrics(r,i){return async(...o)=>{const a=performance.now();function count(n,r){const s=performance.now()-a
+const e=e=>{const t=i??routeOf(String(Object(o[0]).url),Object(e));if(r)l.error(r.error,t);l.request(t,n,s)};
+const t=i===undefined&&Object(o[1]).params;c((async()=>e(t?.then?await within(100,t,()=>({})):t))())}try{
+const e=await r(...o);count(e?.status??200);return e}catch(e){if(!isSignal(e))count(500,{error:e});const[,t,n
 ]=/^NEXT_(REDIRECT|NOT_FOUND|HTTP)[^]*?(?:;(\d{3});?)?$/.exec(Object(e).digest)??[];if(t)count(Number(n??(
 t==="REDIRECT"?307:404)));throw e}}}return{track:l,withMetrics:withMetrics}}
 const idLike=/^(\d+|[\da-f]{8}-[\da-f-]{27}|[\da-f]{24,}|(?=.*\d)([a-z\d]{20,}|[a-z]+_[a-z\d]{14,}))$/i;
-function routeOf(e,t){const r=e.replace(/^\w+:\/\/[^/]+|[?#].*/g,"").split("/");let s=r.length;for(const[a,o
-]of Object.entries(t).reverse()){const i=[o].flat().map(e=>unescaped(String(e)));let n=i.length?s-i.length:-1;while(
-n>=0&&i.some((e,t)=>unescaped(r[n+t])!==e))n--;if(n<0)continue;r.splice(n,i.length,`:${a}${Array.isArray(o)?"*":""}`);
+function routeOf(e,t){const r=e.replace(/^\w+:\/\/[^/]+|[?#].*/g,"").split("/");let s=r.length;for(const[o,a
+]of Object.entries(t).reverse()){const i=[a].flat().map(e=>unescaped(String(e)));let n=i.length?s-i.length:-1;while(
+n>=0&&i.some((e,t)=>unescaped(r[n+t])!==e))n--;if(n<0)continue;r.splice(n,i.length,`:${o}${Array.isArray(a)?"*":""}`);
 s=n}return r.map(e=>idLike.test(e)?":id":e).join("/")||"/"}function unescaped(e){try{return decodeURIComponent(e)}catch{
 return e}}const adminRoutes={"/api/health":["GET","HEAD"],"/api/admin/metrics":["GET","HEAD"],
 "/api/admin/circuit-breakers":["GET","HEAD","POST"]};const respond=(e,t)=>new Response(
@@ -246,9 +250,9 @@ typeof t==="string"?t:JSON.stringify(t),{status:e,headers:{"Content-Type":"appli
 e.method))return respond(405,{error:"Method not allowed"});const r=await l(e)===true;if(!r&&n!=="/api/health"
 )return respond(403,{error:"For administrators only"});const s=e.method==="POST";if(s&&!e.headers.get("Content-Type"
 )?.startsWith("application/json")){return respond(415,{error:"Send Content-Type: application/json"})}try{
-const a=await u(s?"POST":"GET",n,{patience:3e3,insist:true,...s&&{body:await e.text()}});if([401,403].includes(a.status)
-)throw problemOf(a);if(r)return respond(a.status,a.text);const{status:o,score:i}=JSON.parse(a.text);return respond(
-a.status,{status:i===undefined?"unknown":o,score:i})}catch(e){if(isSignal(e))throw e;const{message:c}=describe(e);d(
+const o=await u(s?"POST":"GET",n,{patience:3e3,insist:true,...s&&{body:await e.text()}});if([401,403].includes(o.status)
+)throw problemOf(o);if(r)return respond(o.status,o.text);const{status:a,score:i}=JSON.parse(o.text);return respond(
+o.status,{status:i===undefined?"unknown":a,score:i})}catch(e){if(isSignal(e))throw e;const{message:c}=describe(e);d(
 `${n} cannot be served: ${c}`,n);return respond(503,{status:"unknown",...r&&{error:c}})}};export function createTribe(
 e={}){const t=connect(e);const n=metricsOver(t);const r=jobRequestsOver(t);return{...cacheOver(t),...jobsOver(t,r),
 ...workersOver(t,r),...breakersOver(t,n.track),...n,adminHandler:adminOver(t)}}const standard=createTribe();

@@ -359,6 +359,9 @@ const shortened = (text: unknown, length: number) => String(text).slice(0, lengt
  */
 const marked = /^\$+(date|bigint|map|set):/
 
+const isBytes = (value: unknown) =>
+  ArrayBuffer.isView(value) || value instanceof ArrayBuffer || typeof Blob !== 'undefined' && value instanceof Blob
+
 /**
  * JSON with marks; undefined if there is no value. `hasTypes`: it has a bigint, Map or Set. Outside the cache a Date
  * stays text, and `toJSON` is obeyed also for a bigint.
@@ -380,12 +383,20 @@ function encode(value: unknown, isCached: boolean, warn: (text: string) => void)
       marks.add(list)
       return list
     }
-    if (json instanceof RegExp || json instanceof Error || json instanceof Promise || ArrayBuffer.isView(json)) {
+    // A Buffer has `toJSON`, so `json` is a plain object by now.
+    const bytes = typeof json === 'object' && [this[name], json].find(isBytes)
+    if (bytes) warn(`the bytes of this ${bytes.constructor.name} will not come back as such; pass them as base64 text`)
+    if (json instanceof RegExp || json instanceof Error || json instanceof Promise) {
       warn(`a ${json.constructor.name} travels as JSON, and will not come back as such`)
     }
     return typeof json === 'string' && marked.test(json) ? `$${json}` : json
   })
   return { text, hasTypes }
+}
+
+/** Gives the warnings of `encode` for a value that is sent as plain JSON. */
+function warnOfLosses(value: unknown, warn: (text: string) => void) {
+  encode(value, false, warn)
 }
 
 function decode(text: string): unknown {
@@ -1067,6 +1078,7 @@ function jobsOver({ warn }: Connection, { insist, askQueue }: JobRequests) {
     // JSON would turn it into null, which means now.
     if (rest.runAt instanceof Date && Number.isNaN(+rest.runAt)) throw optionError('runAt is an invalid Date')
     const { text, hasTypes } = encode(payload, false, warn)
+    warnOfLosses([rest.onComplete, rest.onDead], warn)
     return {
       type, payload, ...rest,
       ...hasTypes && { payload: JSON.parse(text!), tags: [...rest.tags ?? [], typedTag] },
@@ -1160,6 +1172,7 @@ function workersOver({ warn, checkOptions }: Connection, { insist, askQueue }: J
     try {
       const text = plainJSON(value) ?? 'null'
       if (new TextEncoder().encode(text).length > resultMax) throw new Error('it has more than 64 KiB')
+      warnOfLosses(value, warn)
       return { result: JSON.parse(text) }
     } catch (error) {
       warn(`the result of a job is not kept: ${describe(error).message}`)

@@ -2,7 +2,7 @@ import { TribeError, type EnqueueOptions, type JobDetails, type ScheduleOptions,
 import { problemOf, type Connection, type Question } from './connection.js'
 import { randomName } from './platform.js'
 import { clock, inMilliseconds, optionError, sleep, spanText } from './time.js'
-import { decode, encode, segment } from './values.js'
+import { decode, encode, segment, warnOfLosses } from './values.js'
 
 // ---- Jobs ----
 
@@ -71,6 +71,7 @@ export function jobsOver({ warn }: Connection, { insist, askQueue }: JobRequests
     // JSON would turn it into null, which means now.
     if (rest.runAt instanceof Date && Number.isNaN(+rest.runAt)) throw optionError('runAt is an invalid Date')
     const { text, hasTypes } = encode(payload, false, warn)
+    warnOfLosses([rest.onComplete, rest.onDead], warn)
     return {
       type, payload, ...rest,
       ...hasTypes && { payload: JSON.parse(text!), tags: [...rest.tags ?? [], typedTag] },

@@ -15,6 +15,9 @@ export const shortened = (text: unknown, length: number) => String(text).slice(0
  */
 const marked = /^\$+(date|bigint|map|set):/
 
+const isBytes = (value: unknown) =>
+  ArrayBuffer.isView(value) || value instanceof ArrayBuffer || typeof Blob !== 'undefined' && value instanceof Blob
+
 /**
  * JSON with marks; undefined if there is no value. `hasTypes`: it has a bigint, Map or Set. Outside the cache a Date
  * stays text, and `toJSON` is obeyed also for a bigint.
@@ -36,12 +39,20 @@ export function encode(value: unknown, isCached: boolean, warn: (text: string) =
       marks.add(list)
       return list
     }
-    if (json instanceof RegExp || json instanceof Error || json instanceof Promise || ArrayBuffer.isView(json)) {
+    // A Buffer has `toJSON`, so `json` is a plain object by now.
+    const bytes = typeof json === 'object' && [this[name], json].find(isBytes)
+    if (bytes) warn(`the bytes of this ${bytes.constructor.name} will not come back as such; pass them as base64 text`)
+    if (json instanceof RegExp || json instanceof Error || json instanceof Promise) {
       warn(`a ${json.constructor.name} travels as JSON, and will not come back as such`)
     }
     return typeof json === 'string' && marked.test(json) ? `$${json}` : json
   })
   return { text, hasTypes }
+}
+
+/** Gives the warnings of `encode` for a value that is sent as plain JSON. */
+export function warnOfLosses(value: unknown, warn: (text: string) => void) {
+  encode(value, false, warn)
 }
 
 export function decode(text: string): unknown {

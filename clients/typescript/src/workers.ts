@@ -5,7 +5,7 @@ import { isPassing, payloadOf, type JobRequests } from './jobs.js'
 import { randomName, variable } from './platform.js'
 import { isSigned } from './signatures.js'
 import { clock, inMilliseconds, limited, sleep, spanText } from './time.js'
-import { plainJSON, segment } from './values.js'
+import { plainJSON, segment, warnOfLosses } from './values.js'
 
 // ---- Workers ----
 
@@ -40,6 +40,7 @@ export function workersOver({ warn, checkOptions }: Connection, { insist, askQue
     try {
       const text = plainJSON(value) ?? 'null'
       if (new TextEncoder().encode(text).length > resultMax) throw new Error('it has more than 64 KiB')
+      warnOfLosses(value, warn)
       return { result: JSON.parse(text) }
     } catch (error) {
       warn(`the result of a job is not kept: ${describe(error).message}`)

@@ -138,3 +138,20 @@ test('the calls of a page use neither the date nor a random number, which would 
     for (const mock of mocks) mock.restore()
   }
 })
+
+test('bytes bring a warning that names base64, and are sent as JSON has them', async test => {
+  const { mock } = test.mock.method(console, 'warn', () => {})
+  for (const content of [Buffer.from('%PDF'), new Uint8Array(1), new ArrayBuffer(1), new Blob(['%PDF'])]) {
+    for (const call of [
+      tribe => tribe.set('key', { content }), tribe => tribe.enqueue('mail', { content }),
+      tribe => tribe.enqueue('mail', 1, { onDead: { type: 'mail', payload: { content } } }),
+      tribe => tribe.processQueue('mail', () => ({ content }), { keepResult: true, max: 1 }),
+    ]) {
+      mock.resetCalls()
+      const node = stubNode(() => ({ body: { jobs: [{ id: '1' }] } }))
+      await call(connect(node))
+      assert(mock.calls.some(call => call.arguments[0].includes('base64')), `${call}`)
+      assert(JSON.stringify(node.requests.at(-1).body).includes(JSON.stringify({ content })))
+    }
+  }
+})
