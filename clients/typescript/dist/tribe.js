@@ -27,9 +27,10 @@ const t=[e];while(t.length<5&&Object(t.at(-1)).cause)t.push(Object(t.at(-1)).cau
 const signalDigest=/^(NEXT_|DYNAMIC_SERVER_USAGE|BAILOUT_TO_C|HANGING_PROMISE_REJECTION)/;const isSignal=e=>causes(e
 ).some(e=>signalDigest.test(e?.digest)||e?.code==="NEXT_STATIC_GEN_BAILOUT"||e?.$$typeof===Symbol.for("react.postpone"))
 const isNotFound=e=>causes(e).some(e=>/^NEXT_(NOT_FOUND|HTTP_ERROR_FALLBACK;404)/.test(e?.digest)||["P2025","PGRST116"
-].includes(e?.code));function statusOf(e){return causes(e).flatMap(e=>[e?.statusCode,e?.status,e?.response?.status,
-e?.response?.statusCode,e?.$metadata?.httpStatusCode,e?.errors&&e.code]).map(e=>typeof e==="string"?Number(e):e).find(
-e=>Number.isInteger(e)&&e>=100&&e<600)}const isBadQuery=e=>causes(e).some(
+].includes(e?.code));const isBreakerOpen=e=>causes(e).some(e=>e?.code==="breaker_open");function statusOf(e){
+return causes(e).flatMap(e=>[e?.statusCode,e?.status,e?.response?.status,e?.response?.statusCode,
+e?.$metadata?.httpStatusCode,e?.errors&&e.code]).map(e=>typeof e==="string"?Number(e):e).find(e=>Number.isInteger(e
+)&&e>=100&&e<600)}const isBadQuery=e=>causes(e).some(
 e=>e?.name==="PrismaClientValidationError"||/^P2(?!024|028|036|037)\d{3}$/.test(e?.code));const isRateLimit=e=>statusOf(
 e)===429||statusOf(e)===400&&causes(e).some(e=>e?.code==="rate_limit");const isDisguisedOutage=e=>statusOf(e
 )===424||statusOf(e)===400&&isRateLimit(e);function isCallerError(e){if(isDisguisedOutage(e))return false;
@@ -166,24 +167,24 @@ return{}}}async function attempt(e,t,n){const{token:r,payload:s,...o}=e;try{cons
 )=>t.handler(payloadOf(e),{...o,signal:n.signal}));const i=returnedError(a,t.isFailure);if(i)throw i;return{
 word:"complete",report:t.keepResult?kept(a):{}}}catch(i){if(isSignal(i)){b(
 `the handler of '${e.type}' ended with a signal of Next.js, so its job stays in the queue`);return{word:"release",
-report:{retryIn:"1m"},error:i}}const{name:c,...l}=describe(i);if(Object(i).code==="breaker_open"&&t.waitsForBreakers){
-return{word:"release",report:{retryIn:"5s"}}}const u=Object(i).isDiscard===true||c==="Discard";return{word:"fail",
-report:{error:{class:c,...l},...u&&{retry:false}},error:i}}}async function perform(e,t){const{token:n}=e;const{lease:r
-}=t;const s=`/v1/jobs/${segment(e.id)}`;const o=new AbortController;let a=clock();const i=setInterval(()=>{u(
-`${s}/extend`,{token:n,lease:spanText(r)},clock()+r/3).then(()=>{a=clock()},e=>{if([404,409].includes(e.status)||clock(
-)>a+r)o.abort()})},r/3);const c=await attempt(e,t,o).finally(()=>clearInterval(i));const l=await u(`${s}/${c.word}`,{
-token:n,...c.report},clock()+r).then(()=>true,()=>false);return{...c,isNoted:l}}async function work(t,e,n,r){const{
-queue:s="default",concurrency:o=1,max:a=Infinity}=n;const i=inMilliseconds(n.lease??"30s","lease");const c={...n,
-handler:e,lease:i,timeout:inMilliseconds(n.timeout??Infinity,"timeout")};const l=r?2e4:0;const u=r?Infinity:clock(
-)+inMilliseconds(n.time??"50s","time");const d=`${variable("HOSTNAME")||"client"}-${randomName().slice(-6)}`;const f={
-done:0,failed:0};const h=new Set;let[p,m]=[0,0];let w;function start(e){const r=perform(e,c).then(({word:e,error:t,
-isNoted:n})=>{h.delete(r);if(e==="release")w??=t;else f[n&&e==="complete"?"done":"failed"]++;if(isRateLimit(t))m=clock(
-)+Math.min(retryAfterOf(t)??1e3,pauseMax)});h.add(r);p++}while(p<a&&Math.max(clock(),m)<u&&!r?.aborted){if(m>clock()
-)await sleep(m-clock());const y=h.size>0;let e=[];try{({jobs:e}=await k(s,`/v1/queues/${segment(s)}/lease`,{worker:d,
-types:[t],max:Math.min(o-h.size,a-p,1e3),lease:spanText(i),wait:spanText(l)},{wait:l,signal:r}))}catch(e){if(!r&&!p
-)throw e;if(isSignal(e))w=e;if(!r||r.aborted)break;if(!isPassing(e))b(`the worker for '${t}' gets no jobs: ${describe(e
-).message}`);await sleep(1e3)}e.forEach(start);const g=!e.length&&!r;if(g&&!y)break;if(h.size&&(g||h.size>=o)
-)await Promise.race(h)}await Promise.all(h);if(w&&!r)throw w;return f}return{processQueue(e,t,n={}){o("processQueue",n,
+report:{retryIn:"1m"},error:i}}const{name:c,...l}=describe(i);if(isBreakerOpen(i)&&t.waitsForBreakers){return{
+word:"release",report:{retryIn:"5s"}}}const u=Object(i).isDiscard===true||c==="Discard";return{word:"fail",report:{
+error:{class:c,...l},...u&&{retry:false}},error:i}}}async function perform(e,t){const{token:n}=e;const{lease:r}=t;
+const s=`/v1/jobs/${segment(e.id)}`;const o=new AbortController;let a=clock();const i=setInterval(()=>{u(`${s}/extend`,{
+token:n,lease:spanText(r)},clock()+r/3).then(()=>{a=clock()},e=>{if([404,409].includes(e.status)||clock()>a+r)o.abort()}
+)},r/3);const c=await attempt(e,t,o).finally(()=>clearInterval(i));const l=await u(`${s}/${c.word}`,{token:n,...c.report
+},clock()+r).then(()=>true,()=>false);return{...c,isNoted:l}}async function work(t,e,n,r){const{queue:s="default",
+concurrency:o=1,max:a=Infinity}=n;const i=inMilliseconds(n.lease??"30s","lease");const c={...n,handler:e,lease:i,
+timeout:inMilliseconds(n.timeout??Infinity,"timeout")};const l=r?2e4:0;const u=r?Infinity:clock()+inMilliseconds(
+n.time??"50s","time");const d=`${variable("HOSTNAME")||"client"}-${randomName().slice(-6)}`;const f={done:0,failed:0};
+const h=new Set;let[p,m]=[0,0];let w;function start(e){const r=perform(e,c).then(({word:e,error:t,isNoted:n})=>{
+h.delete(r);if(e==="release")w??=t;else f[n&&e==="complete"?"done":"failed"]++;if(isRateLimit(t))m=clock()+Math.min(
+retryAfterOf(t)??1e3,pauseMax)});h.add(r);p++}while(p<a&&Math.max(clock(),m)<u&&!r?.aborted){if(m>clock())await sleep(
+m-clock());const y=h.size>0;let e=[];try{({jobs:e}=await k(s,`/v1/queues/${segment(s)}/lease`,{worker:d,types:[t],
+max:Math.min(o-h.size,a-p,1e3),lease:spanText(i),wait:spanText(l)},{wait:l,signal:r}))}catch(e){if(!r&&!p)throw e;if(
+isSignal(e))w=e;if(!r||r.aborted)break;if(!isPassing(e))b(`the worker for '${t}' gets no jobs: ${describe(e).message}`);
+await sleep(1e3)}e.forEach(start);const g=!e.length&&!r;if(g&&!y)break;if(h.size&&(g||h.size>=o))await Promise.race(h)}
+await Promise.all(h);if(w&&!r)throw w;return f}return{processQueue(e,t,n={}){o("processQueue",n,
 `${workOptions} max time`);return work(e,t,n)},receive:(f,h={})=>async e=>{const t=await e.text();
 const n=h.key??variable("TRIBE_SIGNING_KEY",true);if(!n)b("receive refuses all jobs: set TRIBE_SIGNING_KEY");if(
 !n||!await isSigned(e.headers,t,n))return new Response("Wrong signature",{status:401});const r=JSON.parse(t);if(
@@ -194,35 +195,38 @@ return new Response(JSON.stringify(a==="complete"?l:i),{status:a==="complete"?20
 "Retry-After":`${Math.ceil(d/1e3)}`}:{}})},worker(t,e,n={}){o("worker",n,workOptions);const r=new AbortController;
 const s=work(t,e,n,r.signal).catch(e=>b(`the worker for '${t}' cannot start: ${describe(e).message}`));return{
 async stop(){r.abort();await s}}}}}const verdictTime=5e3;const doubtTime=200;const ownRule={calls:20,window:3e4,
-inARow:5,openFor:5e3};function ownBreaker(){let s=[];let o={since:0,count:0};let a=0;return{allows(){if(clock()<a
-)return false;if(a)a=clock()+ownRule.openFor;return true},note(e){const t=clock();if(!e&&a){a=0;s=[]}o={
-since:o.count?o.since:t,count:e?o.count+1:0};s=[...s,{at:t,failed:e}].slice(-ownRule.calls).filter(
+inARow:5,openFor:5e3};function ownBreaker(){let s=[];let o={since:0,count:0};let a=0;return{acquire(){if(clock()<a
+)return{allow:false};if(a)a=clock()+ownRule.openFor;return{allow:true,isProbe:a>0}},note(e){const t=clock();if(!e&&a){
+a=0;s=[]}o={since:o.count?o.since:t,count:e?o.count+1:0};s=[...s,{at:t,failed:e}].slice(-ownRule.calls).filter(
 e=>t-e.at<ownRule.window);const n=s.length===ownRule.calls&&s.filter(e=>e.failed).length*2>=s.length;
-const r=o.count>=ownRule.inARow&&t-o.since>ownRule.window;if(n||r)a=t+ownRule.openFor}}}function makeBreaker(u,e,c){
-const{tryToAsk:s,batched:t,checkOptions:d,inBackground:n}=e;const o=`/v1/breakers/${segment(u)}`;const l=ownBreaker();
-let f={state:"",heardAt:0,deniedUntil:0};let h;let p=0;function hear(e){if(e?.status!==200||!e.headers.get(
+const r=o.count>=ownRule.inARow&&t-o.since>ownRule.window;if(n||r)a=t+ownRule.openFor}}}function ownProbes(){
+const n=new Set;let r=false;return{letCallsPass:()=>r&&[...n].some(e=>clock()<e.until),begin(e){const t={until:clock()+e
+};n.add(t);return e=>{n.delete(t);r||=e}},reset(){n.clear();r=false}}}function makeBreaker(u,e,d){const{tryToAsk:s,
+batched:t,checkOptions:l,inBackground:n}=e;const o=`/v1/breakers/${segment(u)}`;const f=ownBreaker();const h=ownProbes()
+let a={state:"",heardAt:0,deniedUntil:0};let p;let m=0;function hear(e){if(e?.status!==200||!e.headers.get(
 "Content-Type")?.includes("json"))return undefined;const t=JSON.parse(e.text);const{state:n,retryAfter:r="5s"}=t;
-const s=clock();const o=n==="open"||n==="forced_open"||t.allow===false;f={state:n,heardAt:s,
-deniedUntil:o?s+inMilliseconds(r,"retryAfter"):0};h=t.slowAfter&&inMilliseconds(t.slowAfter,"slowAfter");return t}
-const m=t(200,async e=>{hear(await s("POST",`${o}/report`,{body:`{"reports":${e}}`}))});const r=e=>n(e.then(async e=>{
-const{state:t,token:n}=JSON.parse(e?.status===200?e.text:"{}");if(t!=="half_open"||!n)return;const r=JSON.stringify({
-reports:[{token:n,outcome:"ignored",duration:spanText(0)}]});await s("POST",`${o}/report`,{body:r,insist:true})}));
-async function askPermission(){const e=clock();const t=e-f.heardAt;if(t<verdictTime&&e<f.deniedUntil)return{allow:false}
-const n=t<(f.heardAt<p+1e3?doubtTime:verdictTime);if(n&&["closed","disabled","observe"].includes(f.state))return{
-allow:true};return hear(await s("POST",`${o}/acquire`,{onGivenUp:r}))??{allow:l.allows()}}function watch(r){
-const s=performance.now();const o=f.state==="half_open";let a=false;function report(e,t){if(e==="failure"||e==="running"
-)p=clock();const n=spanText(Math.min(performance.now()-s,864e5));m({outcome:e,duration:n,...t,...r?{token:r}:{local:true
-},...a&&{wasRunning:a}})}const i=h&&after(h,()=>{report("running");a=true});return e=>{clearTimeout(i);if(e&&isSignal(
-e.error)){if(o||a)report("ignored");return}c.operation(u,!e,performance.now()-s);l.note(!!e&&(
-e.isCertain||!isCallerError(e.error)));if(!e)return report("success");const{error:t,isCertain:n}=e;const r=retryAfterOf(
-t);report(!n&&isBadQuery(t)?"ignored":"failure",{class:describe(t).name,status:n||isDisguisedOutage(t
-)?undefined:statusOf(t),retryAfter:r&&spanText(r)})}}async function call(e,t,n){d("a breaker",n??{},
-"timeout throwCallerErrors throwIfTried isFailure");const r=inMilliseconds(n?.timeout??Infinity,"timeout");const{
-allow:s,token:o}=await askPermission();if(!s){if(t!==undefined)return t;throw new TribeError(
-`The circuit breaker '${u}' is open`,503,"breaker_open")}const a=watch(o);try{const i=new AbortController;
-const c=await limited(r,i,()=>n?e(i.signal):e());const l=returnedError(c,n?.isFailure);a(l&&{error:l,
-isCertain:!!n?.isFailure});return c}catch(l){a({error:l});if(t===undefined||isSignal(l)||n?.throwIfTried)throw l;if(
-n?.throwCallerErrors&&isCallerError(l))throw l;return t}}return{call:call}}function breakersOver(n,r){const s=new Map;
+const s=clock();const o=n==="open"||n==="forced_open"||t.allow===false;a={state:n,heardAt:s,
+deniedUntil:o?s+inMilliseconds(r,"retryAfter"):0};p=t.slowAfter&&inMilliseconds(t.slowAfter,"slowAfter");if(n==="closed"
+)h.reset();return{...t,isProbe:n==="half_open"}}const w=t(200,async e=>{hear(await s("POST",`${o}/report`,{
+body:`{"reports":${e}}`}))});const i=e=>n(e.then(async e=>{const{state:t,token:n}=JSON.parse(e?.status===200?e.text:"{}"
+);if(t!=="half_open"||!n)return;const r=JSON.stringify({reports:[{token:n,outcome:"ignored",duration:spanText(0)}]});
+await s("POST",`${o}/report`,{body:r,insist:true})}));async function askPermission(){const e=clock();const t=e-a.heardAt
+const n=t<verdictTime&&e<a.deniedUntil;if(h.letCallsPass()&&(!n||a.state==="half_open"))return{allow:true};if(n)return{
+allow:false};const r=t<(a.heardAt<m+1e3?doubtTime:verdictTime);if(r&&["closed","disabled","observe"].includes(a.state)
+)return{allow:true};return hear(await s("POST",`${o}/acquire`,{onGivenUp:i}))??f.acquire()}function watch({token:r,
+isProbe:o}){const a=performance.now();const i=o?h.begin(p||ownRule.openFor):undefined;let c=false;function report(e,t){
+if(e==="failure"||e==="running")m=clock();const n=spanText(Math.min(performance.now()-a,864e5));w({outcome:e,duration:n,
+...t,...r?{token:r}:{local:true},...c&&{wasRunning:c}})}const l=p&&after(p,()=>{report("running");c=true});return e=>{
+clearTimeout(l);const t=isBreakerOpen(e?.error);i?.(t);if(t||isSignal(e?.error)){if(o||c)report("ignored");return}
+d.operation(u,!e,performance.now()-a);f.note(!!e&&(e.isCertain||!isCallerError(e.error)));if(!e)return report("success")
+const{error:n,isCertain:r}=e;const s=retryAfterOf(n);report(!r&&isBadQuery(n)?"ignored":"failure",{class:describe(n
+).name,status:r||isDisguisedOutage(n)?undefined:statusOf(n),retryAfter:s&&spanText(s)})}}async function call(e,t,n){l(
+"a breaker",n??{},"timeout throwCallerErrors throwIfTried isFailure");const r=inMilliseconds(n?.timeout??Infinity,
+"timeout");const s=await askPermission();if(!s.allow){if(t!==undefined)return t;throw new TribeError(
+`The circuit breaker '${u}' is open`,503,"breaker_open")}const o=watch(s);try{const a=new AbortController;
+const i=await limited(r,a,()=>n?e(a.signal):e());const c=returnedError(i,n?.isFailure);o(c&&{error:c,
+isCertain:!!n?.isFailure});return i}catch(c){o({error:c});if(t===undefined||isSignal(c)||n?.throwIfTried)throw c;if(
+n?.throwCallerErrors&&isCallerError(c))throw c;return t}}return{call:call}}function breakersOver(n,r){const s=new Map;
 function breaker(e){const t=s.get(e)??makeBreaker(e,n,r);s.set(e,t);return t}return{breaker:breaker,
 safeStripeCall:breaker("stripe").call,safeEmailCall:breaker("email").call,safeDatabaseCall:breaker("database").call}}
 function metricsOver({tryToAsk:t,batched:e,inBackground:c}){const s=e(1e3,e=>t("POST","/v1/metrics/events",{

@@ -440,6 +440,9 @@ const isSignal = (error: unknown) => causes(error).some(each =>
 const isNotFound = (error: unknown) => causes(error).some(each =>
   /^NEXT_(NOT_FOUND|HTTP_ERROR_FALLBACK;404)/.test(each?.digest) || ['P2025', 'PGRST116'].includes(each?.code))
 
+/** A breaker's refusal is no failure of any service. */
+const isBreakerOpen = (error: unknown) => causes(error).some(each => each?.code === 'breaker_open')
+
 /** The HTTP status, wherever Stripe, Resend, axios, got, the AWS SDK and Google's libraries put it. */
 function statusOf(error: unknown): number | undefined {
   return causes(error).flatMap(each => [
@@ -1195,7 +1198,7 @@ function workersOver({ warn, checkOptions }: Connection, { insist, askQueue }: J
       }
       const { name, ...words } = describe(error)
       // The service is known to be down, which is no fault of the job.
-      if (Object(error).code === 'breaker_open' && plan.waitsForBreakers) {
+      if (isBreakerOpen(error) && plan.waitsForBreakers) {
         return { word: 'release', report: { retryIn: '5s' } }
       }
       const isLast = Object(error).isDiscard === true || name === 'Discard'
@@ -1326,6 +1329,7 @@ const ownRule = { calls: 20, window: 30_000, inARow: 5, openFor: 5000 }
 interface Permission {
   allow: boolean
   token?: string
+  isProbe?: boolean
 }
 
 /** The breaker of one process. */
@@ -1335,11 +1339,11 @@ function ownBreaker() {
   let openUntil = 0
 
   return {
-    allows(): boolean {
-      if (clock() < openUntil) return false
+    acquire(): Permission {
+      if (clock() < openUntil) return { allow: false }
       // After a break one call goes first, and the others wait for how it ends.
       if (openUntil) openUntil = clock() + ownRule.openFor
-      return true
+      return { allow: true, isProbe: openUntil > 0 }
     },
 
     note(failed: boolean) {
@@ -1357,10 +1361,40 @@ function ownBreaker() {
   }
 }
 
+/**
+ * The probes that this process has under way. A probe that makes a guarded call itself can only succeed if that call
+ * passes too. Not every runtime can tell which calls are inside a probe, so once a probe has ended in a refusal, all
+ * calls pass while another one runs.
+ */
+function ownProbes() {
+  const running = new Set<{ until: number }>()
+  let areNested = false
+
+  return {
+    letCallsPass: () => areNested && [...running].some(probe => clock() < probe.until),
+
+    /** Returns the function that ends it. A probe that hangs lets nothing pass after `milliseconds`. */
+    begin(milliseconds: number) {
+      const probe = { until: clock() + milliseconds }
+      running.add(probe)
+      return (wasRefused: boolean) => {
+        running.delete(probe)
+        areNested ||= wasRefused
+      }
+    },
+
+    reset() {
+      running.clear()
+      areNested = false
+    },
+  }
+}
+
 function makeBreaker(name: string, connection: Connection, track: Tracker): Breaker {
   const { tryToAsk, batched, checkOptions, inBackground } = connection
   const path = `/v1/breakers/${segment(name)}`
   const own = ownBreaker()
+  const probes = ownProbes()
   let verdict = { state: '', heardAt: 0, deniedUntil: 0 }
   /** Milliseconds; undefined: the node takes no reports of running calls. */
   let slowAfter: number | undefined
@@ -1374,7 +1408,8 @@ function makeBreaker(name: string, connection: Connection, track: Tracker): Brea
     const isOpen = state === 'open' || state === 'forced_open' || said.allow === false
     verdict = { state, heardAt, deniedUntil: isOpen ? heardAt + inMilliseconds(retryAfter, 'retryAfter') : 0 }
     slowAfter = said.slowAfter && inMilliseconds(said.slowAfter, 'slowAfter')
-    return said
+    if (state === 'closed') probes.reset()
+    return { ...said, isProbe: state === 'half_open' }
   }
 
   const send = batched(200, async reports => {
@@ -1393,16 +1428,18 @@ function makeBreaker(name: string, connection: Connection, track: Tracker): Brea
   async function askPermission(): Promise<Permission> {
     const now = clock()
     const age = now - verdict.heardAt
-    if (age < verdictTime && now < verdict.deniedUntil) return { allow: false }
+    const isDenied = age < verdictTime && now < verdict.deniedUntil
+    if (probes.letCallsPass() && (!isDenied || verdict.state === 'half_open')) return { allow: true }
+    if (isDenied) return { allow: false }
     const isTrusted = age < (verdict.heardAt < failedAt + 1000 ? doubtTime : verdictTime)
     if (isTrusted && ['closed', 'disabled', 'observe'].includes(verdict.state)) return { allow: true }
-    return hear(await tryToAsk('POST', `${path}/acquire`, { onGivenUp })) ?? { allow: own.allows() }
+    return hear(await tryToAsk('POST', `${path}/acquire`, { onGivenUp })) ?? own.acquire()
   }
 
   /** Reports one call: once it is slow, and when it ends. */
-  function watch(token: string | undefined) {
+  function watch({ token, isProbe }: Permission) {
     const began = performance.now()
-    const isProbe = verdict.state === 'half_open'
+    const endProbe = isProbe ? probes.begin(slowAfter || ownRule.openFor) : undefined
     let wasRunning = false
 
     function report(outcome: string, details?: object) {
@@ -1419,7 +1456,9 @@ function makeBreaker(name: string, connection: Connection, track: Tracker): Brea
     /** `failure`: what was thrown or returned. `isCertain`: the caller's own rule said so, whatever the status. */
     return (failure?: { error: unknown; isCertain?: boolean }) => {
       clearTimeout(timer)
-      if (failure && isSignal(failure.error)) {
+      const wasRefused = isBreakerOpen(failure?.error)
+      endProbe?.(wasRefused)
+      if (wasRefused || isSignal(failure?.error)) {
         if (isProbe || wasRunning) report('ignored')
         return
       }
@@ -1439,12 +1478,12 @@ function makeBreaker(name: string, connection: Connection, track: Tracker): Brea
   async function call(work: (signal?: AbortSignal) => unknown, fallback?: unknown, options?: CallOptions) {
     checkOptions('a breaker', options ?? {}, 'timeout throwCallerErrors throwIfTried isFailure')
     const timeout = inMilliseconds(options?.timeout ?? Infinity, 'timeout')
-    const { allow, token } = await askPermission()
-    if (!allow) {
+    const permission = await askPermission()
+    if (!permission.allow) {
       if (fallback !== undefined) return fallback
       throw new TribeError(`The circuit breaker '${name}' is open`, 503, 'breaker_open')
     }
-    const finish = watch(token)
+    const finish = watch(permission)
     try {
       const controller = new AbortController()
       // Without options no argument: the function may have an optional parameter of its own.

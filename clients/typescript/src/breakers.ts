@@ -1,6 +1,6 @@
 import { TribeError, type Breaker, type CallOptions, type Tracker } from './api.js'
 import type { Answer, Connection } from './connection.js'
-import { describe, isBadQuery, isCallerError, isDisguisedOutage, isSignal } from './failures.js'
+import { describe, isBadQuery, isBreakerOpen, isCallerError, isDisguisedOutage, isSignal } from './failures.js'
 import { retryAfterOf, returnedError, statusOf } from './failures.js'
 import { after, clock, inMilliseconds, limited, spanText } from './time.js'
 import { segment } from './values.js'
@@ -17,6 +17,7 @@ const ownRule = { calls: 20, window: 30_000, inARow: 5, openFor: 5000 }
 interface Permission {
   allow: boolean
   token?: string
+  isProbe?: boolean
 }
 
 /** The breaker of one process. */
@@ -26,11 +27,11 @@ function ownBreaker() {
   let openUntil = 0
 
   return {
-    allows(): boolean {
-      if (clock() < openUntil) return false
+    acquire(): Permission {
+      if (clock() < openUntil) return { allow: false }
       // After a break one call goes first, and the others wait for how it ends.
       if (openUntil) openUntil = clock() + ownRule.openFor
-      return true
+      return { allow: true, isProbe: openUntil > 0 }
     },
 
     note(failed: boolean) {
@@ -48,10 +49,40 @@ function ownBreaker() {
   }
 }
 
+/**
+ * The probes that this process has under way. A probe that makes a guarded call itself can only succeed if that call
+ * passes too. Not every runtime can tell which calls are inside a probe, so once a probe has ended in a refusal, all
+ * calls pass while another one runs.
+ */
+function ownProbes() {
+  const running = new Set<{ until: number }>()
+  let areNested = false
+
+  return {
+    letCallsPass: () => areNested && [...running].some(probe => clock() < probe.until),
+
+    /** Returns the function that ends it. A probe that hangs lets nothing pass after `milliseconds`. */
+    begin(milliseconds: number) {
+      const probe = { until: clock() + milliseconds }
+      running.add(probe)
+      return (wasRefused: boolean) => {
+        running.delete(probe)
+        areNested ||= wasRefused
+      }
+    },
+
+    reset() {
+      running.clear()
+      areNested = false
+    },
+  }
+}
+
 function makeBreaker(name: string, connection: Connection, track: Tracker): Breaker {
   const { tryToAsk, batched, checkOptions, inBackground } = connection
   const path = `/v1/breakers/${segment(name)}`
   const own = ownBreaker()
+  const probes = ownProbes()
   let verdict = { state: '', heardAt: 0, deniedUntil: 0 }
   /** Milliseconds; undefined: the node takes no reports of running calls. */
   let slowAfter: number | undefined
@@ -65,7 +96,8 @@ function makeBreaker(name: string, connection: Connection, track: Tracker): Brea
     const isOpen = state === 'open' || state === 'forced_open' || said.allow === false
     verdict = { state, heardAt, deniedUntil: isOpen ? heardAt + inMilliseconds(retryAfter, 'retryAfter') : 0 }
     slowAfter = said.slowAfter && inMilliseconds(said.slowAfter, 'slowAfter')
-    return said
+    if (state === 'closed') probes.reset()
+    return { ...said, isProbe: state === 'half_open' }
   }
 
   const send = batched(200, async reports => {
@@ -84,16 +116,18 @@ function makeBreaker(name: string, connection: Connection, track: Tracker): Brea
   async function askPermission(): Promise<Permission> {
     const now = clock()
     const age = now - verdict.heardAt
-    if (age < verdictTime && now < verdict.deniedUntil) return { allow: false }
+    const isDenied = age < verdictTime && now < verdict.deniedUntil
+    if (probes.letCallsPass() && (!isDenied || verdict.state === 'half_open')) return { allow: true }
+    if (isDenied) return { allow: false }
     const isTrusted = age < (verdict.heardAt < failedAt + 1000 ? doubtTime : verdictTime)
     if (isTrusted && ['closed', 'disabled', 'observe'].includes(verdict.state)) return { allow: true }
-    return hear(await tryToAsk('POST', `${path}/acquire`, { onGivenUp })) ?? { allow: own.allows() }
+    return hear(await tryToAsk('POST', `${path}/acquire`, { onGivenUp })) ?? own.acquire()
   }
 
   /** Reports one call: once it is slow, and when it ends. */
-  function watch(token: string | undefined) {
+  function watch({ token, isProbe }: Permission) {
     const began = performance.now()
-    const isProbe = verdict.state === 'half_open'
+    const endProbe = isProbe ? probes.begin(slowAfter || ownRule.openFor) : undefined
     let wasRunning = false
 
     function report(outcome: string, details?: object) {
@@ -110,7 +144,9 @@ function makeBreaker(name: string, connection: Connection, track: Tracker): Brea
     /** `failure`: what was thrown or returned. `isCertain`: the caller's own rule said so, whatever the status. */
     return (failure?: { error: unknown; isCertain?: boolean }) => {
       clearTimeout(timer)
-      if (failure && isSignal(failure.error)) {
+      const wasRefused = isBreakerOpen(failure?.error)
+      endProbe?.(wasRefused)
+      if (wasRefused || isSignal(failure?.error)) {
         if (isProbe || wasRunning) report('ignored')
         return
       }
@@ -130,12 +166,12 @@ function makeBreaker(name: string, connection: Connection, track: Tracker): Brea
   async function call(work: (signal?: AbortSignal) => unknown, fallback?: unknown, options?: CallOptions) {
     checkOptions('a breaker', options ?? {}, 'timeout throwCallerErrors throwIfTried isFailure')
     const timeout = inMilliseconds(options?.timeout ?? Infinity, 'timeout')
-    const { allow, token } = await askPermission()
-    if (!allow) {
+    const permission = await askPermission()
+    if (!permission.allow) {
       if (fallback !== undefined) return fallback
       throw new TribeError(`The circuit breaker '${name}' is open`, 503, 'breaker_open')
     }
-    const finish = watch(token)
+    const finish = watch(permission)
     try {
       const controller = new AbortController()
       // Without options no argument: the function may have an optional parameter of its own.

@@ -21,6 +21,9 @@ export const isSignal = (error: unknown) => causes(error).some(each =>
 export const isNotFound = (error: unknown) => causes(error).some(each =>
   /^NEXT_(NOT_FOUND|HTTP_ERROR_FALLBACK;404)/.test(each?.digest) || ['P2025', 'PGRST116'].includes(each?.code))
 
+/** A breaker's refusal is no failure of any service. */
+export const isBreakerOpen = (error: unknown) => causes(error).some(each => each?.code === 'breaker_open')
+
 /** The HTTP status, wherever Stripe, Resend, axios, got, the AWS SDK and Google's libraries put it. */
 export function statusOf(error: unknown): number | undefined {
   return causes(error).flatMap(each => [

@@ -1,6 +1,6 @@
 import type { Handler, Job, ProcessOptions, ReceiveOptions, WorkOptions } from './api.js'
 import type { Connection } from './connection.js'
-import { describe, isRateLimit, isSignal, retryAfterOf, returnedError } from './failures.js'
+import { describe, isBreakerOpen, isRateLimit, isSignal, retryAfterOf, returnedError } from './failures.js'
 import { isPassing, payloadOf, type JobRequests } from './jobs.js'
 import { randomName, variable } from './platform.js'
 import { isSigned } from './signatures.js'
@@ -63,7 +63,7 @@ export function workersOver({ warn, checkOptions }: Connection, { insist, askQue
       }
       const { name, ...words } = describe(error)
       // The service is known to be down, which is no fault of the job.
-      if (Object(error).code === 'breaker_open' && plan.waitsForBreakers) {
+      if (isBreakerOpen(error) && plan.waitsForBreakers) {
         return { word: 'release', report: { retryIn: '5s' } }
       }
       const isLast = Object(error).isDiscard === true || name === 'Discard'

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { connect, passTime, startNode } from './scripted-node.js'
+import { connect, gate, passTime, startNode, stubNode } from './scripted-node.js'
 
 const closed = { body: { allow: true, state: 'closed' } }
 const works = async () => 'answer'
@@ -79,4 +79,43 @@ test('after a failure, a "closed" counts only for a moment', async test => {
   passTime(test, 300)
   await breaker('stripe').call(works)
   assert.equal(asked(node), 2)
+})
+
+test('a probe that was refused inside is no failure, and calls pass during the next one', async test => {
+  let probes = 0
+  const node = stubNode(({ path }) => {
+    const permission = path.endsWith('/acquire') && (probes-- > 0 ? { allow: true, token: 'probe' } : { allow: false })
+    return { body: { state: 'half_open', slowAfter: '1h', ...permission } }
+  })
+  const { safeDatabaseCall: call, settled } = connect(node)
+  function probe(work) {
+    passTime(test, 6000)
+    probes = 1
+    return call(work)
+  }
+  await assert.rejects(probe(() => call(works)), { code: 'breaker_open' })
+  assert.equal(await probe(() => call(works)), 'answer')
+  assert.equal(await call(works, null), null)
+  await settled()
+  assert.deepEqual(reports(node).filter(({ token }) => token).map(({ outcome }) => outcome), ['ignored', 'success'])
+
+  const [begun, ended] = [gate(), gate()]
+  test.after(() => ended.open())
+  probe(() => {
+    begun.open()
+    return ended
+  })
+  await begun
+  passTime(test, 3_600_000)
+  assert.equal(await call(works, null), null, 'a probe that hangs lets nothing pass')
+})
+
+test('without a node, nested calls close the breaker too', async test => {
+  const { safeDatabaseCall: call } = connect()
+  for (let number = 0; number < 20; number++) await call(fails, null)
+  for (const result of [null, 'answer']) {
+    passTime(test, 5100)
+    assert.equal(await call(() => call(works), null), result)
+  }
+  assert.equal(await call(works), 'answer')
 })
