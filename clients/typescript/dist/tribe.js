@@ -30,11 +30,15 @@ const isNotFound=e=>causes(e).some(e=>/^NEXT_(NOT_FOUND|HTTP_ERROR_FALLBACK;404)
 ].includes(e?.code));const isBreakerOpen=e=>causes(e).some(e=>e?.code==="breaker_open");function statusOf(e){
 return causes(e).flatMap(e=>[e?.statusCode,e?.status,e?.response?.status,e?.response?.statusCode,
 e?.$metadata?.httpStatusCode,e?.errors&&e.code]).map(e=>typeof e==="string"?Number(e):e).find(e=>Number.isInteger(e
-)&&e>=100&&e<600)}const isBadQuery=e=>causes(e).some(
-e=>e?.name==="PrismaClientValidationError"||/^P2(?!024|028|036|037)\d{3}$/.test(e?.code));const isRateLimit=e=>statusOf(
-e)===429||statusOf(e)===400&&causes(e).some(e=>e?.code==="rate_limit");const isDisguisedOutage=e=>statusOf(e
-)===424||statusOf(e)===400&&isRateLimit(e);function isCallerError(e){if(isDisguisedOutage(e))return false;
-const t=statusOf(e)??0;return t>=400&&t<500&&![408,425,429].includes(t)||isBadQuery(e)}function retryAfterOf(e){
+)&&e>=100&&e<600)}const prismaMistake=/^P2(?!024|028|036|037)\d{3}$/;const sqlMistake=/^(2[23][\dA-Z]{3}|PGRST1\d\d)$/;
+const isBadQuery=e=>causes(e).some(e=>prismaMistake.test(e?.code)||e?.code==="EENVELOPE"&&e.responseCode>=500||[e?.code,
+e?.sqlState].some(e=>typeof e==="string"&&sqlMistake.test(e)));const isUnanswered=e=>causes(e).some(e=>[
+"PrismaClientValidationError","ResponseAborted"].includes(e?.name));const isRateLimit=e=>statusOf(e)===429||statusOf(e
+)===400&&causes(e).some(e=>e?.code==="rate_limit");const isDisguisedOutage=e=>statusOf(e)===424||statusOf(e
+)===400&&isRateLimit(e);function isCallerError(e){if(isDisguisedOutage(e))return false;const t=statusOf(e)??0;
+return t>=400&&t<500&&![408,425,429].includes(t)||isBadQuery(e)||isUnanswered(e)}function outcomeOf({error:e,isMistake:t
+}){if(t??(isBadQuery(e)||isUnanswered(e)))return{outcome:"ignored"};return{outcome:"failure",
+status:t===false||isDisguisedOutage(e)?undefined:statusOf(e)}}function retryAfterOf(e){
 const t=e?.headers??e?.response?.headers;const n=Number(typeof t?.get==="function"?t.get("retry-after"):t?.[
 "retry-after"]);return n>0?Math.min(n,86400)*1e3:undefined}function returnedError(e,t){
 const n=typeof e?.ok==="boolean"&&typeof e.status==="number"&&"headers"in e;const r=!n&&e?.error&&"data"in e&&(
@@ -73,12 +77,12 @@ const l=()=>new Error(`no answer in ${i} ms`);const u=()=>c.abort(l());let d=u;i
 r.signal?.addEventListener("abort",u);let f=after(i/2,()=>{const e=clock()+i/2;f=after(i/2,()=>{f=after(clock(
 )>e+100?a:0,d)})});try{const h=fetch(e.url+n,{method:t,headers:{"X-Request-Timeout":`${Math.round(a*.8)}ms`,...b&&{
 Authorization:`Bearer ${b}`},...r.body!==undefined&&{"Content-Type":"application/json"},...r.headers},
-...r.body!==undefined&&{body:r.body},signal:c.signal,cache:"no-store"});const p=await new Promise((e,t)=>{h.then(e,t);
-d=()=>{t(l());if(r.onGivenUp)r.onGivenUp(lateAnswer(h,u));else u()}});clearTimeout(f);f=after(1e4,u);const{status:m,
-headers:w}=p;const y=await p.text();if(m===503&&/^(draining|joining|refused)|"code":"draining"/.test(y)){
+...r.body!==undefined&&{body:r.body},signal:c.signal,cache:"no-store"});const m=await new Promise((e,t)=>{h.then(e,t);
+d=()=>{t(l());if(r.onGivenUp)r.onGivenUp(lateAnswer(h,u));else u()}});clearTimeout(f);f=after(1e4,u);const{status:p,
+headers:w}=m;const y=await m.text();if(p===503&&/^(draining|joining|refused)|"code":"draining"/.test(y)){
 throw new Error("it does not serve now")}const g=w.get("Content-Type")?.includes("html")&&!w.has("Cache-Status");if(
-g&&m!==413)throw new Error(`a web page came back, with status ${m}`);e.idle.push(clock());e.distance=Math.max(Math.min(
-e.distance||500,clock()-s),1);e.failingSince=0;return{status:m,headers:w,text:y}}finally{clearTimeout(f);
+g&&p!==413)throw new Error(`a web page came back, with status ${p}`);e.idle.push(clock());e.distance=Math.max(Math.min(
+e.distance||500,clock()-s),1);e.failingSince=0;return{status:p,headers:w,text:y}}finally{clearTimeout(f);
 r.signal?.removeEventListener("abort",u)}}async function askNode(n,e,r,s){for(let t=n.distance>0;;t=false){try{
 return await exchange(n,e,r,s)}catch(e){if(isSignal(e))throw e;const{message:o}=describe(e);const a=`${n.url.replace(
 /\/\/.*@/,"//")}: ${o.replace(/\/\/\S*@/,"//")}`;if(s.signal?.aborted)throw new TribeError(a);n.idle=[];
@@ -177,11 +181,11 @@ token:n,lease:spanText(r)},clock()+r/3).then(()=>{a=clock()},e=>{if([404,409].in
 concurrency:o=1,max:a=Infinity}=n;const i=inMilliseconds(n.lease??"30s","lease");const c={...n,handler:e,lease:i,
 timeout:inMilliseconds(n.timeout??Infinity,"timeout")};const l=r?2e4:0;const u=r?Infinity:clock()+inMilliseconds(
 n.time??"50s","time");const d=`${variable("HOSTNAME")||"client"}-${randomName().slice(-6)}`;const f={done:0,failed:0};
-const h=new Set;let[p,m]=[0,0];let w;function start(e){const r=perform(e,c).then(({word:e,error:t,isNoted:n})=>{
-h.delete(r);if(e==="release")w??=t;else f[n&&e==="complete"?"done":"failed"]++;if(isRateLimit(t))m=clock()+Math.min(
-retryAfterOf(t)??1e3,pauseMax)});h.add(r);p++}while(p<a&&Math.max(clock(),m)<u&&!r?.aborted){if(m>clock())await sleep(
-m-clock());const y=h.size>0;let e=[];try{({jobs:e}=await k(s,`/v1/queues/${segment(s)}/lease`,{worker:d,types:[t],
-max:Math.min(o-h.size,a-p,1e3),lease:spanText(i),wait:spanText(l)},{wait:l,signal:r}))}catch(e){if(!r&&!p)throw e;if(
+const h=new Set;let[m,p]=[0,0];let w;function start(e){const r=perform(e,c).then(({word:e,error:t,isNoted:n})=>{
+h.delete(r);if(e==="release")w??=t;else f[n&&e==="complete"?"done":"failed"]++;if(isRateLimit(t))p=clock()+Math.min(
+retryAfterOf(t)??1e3,pauseMax)});h.add(r);m++}while(m<a&&Math.max(clock(),p)<u&&!r?.aborted){if(p>clock())await sleep(
+p-clock());const y=h.size>0;let e=[];try{({jobs:e}=await k(s,`/v1/queues/${segment(s)}/lease`,{worker:d,types:[t],
+max:Math.min(o-h.size,a-m,1e3),lease:spanText(i),wait:spanText(l)},{wait:l,signal:r}))}catch(e){if(!r&&!m)throw e;if(
 isSignal(e))w=e;if(!r||r.aborted)break;if(!isPassing(e))b(`the worker for '${t}' gets no jobs: ${describe(e).message}`);
 await sleep(1e3)}e.forEach(start);const g=!e.length&&!r;if(g&&!y)break;if(h.size&&(g||h.size>=o))await Promise.race(h)}
 await Promise.all(h);if(w&&!r)throw w;return f}return{processQueue(e,t,n={}){o("processQueue",n,
@@ -202,44 +206,45 @@ e=>t-e.at<ownRule.window);const n=s.length===ownRule.calls&&s.filter(e=>e.failed
 const r=o.count>=ownRule.inARow&&t-o.since>ownRule.window;if(n||r)a=t+ownRule.openFor}}}function ownProbes(){
 const n=new Set;let r=false;return{letCallsPass:()=>r&&[...n].some(e=>clock()<e.until),begin(e){const t={until:clock()+e
 };n.add(t);return e=>{n.delete(t);r||=e}},reset(){n.clear();r=false}}}function makeBreaker(u,e,d){const{tryToAsk:s,
-batched:t,checkOptions:l,inBackground:n}=e;const o=`/v1/breakers/${segment(u)}`;const f=ownBreaker();const h=ownProbes()
-let a={state:"",heardAt:0,deniedUntil:0};let p;let m=0;function hear(e){if(e?.status!==200||!e.headers.get(
-"Content-Type")?.includes("json"))return undefined;const t=JSON.parse(e.text);const{state:n,retryAfter:r="5s"}=t;
-const s=clock();const o=n==="open"||n==="forced_open"||t.allow===false;a={state:n,heardAt:s,
-deniedUntil:o?s+inMilliseconds(r,"retryAfter"):0};p=t.slowAfter&&inMilliseconds(t.slowAfter,"slowAfter");if(n==="closed"
-)h.reset();return{...t,isProbe:n==="half_open"}}const w=t(200,async e=>{hear(await s("POST",`${o}/report`,{
+batched:t,checkOptions:f,inBackground:n,warn:r}=e;const o=`/v1/breakers/${segment(u)}`;const h=ownBreaker();
+const m=ownProbes();let a={state:"",heardAt:0,deniedUntil:0};let p;let w=0;function hear(e){if(
+e?.status!==200||!e.headers.get("Content-Type")?.includes("json"))return undefined;const t=JSON.parse(e.text);const{
+state:n,retryAfter:r="5s"}=t;const s=clock();const o=n==="open"||n==="forced_open"||t.allow===false;a={state:n,
+heardAt:s,deniedUntil:o?s+inMilliseconds(r,"retryAfter"):0};p=t.slowAfter&&inMilliseconds(t.slowAfter,"slowAfter");if(
+n==="closed")m.reset();return{...t,isProbe:n==="half_open"}}const y=t(200,async e=>{hear(await s("POST",`${o}/report`,{
 body:`{"reports":${e}}`}))});const i=e=>n(e.then(async e=>{const{state:t,token:n}=JSON.parse(e?.status===200?e.text:"{}"
 );if(t!=="half_open"||!n)return;const r=JSON.stringify({reports:[{token:n,outcome:"ignored",duration:spanText(0)}]});
 await s("POST",`${o}/report`,{body:r,insist:true})}));async function askPermission(){const e=clock();const t=e-a.heardAt
-const n=t<verdictTime&&e<a.deniedUntil;if(h.letCallsPass()&&(!n||a.state==="half_open"))return{allow:true};if(n)return{
-allow:false};const r=t<(a.heardAt<m+1e3?doubtTime:verdictTime);if(r&&["closed","disabled","observe"].includes(a.state)
-)return{allow:true};return hear(await s("POST",`${o}/acquire`,{onGivenUp:i}))??f.acquire()}function watch({token:r,
-isProbe:o}){const a=performance.now();const i=o?h.begin(p||ownRule.openFor):undefined;let c=false;function report(e,t){
-if(e==="failure"||e==="running")m=clock();const n=spanText(Math.min(performance.now()-a,864e5));w({outcome:e,duration:n,
+const n=t<verdictTime&&e<a.deniedUntil;if(m.letCallsPass()&&(!n||a.state==="half_open"))return{allow:true};if(n)return{
+allow:false};const r=t<(a.heardAt<w+1e3?doubtTime:verdictTime);if(r&&["closed","disabled","observe"].includes(a.state)
+)return{allow:true};return hear(await s("POST",`${o}/acquire`,{onGivenUp:i}))??h.acquire()}function watch({token:r,
+isProbe:o}){const a=performance.now();const i=o?m.begin(p||ownRule.openFor):undefined;let c=false;function report(e,t){
+if(e==="failure"||e==="running")w=clock();const n=spanText(Math.min(performance.now()-a,864e5));y({outcome:e,duration:n,
 ...t,...r?{token:r}:{local:true},...c&&{wasRunning:c}})}const l=p&&after(p,()=>{report("running");c=true});return e=>{
 clearTimeout(l);const t=isBreakerOpen(e?.error);i?.(t);if(t||isSignal(e?.error)){if(o||c)report("ignored");return}
-d.operation(u,!e,performance.now()-a);f.note(!!e&&(e.isCertain||!isCallerError(e.error)));if(!e)return report("success")
-const{error:n,isCertain:r}=e;const s=retryAfterOf(n);report(!r&&isBadQuery(n)?"ignored":"failure",{class:describe(n
-).name,status:r||isDisguisedOutage(n)?undefined:statusOf(n),retryAfter:s&&spanText(s)})}}async function call(e,t,n){l(
-"a breaker",n??{},"timeout throwCallerErrors throwIfTried isFailure");const r=inMilliseconds(n?.timeout??Infinity,
-"timeout");const s=await askPermission();if(!s.allow){if(t!==undefined)return t;throw new TribeError(
-`The circuit breaker '${u}' is open`,503,"breaker_open")}const o=watch(s);try{const a=new AbortController;
-const i=await limited(r,a,()=>n?e(a.signal):e());const c=returnedError(i,n?.isFailure);o(c&&{error:c,
-isCertain:!!n?.isFailure});return i}catch(c){o({error:c});if(t===undefined||isSignal(c)||n?.throwIfTried)throw c;if(
-n?.throwCallerErrors&&isCallerError(c))throw c;return t}}return{call:call}}function breakersOver(n,r){const s=new Map;
-function breaker(e){const t=s.get(e)??makeBreaker(e,n,r);s.set(e,t);return t}return{breaker:breaker,
-safeStripeCall:breaker("stripe").call,safeEmailCall:breaker("email").call,safeDatabaseCall:breaker("database").call}}
-function metricsOver({tryToAsk:t,batched:e,inBackground:c}){const s=e(1e3,e=>t("POST","/v1/metrics/events",{
-body:`{"events":${e}}`,patience:1e3}));const o=e=>shortened(e,80)||"unknown";const r=e=>Math.min(Math.max(Number(e),0),
-864e5)/1e3||0;const a=e=>e>=100&&e<600?Math.floor(Number(e)):500;const l={request:(e,t,n)=>s({kind:"request",route:o(e),
-status:a(t),duration:r(n)}),query:e=>s({kind:"query",duration:r(e)}),user:e=>s({kind:"user",id:o(e)}),error(e,t){if(
-isSignal(e))return;const{name:n,message:r}=describe(e);s({kind:"error",class:o(n),message:shortened(r,500),...t&&{
-route:o(t)}})},operation:(e,t,n)=>s({kind:"operation",name:o(e),outcome:t?"success":"failure",duration:r(n)})};
-function withMetrics(r,i){return async(...o)=>{const a=performance.now();function count(n,r){const s=performance.now()-a
-const e=e=>{const t=i??routeOf(String(Object(o[0]).url),Object(e));if(r)l.error(r.error,t);l.request(t,n,s)};
-const t=i===undefined&&Object(o[1]).params;c((async()=>e(t?.then?await within(100,t,()=>({})):t))())}try{
-const e=await r(...o);count(e?.status??200);return e}catch(e){if(!isSignal(e))count(500,{error:e});const[,t,n
-]=/^NEXT_(REDIRECT|NOT_FOUND|HTTP)[^]*?(?:;(\d{3});?)?$/.exec(Object(e).digest)??[];if(t)count(Number(n??(
+d.operation(u,!e,performance.now()-a);h.note(!!e&&!(e.isMistake??isCallerError(e.error)));if(!e)return report("success")
+const{outcome:n,status:r}=outcomeOf(e);const s=retryAfterOf(e.error);report(n,{class:describe(e.error).name,status:r,
+retryAfter:s&&spanText(s)})}}function classify(e,t){try{return t?.isCallerError?.(e)}catch(e){r(
+`isCallerError threw: ${describe(e).message}`,"isCallerError");return undefined}}async function call(e,t,n){f(
+"a breaker",n??{},"timeout throwCallerErrors throwIfTried isCallerError isFailure");const r=inMilliseconds(
+n?.timeout??Infinity,"timeout");const s=await askPermission();if(!s.allow){if(t!==undefined)return t;
+throw new TribeError(`The circuit breaker '${u}' is open`,503,"breaker_open")}const o=watch(s);try{
+const a=new AbortController;const i=await limited(r,a,()=>n?e(a.signal):e());const c=returnedError(i,n?.isFailure);o(
+c&&{error:c,...n?.isFailure&&{isMistake:false}});return i}catch(c){const l=classify(c,n);o({error:c,isMistake:l});if(
+t===undefined||isSignal(c)||n?.throwIfTried)throw c;if(n?.throwCallerErrors&&(l??isCallerError(c)))throw c;return t}}
+return{call:call}}function breakersOver(n,r){const s=new Map;function breaker(e){const t=s.get(e)??makeBreaker(e,n,r);
+s.set(e,t);return t}return{breaker:breaker,safeStripeCall:breaker("stripe").call,safeEmailCall:breaker("email").call,
+safeDatabaseCall:breaker("database").call}}function metricsOver({tryToAsk:t,batched:e,inBackground:c}){const s=e(1e3,
+e=>t("POST","/v1/metrics/events",{body:`{"events":${e}}`,patience:1e3}));const o=e=>shortened(e,80)||"unknown";
+const r=e=>Math.min(Math.max(Number(e),0),864e5)/1e3||0;const a=e=>e>=100&&e<600?Math.floor(Number(e)):500;const l={
+request:(e,t,n)=>s({kind:"request",route:o(e),status:a(t),duration:r(n)}),query:e=>s({kind:"query",duration:r(e)}),
+user:e=>s({kind:"user",id:o(e)}),error(e,t){if(isSignal(e))return;const{name:n,message:r}=describe(e);s({kind:"error",
+class:o(n),message:shortened(r,500),...t&&{route:o(t)}})},operation:(e,t,n)=>s({kind:"operation",name:o(e),
+outcome:t?"success":"failure",duration:r(n)})};function withMetrics(r,i){return async(...o)=>{const a=performance.now();
+function count(n,r){const s=performance.now()-a;const e=e=>{const t=i??routeOf(String(Object(o[0]).url),Object(e));if(r
+)l.error(r.error,t);l.request(t,n,s)};const t=i===undefined&&Object(o[1]).params;c((async()=>e(t?.then?await within(100,
+t,()=>({})):t))())}try{const e=await r(...o);count(e?.status??200);return e}catch(e){if(!isSignal(e))count(500,{error:e}
+);const[,t,n]=/^NEXT_(REDIRECT|NOT_FOUND|HTTP)[^]*?(?:;(\d{3});?)?$/.exec(Object(e).digest)??[];if(t)count(Number(n??(
 t==="REDIRECT"?307:404)));throw e}}}return{track:l,withMetrics:withMetrics}}
 const idLike=/^(\d+|[\da-f]{8}-[\da-f-]{27}|[\da-f]{24,}|(?=.*\d)([a-z\d]{20,}|[a-z]+_[a-z\d]{14,}))$/i;
 function routeOf(e,t){const r=e.replace(/^\w+:\/\/[^/]+|[?#].*/g,"").split("/");let s=r.length;for(const[o,a

@@ -145,6 +145,8 @@ export interface CallOptions<Result = unknown> {
    * failed or timed out may still have taken effect.
    */
   throwIfTried?: boolean
+  /** Whether a thrown error is the caller's mistake, and so no outage. `undefined` leaves it to the built-in rule. */
+  isCallerError?: (error: any) => boolean | undefined
   /** Whether a returned value counts as a failure. Default: `{ data: null, error }`, a `Response` with 5xx or 429. */
   isFailure?: (result: Result) => boolean
 }
@@ -453,8 +455,18 @@ function statusOf(error: unknown): number | undefined {
 }
 
 /** Prisma's P2 codes are about one request, except those about pools, connectors and expired transactions. */
+const prismaMistake = /^P2(?!024|028|036|037)\d{3}$/
+/** The SQL classes for bad data and broken constraints, and PostgREST's errors about a request. */
+const sqlMistake = /^(2[23][\dA-Z]{3}|PGRST1\d\d)$/
+
+/** A database or a mail server has refused one request. MySQL's drivers have the SQL state in `sqlState`. */
 const isBadQuery = (error: unknown) => causes(error).some(each =>
-  each?.name === 'PrismaClientValidationError' || /^P2(?!024|028|036|037)\d{3}$/.test(each?.code))
+  prismaMistake.test(each?.code) || each?.code === 'EENVELOPE' && each.responseCode >= 500
+  || [each?.code, each?.sqlState].some(code => typeof code === 'string' && sqlMistake.test(code)))
+
+/** The call ended on the caller's side: its query was never sent, or the visitor has left. */
+const isUnanswered = (error: unknown) => causes(error).some(each =>
+  ['PrismaClientValidationError', 'ResponseAborted'].includes(each?.name))
 
 /** Stripe reports some of its rate limits with status 400. */
 const isRateLimit = (error: unknown) =>
@@ -468,7 +480,19 @@ const isDisguisedOutage = (error: unknown) =>
 function isCallerError(error: unknown): boolean {
   if (isDisguisedOutage(error)) return false
   const status = statusOf(error) ?? 0
-  return status >= 400 && status < 500 && ![408, 425, 429].includes(status) || isBadQuery(error)
+  return status >= 400 && status < 500 && ![408, 425, 429].includes(status) || isBadQuery(error) || isUnanswered(error)
+}
+
+/** A call that failed. `isMistake`: the application's own rule says whether the caller is at fault. */
+interface Failure {
+  error: unknown
+  isMistake?: boolean | undefined
+}
+
+/** The outcome and status to report. Given a failure with a status, the node decides whether it counts. */
+function outcomeOf({ error, isMistake }: Failure): { outcome: string; status?: number | undefined } {
+  if (isMistake ?? (isBadQuery(error) || isUnanswered(error))) return { outcome: 'ignored' }
+  return { outcome: 'failure', status: isMistake === false || isDisguisedOutage(error) ? undefined : statusOf(error) }
 }
 
 /** Milliseconds for which the service has asked to be left alone. */
@@ -1391,7 +1415,7 @@ function ownProbes() {
 }
 
 function makeBreaker(name: string, connection: Connection, track: Tracker): Breaker {
-  const { tryToAsk, batched, checkOptions, inBackground } = connection
+  const { tryToAsk, batched, checkOptions, inBackground, warn } = connection
   const path = `/v1/breakers/${segment(name)}`
   const own = ownBreaker()
   const probes = ownProbes()
@@ -1453,8 +1477,7 @@ function makeBreaker(name: string, connection: Connection, track: Tracker): Brea
       wasRunning = true
     })
 
-    /** `failure`: what was thrown or returned. `isCertain`: the caller's own rule said so, whatever the status. */
-    return (failure?: { error: unknown; isCertain?: boolean }) => {
+    return (failure?: Failure) => {
       clearTimeout(timer)
       const wasRefused = isBreakerOpen(failure?.error)
       endProbe?.(wasRefused)
@@ -1463,20 +1486,26 @@ function makeBreaker(name: string, connection: Connection, track: Tracker): Brea
         return
       }
       track.operation(name, !failure, performance.now() - began)
-      own.note(!!failure && (failure.isCertain || !isCallerError(failure.error)))
+      own.note(!!failure && !(failure.isMistake ?? isCallerError(failure.error)))
       if (!failure) return report('success')
-      const { error, isCertain } = failure
-      const retryAfter = retryAfterOf(error)
-      // The node knows which statuses count.
-      report(!isCertain && isBadQuery(error) ? 'ignored' : 'failure', {
-        class: describe(error).name, status: isCertain || isDisguisedOutage(error) ? undefined : statusOf(error),
-        retryAfter: retryAfter && spanText(retryAfter),
-      })
+      const { outcome, status } = outcomeOf(failure)
+      const retryAfter = retryAfterOf(failure.error)
+      report(outcome, { class: describe(failure.error).name, status, retryAfter: retryAfter && spanText(retryAfter) })
+    }
+  }
+
+  /** A rule that throws must neither replace the call's error nor keep it from being reported. */
+  function classify(error: unknown, options?: CallOptions): boolean | undefined {
+    try {
+      return options?.isCallerError?.(error)
+    } catch (fault) {
+      warn(`isCallerError threw: ${describe(fault).message}`, 'isCallerError')
+      return undefined
     }
   }
 
   async function call(work: (signal?: AbortSignal) => unknown, fallback?: unknown, options?: CallOptions) {
-    checkOptions('a breaker', options ?? {}, 'timeout throwCallerErrors throwIfTried isFailure')
+    checkOptions('a breaker', options ?? {}, 'timeout throwCallerErrors throwIfTried isCallerError isFailure')
     const timeout = inMilliseconds(options?.timeout ?? Infinity, 'timeout')
     const permission = await askPermission()
     if (!permission.allow) {
@@ -1489,12 +1518,13 @@ function makeBreaker(name: string, connection: Connection, track: Tracker): Brea
       // Without options no argument: the function may have an optional parameter of its own.
       const result = await limited(timeout, controller, () => options ? work(controller.signal) : work())
       const error = returnedError(result, options?.isFailure)
-      finish(error && { error, isCertain: !!options?.isFailure })
+      finish(error && { error, ...options?.isFailure && { isMistake: false } })
       return result
     } catch (error) {
-      finish({ error })
+      const isMistake = classify(error, options)
+      finish({ error, isMistake })
       if (fallback === undefined || isSignal(error) || options?.throwIfTried) throw error
-      if (options?.throwCallerErrors && isCallerError(error)) throw error
+      if (options?.throwCallerErrors && (isMistake ?? isCallerError(error))) throw error
       return fallback
     }
   }

@@ -145,6 +145,8 @@ export interface CallOptions<Result = unknown> {
    * failed or timed out may still have taken effect.
    */
   throwIfTried?: boolean
+  /** Whether a thrown error is the caller's mistake, and so no outage. `undefined` leaves it to the built-in rule. */
+  isCallerError?: (error: any) => boolean | undefined
   /** Whether a returned value counts as a failure. Default: `{ data: null, error }`, a `Response` with 5xx or 429. */
   isFailure?: (result: Result) => boolean
 }

@@ -1,7 +1,7 @@
 import { TribeError, type Breaker, type CallOptions, type Tracker } from './api.js'
 import type { Answer, Connection } from './connection.js'
-import { describe, isBadQuery, isBreakerOpen, isCallerError, isDisguisedOutage, isSignal } from './failures.js'
-import { retryAfterOf, returnedError, statusOf } from './failures.js'
+import { describe, isBreakerOpen, isCallerError, isSignal } from './failures.js'
+import { outcomeOf, retryAfterOf, returnedError, type Failure } from './failures.js'
 import { after, clock, inMilliseconds, limited, spanText } from './time.js'
 import { segment } from './values.js'
 
@@ -79,7 +79,7 @@ function ownProbes() {
 }
 
 function makeBreaker(name: string, connection: Connection, track: Tracker): Breaker {
-  const { tryToAsk, batched, checkOptions, inBackground } = connection
+  const { tryToAsk, batched, checkOptions, inBackground, warn } = connection
   const path = `/v1/breakers/${segment(name)}`
   const own = ownBreaker()
   const probes = ownProbes()
@@ -141,8 +141,7 @@ function makeBreaker(name: string, connection: Connection, track: Tracker): Brea
       wasRunning = true
     })
 
-    /** `failure`: what was thrown or returned. `isCertain`: the caller's own rule said so, whatever the status. */
-    return (failure?: { error: unknown; isCertain?: boolean }) => {
+    return (failure?: Failure) => {
       clearTimeout(timer)
       const wasRefused = isBreakerOpen(failure?.error)
       endProbe?.(wasRefused)
@@ -151,20 +150,26 @@ function makeBreaker(name: string, connection: Connection, track: Tracker): Brea
         return
       }
       track.operation(name, !failure, performance.now() - began)
-      own.note(!!failure && (failure.isCertain || !isCallerError(failure.error)))
+      own.note(!!failure && !(failure.isMistake ?? isCallerError(failure.error)))
       if (!failure) return report('success')
-      const { error, isCertain } = failure
-      const retryAfter = retryAfterOf(error)
-      // The node knows which statuses count.
-      report(!isCertain && isBadQuery(error) ? 'ignored' : 'failure', {
-        class: describe(error).name, status: isCertain || isDisguisedOutage(error) ? undefined : statusOf(error),
-        retryAfter: retryAfter && spanText(retryAfter),
-      })
+      const { outcome, status } = outcomeOf(failure)
+      const retryAfter = retryAfterOf(failure.error)
+      report(outcome, { class: describe(failure.error).name, status, retryAfter: retryAfter && spanText(retryAfter) })
+    }
+  }
+
+  /** A rule that throws must neither replace the call's error nor keep it from being reported. */
+  function classify(error: unknown, options?: CallOptions): boolean | undefined {
+    try {
+      return options?.isCallerError?.(error)
+    } catch (fault) {
+      warn(`isCallerError threw: ${describe(fault).message}`, 'isCallerError')
+      return undefined
     }
   }
 
   async function call(work: (signal?: AbortSignal) => unknown, fallback?: unknown, options?: CallOptions) {
-    checkOptions('a breaker', options ?? {}, 'timeout throwCallerErrors throwIfTried isFailure')
+    checkOptions('a breaker', options ?? {}, 'timeout throwCallerErrors throwIfTried isCallerError isFailure')
     const timeout = inMilliseconds(options?.timeout ?? Infinity, 'timeout')
     const permission = await askPermission()
     if (!permission.allow) {
@@ -177,12 +182,13 @@ function makeBreaker(name: string, connection: Connection, track: Tracker): Brea
       // Without options no argument: the function may have an optional parameter of its own.
       const result = await limited(timeout, controller, () => options ? work(controller.signal) : work())
       const error = returnedError(result, options?.isFailure)
-      finish(error && { error, isCertain: !!options?.isFailure })
+      finish(error && { error, ...options?.isFailure && { isMistake: false } })
       return result
     } catch (error) {
-      finish({ error })
+      const isMistake = classify(error, options)
+      finish({ error, isMistake })
       if (fallback === undefined || isSignal(error) || options?.throwIfTried) throw error
-      if (options?.throwCallerErrors && isCallerError(error)) throw error
+      if (options?.throwCallerErrors && (isMistake ?? isCallerError(error))) throw error
       return fallback
     }
   }

@@ -34,22 +34,44 @@ export function statusOf(error: unknown): number | undefined {
 }
 
 /** Prisma's P2 codes are about one request, except those about pools, connectors and expired transactions. */
-export const isBadQuery = (error: unknown) => causes(error).some(each =>
-  each?.name === 'PrismaClientValidationError' || /^P2(?!024|028|036|037)\d{3}$/.test(each?.code))
+const prismaMistake = /^P2(?!024|028|036|037)\d{3}$/
+/** The SQL classes for bad data and broken constraints, and PostgREST's errors about a request. */
+const sqlMistake = /^(2[23][\dA-Z]{3}|PGRST1\d\d)$/
+
+/** A database or a mail server has refused one request. MySQL's drivers have the SQL state in `sqlState`. */
+const isBadQuery = (error: unknown) => causes(error).some(each =>
+  prismaMistake.test(each?.code) || each?.code === 'EENVELOPE' && each.responseCode >= 500
+  || [each?.code, each?.sqlState].some(code => typeof code === 'string' && sqlMistake.test(code)))
+
+/** The call ended on the caller's side: its query was never sent, or the visitor has left. */
+export const isUnanswered = (error: unknown) => causes(error).some(each =>
+  ['PrismaClientValidationError', 'ResponseAborted'].includes(each?.name))
 
 /** Stripe reports some of its rate limits with status 400. */
 export const isRateLimit = (error: unknown) =>
   statusOf(error) === 429 || statusOf(error) === 400 && causes(error).some(each => each?.code === 'rate_limit')
 
 /** An outage with a status that nodes ignore by default. 424: a service behind the called one has failed. */
-export const isDisguisedOutage = (error: unknown) =>
+const isDisguisedOutage = (error: unknown) =>
   statusOf(error) === 424 || statusOf(error) === 400 && isRateLimit(error)
 
 /** A declined card or a duplicate row says nothing about the service. */
 export function isCallerError(error: unknown): boolean {
   if (isDisguisedOutage(error)) return false
   const status = statusOf(error) ?? 0
-  return status >= 400 && status < 500 && ![408, 425, 429].includes(status) || isBadQuery(error)
+  return status >= 400 && status < 500 && ![408, 425, 429].includes(status) || isBadQuery(error) || isUnanswered(error)
+}
+
+/** A call that failed. `isMistake`: the application's own rule says whether the caller is at fault. */
+export interface Failure {
+  error: unknown
+  isMistake?: boolean | undefined
+}
+
+/** The outcome and status to report. Given a failure with a status, the node decides whether it counts. */
+export function outcomeOf({ error, isMistake }: Failure): { outcome: string; status?: number | undefined } {
+  if (isMistake ?? (isBadQuery(error) || isUnanswered(error))) return { outcome: 'ignored' }
+  return { outcome: 'failure', status: isMistake === false || isDisguisedOutage(error) ? undefined : statusOf(error) }
 }
 
 /** Milliseconds for which the service has asked to be left alone. */

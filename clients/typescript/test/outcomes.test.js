@@ -47,3 +47,21 @@ test('a probe that is granted too late is given back', async () => {
   await settled()
   assert.equal(node.requests.flatMap(({ body }) => body.reports ?? []).find(({ token }) => token).outcome, 'ignored')
 })
+
+test('the refusal of one request is no outage, whichever library reports it', async () => {
+  for (const members of [
+    { code: '23505' }, { cause: { code: '22P02' } }, { code: 'ER_DUP_ENTRY', sqlState: '23000' }, { code: 'PGRST116' },
+    { code: 'EENVELOPE', responseCode: 550 }, { name: 'ResponseAborted' },
+  ]) assert.deepEqual((await guard(thrown(members))).slice(0, 2), ['thrown', 'ignored'])
+  for (const members of [
+    { code: '53300' }, { code: 23505 }, { code: 'PGRST003' }, { code: 'EENVELOPE', responseCode: 451 },
+  ]) assert.deepEqual(await guard(thrown(members)), ['fallback', 'failure', undefined])
+})
+
+test('isCallerError overrides the rule, unless it returns undefined or throws', async () => {
+  const classified = (status, isCallerError) => guard(thrown({ status }), { throwCallerErrors: true, isCallerError })
+  assert.deepEqual((await classified(500, () => true)).slice(0, 2), ['thrown', 'ignored'])
+  assert.deepEqual(await classified(401, () => false), ['fallback', 'failure', undefined])
+  assert.deepEqual(await classified(401, () => undefined), ['thrown', 'failure', 401])
+  assert.deepEqual(await classified(500, error => error.no.such), ['fallback', 'failure', 500])
+})
