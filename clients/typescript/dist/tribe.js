@@ -37,8 +37,8 @@ e?.sqlState].some(e=>typeof e==="string"&&sqlMistake.test(e)));const isUnanswere
 )===400&&causes(e).some(e=>e?.code==="rate_limit");const isDisguisedOutage=e=>statusOf(e)===424||statusOf(e
 )===400&&isRateLimit(e);function isCallerError(e){if(isDisguisedOutage(e))return false;const t=statusOf(e)??0;
 return t>=400&&t<500&&![408,425,429].includes(t)||isBadQuery(e)||isUnanswered(e)}function outcomeOf({error:e,isMistake:t
-}){if(t??(isBadQuery(e)||isUnanswered(e)))return{outcome:"ignored"};return{outcome:"failure",
-status:t===false||isDisguisedOutage(e)?undefined:statusOf(e)}}function retryAfterOf(e){
+}){if(t!==false&&isUnanswered(e))return{outcome:"ignored"};if(t??isBadQuery(e))return{outcome:"ignored",status:400};
+return{outcome:"failure",status:t===false||isDisguisedOutage(e)?undefined:statusOf(e)}}function retryAfterOf(e){
 const t=e?.headers??e?.response?.headers;const n=Number(typeof t?.get==="function"?t.get("retry-after"):t?.[
 "retry-after"]);return n>0?Math.min(n,86400)*1e3:undefined}function returnedError(e,t){
 const n=typeof e?.ok==="boolean"&&typeof e.status==="number"&&"headers"in e;const r=!n&&e?.error&&"data"in e&&(
@@ -222,11 +222,11 @@ isProbe:o}){const a=performance.now();const i=o?m.begin(p||ownRule.openFor):unde
 if(e==="failure"||e==="running")w=clock();const n=spanText(Math.min(performance.now()-a,864e5));y({outcome:e,duration:n,
 ...t,...r?{token:r}:{local:true},...c&&{wasRunning:c}})}const l=p&&after(p,()=>{report("running");c=true});return e=>{
 clearTimeout(l);const t=isBreakerOpen(e?.error);i?.(t);if(t||isSignal(e?.error)){if(o||c)report("ignored");return}
-d.operation(u,!e,performance.now()-a);h.note(!!e&&!(e.isMistake??isCallerError(e.error)));if(!e)return report("success")
-const{outcome:n,status:r}=outcomeOf(e);const s=retryAfterOf(e.error);report(n,{class:describe(e.error).name,status:r,
-retryAfter:s&&spanText(s)})}}function classify(e,t){try{return t?.isCallerError?.(e)}catch(e){r(
-`isCallerError threw: ${describe(e).message}`,"isCallerError");return undefined}}async function call(e,t,n){f(
-"a breaker",n??{},"timeout throwCallerErrors throwIfTried isCallerError isFailure");const r=inMilliseconds(
+d.operation(u,!e,performance.now()-a);if(!e){h.note(false);return report("success")}const{outcome:n,status:r}=outcomeOf(
+e);if(n==="failure"||r)h.note(!(e.isMistake??isCallerError(e.error)));const s=retryAfterOf(e.error);report(n,{
+class:describe(e.error).name,status:r,retryAfter:s&&spanText(s)})}}function classify(e,t){try{return t?.isCallerError?.(
+e)}catch(e){r(`isCallerError threw: ${describe(e).message}`,"isCallerError");return undefined}}async function call(e,t,n
+){f("a breaker",n??{},"timeout throwCallerErrors throwIfTried isCallerError isFailure");const r=inMilliseconds(
 n?.timeout??Infinity,"timeout");const s=await askPermission();if(!s.allow){if(t!==undefined)return t;
 throw new TribeError(`The circuit breaker '${u}' is open`,503,"breaker_open")}const o=watch(s);try{
 const a=new AbortController;const i=await limited(r,a,()=>n?e(a.signal):e());const c=returnedError(i,n?.isFailure);o(

@@ -491,7 +491,9 @@ interface Failure {
 
 /** The outcome and status to report. Given a failure with a status, the node decides whether it counts. */
 function outcomeOf({ error, isMistake }: Failure): { outcome: string; status?: number | undefined } {
-  if (isMistake ?? (isBadQuery(error) || isUnanswered(error))) return { outcome: 'ignored' }
+  if (isMistake !== false && isUnanswered(error)) return { outcome: 'ignored' }
+  // The status tells the node that the service has answered, which ends a run of failures and passes a probe.
+  if (isMistake ?? isBadQuery(error)) return { outcome: 'ignored', status: 400 }
   return { outcome: 'failure', status: isMistake === false || isDisguisedOutage(error) ? undefined : statusOf(error) }
 }
 
@@ -1486,9 +1488,12 @@ function makeBreaker(name: string, connection: Connection, track: Tracker): Brea
         return
       }
       track.operation(name, !failure, performance.now() - began)
-      own.note(!!failure && !(failure.isMistake ?? isCallerError(failure.error)))
-      if (!failure) return report('success')
+      if (!failure) {
+        own.note(false)
+        return report('success')
+      }
       const { outcome, status } = outcomeOf(failure)
+      if (outcome === 'failure' || status) own.note(!(failure.isMistake ?? isCallerError(failure.error)))
       const retryAfter = retryAfterOf(failure.error)
       report(outcome, { class: describe(failure.error).name, status, retryAfter: retryAfter && spanText(retryAfter) })
     }

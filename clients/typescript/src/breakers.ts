@@ -150,9 +150,12 @@ function makeBreaker(name: string, connection: Connection, track: Tracker): Brea
         return
       }
       track.operation(name, !failure, performance.now() - began)
-      own.note(!!failure && !(failure.isMistake ?? isCallerError(failure.error)))
-      if (!failure) return report('success')
+      if (!failure) {
+        own.note(false)
+        return report('success')
+      }
       const { outcome, status } = outcomeOf(failure)
+      if (outcome === 'failure' || status) own.note(!(failure.isMistake ?? isCallerError(failure.error)))
       const retryAfter = retryAfterOf(failure.error)
       report(outcome, { class: describe(failure.error).name, status, retryAfter: retryAfter && spanText(retryAfter) })
     }

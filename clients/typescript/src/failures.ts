@@ -44,7 +44,7 @@ const isBadQuery = (error: unknown) => causes(error).some(each =>
   || [each?.code, each?.sqlState].some(code => typeof code === 'string' && sqlMistake.test(code)))
 
 /** The call ended on the caller's side: its query was never sent, or the visitor has left. */
-export const isUnanswered = (error: unknown) => causes(error).some(each =>
+const isUnanswered = (error: unknown) => causes(error).some(each =>
   ['PrismaClientValidationError', 'ResponseAborted'].includes(each?.name))
 
 /** Stripe reports some of its rate limits with status 400. */
@@ -70,7 +70,9 @@ export interface Failure {
 
 /** The outcome and status to report. Given a failure with a status, the node decides whether it counts. */
 export function outcomeOf({ error, isMistake }: Failure): { outcome: string; status?: number | undefined } {
-  if (isMistake ?? (isBadQuery(error) || isUnanswered(error))) return { outcome: 'ignored' }
+  if (isMistake !== false && isUnanswered(error)) return { outcome: 'ignored' }
+  // The status tells the node that the service has answered, which ends a run of failures and passes a probe.
+  if (isMistake ?? isBadQuery(error)) return { outcome: 'ignored', status: 400 }
   return { outcome: 'failure', status: isMistake === false || isDisguisedOutage(error) ? undefined : statusOf(error) }
 }
 

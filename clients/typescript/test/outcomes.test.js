@@ -65,3 +65,11 @@ test('isCallerError overrides the rule, unless it returns undefined or throws', 
   assert.deepEqual(await classified(401, () => undefined), ['thrown', 'failure', 401])
   assert.deepEqual(await classified(500, error => error.no.such), ['fallback', 'failure', 500])
 })
+
+test('a mistake is reported with a status only if the service has answered', async () => {
+  for (const code of ['P2002', '23505']) assert.deepEqual(await guard(thrown({ code })), ['thrown', 'ignored', 400])
+  assert.deepEqual(await guard(thrown({ status: 500 }), { isCallerError: () => true }), ['fallback', 'ignored', 400])
+  for (const name of ['ResponseAborted', 'PrismaClientValidationError']) {
+    assert.deepEqual(await guard(thrown({ name })), ['thrown', 'ignored', undefined])
+  }
+})
