@@ -45,13 +45,16 @@ const n=typeof e?.ok==="boolean"&&typeof e.status==="number"&&"headers"in e;cons
 e.data===null||typeof e.data==="object"&&!Array.isArray(e.data)&&Object.values(e.data).every(e=>e===null));if(!(t?t(e
 ):r||n&&(e.status>=500||e.status===429))){return undefined}const{name:s,message:o}=describe(e?.error??e);
 return Object.assign(new Error(n?`The answer was ${e.status} ${e.statusText}`.trim():o),{name:n?"Response":s,stack:"",
-headers:e?.headers,status:statusOf(e?.error)??statusOf(e),code:e?.error?.code})}function describe(e){try{const t=causes(
-e).flatMap(e=>[e,...Array.isArray(e?.errors)?e.errors.slice(0,5):[]]);const n=t.map(
-e=>typeof e?.message==="string"?e.message||e.code:typeof e==="object"?plainJSON(e):String(e));const{name:r="Error",
-constructor:s}=typeof e==="object"&&e||{};const o=t.map(e=>e?.stack??(e?.message&&plainJSON(e))).filter(e=>e);return{
-name:shortened(r==="Error"&&e instanceof Error&&s.name||r,80),message:shortened([...new Set(n)].filter(e=>e).join(": "),
-1e3),detail:o.map(e=>shortened(e,4e3/o.length)).join("\nCaused by: ")}}catch{return{name:"Error",
-message:Object.prototype.toString.call(e),detail:""}}}function variable(e,t=false){try{
+headers:e?.headers,status:statusOf(e?.error)??statusOf(e),code:e?.error?.code})}function joinedWithin(e,t){let n=e-2*(
+t.length-1);let r=n;for(const[s,o]of t.map(e=>e.length).sort((e,t)=>e-t).entries()){r=Math.floor(n/(t.length-s));if(o>r
+)break;n-=o}return t.map(e=>shortened(e,r)).join(": ")}const withoutParameters=e=>String(e).replace(
+/\nparams:[^]*?(?=\n {4}at |$)/,"");function describe(e,t=1e3){try{const n=causes(e).flatMap(e=>[e,...Array.isArray(
+e?.errors)?e.errors.slice(0,5):[]]);const r=n.map(
+e=>typeof e?.message==="string"?e.message||e.code:typeof e==="object"?plainJSON(e):String(e));const{name:s="Error",
+constructor:o}=typeof e==="object"&&e||{};const a=n.map(e=>e?.stack??(e?.message&&plainJSON(e))).filter(e=>e);return{
+name:shortened(s==="Error"&&e instanceof Error&&o.name||s,80),message:joinedWithin(t,[...new Set(r)].filter(e=>e).map(
+withoutParameters)),detail:a.map(e=>shortened(withoutParameters(e),4e3/a.length)).join("\nCaused by: ")}}catch{return{
+name:"Error",message:Object.prototype.toString.call(e),detail:""}}}function variable(e,t=false){try{
 const n=t||typeof Deno==="undefined"||Deno.permissions.querySync({name:"env",variable:e}).state==="granted";
 return n?process.env[e]:undefined}catch{return undefined}}const randomName=()=>globalThis.crypto?.randomUUID?.()??[
 Date.now(),Math.random(),Math.random()].map(e=>e.toString(36).replace("0.","")).join("-");function platformOf(s){
@@ -79,10 +82,10 @@ r.signal?.addEventListener("abort",u);let f=after(i/2,()=>{const e=clock()+i/2;f
 Authorization:`Bearer ${b}`},...r.body!==undefined&&{"Content-Type":"application/json"},...r.headers},
 ...r.body!==undefined&&{body:r.body},signal:c.signal,cache:"no-store"});const m=await new Promise((e,t)=>{h.then(e,t);
 d=()=>{t(l());if(r.onGivenUp)r.onGivenUp(lateAnswer(h,u));else u()}});clearTimeout(f);f=after(1e4,u);const{status:p,
-headers:w}=m;const y=await m.text();if(p===503&&/^(draining|joining|refused)|"code":"draining"/.test(y)){
-throw new Error("it does not serve now")}const g=w.get("Content-Type")?.includes("html")&&!w.has("Cache-Status");if(
-g&&p!==413)throw new Error(`a web page came back, with status ${p}`);e.idle.push(clock());e.distance=Math.max(Math.min(
-e.distance||500,clock()-s),1);e.failingSince=0;return{status:p,headers:w,text:y}}finally{clearTimeout(f);
+headers:w}=m;const g=await m.text();if(p===503&&/^(draining|joining|refused)|"code":"draining"/.test(g)){
+throw new Error("it does not serve now")}const y=w.get("Content-Type")?.includes("html")&&!w.has("Cache-Status");if(
+y&&p!==413)throw new Error(`a web page came back, with status ${p}`);e.idle.push(clock());e.distance=Math.max(Math.min(
+e.distance||500,clock()-s),1);e.failingSince=0;return{status:p,headers:w,text:g}}finally{clearTimeout(f);
 r.signal?.removeEventListener("abort",u)}}async function askNode(n,e,r,s){for(let t=n.distance>0;;t=false){try{
 return await exchange(n,e,r,s)}catch(e){if(isSignal(e))throw e;const{message:o}=describe(e);const a=`${n.url.replace(
 /\/\/.*@/,"//")}: ${o.replace(/\/\/\S*@/,"//")}`;if(s.signal?.aborted)throw new TribeError(a);n.idle=[];
@@ -184,10 +187,10 @@ n.time??"50s","time");const d=`${variable("HOSTNAME")||"client"}-${randomName().
 const h=new Set;let[m,p]=[0,0];let w;function start(e){const r=perform(e,c).then(({word:e,error:t,isNoted:n})=>{
 h.delete(r);if(e==="release")w??=t;else f[n&&e==="complete"?"done":"failed"]++;if(isRateLimit(t))p=clock()+Math.min(
 retryAfterOf(t)??1e3,pauseMax)});h.add(r);m++}while(m<a&&Math.max(clock(),p)<u&&!r?.aborted){if(p>clock())await sleep(
-p-clock());const y=h.size>0;let e=[];try{({jobs:e}=await k(s,`/v1/queues/${segment(s)}/lease`,{worker:d,types:[t],
+p-clock());const g=h.size>0;let e=[];try{({jobs:e}=await k(s,`/v1/queues/${segment(s)}/lease`,{worker:d,types:[t],
 max:Math.min(o-h.size,a-m,1e3),lease:spanText(i),wait:spanText(l)},{wait:l,signal:r}))}catch(e){if(!r&&!m)throw e;if(
 isSignal(e))w=e;if(!r||r.aborted)break;if(!isPassing(e))b(`the worker for '${t}' gets no jobs: ${describe(e).message}`);
-await sleep(1e3)}e.forEach(start);const g=!e.length&&!r;if(g&&!y)break;if(h.size&&(g||h.size>=o))await Promise.race(h)}
+await sleep(1e3)}e.forEach(start);const y=!e.length&&!r;if(y&&!g)break;if(h.size&&(y||h.size>=o))await Promise.race(h)}
 await Promise.all(h);if(w&&!r)throw w;return f}return{processQueue(e,t,n={}){o("processQueue",n,
 `${workOptions} max time`);return work(e,t,n)},receive:(f,h={})=>async e=>{const t=await e.text();
 const n=h.key??variable("TRIBE_SIGNING_KEY",true);if(!n)b("receive refuses all jobs: set TRIBE_SIGNING_KEY");if(
@@ -211,7 +214,7 @@ const m=ownProbes();let a={state:"",heardAt:0,deniedUntil:0};let p;let w=0;funct
 e?.status!==200||!e.headers.get("Content-Type")?.includes("json"))return undefined;const t=JSON.parse(e.text);const{
 state:n,retryAfter:r="5s"}=t;const s=clock();const o=n==="open"||n==="forced_open"||t.allow===false;a={state:n,
 heardAt:s,deniedUntil:o?s+inMilliseconds(r,"retryAfter"):0};p=t.slowAfter&&inMilliseconds(t.slowAfter,"slowAfter");if(
-n==="closed")m.reset();return{...t,isProbe:n==="half_open"}}const y=t(200,async e=>{hear(await s("POST",`${o}/report`,{
+n==="closed")m.reset();return{...t,isProbe:n==="half_open"}}const g=t(200,async e=>{hear(await s("POST",`${o}/report`,{
 body:`{"reports":${e}}`}))});const i=e=>n(e.then(async e=>{const{state:t,token:n}=JSON.parse(e?.status===200?e.text:"{}"
 );if(t!=="half_open"||!n)return;const r=JSON.stringify({reports:[{token:n,outcome:"ignored",duration:spanText(0)}]});
 await s("POST",`${o}/report`,{body:r,insist:true})}));async function askPermission(){const e=clock();const t=e-a.heardAt
@@ -219,7 +222,7 @@ const n=t<verdictTime&&e<a.deniedUntil;if(m.letCallsPass()&&(!n||a.state==="half
 allow:false};const r=t<(a.heardAt<w+1e3?doubtTime:verdictTime);if(r&&["closed","disabled","observe"].includes(a.state)
 )return{allow:true};return hear(await s("POST",`${o}/acquire`,{onGivenUp:i}))??h.acquire()}function watch({token:r,
 isProbe:o}){const a=performance.now();const i=o?m.begin(p||ownRule.openFor):undefined;let c=false;function report(e,t){
-if(e==="failure"||e==="running")w=clock();const n=spanText(Math.min(performance.now()-a,864e5));y({outcome:e,duration:n,
+if(e==="failure"||e==="running")w=clock();const n=spanText(Math.min(performance.now()-a,864e5));g({outcome:e,duration:n,
 ...t,...r?{token:r}:{local:true},...c&&{wasRunning:c}})}const l=p&&after(p,()=>{report("running");c=true});return e=>{
 clearTimeout(l);const t=isBreakerOpen(e?.error);i?.(t);if(t||isSignal(e?.error)){if(o||c)report("ignored");return}
 d.operation(u,!e,performance.now()-a);if(!e){h.note(false);return report("success")}const{outcome:n,status:r}=outcomeOf(
@@ -238,8 +241,8 @@ safeDatabaseCall:breaker("database").call}}function metricsOver({tryToAsk:t,batc
 e=>t("POST","/v1/metrics/events",{body:`{"events":${e}}`,patience:1e3}));const o=e=>shortened(e,80)||"unknown";
 const r=e=>Math.min(Math.max(Number(e),0),864e5)/1e3||0;const a=e=>e>=100&&e<600?Math.floor(Number(e)):500;const l={
 request:(e,t,n)=>s({kind:"request",route:o(e),status:a(t),duration:r(n)}),query:e=>s({kind:"query",duration:r(e)}),
-user:e=>s({kind:"user",id:o(e)}),error(e,t){if(isSignal(e))return;const{name:n,message:r}=describe(e);s({kind:"error",
-class:o(n),message:shortened(r,500),...t&&{route:o(t)}})},operation:(e,t,n)=>s({kind:"operation",name:o(e),
+user:e=>s({kind:"user",id:o(e)}),error(e,t){if(isSignal(e))return;const{name:n,message:r}=describe(e,500);s({
+kind:"error",class:o(n),message:r,...t&&{route:o(t)}})},operation:(e,t,n)=>s({kind:"operation",name:o(e),
 outcome:t?"success":"failure",duration:r(n)})};function withMetrics(r,i){return async(...o)=>{const a=performance.now();
 function count(n,r){const s=performance.now()-a;const e=e=>{const t=i??routeOf(String(Object(o[0]).url),Object(e));if(r
 )l.error(r.error,t);l.request(t,n,s)};const t=i===undefined&&Object(o[1]).params;c((async()=>e(t?.then?await within(100,

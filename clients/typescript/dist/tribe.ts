@@ -521,8 +521,23 @@ function returnedError(result: any, isFailure?: (result: any) => boolean): Error
   })
 }
 
-/** Whatever was thrown, in words: with its causes, and with the errors of an `AggregateError`. */
-function describe(error: unknown): { name: string; message: string; detail: string } {
+/** Joins texts within `length` characters. Each gets an equal share, and short ones leave the rest to the others. */
+function joinedWithin(length: number, texts: string[]): string {
+  let room = length - 2 * (texts.length - 1)
+  let share = room
+  for (const [index, size] of texts.map(text => text.length).sort((a, b) => a - b).entries()) {
+    share = Math.floor(room / (texts.length - index))
+    if (size > share) break
+    room -= size
+  }
+  return texts.map(text => shortened(text, share)).join(': ')
+}
+
+/** Drizzle ends its message with the query's parameters, which are customers' data. A stack repeats the message. */
+const withoutParameters = (text: unknown) => String(text).replace(/\nparams:[^]*?(?=\n {4}at |$)/, '')
+
+/** Any thrown value in words, with its causes and the errors of an `AggregateError`. `length` limits the message. */
+function describe(error: unknown, length = 1000): { name: string; message: string; detail: string } {
   try {
     const all = causes(error).flatMap(each => [each, ...Array.isArray(each?.errors) ? each.errors.slice(0, 5) : []])
     const words = all.map(each =>
@@ -532,8 +547,8 @@ function describe(error: unknown): { name: string; message: string; detail: stri
     const stacks = all.map(each => each?.stack ?? (each?.message && plainJSON(each))).filter(stack => stack)
     return {
       name: shortened(name === 'Error' && error instanceof Error && constructor.name || name, 80),
-      message: shortened([...new Set(words)].filter(text => text).join(': '), 1000),
-      detail: stacks.map(stack => shortened(stack, 4000 / stacks.length)).join('\nCaused by: '),
+      message: joinedWithin(length, [...new Set(words)].filter(text => text).map(withoutParameters)),
+      detail: stacks.map(stack => shortened(withoutParameters(stack), 4000 / stacks.length)).join('\nCaused by: '),
     }
   } catch {
     // An object that refers to itself, or whose getters throw.
@@ -1572,8 +1587,8 @@ function metricsOver({ tryToAsk, batched, inBackground }: Connection) {
     user: id => report({ kind: 'user', id: name(id) }),
     error(error, route) {
       if (isSignal(error)) return
-      const { name: kind, message } = describe(error)
-      report({ kind: 'error', class: name(kind), message: shortened(message, 500), ...route && { route: name(route) } })
+      const { name: kind, message } = describe(error, 500)
+      report({ kind: 'error', class: name(kind), message, ...route && { route: name(route) } })
     },
     operation: (service, ok, milliseconds) => report({
       kind: 'operation', name: name(service), outcome: ok ? 'success' : 'failure', duration: duration(milliseconds),

@@ -100,8 +100,23 @@ export function returnedError(result: any, isFailure?: (result: any) => boolean)
   })
 }
 
-/** Whatever was thrown, in words: with its causes, and with the errors of an `AggregateError`. */
-export function describe(error: unknown): { name: string; message: string; detail: string } {
+/** Joins texts within `length` characters. Each gets an equal share, and short ones leave the rest to the others. */
+function joinedWithin(length: number, texts: string[]): string {
+  let room = length - 2 * (texts.length - 1)
+  let share = room
+  for (const [index, size] of texts.map(text => text.length).sort((a, b) => a - b).entries()) {
+    share = Math.floor(room / (texts.length - index))
+    if (size > share) break
+    room -= size
+  }
+  return texts.map(text => shortened(text, share)).join(': ')
+}
+
+/** Drizzle ends its message with the query's parameters, which are customers' data. A stack repeats the message. */
+const withoutParameters = (text: unknown) => String(text).replace(/\nparams:[^]*?(?=\n {4}at |$)/, '')
+
+/** Any thrown value in words, with its causes and the errors of an `AggregateError`. `length` limits the message. */
+export function describe(error: unknown, length = 1000): { name: string; message: string; detail: string } {
   try {
     const all = causes(error).flatMap(each => [each, ...Array.isArray(each?.errors) ? each.errors.slice(0, 5) : []])
     const words = all.map(each =>
@@ -111,8 +126,8 @@ export function describe(error: unknown): { name: string; message: string; detai
     const stacks = all.map(each => each?.stack ?? (each?.message && plainJSON(each))).filter(stack => stack)
     return {
       name: shortened(name === 'Error' && error instanceof Error && constructor.name || name, 80),
-      message: shortened([...new Set(words)].filter(text => text).join(': '), 1000),
-      detail: stacks.map(stack => shortened(stack, 4000 / stacks.length)).join('\nCaused by: '),
+      message: joinedWithin(length, [...new Set(words)].filter(text => text).map(withoutParameters)),
+      detail: stacks.map(stack => shortened(withoutParameters(stack), 4000 / stacks.length)).join('\nCaused by: '),
     }
   } catch {
     // An object that refers to itself, or whose getters throw.

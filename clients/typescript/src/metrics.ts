@@ -22,8 +22,8 @@ export function metricsOver({ tryToAsk, batched, inBackground }: Connection) {
     user: id => report({ kind: 'user', id: name(id) }),
     error(error, route) {
       if (isSignal(error)) return
-      const { name: kind, message } = describe(error)
-      report({ kind: 'error', class: name(kind), message: shortened(message, 500), ...route && { route: name(route) } })
+      const { name: kind, message } = describe(error, 500)
+      report({ kind: 'error', class: name(kind), message, ...route && { route: name(route) } })
     },
     operation: (service, ok, milliseconds) => report({
       kind: 'operation', name: name(service), outcome: ok ? 'success' : 'failure', duration: duration(milliseconds),

@@ -73,3 +73,20 @@ test('a mistake is reported with a status only if the service has answered', asy
     assert.deepEqual(await guard(thrown({ name })), ['thrown', 'ignored', undefined])
   }
 })
+
+test("the error of a request or a job shows why a query failed, and not the query's parameters", async () => {
+  for (const columns of [1, 500]) {
+    const query = `Failed query: select ${'"field", '.repeat(columns)}\nparams: 1 Main Street\nada@example.com`
+    const error = new Error(query, { cause: new Error('too many connections') })
+    const node = stubNode(() => ({ body: { jobs: [{ id: '1' }] } }))
+    const { processQueue, track, settled } = connect(node)
+    await processQueue('mail', () => { throw error }, { max: 1 })
+    track.error(error)
+    await settled()
+    const [, { error: ofJob }, { events: [ofRequest] }] = node.requests.map(({ body }) => body)
+    for (const { message } of [ofJob, ofRequest]) assert.match(message, /^Failed query: .*: too many connections$/)
+    assert.equal(ofRequest.message.length, columns === 1 ? 52 : 500)
+    assert.match(ofJob.detail, /outcomes\.test\.js/)
+    assert.doesNotMatch(JSON.stringify(node.requests), /Main Street|ada@/)
+  }
+})
