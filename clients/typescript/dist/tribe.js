@@ -59,32 +59,35 @@ const n=t||typeof Deno==="undefined"||Deno.permissions.querySync({name:"env",var
 return n?process.env[e]:undefined}catch{return undefined}}const randomName=()=>globalThis.crypto?.randomUUID?.()??[
 Date.now(),Math.random(),Math.random()].map(e=>e.toString(36).replace("0.","")).join("-");function platformOf(s){
 const n=new Set;function warn(e,t=e){if(n.has(t)||n.size>=100)return;n.add(t);console.warn(`Tribe: ${e}`)}
-function checkOptions(e,t,n){const r=n.split(" ");for(const s of typeof t==="object"?Object.keys(t??{}):[String(t)]){if(
-!r.includes(s))warn(`${e} ignores the option '${s}'; it knows ${r.join(", ")}`)}}function inBackground(e){
-const t=e.catch(()=>undefined);const n=globalThis;try{const r=n[Symbol.for("@next/request-context")]??n[Symbol.for(
-"@vercel/request-context")];if(s.waitUntil)s.waitUntil(t);else r?.get?.()?.waitUntil?.(t)}catch{}}function batched(n,r){
-let s=[];let o=0;let a=0;async function sendLater(){a=Math.max(o+n,clock());await sleep(Math.min(a-clock(),n));o=clock()
-const e=s;s=[];while(e.length){let n=0;const t=e.findIndex((e,t)=>(n+=e.length)>3e5||t===1e3);await r(`[${e.splice(0,
-t>0?t:e.length)}]`)}}return e=>{if(!s.length||clock()>a+1e3)inBackground(sendLater());if(s.length<1e4)s.push(
-JSON.stringify(e))}}return{warn:warn,checkOptions:checkOptions,inBackground:inBackground,batched:batched}}
-const connectionTime=3e3;const lateTime=5e3;function lateAnswer(e,t){const n=after(lateTime,t);return e.then(async e=>({
-status:e.status,headers:e.headers,text:await e.text()})).catch(()=>undefined).finally(()=>clearTimeout(n))}
-function connect(t){const e=platformOf(t);const{warn:l,inBackground:i}=e;let n;let b;e.checkOptions("createTribe",t,
-"url token waitUntil");function allNodes(){if(n)return n;b=(t.token??variable("TRIBE_TOKEN",t.url===undefined))?.trim();
-if(b&&/[^ -~]/.test(b)){l("TRIBE_TOKEN has a character that no token has, and is not sent");b=undefined}const e=(
-t.url??variable("TRIBE_URL",true)??"").split(",");return n=e.map(e=>e.trim().replace(/\/+$/,"")).filter(e=>e).map(e=>({
-url:e.includes("://")?e:`http://${e}`,idle:[],distance:0,failingSince:0,askAgainAt:0}))}async function exchange(e,t,n,r
-){const s=clock();e.idle=e.idle.filter(e=>s-e<connectionTime);const o=e.idle.pop()===undefined;const a=(
-!e.failingSince&&r.patience||250)+(o?750:0);const i=a+e.distance*(o?3:1)+(r.wait??0);const c=new AbortController;
-const l=()=>new Error(`no answer in ${i} ms`);const u=()=>c.abort(l());let d=u;if(r.signal?.aborted)u();
-r.signal?.addEventListener("abort",u);let f=after(i/2,()=>{const e=clock()+i/2;f=after(i/2,()=>{f=after(clock(
-)>e+100?a:0,d)})});try{const h=fetch(e.url+n,{method:t,headers:{"X-Request-Timeout":`${Math.round(a*.8)}ms`,...b&&{
-Authorization:`Bearer ${b}`},...r.body!==undefined&&{"Content-Type":"application/json"},...r.headers},
-...r.body!==undefined&&{body:r.body},signal:c.signal,cache:"no-store"});const m=await new Promise((e,t)=>{h.then(e,t);
-d=()=>{t(l());if(r.onGivenUp)r.onGivenUp(lateAnswer(h,u));else u()}});clearTimeout(f);f=after(1e4,u);const{status:p,
-headers:w}=m;const g=await m.text();if(p===503&&/^(draining|joining|refused)|"code":"draining"/.test(g)){
-throw new Error("it does not serve now")}const y=w.get("Content-Type")?.includes("html")&&!w.has("Cache-Status");if(
-y&&p!==413)throw new Error(`a web page came back, with status ${p}`);e.idle.push(clock());e.distance=Math.max(Math.min(
+function warnOfError(e,t){if(isSignal(t))return;const{name:n,message:r}=describe(t);const{code:s}=Object(t);warn(
+`${e}: ${n}: ${r}`,[e,n,typeof s==="string"&&s,statusOf(t)].join())}function checkOptions(e,t,n){const r=n.split(" ");
+for(const s of typeof t==="object"?Object.keys(t??{}):[String(t)]){if(!r.includes(s))warn(
+`${e} ignores the option '${s}'; it knows ${r.join(", ")}`)}}function inBackground(e){const t=e.catch(e=>warnOfError(
+"work in the background failed",e)).catch(()=>undefined);const n=globalThis;try{const r=n[Symbol.for(
+"@next/request-context")]??n[Symbol.for("@vercel/request-context")];if(s.waitUntil)s.waitUntil(t);else r?.get?.(
+)?.waitUntil?.(t)}catch{}}function batched(n,r){let s=[];let o=0;let a=0;async function sendLater(){a=Math.max(o+n,
+clock());await sleep(Math.min(a-clock(),n));o=clock();const e=s;s=[];while(e.length){let n=0;const t=e.findIndex((e,t
+)=>(n+=e.length)>3e5||t===1e3);await r(`[${e.splice(0,t>0?t:e.length)}]`)}}return e=>{if(!s.length||clock()>a+1e3
+)inBackground(sendLater());if(s.length<1e4)s.push(JSON.stringify(e))}}return{warn:warn,warnOfError:warnOfError,
+checkOptions:checkOptions,inBackground:inBackground,batched:batched}}const connectionTime=3e3;const lateTime=5e3;
+function lateAnswer(e,t){const n=after(lateTime,t);return e.then(async e=>({status:e.status,headers:e.headers,
+text:await e.text()})).catch(()=>undefined).finally(()=>clearTimeout(n))}function connect(t){const e=platformOf(t);
+const{warn:l,inBackground:i}=e;let n;let b;e.checkOptions("createTribe",t,"url token waitUntil");function allNodes(){if(
+n)return n;b=(t.token??variable("TRIBE_TOKEN",t.url===undefined))?.trim();if(b&&/[^ -~]/.test(b)){l(
+"TRIBE_TOKEN has a character that no token has, and is not sent");b=undefined}const e=(t.url??variable("TRIBE_URL",true
+)??"").split(",");return n=e.map(e=>e.trim().replace(/\/+$/,"")).filter(e=>e).map(e=>({url:e.includes("://"
+)?e:`http://${e}`,idle:[],distance:0,failingSince:0,askAgainAt:0}))}async function exchange(e,t,n,r){const s=clock();
+e.idle=e.idle.filter(e=>s-e<connectionTime);const o=e.idle.pop()===undefined;const a=(!e.failingSince&&r.patience||250
+)+(o?750:0);const i=a+e.distance*(o?3:1)+(r.wait??0);const c=new AbortController;const l=()=>new Error(
+`no answer in ${i} ms`);const u=()=>c.abort(l());let d=u;if(r.signal?.aborted)u();r.signal?.addEventListener("abort",u);
+let f=after(i/2,()=>{const e=clock()+i/2;f=after(i/2,()=>{f=after(clock()>e+100?a:0,d)})});try{const h=fetch(e.url+n,{
+method:t,headers:{"X-Request-Timeout":`${Math.round(a*.8)}ms`,...b&&{Authorization:`Bearer ${b}`},
+...r.body!==undefined&&{"Content-Type":"application/json"},...r.headers},...r.body!==undefined&&{body:r.body},
+signal:c.signal,cache:"no-store"});const m=await new Promise((e,t)=>{h.then(e,t);d=()=>{t(l());if(r.onGivenUp
+)r.onGivenUp(lateAnswer(h,u));else u()}});clearTimeout(f);f=after(1e4,u);const{status:p,headers:w}=m;
+const g=await m.text();if(p===503&&/^(draining|joining|refused)|"code":"draining"/.test(g)){throw new Error(
+"it does not serve now")}const y=w.get("Content-Type")?.includes("html")&&!w.has("Cache-Status");if(y&&p!==413
+)throw new Error(`a web page came back, with status ${p}`);e.idle.push(clock());e.distance=Math.max(Math.min(
 e.distance||500,clock()-s),1);e.failingSince=0;return{status:p,headers:w,text:g}}finally{clearTimeout(f);
 r.signal?.removeEventListener("abort",u)}}async function askNode(n,e,r,s){for(let t=n.distance>0;;t=false){try{
 return await exchange(n,e,r,s)}catch(e){if(isSignal(e))throw e;const{message:o}=describe(e);const a=`${n.url.replace(
@@ -94,33 +97,34 @@ const c=clock();n.failingSince||=c;n.askAgainAt=c+Math.min(Math.max(c-n.failingS
 !n.distance||/cert/i.test(o))l(`cannot reach ${a}`,n.url);throw new TribeError(a)}}}async function ask(e,t,n={}){
 const r=allNodes();if(!r.length)throw new TribeError("TRIBE_URL is not set",0,"no_url");const s=r.filter(
 e=>e.failingSince);for(const a of s.filter(e=>e.askAgainAt<clock())){a.askAgainAt=clock()+1e4;i(askNode(a,"GET",
-"/readyz",{}))}let o="none did lately";for(const a of[...r.filter(e=>!e.failingSince),...n.insist?s:[]]){try{
-return await askNode(a,e,t,n)}catch(e){if(!(e instanceof TribeError))throw e;o=e.message;if(n.signal?.aborted)break}}
-throw new TribeError(`No Tribe node answers (${o})`)}async function tryToAsk(e,t,n){const r=await ask(e,t,n).catch(e=>{
-if(isSignal(e))throw e;return undefined});if(!r||r.status<400||[404,409].includes(r.status))return r;const{status:s,
-code:o,message:a}=problemOf(r);if(s<500)l(`a node refuses ${e} ${t.replace(/\?.*/,"")}: ${a}`,o+s);return undefined}
-return{...e,ask:ask,tryToAsk:tryToAsk,hasNodes:()=>allNodes().length>0}}function problemOf({status:e,text:t}){let n={};
-try{n=Object(JSON.parse(t))}catch{}const{title:r="Refused",detail:s="no reason given",code:o="unknown",errors:a=[]}=n;
-const i=a.map(e=>`${e.pointer??e.parameter??e.header??""} ${e.detail}`.trim());return new TribeError(
-`${e} ${r}: ${i.join("; ")||s}`,e,o)}const leaseField="X-Tribe-Refresh";const loadTime=2e4;const memoryMax=8e6;
-const memoryTime=6e4;function cacheOver({tryToAsk:c,inBackground:l,hasNodes:a,warn:o,checkOptions:i}){const s=new Map;
-let u=0;const d=new Map;let f=0;function forget(e){u-=s.get(e)?.text.length??0;s.delete(e)}function remember(e,t,n){
-forget(e);s.set(e,{text:t,until:clock()+(a()?Math.min(n,memoryTime):n)});u+=t.length;for(const r of s.keys()){if(
-u<=memoryMax)break;forget(r)}}function recall(e){const t=s.get(e);return t&&t.until>clock()?t.text:undefined}
-function rememberAnswer(e,{headers:t,text:n}){const r=/ttl=(-?\d+)/.exec(t.get("Cache-Status")??"")?.[1];remember(e,n,
-r===undefined?Infinity:Number(r)*1e3)}function readOptions(t,e){i(t,e,"ttl stale tags");try{const n=inMilliseconds(
-e.ttl??Infinity,"ttl");const r=inMilliseconds(e.stale??0,"stale");if(n<=0)throw new Error(
-`ttl: ${e.ttl} is over at once`);const s=[n<Infinity&&`ttl=${spanText(n)}`,n<Infinity&&r>0&&`stale=${spanText(Math.min(r
-,3650*864e5))}`,e.tags?.length&&`tags=${[e.tags].flat().map(segment)}`];return{ttl:n,query:s.filter(e=>e).join("&")}
-}catch(e){o(`${t} caches nothing: ${describe(e).message}`);return undefined}}function textOf(e){try{return encode(e,true
-,o).text}catch(e){o(`cannot cache this value: ${describe(e).message}`);return undefined}}const h=(e,t)=>c("DELETE",
-`/v1/cache/${segment(e)}/refresh`,{headers:{[leaseField]:t},insist:true});async function store(e,t,{query:n},r){
-const s=await c("PUT",`/v1/cache/${segment(e)}?${n}`,{body:t,patience:1e3,...r&&{headers:{[leaseField]:r}}});if(r&&!s
-)await h(e,r);return s!==undefined&&s.status<300}async function loadAndStore(e,t,n,r){const s=f;let o;try{
-const a=await t();if(returnedError(a))return()=>a;o=textOf(a);if(o===undefined)return()=>a}finally{if(r&&o===undefined
-)l(h(e,r))}if(f===s)remember(e,o,n.ttl);if(r)l(store(e,o,n,r));return()=>decode(o)}async function refresh(e,t,n,r){try{
-const s=(await loadAndStore(e,t,n,r))();const o=returnedError(s);if(o&&statusOf(o)!==404)throw o;if(!o&&s!==undefined
-)return}catch(o){if(!isNotFound(o))throw o}forget(e);await c("DELETE",`/v1/cache/${segment(e)}`,{patience:1e3})}
+"/readyz",{}).catch(()=>undefined))}let o="none did lately";for(const a of[...r.filter(e=>!e.failingSince),
+...n.insist?s:[]]){try{return await askNode(a,e,t,n)}catch(e){if(!(e instanceof TribeError))throw e;o=e.message;if(
+n.signal?.aborted)break}}throw new TribeError(`No Tribe node answers (${o})`)}async function tryToAsk(e,t,n){
+const r=await ask(e,t,n).catch(e=>{if(isSignal(e))throw e;return undefined});if(!r||r.status<400||[404,409].includes(
+r.status))return r;const{status:s,code:o,message:a}=problemOf(r);if(s<500)l(`a node refuses ${e} ${t.replace(/\?.*/,""
+)}: ${a}`,o+s);return undefined}return{...e,ask:ask,tryToAsk:tryToAsk,hasNodes:()=>allNodes().length>0}}
+function problemOf({status:e,text:t}){let n={};try{n=Object(JSON.parse(t))}catch{}const{title:r="Refused",
+detail:s="no reason given",code:o="unknown",errors:a=[]}=n;const i=a.map(
+e=>`${e.pointer??e.parameter??e.header??""} ${e.detail}`.trim());return new TribeError(`${e} ${r}: ${i.join("; ")||s}`,e
+,o)}const leaseField="X-Tribe-Refresh";const loadTime=2e4;const memoryMax=8e6;const memoryTime=6e4;function cacheOver({
+tryToAsk:c,inBackground:l,hasNodes:a,warn:o,checkOptions:i}){const s=new Map;let u=0;const d=new Map;let f=0;
+function forget(e){u-=s.get(e)?.text.length??0;s.delete(e)}function remember(e,t,n){forget(e);s.set(e,{text:t,
+until:clock()+(a()?Math.min(n,memoryTime):n)});u+=t.length;for(const r of s.keys()){if(u<=memoryMax)break;forget(r)}}
+function recall(e){const t=s.get(e);return t&&t.until>clock()?t.text:undefined}function rememberAnswer(e,{headers:t,
+text:n}){const r=/ttl=(-?\d+)/.exec(t.get("Cache-Status")??"")?.[1];remember(e,n,r===undefined?Infinity:Number(r)*1e3)}
+function readOptions(t,e){i(t,e,"ttl stale tags");try{const n=inMilliseconds(e.ttl??Infinity,"ttl");
+const r=inMilliseconds(e.stale??0,"stale");if(n<=0)throw new Error(`ttl: ${e.ttl} is over at once`);const s=[
+n<Infinity&&`ttl=${spanText(n)}`,n<Infinity&&r>0&&`stale=${spanText(Math.min(r,3650*864e5))}`,e.tags?.length&&`tags=${[
+e.tags].flat().map(segment)}`];return{ttl:n,query:s.filter(e=>e).join("&")}}catch(e){o(`${t} caches nothing: ${describe(
+e).message}`);return undefined}}function textOf(e){try{return encode(e,true,o).text}catch(e){o(
+`cannot cache this value: ${describe(e).message}`);return undefined}}const h=(e,t)=>c("DELETE",`/v1/cache/${segment(e
+)}/refresh`,{headers:{[leaseField]:t},insist:true});async function store(e,t,{query:n},r){const s=await c("PUT",
+`/v1/cache/${segment(e)}?${n}`,{body:t,patience:1e3,...r&&{headers:{[leaseField]:r}}});if(r&&!s)await h(e,r);
+return s!==undefined&&s.status<300}async function loadAndStore(e,t,n,r){const s=f;let o;try{const a=await t();if(
+returnedError(a))return()=>a;o=textOf(a);if(o===undefined)return()=>a}finally{if(r&&o===undefined)l(h(e,r))}if(f===s
+)remember(e,o,n.ttl);if(r)l(store(e,o,n,r));return()=>decode(o)}async function refresh(e,t,n,r){try{const s=(
+await loadAndStore(e,t,n,r))();const o=returnedError(s);if(o&&statusOf(o)!==404)throw o;if(!o&&s!==undefined)return
+}catch(o){if(!isNotFound(o))throw o}forget(e);await c("DELETE",`/v1/cache/${segment(e)}`,{patience:1e3})}
 async function findOrLoad(n,e,t){let r=false;function onGivenUp(e){r=true;l(e.then(async e=>{const t=e?.headers.get(
 leaseField);if(t)await h(n,t)}))}const s=`/v1/cache/${segment(n)}?refresh=${spanText(loadTime)}`;let o=await c("GET",s,{
 onGivenUp:onGivenUp});if(o?.status===404&&!o.headers.has(leaseField)&&!r){o=await c("GET",`${s}&wait=${spanText(loadTime
@@ -209,24 +213,24 @@ e=>t-e.at<ownRule.window);const n=s.length===ownRule.calls&&s.filter(e=>e.failed
 const r=o.count>=ownRule.inARow&&t-o.since>ownRule.window;if(n||r)a=t+ownRule.openFor}}}function ownProbes(){
 const n=new Set;let r=false;return{letCallsPass:()=>r&&[...n].some(e=>clock()<e.until),begin(e){const t={until:clock()+e
 };n.add(t);return e=>{n.delete(t);r||=e}},reset(){n.clear();r=false}}}function makeBreaker(u,e,d){const{tryToAsk:s,
-batched:t,checkOptions:f,inBackground:n,warn:r}=e;const o=`/v1/breakers/${segment(u)}`;const h=ownBreaker();
-const m=ownProbes();let a={state:"",heardAt:0,deniedUntil:0};let p;let w=0;function hear(e){if(
+batched:t,checkOptions:f,inBackground:n,warn:r,warnOfError:h}=e;const o=`/v1/breakers/${segment(u)}`;const m=ownBreaker(
+);const p=ownProbes();let a={state:"",heardAt:0,deniedUntil:0};let w;let g=0;function hear(e){if(
 e?.status!==200||!e.headers.get("Content-Type")?.includes("json"))return undefined;const t=JSON.parse(e.text);const{
 state:n,retryAfter:r="5s"}=t;const s=clock();const o=n==="open"||n==="forced_open"||t.allow===false;a={state:n,
-heardAt:s,deniedUntil:o?s+inMilliseconds(r,"retryAfter"):0};p=t.slowAfter&&inMilliseconds(t.slowAfter,"slowAfter");if(
-n==="closed")m.reset();return{...t,isProbe:n==="half_open"}}const g=t(200,async e=>{hear(await s("POST",`${o}/report`,{
+heardAt:s,deniedUntil:o?s+inMilliseconds(r,"retryAfter"):0};w=t.slowAfter&&inMilliseconds(t.slowAfter,"slowAfter");if(
+n==="closed")p.reset();return{...t,isProbe:n==="half_open"}}const y=t(200,async e=>{hear(await s("POST",`${o}/report`,{
 body:`{"reports":${e}}`}))});const i=e=>n(e.then(async e=>{const{state:t,token:n}=JSON.parse(e?.status===200?e.text:"{}"
 );if(t!=="half_open"||!n)return;const r=JSON.stringify({reports:[{token:n,outcome:"ignored",duration:spanText(0)}]});
 await s("POST",`${o}/report`,{body:r,insist:true})}));async function askPermission(){const e=clock();const t=e-a.heardAt
-const n=t<verdictTime&&e<a.deniedUntil;if(m.letCallsPass()&&(!n||a.state==="half_open"))return{allow:true};if(n)return{
-allow:false};const r=t<(a.heardAt<w+1e3?doubtTime:verdictTime);if(r&&["closed","disabled","observe"].includes(a.state)
-)return{allow:true};return hear(await s("POST",`${o}/acquire`,{onGivenUp:i}))??h.acquire()}function watch({token:r,
-isProbe:o}){const a=performance.now();const i=o?m.begin(p||ownRule.openFor):undefined;let c=false;function report(e,t){
-if(e==="failure"||e==="running")w=clock();const n=spanText(Math.min(performance.now()-a,864e5));g({outcome:e,duration:n,
-...t,...r?{token:r}:{local:true},...c&&{wasRunning:c}})}const l=p&&after(p,()=>{report("running");c=true});return e=>{
+const n=t<verdictTime&&e<a.deniedUntil;if(p.letCallsPass()&&(!n||a.state==="half_open"))return{allow:true};if(n)return{
+allow:false};const r=t<(a.heardAt<g+1e3?doubtTime:verdictTime);if(r&&["closed","disabled","observe"].includes(a.state)
+)return{allow:true};return hear(await s("POST",`${o}/acquire`,{onGivenUp:i}))??m.acquire()}function watch({token:r,
+isProbe:o}){const a=performance.now();const i=o?p.begin(w||ownRule.openFor):undefined;let c=false;function report(e,t){
+if(e==="failure"||e==="running")g=clock();const n=spanText(Math.min(performance.now()-a,864e5));y({outcome:e,duration:n,
+...t,...r?{token:r}:{local:true},...c&&{wasRunning:c}})}const l=w&&after(w,()=>{report("running");c=true});return e=>{
 clearTimeout(l);const t=isBreakerOpen(e?.error);i?.(t);if(t||isSignal(e?.error)){if(o||c)report("ignored");return}
-d.operation(u,!e,performance.now()-a);if(!e){h.note(false);return report("success")}const{outcome:n,status:r}=outcomeOf(
-e);if(n==="failure"||r)h.note(!(e.isMistake??isCallerError(e.error)));const s=retryAfterOf(e.error);report(n,{
+d.operation(u,!e,performance.now()-a);if(!e){m.note(false);return report("success")}const{outcome:n,status:r}=outcomeOf(
+e);if(n==="failure"||r)m.note(!(e.isMistake??isCallerError(e.error)));const s=retryAfterOf(e.error);report(n,{
 class:describe(e.error).name,status:r,retryAfter:s&&spanText(s)})}}function classify(e,t){try{return t?.isCallerError?.(
 e)}catch(e){r(`isCallerError threw: ${describe(e).message}`,"isCallerError");return undefined}}async function call(e,t,n
 ){f("a breaker",n??{},"timeout throwCallerErrors throwIfTried isCallerError isFailure");const r=inMilliseconds(
@@ -234,20 +238,21 @@ n?.timeout??Infinity,"timeout");const s=await askPermission();if(!s.allow){if(t!
 throw new TribeError(`The circuit breaker '${u}' is open`,503,"breaker_open")}const o=watch(s);try{
 const a=new AbortController;const i=await limited(r,a,()=>n?e(a.signal):e());const c=returnedError(i,n?.isFailure);o(
 c&&{error:c,...n?.isFailure&&{isMistake:false}});return i}catch(c){const l=classify(c,n);o({error:c,isMistake:l});if(
-t===undefined||isSignal(c)||n?.throwIfTried)throw c;if(n?.throwCallerErrors&&(l??isCallerError(c)))throw c;return t}}
-return{call:call}}function breakersOver(n,r){const s=new Map;function breaker(e){const t=s.get(e)??makeBreaker(e,n,r);
-s.set(e,t);return t}return{breaker:breaker,safeStripeCall:breaker("stripe").call,safeEmailCall:breaker("email").call,
-safeDatabaseCall:breaker("database").call}}function metricsOver({tryToAsk:t,batched:e,inBackground:c}){const s=e(1e3,
-e=>t("POST","/v1/metrics/events",{body:`{"events":${e}}`,patience:1e3}));const o=e=>shortened(e,80)||"unknown";
-const r=e=>Math.min(Math.max(Number(e),0),864e5)/1e3||0;const a=e=>e>=100&&e<600?Math.floor(Number(e)):500;const l={
-request:(e,t,n)=>s({kind:"request",route:o(e),status:a(t),duration:r(n)}),query:e=>s({kind:"query",duration:r(e)}),
-user:e=>s({kind:"user",id:o(e)}),error(e,t){if(isSignal(e))return;const{name:n,message:r}=describe(e,500);s({
-kind:"error",class:o(n),message:r,...t&&{route:o(t)}})},operation:(e,t,n)=>s({kind:"operation",name:o(e),
-outcome:t?"success":"failure",duration:r(n)})};function withMetrics(r,i){return async(...o)=>{const a=performance.now();
-function count(n,r){const s=performance.now()-a;const e=e=>{const t=i??routeOf(String(Object(o[0]).url),Object(e));if(r
-)l.error(r.error,t);l.request(t,n,s)};const t=i===undefined&&Object(o[1]).params;c((async()=>e(t?.then?await within(100,
-t,()=>({})):t))())}try{const e=await r(...o);count(e?.status??200);return e}catch(e){if(!isSignal(e))count(500,{error:e}
-);const[,t,n]=/^NEXT_(REDIRECT|NOT_FOUND|HTTP)[^]*?(?:;(\d{3});?)?$/.exec(Object(e).digest)??[];if(t)count(Number(n??(
+t===undefined||isSignal(c)||n?.throwIfTried)throw c;if(n?.throwCallerErrors&&(l??isCallerError(c)))throw c;h(
+`the breaker '${u}' gave its fallback`,c);return t}}return{call:call}}function breakersOver(n,r){const s=new Map;
+function breaker(e){const t=s.get(e)??makeBreaker(e,n,r);s.set(e,t);return t}return{breaker:breaker,
+safeStripeCall:breaker("stripe").call,safeEmailCall:breaker("email").call,safeDatabaseCall:breaker("database").call}}
+function metricsOver({tryToAsk:t,batched:e,inBackground:c}){const s=e(1e3,e=>t("POST","/v1/metrics/events",{
+body:`{"events":${e}}`,patience:1e3}));const o=e=>shortened(e,80)||"unknown";const r=e=>Math.min(Math.max(Number(e),0),
+864e5)/1e3||0;const a=e=>e>=100&&e<600?Math.floor(Number(e)):500;const l={request:(e,t,n)=>s({kind:"request",route:o(e),
+status:a(t),duration:r(n)}),query:e=>s({kind:"query",duration:r(e)}),user:e=>s({kind:"user",id:o(e)}),error(e,t){if(
+isSignal(e))return;const{name:n,message:r}=describe(e,500);s({kind:"error",class:o(n),message:r,...t&&{route:o(t)}})},
+operation:(e,t,n)=>s({kind:"operation",name:o(e),outcome:t?"success":"failure",duration:r(n)})};function withMetrics(r,i
+){return async(...o)=>{const a=performance.now();function count(n,r){const s=performance.now()-a;const e=e=>{
+const t=i??routeOf(String(Object(o[0]).url),Object(e));if(r)l.error(r.error,t);l.request(t,n,s)};
+const t=i===undefined&&Object(o[1]).params;c((async()=>e(t?.then?await within(100,t,()=>({})):t))())}try{
+const e=await r(...o);count(e?.status??200);return e}catch(e){if(!isSignal(e))count(500,{error:e});const[,t,n
+]=/^NEXT_(REDIRECT|NOT_FOUND|HTTP)[^]*?(?:;(\d{3});?)?$/.exec(Object(e).digest)??[];if(t)count(Number(n??(
 t==="REDIRECT"?307:404)));throw e}}}return{track:l,withMetrics:withMetrics}}
 const idLike=/^(\d+|[\da-f]{8}-[\da-f-]{27}|[\da-f]{24,}|(?=.*\d)([a-z\d]{20,}|[a-z]+_[a-z\d]{14,}))$/i;
 function routeOf(e,t){const r=e.replace(/^\w+:\/\/[^/]+|[?#].*/g,"").split("/");let s=r.length;for(const[o,a

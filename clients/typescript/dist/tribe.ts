@@ -586,6 +586,14 @@ function platformOf(settings: Settings) {
     console.warn(`Tribe: ${text}`)
   }
 
+  /** Logs an error that the application never sees, once for each class, code and status. */
+  function warnOfError(context: string, error: unknown) {
+    if (isSignal(error)) return
+    const { name, message } = describe(error)
+    const { code } = Object(error)
+    warn(`${context}: ${name}: ${message}`, [context, name, typeof code === 'string' && code, statusOf(error)].join())
+  }
+
   /** `known`: names with spaces between. */
   function checkOptions(call: string, options: unknown, known: string) {
     const names = known.split(' ')
@@ -596,7 +604,7 @@ function platformOf(settings: Settings) {
 
   /** Lets work go on that nobody waits for, and keeps a serverless function alive until it has ended. */
   function inBackground(work: Promise<unknown>) {
-    const quiet = work.catch(() => undefined)
+    const quiet = work.catch(error => warnOfError('work in the background failed', error)).catch(() => undefined)
     type Context = { get?(): { waitUntil?: Settings['waitUntil'] } | undefined }
     const platform = globalThis as unknown as Record<symbol, Context | undefined>
     try {
@@ -633,7 +641,7 @@ function platformOf(settings: Settings) {
     }
   }
 
-  return { warn, checkOptions, inBackground, batched }
+  return { warn, warnOfError, checkOptions, inBackground, batched }
 }
 
 // ---- Asking nodes ----
@@ -797,7 +805,7 @@ function connect(settings: Settings) {
     for (const node of failing.filter(node => node.askAgainAt < clock())) {
       // Sooner, unless the platform drops this request.
       node.askAgainAt = clock() + 10_000
-      inBackground(askNode(node, 'GET', '/readyz', {}))
+      inBackground(askNode(node, 'GET', '/readyz', {}).catch(() => undefined))
     }
     let reason = 'none did lately'
     for (const node of [...all.filter(node => !node.failingSince), ...question.insist ? failing : []]) {
@@ -1432,7 +1440,7 @@ function ownProbes() {
 }
 
 function makeBreaker(name: string, connection: Connection, track: Tracker): Breaker {
-  const { tryToAsk, batched, checkOptions, inBackground, warn } = connection
+  const { tryToAsk, batched, checkOptions, inBackground, warn, warnOfError } = connection
   const path = `/v1/breakers/${segment(name)}`
   const own = ownBreaker()
   const probes = ownProbes()
@@ -1545,6 +1553,7 @@ function makeBreaker(name: string, connection: Connection, track: Tracker): Brea
       finish({ error, isMistake })
       if (fallback === undefined || isSignal(error) || options?.throwIfTried) throw error
       if (options?.throwCallerErrors && (isMistake ?? isCallerError(error))) throw error
+      warnOfError(`the breaker '${name}' gave its fallback`, error)
       return fallback
     }
   }

@@ -79,7 +79,7 @@ function ownProbes() {
 }
 
 function makeBreaker(name: string, connection: Connection, track: Tracker): Breaker {
-  const { tryToAsk, batched, checkOptions, inBackground, warn } = connection
+  const { tryToAsk, batched, checkOptions, inBackground, warn, warnOfError } = connection
   const path = `/v1/breakers/${segment(name)}`
   const own = ownBreaker()
   const probes = ownProbes()
@@ -192,6 +192,7 @@ function makeBreaker(name: string, connection: Connection, track: Tracker): Brea
       finish({ error, isMistake })
       if (fallback === undefined || isSignal(error) || options?.throwIfTried) throw error
       if (options?.throwCallerErrors && (isMistake ?? isCallerError(error))) throw error
+      warnOfError(`the breaker '${name}' gave its fallback`, error)
       return fallback
     }
   }

@@ -164,7 +164,7 @@ export function connect(settings: Settings) {
     for (const node of failing.filter(node => node.askAgainAt < clock())) {
       // Sooner, unless the platform drops this request.
       node.askAgainAt = clock() + 10_000
-      inBackground(askNode(node, 'GET', '/readyz', {}))
+      inBackground(askNode(node, 'GET', '/readyz', {}).catch(() => undefined))
     }
     let reason = 'none did lately'
     for (const node of [...all.filter(node => !node.failingSince), ...question.insist ? failing : []]) {

@@ -1,4 +1,5 @@
 import type { Settings } from './api.js'
+import { describe, isSignal, statusOf } from './failures.js'
 import { clock, sleep } from './time.js'
 
 // ---- The runtime ----
@@ -31,6 +32,14 @@ export function platformOf(settings: Settings) {
     console.warn(`Tribe: ${text}`)
   }
 
+  /** Logs an error that the application never sees, once for each class, code and status. */
+  function warnOfError(context: string, error: unknown) {
+    if (isSignal(error)) return
+    const { name, message } = describe(error)
+    const { code } = Object(error)
+    warn(`${context}: ${name}: ${message}`, [context, name, typeof code === 'string' && code, statusOf(error)].join())
+  }
+
   /** `known`: names with spaces between. */
   function checkOptions(call: string, options: unknown, known: string) {
     const names = known.split(' ')
@@ -41,7 +50,7 @@ export function platformOf(settings: Settings) {
 
   /** Lets work go on that nobody waits for, and keeps a serverless function alive until it has ended. */
   function inBackground(work: Promise<unknown>) {
-    const quiet = work.catch(() => undefined)
+    const quiet = work.catch(error => warnOfError('work in the background failed', error)).catch(() => undefined)
     type Context = { get?(): { waitUntil?: Settings['waitUntil'] } | undefined }
     const platform = globalThis as unknown as Record<symbol, Context | undefined>
     try {
@@ -78,5 +87,5 @@ export function platformOf(settings: Settings) {
     }
   }
 
-  return { warn, checkOptions, inBackground, batched }
+  return { warn, warnOfError, checkOptions, inBackground, batched }
 }

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { connect, gate, stubNode } from './scripted-node.js'
+import { connect, gate, stubNode, warnings } from './scripted-node.js'
 
 const lease = { 'X-Tribe-Refresh': 'lease' }
 const miss = { status: 404, headers: lease }
@@ -61,4 +61,12 @@ test('a refresh deletes the stale value if the thing is gone, and only then', as
   }
   assert.deepEqual(await visit(stale, () => null), ['old', 'PUT /v1/cache/key'])
   assert.deepEqual(await visit(miss, () => undefined), [undefined, givenBack])
+})
+
+test('a failed refresh is logged, and a signal of Next.js is not', async test => {
+  const said = warnings(test)
+  await visit(stale, () => { throw new Error('reason 0') })
+  await visit(stale, () => ({ data: null, error: { message: 'reason 1' } }))
+  await visit(stale, () => { throw { message: 'reason 2', digest: 'DYNAMIC_SERVER_USAGE' } })
+  assert.deepEqual(said().match(/reason \d/g), ['reason 0', 'reason 1'])
 })

@@ -1,7 +1,7 @@
 // How the end of a guarded call reaches its caller, the node and the log.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { connect, gate, stubNode } from './scripted-node.js'
+import { connect, gate, stubNode, warnings } from './scripted-node.js'
 
 const thrown = members => Object.assign(new Error('thrown'), members)
 const closedNode = () => stubNode(() => ({ body: { allow: true, state: 'closed' } }))
@@ -89,4 +89,14 @@ test("the error of a request or a job shows why a query failed, and not the quer
     assert.match(ofJob.detail, /outcomes\.test\.js/)
     assert.doesNotMatch(JSON.stringify(node.requests), /Main Street|ada@/)
   }
+})
+
+test('an error behind a fallback is logged once for each class', async test => {
+  const said = warnings(test)
+  const { safeStripeCall } = connect(closedNode())
+  for (const [number, statusCode] of [401, 401, 500].entries()) {
+    await safeStripeCall(() => { throw thrown({ message: `reason ${number}`, statusCode }) }, null)
+  }
+  await assert.rejects(safeStripeCall(() => { throw new RangeError('reason 3') }))
+  assert.deepEqual(said().match(/reason \d/g), ['reason 0', 'reason 2'])
 })
