@@ -14,6 +14,8 @@ interface Node {
   /** Since when it does not answer; 0: it does. It is then left alone until it has answered in the background. */
   failingSince: number
   askAgainAt: number
+  /** It has answered `no_quorum`, so it may be cut off from the others. Until this time they are asked first. */
+  doubtedUntil: number
 }
 
 export interface Question {
@@ -43,6 +45,8 @@ export type Connection = ReturnType<typeof connect>
 const connectionTime = 3000
 /** A request with `onGivenUp` runs on for this long after it was given up. */
 const lateTime = 5000
+/** A node without a majority goes to the end of the list for this long. */
+const cutOffTime = 10_000
 
 function lateAnswer(sent: Promise<Response>, abort: () => void): Promise<Answer | undefined> {
   const timer = after(lateTime, abort)
@@ -69,6 +73,7 @@ export function connect(settings: Settings) {
     const urls = (settings.url ?? variable('TRIBE_URL', true) ?? '').split(',')
     return nodes = urls.map(url => url.trim().replace(/\/+$/, '')).filter(url => url).map(url => ({
       url: url.includes('://') ? url : `http://${url}`, idle: [], distance: 0, failingSince: 0, askAgainAt: 0,
+      doubtedUntil: 0,
     }))
   }
 
@@ -167,15 +172,23 @@ export function connect(settings: Settings) {
       inBackground(askNode(node, 'GET', '/readyz', {}).catch(() => undefined))
     }
     let reason = 'none did lately'
-    for (const node of [...all.filter(node => !node.failingSince), ...question.insist ? failing : []]) {
+    let noQuorum: Answer | undefined
+    const now = clock()
+    const answering = all.filter(node => !node.failingSince)
+      .sort((a, b) => Number(a.doubtedUntil > now) - Number(b.doubtedUntil > now))
+    for (const node of [...answering, ...question.insist ? failing : []]) {
       try {
-        return await askNode(node, method, path, question)
+        const answer = await askNode(node, method, path, question)
+        if (answer.status !== 503 || problemOf(answer).code !== 'no_quorum') return answer
+        noQuorum = answer
+        node.doubtedUntil = clock() + cutOffTime
       } catch (error) {
         if (!(error instanceof TribeError)) throw error
         reason = error.message
         if (question.signal?.aborted) break
       }
     }
+    if (noQuorum) return noQuorum
     throw new TribeError(`No Tribe node answers (${reason})`)
   }
 

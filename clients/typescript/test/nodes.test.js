@@ -122,3 +122,26 @@ test('a value that JSON cannot say is returned and not cached', async test => {
   assert.equal(await cacheWithRefresh('key', () => undefined), undefined)
   assert(node.requests.every(({ method }) => method === 'GET'))
 })
+
+const noQuorum = { status: 503, body: { code: 'no_quorum' } }
+
+test('a node without a majority is asked last for a while, by producers and workers', async test => {
+  const [cutOff, well] = [stubNode(() => noQuorum), stubNode(() => ({ body: { id: '1', jobs: [{ id: '1' }] } }))]
+  const { enqueue, processQueue, del } = connect(cutOff, well)
+  assert.equal((await enqueue('mail', 1)).id, '1')
+  assert.equal(well.requests[0].headers['idempotency-key'], cutOff.requests[0].headers['idempotency-key'])
+  assert.deepEqual([await del('key'), cutOff.requests.length], [true, 1])
+  passTime(test, 11_000)
+  assert.deepEqual(await processQueue('mail', () => {}, { max: 1 }), { done: 1, failed: 0 })
+  assert.equal(cutOff.requests.length, 2)
+})
+
+test('if no node has a majority, jobs say so and the cache works on', async test => {
+  const survivor = stubNode(({ method }) => {
+    passTime(test, 3000)
+    return method === 'GET' ? { body: 'value' } : noQuorum
+  })
+  const { enqueue, get } = connect(survivor, stubNode(() => Promise.reject(new Error('connect ECONNREFUSED'))))
+  await assert.rejects(enqueue('mail', 1), { code: 'no_quorum' })
+  assert.equal(await get('key'), 'value')
+})
