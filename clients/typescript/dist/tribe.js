@@ -70,51 +70,52 @@ clock());await sleep(Math.min(a-clock(),n));o=clock();const e=s;s=[];while(e.len
 )=>(n+=e.length)>3e5||t===1e3);await r(`[${e.splice(0,t>0?t:e.length)}]`)}}return e=>{if(!s.length||clock()>a+1e3
 )inBackground(sendLater());if(s.length<1e4)s.push(JSON.stringify(e))}}return{warn:warn,warnOfError:warnOfError,
 checkOptions:checkOptions,inBackground:inBackground,batched:batched}}const connectionTime=3e3;const lateTime=5e3;
-const cutOffTime=1e4;function lateAnswer(e,t){const n=after(lateTime,t);return e.then(async e=>({status:e.status,
-headers:e.headers,text:await e.text()})).catch(()=>undefined).finally(()=>clearTimeout(n))}function connect(t){
-const e=platformOf(t);const{warn:l,inBackground:d}=e;let n;let b;e.checkOptions("createTribe",t,"url token waitUntil");
-function allNodes(){if(n)return n;b=(t.token??variable("TRIBE_TOKEN",t.url===undefined))?.trim();if(b&&/[^ -~]/.test(b)
-){l("TRIBE_TOKEN has a character that no token has, and is not sent");b=undefined}const e=(t.url??variable("TRIBE_URL",
+const cutOffTime=1e4;const readAnswer=async e=>({status:e.status,headers:e.headers,text:await e.text()});
+function checkServes({status:e,headers:t,text:n}){if(e===503&&/^(draining|joining|refused)|"code":"draining"/.test(n)){
+throw new Error("it does not serve now")}const r=t.get("Content-Type")?.includes("html")&&!t.has("Cache-Status");if(
+r&&e!==413)throw new Error(`a web page came back, with status ${e}`);if(e>=502&&!t.get("Content-Type")?.includes("json"
+)&&!n.startsWith("filling")){throw new Error(`a proxy answered with status ${e}`)}}function lateAnswer(e,t){
+const n=after(lateTime,t);return e.then(readAnswer).catch(()=>undefined).finally(()=>clearTimeout(n))}function connect(t
+){const e=platformOf(t);const{warn:l,inBackground:d}=e;let n;let w;e.checkOptions("createTribe",t,"url token waitUntil")
+function allNodes(){if(n)return n;w=(t.token??variable("TRIBE_TOKEN",t.url===undefined))?.trim();if(w&&/[^ -~]/.test(w)
+){l("TRIBE_TOKEN has a character that no token has, and is not sent");w=undefined}const e=(t.url??variable("TRIBE_URL",
 true)??"").split(",");return n=e.map(e=>e.trim().replace(/\/+$/,"")).filter(e=>e).map(e=>({url:e.includes("://"
 )?e:`http://${e}`,idle:[],distance:0,failingSince:0,askAgainAt:0,doubtedUntil:0}))}async function exchange(e,t,n,r){
 const s=clock();e.idle=e.idle.filter(e=>s-e<connectionTime);const o=e.idle.pop()===undefined;const a=(
 !e.failingSince&&r.patience||250)+(o?750:0);const i=a+e.distance*(o?3:1)+(r.wait??0);const c=new AbortController;
 const l=()=>new Error(`no answer in ${i} ms`);const u=()=>c.abort(l());let d=u;if(r.signal?.aborted)u();
 r.signal?.addEventListener("abort",u);let f=after(i/2,()=>{const e=clock()+i/2;f=after(i/2,()=>{f=after(clock(
-)>e+100?a:0,d)})});try{const h=fetch(e.url+n,{method:t,headers:{"X-Request-Timeout":`${Math.round(a*.8)}ms`,...b&&{
-Authorization:`Bearer ${b}`},...r.body!==undefined&&{"Content-Type":"application/json"},...r.headers},
+)>e+100?a:0,d)})});try{const h=fetch(e.url+n,{method:t,headers:{"X-Request-Timeout":`${Math.round(a*.8)}ms`,...w&&{
+Authorization:`Bearer ${w}`},...r.body!==undefined&&{"Content-Type":"application/json"},...r.headers},
 ...r.body!==undefined&&{body:r.body},signal:c.signal,cache:"no-store"});const m=await new Promise((e,t)=>{h.then(e,t);
-d=()=>{t(l());if(r.onGivenUp)r.onGivenUp(lateAnswer(h,u));else u()}});clearTimeout(f);f=after(1e4,u);const{status:p,
-headers:w}=m;const g=await m.text();if(p===503&&/^(draining|joining|refused)|"code":"draining"/.test(g)){
-throw new Error("it does not serve now")}const y=w.get("Content-Type")?.includes("html")&&!w.has("Cache-Status");if(
-y&&p!==413)throw new Error(`a web page came back, with status ${p}`);e.idle.push(clock());e.distance=Math.max(Math.min(
-e.distance||500,clock()-s),1);e.failingSince=0;return{status:p,headers:w,text:g}}finally{clearTimeout(f);
-r.signal?.removeEventListener("abort",u)}}async function askNode(n,e,r,s){for(let t=n.distance>0;;t=false){try{
-return await exchange(n,e,r,s)}catch(e){if(isSignal(e))throw e;const{message:o}=describe(e);const a=`${n.url.replace(
-/\/\/.*@/,"//")}: ${o.replace(/\/\/\S*@/,"//")}`;if(s.signal?.aborted)throw new TribeError(a);n.idle=[];
-const i=/ECONNRESET|EPIPE|other side closed/.test(o);if(i)s.onGivenUp?.(Promise.resolve(undefined));if(t&&i)continue;
-const c=clock();n.failingSince||=c;n.askAgainAt=c+Math.min(Math.max(c-n.failingSince,500),1e4);if(
-!n.distance||/cert/i.test(o))l(`cannot reach ${a}`,n.url);throw new TribeError(a)}}}async function ask(e,t,n={}){
-const r=allNodes();if(!r.length)throw new TribeError("TRIBE_URL is not set",0,"no_url");const s=r.filter(
-e=>e.failingSince);for(const l of s.filter(e=>e.askAgainAt<clock())){l.askAgainAt=clock()+1e4;d(askNode(l,"GET",
-"/readyz",{}).catch(()=>undefined))}let o="none did lately";let a;const i=clock();const c=r.filter(e=>!e.failingSince
-).sort((e,t)=>Number(e.doubtedUntil>i)-Number(t.doubtedUntil>i));for(const l of[...c,...n.insist?s:[]]){try{
-const u=await askNode(l,e,t,n);if(u.status!==503||problemOf(u).code!=="no_quorum")return u;a=u;l.doubtedUntil=clock(
-)+cutOffTime}catch(e){if(!(e instanceof TribeError))throw e;o=e.message;if(n.signal?.aborted)break}}if(a)return a;
-throw new TribeError(`No Tribe node answers (${o})`)}async function tryToAsk(e,t,n){const r=await ask(e,t,n).catch(e=>{
-if(isSignal(e))throw e;return undefined});if(!r||r.status<400||[404,409].includes(r.status))return r;const{status:s,
-code:o,message:a}=problemOf(r);if(s<500)l(`a node refuses ${e} ${t.replace(/\?.*/,"")}: ${a}`,o+s);return undefined}
-return{...e,ask:ask,tryToAsk:tryToAsk,hasNodes:()=>allNodes().length>0}}function problemOf({status:e,text:t}){let n={};
-try{n=Object(JSON.parse(t))}catch{}const{title:r="Refused",detail:s="no reason given",code:o="unknown",errors:a=[]}=n;
-const i=a.map(e=>`${e.pointer??e.parameter??e.header??""} ${e.detail}`.trim());return new TribeError(
-`${e} ${r}: ${i.join("; ")||s}`,e,o)}const leaseField="X-Tribe-Refresh";const loadTime=2e4;const memoryMax=8e6;
-const memoryTime=6e4;function cacheOver({tryToAsk:c,inBackground:l,hasNodes:a,warn:o,checkOptions:i}){const s=new Map;
-let u=0;const d=new Map;let f=0;function forget(e){u-=s.get(e)?.text.length??0;s.delete(e)}function remember(e,t,n){
-forget(e);s.set(e,{text:t,until:clock()+(a()?Math.min(n,memoryTime):n)});u+=t.length;for(const r of s.keys()){if(
-u<=memoryMax)break;forget(r)}}function recall(e){const t=s.get(e);return t&&t.until>clock()?t.text:undefined}
-function rememberAnswer(e,{headers:t,text:n}){const r=/ttl=(-?\d+)/.exec(t.get("Cache-Status")??"")?.[1];remember(e,n,
-r===undefined?Infinity:Number(r)*1e3)}function readOptions(t,e){i(t,e,"ttl stale tags");try{const n=inMilliseconds(
-e.ttl??Infinity,"ttl");const r=inMilliseconds(e.stale??0,"stale");if(n<=0)throw new Error(
+d=()=>{t(l());if(r.onGivenUp)r.onGivenUp(lateAnswer(h,u));else u()}});clearTimeout(f);f=after(1e4,u);
+const p=await readAnswer(m);checkServes(p);e.idle.push(clock());e.distance=Math.max(Math.min(e.distance||500,clock()-s),
+1);e.failingSince=0;return p}finally{clearTimeout(f);r.signal?.removeEventListener("abort",u)}}async function askNode(n,
+e,r,s){for(let t=n.distance>0;;t=false){try{return await exchange(n,e,r,s)}catch(e){if(isSignal(e))throw e;const{
+message:o}=describe(e);const a=`${n.url.replace(/\/\/.*@/,"//")}: ${o.replace(/\/\/\S*@/,"//")}`;if(s.signal?.aborted
+)throw new TribeError(a);n.idle=[];const i=/ECONNRESET|EPIPE|other side closed/.test(o);if(i)s.onGivenUp?.(
+Promise.resolve(undefined));if(t&&i)continue;const c=clock();n.failingSince||=c;n.askAgainAt=c+Math.min(Math.max(
+c-n.failingSince,500),1e4);if(!n.distance||/cert/i.test(o))l(`cannot reach ${a}`,n.url);throw new TribeError(a)}}}
+async function ask(e,t,n={}){const r=allNodes();if(!r.length)throw new TribeError("TRIBE_URL is not set",0,"no_url");
+const s=r.filter(e=>e.failingSince);for(const l of s.filter(e=>e.askAgainAt<clock())){l.askAgainAt=clock()+1e4;d(
+askNode(l,"GET","/readyz",{}).catch(()=>undefined))}let o="none did lately";let a;const i=clock();const c=r.filter(
+e=>!e.failingSince).sort((e,t)=>Number(e.doubtedUntil>i)-Number(t.doubtedUntil>i));for(const l of[...c,...n.insist?s:[]]
+){try{const u=await askNode(l,e,t,n);if(u.status!==503||problemOf(u).code!=="no_quorum")return u;a=u;
+l.doubtedUntil=clock()+cutOffTime}catch(e){if(!(e instanceof TribeError))throw e;o=e.message;if(n.signal?.aborted)break}
+}if(a)return a;throw new TribeError(`No Tribe node answers (${o})`)}async function tryToAsk(e,t,n){const r=await ask(e,t
+,n).catch(e=>{if(isSignal(e))throw e;return undefined});if(!r||r.status<400||[404,409].includes(r.status))return r;
+const{status:s,code:o,message:a}=problemOf(r);if(s<500)l(`a node refuses ${e} ${t.replace(/\?.*/,"")}: ${a}`,o+s);
+return undefined}return{...e,ask:ask,tryToAsk:tryToAsk,hasNodes:()=>allNodes().length>0}}function problemOf({status:e,
+text:t}){let n={};try{n=Object(JSON.parse(t))}catch{}const{title:r="Refused",detail:s="no reason given",
+code:o="unknown",errors:a=[]}=n;const i=a.map(e=>`${e.pointer??e.parameter??e.header??""} ${e.detail}`.trim());
+return new TribeError(`${e} ${r}: ${i.join("; ")||s}`,e,o)}const leaseField="X-Tribe-Refresh";const loadTime=2e4;
+const memoryMax=8e6;const memoryTime=6e4;function cacheOver({tryToAsk:c,inBackground:l,hasNodes:a,warn:o,checkOptions:i}
+){const s=new Map;let u=0;const d=new Map;let f=0;function forget(e){u-=s.get(e)?.text.length??0;s.delete(e)}
+function remember(e,t,n){forget(e);s.set(e,{text:t,until:clock()+(a()?Math.min(n,memoryTime):n)});u+=t.length;for(
+const r of s.keys()){if(u<=memoryMax)break;forget(r)}}function recall(e){const t=s.get(e);return t&&t.until>clock(
+)?t.text:undefined}function rememberAnswer(e,{headers:t,text:n}){const r=/ttl=(-?\d+)/.exec(t.get("Cache-Status")??""
+)?.[1];remember(e,n,r===undefined?Infinity:Number(r)*1e3)}function readOptions(t,e){i(t,e,"ttl stale tags");try{
+const n=inMilliseconds(e.ttl??Infinity,"ttl");const r=inMilliseconds(e.stale??0,"stale");if(n<=0)throw new Error(
 `ttl: ${e.ttl} is over at once`);const s=[n<Infinity&&`ttl=${spanText(n)}`,n<Infinity&&r>0&&`stale=${spanText(Math.min(r
 ,3650*864e5))}`,e.tags?.length&&`tags=${[e.tags].flat().map(segment)}`];return{ttl:n,query:s.filter(e=>e).join("&")}
 }catch(e){o(`${t} caches nothing: ${describe(e).message}`);return undefined}}function textOf(e){try{return encode(e,true

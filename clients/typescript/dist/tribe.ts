@@ -689,11 +689,25 @@ const lateTime = 5000
 /** A node without a majority goes to the end of the list for this long. */
 const cutOffTime = 10_000
 
+const readAnswer = async (response: Response): Promise<Answer> =>
+  ({ status: response.status, headers: response.headers, text: await response.text() })
+
+/** Throws unless the answer comes from a node that serves. */
+function checkServes({ status, headers, text }: Answer) {
+  if (status === 503 && /^(draining|joining|refused)|"code":"draining"/.test(text)) {
+    throw new Error('it does not serve now')
+  }
+  const isWebPage = headers.get('Content-Type')?.includes('html') && !headers.has('Cache-Status')
+  if (isWebPage && status !== 413) throw new Error(`a web page came back, with status ${status}`)
+  // A node's own errors are JSON, except that /readyz says "filling" while it already serves.
+  if (status >= 502 && !headers.get('Content-Type')?.includes('json') && !text.startsWith('filling')) {
+    throw new Error(`a proxy answered with status ${status}`)
+  }
+}
+
 function lateAnswer(sent: Promise<Response>, abort: () => void): Promise<Answer | undefined> {
   const timer = after(lateTime, abort)
-  return sent
-    .then(async response => ({ status: response.status, headers: response.headers, text: await response.text() }))
-    .catch(() => undefined).finally(() => clearTimeout(timer))
+  return sent.then(readAnswer).catch(() => undefined).finally(() => clearTimeout(timer))
 }
 
 function connect(settings: Settings) {
@@ -761,17 +775,12 @@ function connect(settings: Settings) {
       })
       clearTimeout(timer)
       timer = after(10_000, abort)
-      const { status, headers } = response
-      const text = await response.text()
-      if (status === 503 && /^(draining|joining|refused)|"code":"draining"/.test(text)) {
-        throw new Error('it does not serve now')
-      }
-      const isWebPage = headers.get('Content-Type')?.includes('html') && !headers.has('Cache-Status')
-      if (isWebPage && status !== 413) throw new Error(`a web page came back, with status ${status}`)
+      const answer = await readAnswer(response)
+      checkServes(answer)
       node.idle.push(clock())
       node.distance = Math.max(Math.min(node.distance || 500, clock() - began), 1)
       node.failingSince = 0
-      return { status, headers, text }
+      return answer
     } finally {
       clearTimeout(timer)
       question.signal?.removeEventListener('abort', abort)

@@ -145,3 +145,12 @@ test('if no node has a majority, jobs say so and the cache works on', async test
   await assert.rejects(enqueue('mail', 1), { code: 'no_quorum' })
   assert.equal(await get('key'), 'value')
 })
+
+test('the error of a proxy whose node is down is no answer', async () => {
+  for (const status of [502, 503, 504]) {
+    const proxy = stubNode(() => ({ status, headers: { 'Content-Type': 'text/plain' } }))
+    const well = stubNode(() => ({ body: { id: '1' } }))
+    assert.equal((await connect(proxy, well).enqueue('mail', 1)).id, '1')
+    assert.equal(await connect(proxy, well).invalidate({ tag: 'tours' }), true)
+  }
+})
