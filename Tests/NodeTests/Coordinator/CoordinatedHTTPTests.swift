@@ -138,17 +138,21 @@ import Testing
 
     @Test func aLeaseForAClientWhoHasLeftAnotherNodeGoesToTheNext() throws {
         let key = cluster.key(of: 0, "gone")
-        let lease = try #require(try ask(0, "GET", "/v1/cache/\(key)?refresh=60s")["x-tribe-refresh"])
+        try #require(try ask(0, "GET", "/v1/cache/\(key)?refresh=60s")["x-tribe-refresh"] != nil)
         let gone = try wait(1, for: key)
         #expect(waitUntil(1, waitFor: key, at: 0))
         let next = try wait(2, for: key)
         #expect(waitUntil(2, waitFor: key, at: 0))
+        let last = try wait(0, for: key)
+        #expect(waitUntil(3, waitFor: key, at: 0))
         gone.socket.close()
         // A loop polls its sockets between two calls, so the node knows of the close before the lease arrives.
         for loop in cluster.nodes[1].context.group.loops { for _ in 0..<3 { loop.wait {} } }
-        let given = try ask(1, "DELETE", "/v1/cache/\(key)/refresh", "X-Tribe-Refresh: \(lease)\r\n")
-        #expect(given.status == 204)
-        #expect(try next.answer()["x-tribe-refresh"] != nil)
+        // Each delete passes the lease on.
+        for waiter in [next, last] {
+            #expect(try ask(1, "DELETE", "/v1/cache/\(key)").status == 204)
+            #expect(try waiter.answer()["x-tribe-refresh"] != nil)
+        }
     }
 
     /// Cache rule 23: leases are the primary's, and those who wait follow them.

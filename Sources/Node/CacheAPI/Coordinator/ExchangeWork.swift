@@ -98,7 +98,7 @@ final class ExchangeWork: Work, AnswerReceiver {
         var head = Array("DELETE ".utf8)
         let asked = exchange.head
         head.append(span: asked.path)
-        head += "/refresh HTTP/1.1\r\nHost: localhost\r\nX-Tribe-Refresh: ".utf8 + token + "\r\n\r\n".utf8
+        head += "/refresh?unused HTTP/1.1\r\nHost: localhost\r\nX-Tribe-Refresh: ".utf8 + token + "\r\n\r\n".utf8
         guard let work = try? ForwardedExchange(head: head, of: request.partition, on: coordinator) else { return }
         coordinator.forwarder.submit(request.partition, isRead: false, time: request.time, work)
     }

@@ -64,7 +64,10 @@ extension CacheHandlers {
                 invalid: [Problem.Fault(header: "X-Tribe-Refresh", "Missing: the token of the lease to give up.")])
         }
         // A lease that is over already is given up all the same.
-        if let token = LeaseToken(text: text) { shard.failLoad(token, key) }
+        if let token = LeaseToken(text: text) {
+            // Nodes send `unused` for a client that has left. No load has failed then, so the others wait on.
+            if head.query.isEqual(to: "unused") { _ = shard.giveUp(token, key) } else { shard.failLoad(token, key) }
+        }
         exchange.respond(.noContent).finish()
     }
 }
