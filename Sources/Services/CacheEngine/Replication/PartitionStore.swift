@@ -4,16 +4,19 @@ package import Replication
 
 /// One partition of a shard as its replica sees it. A view: its copies show the same. On the shard's loop only.
 package struct PartitionStore: ReplicaStore {
-    private let shard: CacheShard
-    private let box: ShardBox
+    // Three words at most, or each use as `any ReplicaStore` allocates.
+    private let keyspace: ShardKeyspace
     package let partition: PartitionID
     private let place: Int
 
     init(_ keyspace: ShardKeyspace, _ partition: PartitionID) {
-        (shard, box) = (keyspace.shard, keyspace.box)
+        self.keyspace = keyspace
         self.partition = partition
-        place = box.contents.table.partitions.place(of: partition)
+        place = keyspace.box.contents.table.partitions.place(of: partition)
     }
+
+    private var shard: CacheShard { keyspace.shard }
+    private var box: ShardBox { keyspace.box }
 
     package var digestRoot: UInt64 { box.contents.table.partitions[place].digest.root }
 
