@@ -183,6 +183,8 @@ extension SnapshotKeeper {
                 loss: loss(in: loading))
         } catch SnapshotLoading.Fault.ofAnotherCluster {
             setAside(path, "foreign", logger)
+            // No warning: giving a newly installed node its cluster's name leads here.
+            return Kept()
         } catch SnapshotLoading.Fault.ofLaterVersion {
             setAside(path, "later", logger)
         } catch {
