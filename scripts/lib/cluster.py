@@ -60,6 +60,9 @@ class ClusterMember(Tribe):
 
     def pause(self):
         self.process.send_signal(signal.SIGSTOP)
+        # On a busy machine its loops can serve more requests before the signal has stopped them all.
+        if self.process.returncode is None:
+            os.waitid(os.P_PID, self.process.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
 
     def resume(self):
         self.process.send_signal(signal.SIGCONT)
