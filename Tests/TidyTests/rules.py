@@ -23,6 +23,7 @@ FORBIDDEN_SWIFT = ["-O" + "unchecked", "nonisolated(" + "unsafe)"]
 UNCHECKED = "@unchecked " + "Sendable"
 
 SLEEP = re.compile(r"\b(?:Task|Thread|time|asyncio)\s*\.\s*sleep\b|\b(?:u|nano)?sleep\s*\(")
+PLAIN_TASK = re.compile(r"(?<![\w.])(?<!-> )Task(?:\.detached)? \{")
 POLLING_HELPER = "waitUntil"
 IMPORT = re.compile(
     r"^\s*(?:@\w+(?:\(\w+\))?\s+)*(?:(?:package|public|internal|private|fileprivate)\s+)?"
@@ -107,6 +108,12 @@ def checks_are_never_switched_off(files: list[File]) -> list[str]:
             for number, line in numbered(file.text) for word in FORBIDDEN_SWIFT if word in line]
 
 
+def tasks_prefer_a_loop(files: list[File]) -> list[str]:
+    return [f"{file.path}:{number}: a plain task starts Swift's thread pool; use loop.run"
+            for file in swift_files(files) if file.path.startswith("Sources/")
+            for number, line in numbered(file.text) if PLAIN_TASK.search(line)]
+
+
 def unchecked_sendable_states_its_reason(files: list[File]) -> list[str]:
     found = []
     for file in swift_files(files):
@@ -180,7 +187,7 @@ def scripts_are_executable(files: list[File]) -> list[str]:
 
 RULES: list[Rule] = [
     files_have_at_most_500_lines, functions_have_at_most_70_lines, lines_have_at_most_120_columns,
-    nothing_is_left_for_later, checks_are_never_switched_off, unchecked_sendable_states_its_reason,
+    nothing_is_left_for_later, checks_are_never_switched_off, unchecked_sendable_states_its_reason, tasks_prefer_a_loop,
     only_the_reactor_imports_c, lower_layers_do_without_foundation,
     tests_never_sleep, nothing_built_is_tracked, links_lead_somewhere,
     scripts_are_executable,

@@ -202,7 +202,8 @@ package struct NodeServices: Sendable {
 
     /// Stops all services at once, and returns when the last has.
     package func stop() async {
-        for task in all.map({ service in Task { await service.stop() } }) { await task.value }
+        let tasks = all.map { service in Task(executorPreference: service.loop) { await service.stop() } }
+        for task in tasks { await task.value }
     }
 
     /// Asks the services for their figures on `loop`, all at once. The result is in the order of the services.

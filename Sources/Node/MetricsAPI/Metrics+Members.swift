@@ -10,7 +10,7 @@ extension Metrics {
     /// `parts`: without `.series` there are no metrics of single routes, operations and names; without `.users` there
     /// is no number of active users.
     func figures(_ parts: NodeReport.Parts = .everything) async -> ClusterFigures {
-        let reporting = Task { await report(parts) }
+        let reporting = Task(executorPreference: loop) { await self.report(parts) }
         let documents = await fetch(.init(kind: .report, argument: [parts.rawValue]))
         let own = await reporting.value
         let others = documents.compactMapValues { try? NodeReport(reading: $0) }

@@ -88,7 +88,9 @@ package actor Metrics: NodeService {
 
     /// A method of its own, because a task started in an `[unowned self]` closure is miscompiled (design-notes.md).
     private func startLooking() {
-        Task { if isWatched { _ = await lookForViewers() } else { _ = await look([]) } }
+        loop.run { [self] in
+            if await isWatched { _ = await lookForViewers() } else { _ = await look([]) }
+        }
     }
 
     /// Gathers the figures of all nodes and judges them.
@@ -172,8 +174,12 @@ package actor Metrics: NodeService {
         switch shelf.answer(payload) {
         case nil: completion([])
         case .page(let page): completion(page)
-        case .new(let request): Task { completion(await make(request).map { shelf.firstPage(of: $0) } ?? []) }
+        case .new(let request): loop.run { completion(await self.firstPage(for: request)) }
         }
+    }
+
+    private func firstPage(for request: MemberDocuments.Request) async -> [UInt8] {
+        await make(request).map { shelf.firstPage(of: $0) } ?? []
     }
 
     /// This node's answer to `request`, or nil if the request makes no sense.

@@ -73,7 +73,7 @@ package actor RedisService: NodeService {
         _ question: PeerQuestion, _ payload: [UInt8], from peer: PeerIdentity,
         completion: @escaping @Sendable ([UInt8]) -> Void
     ) {
-        Task { completion(await answerSubscribers(payload)) }
+        loop.run { completion(await self.answerSubscribers(payload)) }
     }
 
     package nonisolated func received(_ type: FrameType, _ payload: [UInt8], from peer: PeerIdentity) {

@@ -121,7 +121,7 @@ package actor AlertService: NodeService {
             for target in targets where !self.targets.contains(target) { queues[target.name]?.recover() }
             queues = queues.filter { name, _ in targets.contains { $0.name == name } }
             self.targets = targets
-            Task { judge(await Metrics.of(node).figures(), node, cluster) }
+            loop.run { await self.judge(Metrics.of(node).figures(), node, cluster) }
         }
     }
 

@@ -52,7 +52,9 @@ extension SubscriberQuestion {
 extension RedisService {
     /// The subscribers of this node and of all linked members. One that does not answer counts as none.
     func subscriberCounts(_ question: SubscriberQuestion) async -> [Int] {
-        let tasks = cluster.view.snapshot.links.keys.map { peer in Task { await counts(question, at: peer) } }
+        let tasks = cluster.view.snapshot.links.keys.map { peer in
+            Task(executorPreference: loop) { await self.counts(question, at: peer) }
+        }
         var sums = await ownCounts(question)
         for task in tasks { sums = zip(sums, await task.value).map(+) }
         return sums
