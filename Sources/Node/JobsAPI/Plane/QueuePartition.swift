@@ -122,8 +122,10 @@ actor QueuePartition: LoopActor {
     // MARK: Requests, on the partition's loop
 
     nonisolated func run(_ command: JobCommand, id: WriteID?, completion: @escaping JobStore.Completion) {
-        let completion = LoopBound(completion, on: loop)
-        assumeIsolated { $0.submit(command, id: id, completion: completion.value) }
+        // A bare closure would be boxed on its way into a generic type, and again on its way out.
+        struct Caller { let completion: JobStore.Completion }
+        let caller = LoopBound(Caller(completion: completion), on: loop)
+        assumeIsolated { $0.submit(command, id: id, completion: caller.value.completion) }
     }
 
     nonisolated func ask(_ query: JobQuery, completion: @escaping JobStore.Completion) {
