@@ -82,6 +82,8 @@ enum JobSamples {
             ("entry-schedule", .schedule(ScheduleRequest(name, .put(schedule, isPaused: true, rules: rules)))),
             ("entry-fire", .fire([Firing(number: 1, revision: 2, last: 3, through: 4, tick: 5)])),
             ("entry-remove-dead", .removeDead([id, other])), ("entry-resume", .resume),
+            ("entry-group-claim", .group(GroupCall(group: 8, .claim))),
+            ("entry-group-append", .group(GroupCall(group: 15, .append(.sample)))),
         ]
     }
 
@@ -163,6 +165,7 @@ enum JobSamples {
             ),
             ("answer-found", .found([FoundJob(summary, lastError: JobError(kind: "E", message: "m"))], next: nil)),
             ("answer-run-times", .runTimes([RunTimes(type: "send_email", times: [3, 1, 2])])),
+            ("answer-group", .group(GroupAnswer(GroupState(), chunks: [GroupChunk(number: 1, epoch: 2, bytes: [3])]))),
             ("answer-jobs", .jobs([summary], next: JobPosition(rank: 5 << 48, id: id))),
             ("answer-queues", .queues([figures])),
             ("answer-changed", .changed(count: 1_000, hasMore: true)),
@@ -185,6 +188,8 @@ enum JobSamples {
         ("query-timings", .timings(after: 7)),
         ("query-search", .search(JobSearch(filter, text: "ann", after: JobPosition(rank: 1, id: id), limit: 100))),
         ("query-run-times", .runTimes(queue: "mail")),
+        ("query-group-check", .group(GroupCall(group: 8, .check(epoch: 1, last: 2)))),
+        ("query-group-page", .group(GroupCall(group: 8, .page(epoch: 1, lane: .tail, from: 2)))),
         ("query-key", .key("k", queue: "mail")),
     ]
 
@@ -198,5 +203,13 @@ enum JobSamples {
         if name.hasPrefix("entry") { return try JobEntry(reading: bytes).bytes }
         if name.hasPrefix("answer") { return try JobAnswer(reading: bytes).bytes }
         return try JobQuery(reading: bytes).bytes
+    }
+}
+
+extension GroupAppend {
+    fileprivate static var sample: GroupAppend {
+        var append = GroupAppend(epoch: 1, number: 3)
+        (append.base, append.tail, append.seals, append.size) = ([4], [5, 6], 2, GroupSize(keys: 7, bytes: 8))
+        return append
     }
 }

@@ -36,7 +36,7 @@ extension JobService {
         begin({ _ in .query(query) }, partition, loop, time, completion)
     }
 
-    private nonisolated func begin(
+    nonisolated func begin(
         _ work: @escaping @Sendable (JobCalls) -> JobCalls.Work, _ partition: JobPartitionID, _ home: EventLoop,
         _ time: UInt64, _ completion: @escaping @Sendable (JobReply) -> Void
     ) {

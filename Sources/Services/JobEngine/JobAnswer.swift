@@ -1,3 +1,5 @@
+package import Cluster
+
 /// What a partition answers to a `JobCommand` or a `JobQuery`.
 package enum JobAnswer: Hashable, Sendable {
     /// In the order of the request.
@@ -18,13 +20,19 @@ package enum JobAnswer: Hashable, Sendable {
     /// `next`: as in `jobs`.
     case found([FoundJob], next: JobPosition?)
     case runTimes([RunTimes])
+    indirect case group(GroupAnswer)
 
-    /// On how many disks its new jobs are.
+    /// On how many disks its new jobs or records are.
     package var copies: Int {
-        if case .enqueued(let jobs) = self { jobs.first?.copies ?? 1 } else { 1 }
+        if case .group(let answer) = self { return answer.copies }
+        return if case .enqueued(let jobs) = self { jobs.first?.copies ?? 1 } else { 1 }
     }
 
     package func with(copies: Int) -> JobAnswer {
+        if case .group(var answer) = self {
+            answer.copies = copies
+            return .group(answer)
+        }
         guard copies != self.copies, case .enqueued(var jobs) = self else { return self }
         for place in jobs.indices { jobs[place].copies = copies }
         return .enqueued(jobs)

@@ -1,3 +1,5 @@
+import Cluster
+
 extension JobCommand {
     /// About what it needs in memory.
     package var byteCount: Int {
@@ -8,6 +10,7 @@ extension JobCommand {
         case .settle(let settlements): settlements.reduce(own) { $0 + $1.byteCount }
         case .lease, .cancel, .retry, .configure, .purge, .redrive, .resume: own
         case .setRules, .schedule, .fire, .removeDead: 8 << 10
+        case .group(let call): own + call.request.byteCount
         }
     }
 }

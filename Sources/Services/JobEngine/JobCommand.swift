@@ -24,13 +24,15 @@ package enum JobCommand: Hashable, Sendable {
     case removeDead([JobID])
     /// Lets pushes and schedules go on after a restore.
     case resume
+    /// A claim or an append.
+    indirect case group(GroupCall)
 
     /// Whether it needs the tables of version 3, and with them nodes that know those (Job rule 46).
     package var needsRaise: Bool {
         switch self {
         case .enqueue(let request): request.$rules || request.jobs.contains { $0.$plan }
         case .lease, .settle, .cancel, .retry, .configure, .purge, .redrive: false
-        case .setRules, .schedule, .fire, .removeDead, .resume: true
+        case .setRules, .schedule, .fire, .removeDead, .resume, .group: true
         }
     }
 
@@ -39,7 +41,8 @@ package enum JobCommand: Hashable, Sendable {
         switch self {
         case .enqueue, .fire: true
         case .schedule(let request): if case .put = request.change { true } else { request.change == .run }
-        case .lease, .settle, .cancel, .retry, .configure, .purge, .redrive, .setRules, .removeDead, .resume: false
+        case .lease, .settle, .cancel, .retry, .configure, .purge, .redrive, .setRules, .removeDead, .resume, .group:
+            false
         }
     }
 }
@@ -207,12 +210,13 @@ package enum JobQuery: Hashable, Sendable {
     case key(String, queue: String)
     indirect case search(JobSearch)
     case runTimes(queue: String)
+    indirect case group(GroupCall)
 
     /// Whether nodes before version 4 of the peer protocol lack it. Later ones refuse what they lack with `conflict`.
     package var needsRaise: Bool {
         switch self {
         case .job, .list, .queues, .queue, .filePart: false
-        case .schedules, .timings, .key, .search, .runTimes: true
+        case .schedules, .timings, .key, .search, .runTimes, .group: true
         }
     }
 }

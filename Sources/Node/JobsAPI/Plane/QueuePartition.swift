@@ -320,6 +320,7 @@ extension JobCommand {
         switch self {
         case .enqueue, .configure, .setRules: nil
         case .schedule(let request): if case .put = request.change { nil } else { .refused(.notFound) }
+        case .group(let call): call.request == .claim ? nil : .refused(.conflict)
         case .fire: .timings([])
         case .removeDead, .resume: .changed(count: 0, hasMore: false)
         case .lease: .leased([])
@@ -339,6 +340,7 @@ extension JobQuery {
         case .search: .found([], next: nil)
         case .queues: .queues([])
         case .filePart: .filePart(JobFilePart())
+        case .group(let call): call.request == .figures ? .group(GroupAnswer(GroupState())) : .refused(.conflict)
         }
     }
 }

@@ -24,6 +24,10 @@ extension JobMachine {
                 "SELECT count(*), sum(revision % 1000003), sum(last % 1000003) FROM schedules")
             _ = try sums.first { row in for column: Int32 in 0...2 { writer.append(row.uint(column)) } }
         }
+        if groups != nil {
+            let rows = try database.prepare("SELECT * FROM groups ORDER BY id")
+            _ = try rows.all { row in for column: Int32 in 0...8 { writer.append(row.uint(column)) } }
+        }
         let select = try database.prepare(
             """
             SELECT id, queue, state, rank, attempt, lost, token, size, checksum, type, head

@@ -16,6 +16,8 @@ final class JobMachine {
     var queues: QueueTable
     /// Nil until the file is raised.
     private(set) var automation: AutomationTables?
+    /// Nil until a group is claimed.
+    private(set) var groups: GroupTables?
 
     private(set) var last: LastEntry
     private let saveLast: Statement
@@ -46,6 +48,7 @@ final class JobMachine {
             lists = try JobLists(database)
             queues = try QueueTable(database)
             automation = try AutomationTables(database)
+            groups = try GroupTables(database)
             last = try Self.readLast(database)
             beginning = try database.prepare("BEGIN IMMEDIATE")
             committing = try database.prepare("COMMIT")
@@ -103,6 +106,7 @@ extension JobMachine {
         if database.isInTransaction { try database.execute("ROLLBACK") }
         queues = try QueueTable(database)
         automation = try AutomationTables(database)
+        groups = try GroupTables(database)
         last = try Self.readLast(database)
     }
 
@@ -166,7 +170,21 @@ extension JobMachine {
         case (.fire(let firings), let tables?): try fire(firings, tables.schedules)
         case (.removeDead(let ids), _): try removeDead(ids)
         case (.resume, let tables?): try resume(tables)
+        case (.group(let call), _): try perform(call)
         }
+    }
+
+    /// Only records take an entry number: a partition whose groups never had a key still counts as unused.
+    func perform(_ call: GroupCall) throws(DatabaseFault) -> JobAnswer {
+        if groups == nil, call.request == .claim {
+            try JobSchema.addGroups(database)
+            groups = try GroupTables(database)
+        }
+        if groups == nil, call.request == .figures { return .group(GroupAnswer(GroupState())) }
+        guard let answer = try groups?.perform(call, at: last.time) else { return .refused(.conflict) }
+        if call.request.isChange { noteChange() }
+        if call.request.byteCount > 0 { beginChange() }
+        return .group(answer)
     }
 
     private func outcome(_ answer: JobAnswer) -> JobRequests.Outcome {

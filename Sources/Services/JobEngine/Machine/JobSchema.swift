@@ -70,6 +70,14 @@ enum JobSchema {
             paused INTEGER NOT NULL, created INTEGER NOT NULL, job BLOB NOT NULL, UNIQUE (name, queue));
         CREATE TABLE suspension (id INTEGER PRIMARY KEY);
         """,
+        """
+        CREATE TABLE groups (
+            id INTEGER PRIMARY KEY, epoch INTEGER NOT NULL, last INTEGER NOT NULL, start INTEGER NOT NULL,
+            sealed INTEGER NOT NULL, keys INTEGER NOT NULL, bytes INTEGER NOT NULL, garbage INTEGER NOT NULL,
+            chunks INTEGER NOT NULL);
+        CREATE TABLE chunks (
+            id INTEGER PRIMARY KEY, epoch INTEGER NOT NULL, checksum INTEGER NOT NULL, bytes BLOB NOT NULL);
+        """,
     ]
 
     /// Opening a file takes it only this far. A snapshot is the file itself, and the previous release refuses a later
@@ -83,6 +91,17 @@ enum JobSchema {
     /// Within the caller's transaction.
     static func raise(_ database: Database) throws(DatabaseFault) {
         try database.execute("\(migrations[openingVersion]) PRAGMA user_version = \(openingVersion + 1);")
+    }
+
+    private static let groupsVersion = 4
+
+    static func hasGroups(_ database: Database) throws(DatabaseFault) -> Bool {
+        try database.number(of: "user_version") >= groupsVersion
+    }
+
+    /// Within the caller's transaction, in a raised file. Only a claim does this, so 0.1.0 can read all other files.
+    static func addGroups(_ database: Database) throws(DatabaseFault) {
+        try database.execute("\(migrations[groupsVersion - 1]) PRAGMA user_version = \(groupsVersion);")
     }
 
     /// Brings the tables of a new or older file to `openingVersion`, and refuses a file that isn't ours to write.

@@ -159,7 +159,9 @@ extension JobReplica {
 
     private mutating func answer(_ ticket: UInt64, _ answer: JobAnswer?) {
         probes[ticket] = nil
-        work.answers.append((ticket, answer))
+        guard !hasRoom, case .group(var group) = answer else { return work.answers.append((ticket, answer)) }
+        group.isDiskShort = true
+        work.answers.append((ticket, .group(group)))
     }
 
     /// Begins or ends a term as leader.

@@ -24,6 +24,7 @@ extension JobAnswer {
         case key = 14
         case found = 15
         case runTimes = 16
+        case group = 17
     }
 
     package var bytes: [UInt8] {
@@ -38,6 +39,7 @@ extension JobAnswer {
         case .leased(let jobs): jobs.reduce(256) { $0 + 256 + $1.payload.count }
         case .job(let details): 1_024 + details.payload.count
         case .filePart(let part): 256 + part.bytes.count
+        case .group(let answer): answer.chunks.reduce(256) { $0 + 20 + $1.bytes.count }
         default: 256
         }
     }
@@ -99,6 +101,9 @@ extension JobAnswer {
         case .runTimes(let types):
             writer.append(Kind.runTimes.rawValue)
             writer.append(list: types) { $1.write(to: &$0) }
+        case .group(let answer):
+            writer.append(Kind.group.rawValue)
+            answer.write(to: &writer)
         }
     }
 
@@ -148,6 +153,7 @@ extension JobAnswer {
             let jobs = try reader.list(max: JobLimits.rowsPerPageMax, FoundJob.init(reading:))
             self = .found(jobs, next: try reader.optional(JobPosition.init(reading:)))
         case .runTimes: self = .runTimes(try reader.list(max: JobLimits.rowsPerPageMax, RunTimes.init(reading:)))
+        case .group: self = .group(try GroupAnswer(reading: &reader))
         }
         try reader.finish()
     }

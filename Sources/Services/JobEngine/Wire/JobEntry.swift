@@ -16,7 +16,7 @@ package struct JobEntry: Hashable, Sendable {
     static let format: UInt8 = 1
     /// The entry that gives a file the tables of version 3 (Job rule 46).
     static let raise: [UInt8] = [format, 11]
-    static let kindMax = Kind.resume.rawValue
+    static let kindMax = Kind.group.rawValue
     private static let noID = WriteID(high: 0, low: 0)
 
     enum Kind: UInt8 {
@@ -35,6 +35,7 @@ package struct JobEntry: Hashable, Sendable {
         case fire = 15
         case removeDead = 16
         case resume = 17
+        case group = 18
     }
 
     package init(_ command: JobCommand, id: WriteID? = nil, time: UInt64 = 0) {
@@ -89,6 +90,7 @@ extension JobCommand {
         case .fire: .fire
         case .removeDead: .removeDead
         case .resume: .resume
+        case .group: .group
         }
     }
 
@@ -121,6 +123,7 @@ extension JobCommand {
         case .fire(let firings): writer.append(list: firings) { $1.write(to: &$0) }
         case .removeDead(let ids): writer.append(list: ids) { $0.append($1.rawValue) }
         case .resume: break
+        case .group(let call): call.write(to: &writer)
         }
     }
 
@@ -171,6 +174,7 @@ extension JobCommand {
             self = .removeDead(
                 try reader.list(max: JobLimits.jobsPerEntryMax) { reader throws(WireFault) in try reader.jobID() })
         case .resume: self = .resume
+        case .group: self = .group(try GroupCall(reading: &reader, isChange: true))
         }
     }
 }

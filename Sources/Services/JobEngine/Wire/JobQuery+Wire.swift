@@ -17,6 +17,7 @@ extension JobQuery {
         case key = 8
         case search = 9
         case runTimes = 10
+        case group = 11
     }
 
     package var bytes: [UInt8] {
@@ -54,6 +55,9 @@ extension JobQuery {
         case .runTimes(let queue):
             writer.append(Kind.runTimes.rawValue)
             writer.append(text: queue)
+        case .group(let call):
+            writer.append(Kind.group.rawValue)
+            call.write(to: &writer)
         }
         return writer.bytes
     }
@@ -75,6 +79,7 @@ extension JobQuery {
         case .key: self = .key(try reader.text(), queue: try reader.text())
         case .search: self = .search(try JobSearch(reading: &reader))
         case .runTimes: self = .runTimes(queue: try reader.text())
+        case .group: self = .group(try GroupCall(reading: &reader, isChange: false))
         }
         try reader.finish()
     }

@@ -1,0 +1,21 @@
+package import Cluster
+import Host
+import JobEngine
+package import Reactor
+import Settings
+
+extension JobService: GroupLog {
+    package nonisolated func call(
+        _ group: DatabaseID, _ request: GroupRequest, on loop: EventLoop,
+        completion: @escaping @Sendable (GroupAnswer?) -> Void
+    ) {
+        let call = GroupCall(group: group.number, request)
+        let partition = JobPartitionID(rawValue: .init(Int(call.group) % begin.settings.jobPartitions))
+        // Epochs and numbers make a repeat harmless, so there is no request id.
+        let work: JobCalls.Work = request.isChange ? .command(.group(call), id: nil) : .query(.group(call))
+        begin({ _ in work }, partition, loop, GroupRequest.time) { reply in
+            guard case .answer(.group(let answer)) = reply else { return completion(nil) }
+            completion(answer)
+        }
+    }
+}

@@ -1,0 +1,131 @@
+import Cluster
+import Reactor
+
+/// The logs of durable groups: the tables of version 4, which a file gets with its first claim (docs/groups.md).
+final class GroupTables {
+    private let database: Database
+    private let selectGroup: Statement
+    private let saveGroup: Statement
+    private let insertChunk: Statement
+    private let selectChunks: Statement
+    private let selectLengths: Statement
+    private let deleteChunks: Statement
+
+    private struct Row {
+        var state = GroupState()
+        /// How many there are, so that a salvage can tell whether any is missing.
+        var chunks = 0
+    }
+
+    /// A page ends with the chunk that reaches this size.
+    private static let pageBytes = 512 << 10
+    /// One append deletes at most this much of each lane.
+    private static let trimMax = (chunks: 256, bytes: 2 << 20)
+    private static let numberMax: UInt64 = 1 << 52 - 1
+
+    /// Nil: the file is of an earlier version.
+    init?(_ database: Database) throws(DatabaseFault) {
+        guard try JobSchema.hasGroups(database) else { return nil }
+        self.database = database
+        selectGroup = try database.prepare(
+            "SELECT epoch, last, start, sealed, keys, bytes, garbage, chunks FROM groups WHERE id = ?")
+        saveGroup = try database.prepare("INSERT OR REPLACE INTO groups VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)")
+        insertChunk = try database.prepare("INSERT INTO chunks VALUES (?, ?, ?, ?)")
+        let range = "FROM chunks WHERE id BETWEEN ? AND ?"
+        selectChunks = try database.prepare("SELECT id, epoch, checksum, bytes \(range) ORDER BY id LIMIT ?")
+        selectLengths = try database.prepare("SELECT id, length(bytes) \(range) ORDER BY id LIMIT ?")
+        deleteChunks = try database.prepare("DELETE \(range)")
+    }
+
+    /// Nil: refused.
+    func perform(_ call: GroupCall, at time: UInt64) throws(DatabaseFault) -> GroupAnswer? {
+        var row = try row(of: call.group) ?? Row()
+        switch call.request {
+        case .claim:
+            // By the clock, so that a restored log does not give out an epoch again.
+            row.state.epoch = max(row.state.epoch + 1, time)
+            try save(row, of: call.group)
+        case .append(let append):
+            guard append.epoch == row.state.epoch, append.seals ?? 0 <= append.number else { return nil }
+            guard append.number != row.state.last else { break }
+            guard append.number == row.state.last + 1 else { return nil }
+            try store(append, in: call.group, &row)
+        case .check(let epoch, let last):
+            guard epoch == row.state.epoch, last == row.state.last else { return nil }
+        case .page(let epoch, let lane, let from):
+            guard epoch == row.state.epoch else { return nil }
+            let last = lane == .base ? row.state.sealed : row.state.last
+            return GroupAnswer(row.state, chunks: try page(of: call.group, lane, from: from, through: last))
+        case .figures: break
+        }
+        return GroupAnswer(row.state)
+    }
+
+    private func store(_ append: GroupAppend, in group: UInt8, _ row: inout Row) throws(DatabaseFault) {
+        for (lane, bytes) in [(GroupLane.base, append.base), (.tail, append.tail)] where !bytes.isEmpty {
+            let id = Self.id(group, lane, append.number)
+            try insertChunk.bind(id).bind(append.epoch).bind(Self.checksum(id, append.epoch, bytes)).run(blob: bytes)
+            row.chunks += 1
+        }
+        (row.state.last, row.state.size) = (append.number, append.size)
+        if let start = append.seals, start > 0 {
+            (row.state.start, row.state.sealed, row.state.hasGarbage) = (start, append.number, true)
+        }
+        if row.state.hasGarbage {
+            let count = try trim(group, .base, before: row.state.start) + trim(group, .tail, before: row.state.start)
+            (row.chunks, row.state.hasGarbage) = (row.chunks - count, count > 0)
+        }
+        try save(row, of: group)
+    }
+
+    /// Returns how many chunks it has deleted.
+    private func trim(_ group: UInt8, _ lane: GroupLane, before start: UInt64) throws(DatabaseFault) -> Int {
+        let first = Self.id(group, lane, 0)
+        var bytes = 0
+        let ids = try selectLengths.bind(first).bind(first + start - 1).bind(Self.trimMax.chunks).prefix { row in
+            defer { bytes += row.int(1) }
+            return bytes < Self.trimMax.bytes ? row.uint(0) : nil
+        }
+        if let last = ids.last { try deleteChunks.bind(first).bind(last).run() }
+        return ids.count
+    }
+
+    private func page(
+        of group: UInt8, _ lane: GroupLane, from first: UInt64, through last: UInt64
+    ) throws(DatabaseFault) -> [GroupChunk] {
+        var (bytes, isSound) = (0, true)
+        let select = selectChunks.bind(Self.id(group, lane, first)).bind(Self.id(group, lane, last))
+        let chunks = try select.bind(GroupAnswer.chunksMax).prefix { row -> GroupChunk? in
+            guard bytes < Self.pageBytes else { return nil }
+            let chunk = GroupChunk(number: row.uint(0) & Self.numberMax, epoch: row.uint(1), bytes: row.blob(3))
+            bytes += chunk.bytes.count
+            isSound = isSound && row.uint(2) == Self.checksum(row.uint(0), chunk.epoch, chunk.bytes)
+            return chunk
+        }
+        guard isSound else { throw DatabaseFault(.corrupt, "the log of database \(group) fails its checksum") }
+        return chunks
+    }
+
+    private func row(of group: UInt8) throws(DatabaseFault) -> Row? {
+        try selectGroup.bind(Int(group)).first {
+            var state = GroupState()
+            (state.epoch, state.last, state.start, state.sealed) = ($0.uint(0), $0.uint(1), $0.uint(2), $0.uint(3))
+            (state.size, state.hasGarbage) = (GroupSize(keys: $0.int(4), bytes: $0.int(5)), $0.int(6) != 0)
+            return Row(state: state, chunks: $0.int(7))
+        }
+    }
+
+    private func save(_ row: Row, of group: UInt8) throws(DatabaseFault) {
+        let state = row.state
+        try saveGroup.bind(Int(group)).bind(state.epoch).bind(state.last).bind(state.start).bind(state.sealed)
+            .bind(state.size.keys).bind(state.size.bytes).bind(state.hasGarbage ? 1 : 0).bind(row.chunks).run()
+    }
+
+    private static func id(_ group: UInt8, _ lane: GroupLane, _ number: UInt64) -> UInt64 {
+        UInt64(group) << 53 | UInt64(lane.rawValue) << 52 | min(number, numberMax)
+    }
+
+    private static func checksum(_ id: UInt64, _ epoch: UInt64, _ bytes: [UInt8]) -> UInt64 {
+        XXH3.hash(bytes.span, seed: id ^ epoch)
+    }
+}

@@ -1,0 +1,85 @@
+package import Cluster
+
+/// A request to the log of a durable group, as a `JobCommand` or a `JobQuery` carries it:
+///
+///     call  group 1 | kind 1 | fields
+package struct GroupCall: Hashable, Sendable {
+    /// The database number that clients use.
+    package let group: UInt8
+    package let request: GroupRequest
+
+    private enum Kind: UInt8 {
+        case claim = 1
+        case append = 2
+        case check = 3
+        case page = 4
+        case figures = 5
+    }
+
+    package init(group: UInt8, _ request: GroupRequest) { (self.group, self.request) = (group, request) }
+
+    func write(to writer: inout WireWriter) {
+        writer.append(group)
+        switch request {
+        case .claim: writer.append(Kind.claim.rawValue)
+        case .append(let append):
+            writer.append(Kind.append.rawValue)
+            for number in [append.epoch, append.number] { writer.append(number) }
+            writer.append(data: append.base)
+            writer.append(data: append.tail)
+            writer.append(optional: append.seals) { $0.append($1) }
+            for count in [append.size.keys, append.size.bytes] { writer.append(count: count) }
+        case .check(let epoch, let last):
+            writer.append(Kind.check.rawValue)
+            for number in [epoch, last] { writer.append(number) }
+        case .page(let epoch, let lane, let from):
+            writer.append(Kind.page.rawValue)
+            writer.append(epoch)
+            writer.append(lane.rawValue)
+            writer.append(from)
+        case .figures: writer.append(Kind.figures.rawValue)
+        }
+    }
+
+    /// - Parameter isChange: it came as a command. A change in a query would reach only one copy.
+    init(reading reader: inout WireReader, isChange: Bool) throws(WireFault) {
+        group = try reader.number()
+        switch try reader.word(Kind.self) {
+        case .claim: request = .claim
+        case .append:
+            var append = GroupAppend(epoch: try reader.number(), number: try reader.number())
+            (append.base, append.tail) = (try reader.data(), try reader.data())
+            append.seals = try reader.optionalNumber()
+            append.size = GroupSize(keys: try reader.count(), bytes: try reader.count())
+            request = .append(append)
+        case .check: request = .check(epoch: try reader.number(), last: try reader.number())
+        case .page: request = .page(epoch: try reader.number(), lane: try reader.word(), from: try reader.number())
+        case .figures: request = .figures
+        }
+        guard request.isChange == isChange else { throw .invalid }
+    }
+}
+
+extension GroupAnswer {
+    func write(to writer: inout WireWriter) {
+        for number in [state.epoch, state.last, state.start, state.sealed] { writer.append(number) }
+        for count in [state.size.keys, state.size.bytes] { writer.append(count: count) }
+        for flag in [state.hasGarbage, isDiskShort] { writer.append(flag) }
+        writer.append(list: chunks) { writer, chunk in
+            writer.append(chunk.number)
+            writer.append(chunk.epoch)
+            writer.append(data: chunk.bytes)
+        }
+    }
+
+    init(reading reader: inout WireReader) throws(WireFault) {
+        self.init(GroupState())
+        (state.epoch, state.last) = (try reader.number(), try reader.number())
+        (state.start, state.sealed) = (try reader.number(), try reader.number())
+        state.size = GroupSize(keys: try reader.count(), bytes: try reader.count())
+        (state.hasGarbage, isDiskShort) = (try reader.flag(), try reader.flag())
+        chunks = try reader.list(max: Self.chunksMax) { reader throws(WireFault) in
+            GroupChunk(number: try reader.number(), epoch: try reader.number(), bytes: try reader.data())
+        }
+    }
+}

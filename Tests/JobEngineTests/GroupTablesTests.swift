@@ -1,0 +1,75 @@
+import Cluster
+import Reactor
+import Testing
+
+@testable import JobEngine
+
+struct GroupTablesTests {
+    private let jobs: RaisedMachine
+
+    init() throws { jobs = try RaisedMachine() }
+
+    @discardableResult
+    private func call(_ request: GroupRequest, group: UInt8 = 8) throws -> GroupAnswer? {
+        let call = GroupCall(group: group, request)
+        let answer = try request.isChange ? jobs.apply(.group(call)) : jobs.machine.answer(.group(call))
+        return if case .group(let found) = answer { found } else { nil }
+    }
+
+    private func claim(group: UInt8 = 8) throws -> UInt64 { try #require(try call(.claim, group: group)).state.epoch }
+
+    private func append(
+        _ epoch: UInt64, _ number: UInt64, base: [UInt8] = [], tail: [UInt8] = [], seals: UInt64? = nil
+    ) -> GroupRequest {
+        var append = GroupAppend(epoch: epoch, number: number)
+        (append.base, append.tail, append.seals) = (base, tail, seals)
+        return .append(append)
+    }
+
+    @Test func aClaimShutsOutEarlierEpochs() throws {
+        let (old, new) = (try claim(), try claim())
+        #expect(try call(append(old, 1, tail: [1])) == nil)
+        #expect(try call(.check(epoch: old, last: 0)) == nil)
+        #expect(try call(.page(epoch: old, lane: .tail, from: 0)) == nil)
+        #expect(try call(.check(epoch: new, last: 0)) != nil)
+        #expect(try call(.check(epoch: new, last: 1)) == nil)
+    }
+
+    @Test func aGapIsRefusedAndARepeatIsStoredOnce() throws {
+        let epoch = try claim()
+        #expect(try call(append(epoch, 2, tail: [2])) == nil)
+        for _ in 1...2 { #expect(try call(append(epoch, 1, tail: [1]))?.state.last == 1) }
+        let reopened = try JobMachine(jobs.machine.database, JobPartitionID(rawValue: 0))
+        let page = try reopened.groups?.perform(GroupCall(group: 8, .page(epoch: epoch, lane: .tail, from: 0)), at: 0)
+        #expect(page?.chunks == [GroupChunk(number: 1, epoch: epoch, bytes: [1])])
+    }
+
+    @Test func onlyAClaimChangesTheVersionAndOnlyRecordsUseThePartition() throws {
+        #expect(try call(.figures) == GroupAnswer(GroupState()))
+        #expect(try jobs.machine.database.number(of: "user_version") == 3)
+        let epoch = try claim()
+        try call(append(epoch, 1, seals: 1))
+        #expect(try jobs.machine.database.number(of: "user_version") == 4 && jobs.machine.last.number == 0)
+        try call(append(epoch, 2, tail: [1]))
+        #expect(jobs.machine.last.number == 1)
+    }
+
+    @Test func aSealTrimsItsOwnGroupInSteps() throws {
+        try call(append(try claim(group: 9), 1, tail: [9]), group: 9)
+        let epoch = try claim()
+        for number: UInt64 in 1...600 { try call(append(epoch, number, tail: [1])) }
+        var state = try #require(try call(append(epoch, 601, base: [2], tail: [3], seals: 601))).state
+        #expect(try jobs.rows(in: "chunks") > 300)
+        while state.hasGarbage { state = try #require(try call(append(epoch, state.last + 1))).state }
+        #expect(try jobs.rows(in: "chunks") == 3)
+        try call(append(epoch, state.last + 1, base: [4]))
+        #expect(try call(.page(epoch: epoch, lane: .base, from: state.start))?.chunks.map(\.bytes) == [[2]])
+    }
+
+    @Test func aChangedChunkIsDamage() throws {
+        let epoch = try claim()
+        try call(append(epoch, 1, tail: [1]))
+        try jobs.machine.database.execute("UPDATE chunks SET bytes = x'02'")
+        #expect(throws: DatabaseFault.self) { try call(.page(epoch: epoch, lane: .tail, from: 0)) }
+    }
+}
