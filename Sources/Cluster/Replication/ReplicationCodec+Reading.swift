@@ -165,7 +165,7 @@ extension ReplicationCodec {
         return entries
     }
 
-    private static func entry(_ reader: inout WireReader) throws(WireFault) -> ReplicaEntry {
+    static func entry(_ reader: inout WireReader) throws(WireFault) -> ReplicaEntry {
         let keyHash = try reader.number(UInt64.self)
         let version = try version(&reader)
         let content: ReplicaEntry.Content
@@ -191,7 +191,7 @@ extension ReplicationCodec {
         return Version(time: time, node: try reader.number())
     }
 
-    private static func mark(_ reader: inout WireReader) throws(WireFault) -> WriteMark {
+    static func mark(_ reader: inout WireReader) throws(WireFault) -> WriteMark {
         let high = try reader.number(UInt64.self)
         let id = WriteID(high: high, low: try reader.number())
         let executedAt = try reader.number(UInt64.self)

@@ -218,7 +218,7 @@ package enum ReplicationCodec {
         for entry in entries { write(entry, to: &writer) }
     }
 
-    private static func write(_ entry: ReplicaEntry, to writer: inout WireWriter) {
+    static func write(_ entry: ReplicaEntry, to writer: inout WireWriter) {
         writer.appendNumbers {
             $0.append(entry.keyHash)
             $0.append(entry.version.time)
@@ -247,7 +247,7 @@ package enum ReplicationCodec {
         writer.append(raw: bytes)
     }
 
-    private static func write(_ mark: WriteMark, to writer: inout WireWriter) {
+    static func write(_ mark: WriteMark, to writer: inout WireWriter) {
         writer.appendNumbers {
             $0.append(mark.id.high)
             $0.append(mark.id.low)

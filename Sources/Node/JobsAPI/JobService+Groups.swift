@@ -9,7 +9,7 @@ extension JobService: GroupLog {
         _ group: DatabaseID, _ request: GroupRequest, on loop: EventLoop,
         completion: @escaping @Sendable (GroupAnswer?) -> Void
     ) {
-        let call = GroupCall(group: group.number, request)
+        let call = GroupCall(group: group.shown.number, request)
         let partition = JobPartitionID(rawValue: .init(Int(call.group) % begin.settings.jobPartitions))
         // Epochs and numbers make a repeat harmless, so there is no request id.
         let work: JobCalls.Work = request.isChange ? .command(.group(call), id: nil) : .query(.group(call))

@@ -32,7 +32,7 @@ extension TableHarness {
         _ = try table.touch(table.key(key.span), deadlines, now: now, version: version, tags: tags)
     }
 
-    fileprivate func encoded(_ key: [UInt8]) -> [UInt8]? {
+    func encoded(_ key: [UInt8]) -> [UInt8]? {
         table.peek(table.key(key.span), now: now, tags: tags)?.encoded
     }
 

@@ -9,10 +9,16 @@ import Reactor
 ///
 /// Databases 0 to 7 are spread: a name has the same partition in all of them. Each of 8 to 15 is a *group*: all its
 /// keys share one partition and are never evicted.
+///
+/// Each group has a *durable* twin, numbered 16 to 23 in keys and between nodes. Clients cannot name those: with
+/// `groups.durable` their 8 to 15 mean the twins (docs/groups.md).
 package struct DatabaseID: Hashable, Sendable {
     package static let count = 16
+    /// With the durable ones.
+    package static let storedCount = 24
     package static var zero: DatabaseID { DatabaseID(number: 0) }
     package static var all: [DatabaseID] { (0..<UInt8(count)).map(DatabaseID.init(number:)) }
+    package static var allDurable: [DatabaseID] { all.filter(\.isGroup).map(\.durable) }
     /// Bytes that a key has before its name, except in database 0.
     package static let prefixBytes = 8
 
@@ -29,6 +35,12 @@ package struct DatabaseID: Hashable, Sendable {
         self.number = UInt8(number)
     }
 
+    /// From the number that another node has sent.
+    package init?(stored number: UInt8) {
+        guard number < Self.storedCount else { return nil }
+        self.number = number
+    }
+
     /// The database that `key` belongs to.
     @inline(__always)
     package init(of key: Span<UInt8>) {
@@ -38,18 +50,28 @@ package struct DatabaseID: Hashable, Sendable {
 
     package init(_ reader: inout WireReader) throws(WireFault) {
         number = try reader.number()
-        guard number < Self.count else { throw .invalid }
+        guard number < Self.storedCount else { throw .invalid }
     }
 
     package var index: Int { Int(number) }
 
     package var isGroup: Bool { number >= Self.firstGroup }
 
+    package var isDurable: Bool { number >= Self.count }
+
+    /// The twin of a group. Other databases are their own.
+    package var durable: DatabaseID { isGroup && !isDurable ? DatabaseID(number: number + Self.firstGroup) : self }
+
+    /// The database as clients number it.
+    package var shown: DatabaseID { isDurable ? DatabaseID(number: number - Self.firstGroup) : self }
+
     /// The partition of a group; nil if the database is spread. Consecutive partitions are on different loops.
-    package var partition: PartitionID? { isGroup ? PartitionID(rawValue: UInt16(number)) : nil }
+    package var partition: PartitionID? { isGroup ? PartitionID(rawValue: UInt16(partitionNumber)) : nil }
 
     /// The numbers of the partitions that can hold its keys.
-    package var partitions: Range<Int> { isGroup ? index..<index + 1 : 0..<PartitionID.count }
+    package var partitions: Range<Int> { isGroup ? partitionNumber..<partitionNumber + 1 : 0..<PartitionID.count }
+
+    private var partitionNumber: Int { isDurable ? PartitionID.count + shown.index : index }
 
     /// The key in this database for a name, or for the name in a key of any database.
     package func key(for name: Span<UInt8>) -> [UInt8] {
@@ -80,7 +102,7 @@ package struct DatabaseID: Hashable, Sendable {
         var prefix: UInt64 = 0
         for index in 0..<prefixBytes { prefix = prefix << 8 | UInt64(key[index]) }
         let number = prefix ^ marker
-        return number < count ? UInt8(number) : 0
+        return number < storedCount ? UInt8(number) : 0
     }
 }
 

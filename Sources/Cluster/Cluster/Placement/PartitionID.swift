@@ -20,13 +20,22 @@ package struct PlacementSeed: Hashable, Sendable {
 @usableFromInline  // Lets dictionaries in other targets hash and compare it without dynamic dispatch.
 package struct PartitionID: Hashable, Comparable, Sendable {
     package static let count = 1024
+    /// The numbers of eight more, for durable groups. They have no replicas, deletion marks or snapshots.
+    package static var durable: Range<Int> { count + 8..<count + 16 }
 
     package let rawValue: UInt16
 
     package init(rawValue: UInt16) {
-        precondition(rawValue < Self.count, "partition \(rawValue) of \(Self.count)")
+        precondition(Self.exists(Int(rawValue)), "partition \(rawValue) of \(Self.count)")
         self.rawValue = rawValue
     }
+
+    package static func exists(_ number: Int) -> Bool { number >= 0 && number < count || durable.contains(number) }
+
+    package var isDurable: Bool { rawValue >= Self.count }
+
+    /// A durable partition has the loop and the primary of this cache partition. Others are their own home.
+    package var home: PartitionID { PartitionID(placementHash: UInt64(rawValue)) }
 
     package static var all: some Sequence<PartitionID> { (0..<UInt16(count)).lazy.map(PartitionID.init(rawValue:)) }
 

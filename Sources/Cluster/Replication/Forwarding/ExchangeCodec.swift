@@ -150,7 +150,7 @@ package enum ExchangeCodec {
 
     private static func head(_ reader: inout WireReader) throws(WireFault) -> RequestHead {
         let partition = try reader.number(UInt16.self)
-        guard partition < PartitionID.count else { throw .invalid }
+        guard PartitionID.exists(Int(partition)) else { throw .invalid }
         let high = try reader.number(UInt64.self)
         let id = WriteID(high: high, low: try reader.number())
         let issuedAt = try time(&reader)

@@ -32,7 +32,7 @@ package final class Forwarder: ReplicaObserver {
     /// No queue is due before this time.
     var nextRetryAt = UInt64.max
     /// By partition: the keys of pipelined reads that are at other nodes.
-    var readsAway = [[UInt64]](repeating: [], count: PartitionID.count)
+    var readsAway = [[UInt64]](repeating: [], count: PartitionID.durable.upperBound)
     /// Reads for congested peers. They count as executing, so nothing is parked behind them.
     var heldReads: [Request] = []
     private var bytesRead = 0

@@ -100,7 +100,7 @@ extension ExchangeMessage {
     /// A request goes to the loop of its partition, and an answer to the loop that asked.
     fileprivate func loop(of count: Int) -> Int {
         switch body {
-        case .request(let head, _): Int(head.partition.rawValue) % count
+        case .request(let head, _): Int(head.partition.home.rawValue) % count
         case .done, .reroute, .refused: number.loop
         case .reads, .readsDeclined: 0
         }

@@ -23,6 +23,7 @@ struct WalkPlan {
 
     /// - Parameter entries: that all partitions have together, about.
     init(from start: ScanCursor = .start, in database: DatabaseID = .zero, isOrdered: Bool, entries: Int) {
+        let start = start.in(database)
         partitionEnd = database.partitions.upperBound
         self.isOrdered = isOrdered
         density = Double(entries) / Double(PartitionID.count)

@@ -52,6 +52,12 @@ package struct ChangeLog: RandomAccessCollection, Sendable {
     @inline(__always)
     mutating func clear() { count = 0 }
 
+    mutating func keepDurable() {
+        let all = count
+        count = 0
+        for index in 0..<all where storage[index].partition.isDurable { append(storage[index]) }
+    }
+
     mutating func removeLast() {
         precondition(count > 0)
         count -= 1

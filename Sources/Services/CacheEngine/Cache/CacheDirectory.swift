@@ -54,5 +54,5 @@ package struct CacheDirectory: Sendable {
 
     package func loopIndex(of key: Span<UInt8>) -> Int { loopIndex(of: PartitionID(of: key, seed: seed)) }
 
-    package func loopIndex(of partition: PartitionID) -> Int { Int(partition.rawValue) % shards.count }
+    package func loopIndex(of partition: PartitionID) -> Int { Int(partition.home.rawValue) % shards.count }
 }

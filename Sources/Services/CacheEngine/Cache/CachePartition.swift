@@ -26,7 +26,7 @@ struct CachePartition: ~Copyable {
 
     /// Counts an entry that is added to (1) or removed from (-1) a database other than 0.
     mutating func tally(_ database: DatabaseID, _ change: Int) {
-        if tallies.isEmpty { tallies = Array(repeating: 0, count: DatabaseID.count) }
+        if tallies.isEmpty { tallies = Array(repeating: 0, count: DatabaseID.storedCount) }
         tallies[database.index] += Int32(change)
         tallies[0] += Int32(change)
     }
@@ -41,19 +41,23 @@ struct CachePartition: ~Copyable {
     var isVacant: Bool { index.count == 0 && marks == 0 && !index.isMoving }
 }
 
-/// The partitions of one table: those whose number leaves `loop` when divided by `loopCount`.
+/// The partitions of one table: those whose number leaves `loop` when divided by `loopCount`. Behind them are
+/// places for all durable partitions, which stay empty unless their home is here.
 @safe
 struct PartitionSet: ~Copyable {
     let loop: Int
     let loopCount: Int
     let count: Int
+    /// Without the durable ones.
+    let cacheCount: Int
     private let base: UnsafeMutablePointer<CachePartition>
 
     init(loop: Int, loopCount: Int) {
         precondition(loop >= 0 && loop < loopCount && loopCount <= PartitionID.count)
         self.loop = loop
         self.loopCount = loopCount
-        count = (PartitionID.count - loop + loopCount - 1) / loopCount
+        cacheCount = (PartitionID.count - loop + loopCount - 1) / loopCount
+        count = cacheCount + PartitionID.durable.count
         unsafe base = .allocate(capacity: count)
         for place in 0..<count {
             unsafe (base + place).initialize(to: CachePartition())
@@ -70,18 +74,23 @@ struct PartitionSet: ~Copyable {
     /// Where a partition stands here.
     @inline(__always)
     func place(of partition: PartitionID) -> Int {
-        let (place, rest) = UInt32(partition.rawValue).quotientAndRemainder(dividingBy: UInt32(loopCount))
+        let (place, rest) = UInt32(partition.home.rawValue).quotientAndRemainder(dividingBy: UInt32(loopCount))
         precondition(Int(rest) == loop, "partition \(partition.rawValue) is another loop's")
-        return Int(place)
+        return partition.isDurable ? firstPlace(from: Int(partition.rawValue)) : Int(place)
     }
 
-    func number(at place: Int) -> Int { place * loopCount + loop }
+    func isDurable(_ place: Int) -> Bool { place >= cacheCount }
+
+    func number(at place: Int) -> Int {
+        isDurable(place) ? PartitionID.durable.lowerBound + place - cacheCount : place * loopCount + loop
+    }
 
     func id(at place: Int) -> PartitionID { PartitionID(rawValue: UInt16(number(at: place))) }
 
     /// The first place whose partition is not below `partition`; `count` if there is none.
     func firstPlace(from partition: Int) -> Int {
-        min(max(partition - loop + loopCount - 1, 0) / loopCount, count)
+        min(max(partition - loop + loopCount - 1, 0) / loopCount, cacheCount)
+            + max(partition - PartitionID.durable.lowerBound, 0)
     }
 
     subscript(place: Int) -> CachePartition {

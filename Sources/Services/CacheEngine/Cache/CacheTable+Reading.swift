@@ -69,7 +69,9 @@ extension CacheTable {
     ) -> ScanCursor? {
         var visits = limits.visits
         var shown = 0
-        var next = step(from: cursor, scope, of: database, entriesMax: limits.entries, visits: &visits)
+        var scope = scope
+        if database.isDurable, let only = database.partition { scope = .partitions(first: only, last: only) }
+        var next = step(from: cursor.in(database), scope, of: database, entriesMax: limits.entries, visits: &visits)
         while true {
             for ref in collected {
                 let record = arena.record(ref)

@@ -78,7 +78,7 @@ extension CacheTable {
     /// A tree without a journal is exactly the version that its record names. Call this before that version changes.
     func openJournal(_ key: borrowing CacheKey, _ record: CacheRecord) {
         let tree = record.tree
-        guard keepsJournals else {
+        guard keepsJournals || key.database.isDurable else {
             tree.elements.journal = nil
             return
         }
@@ -100,7 +100,8 @@ extension CacheTable {
 
     /// A tree enters a record. Without a journal that says where it came from, it has to travel whole.
     mutating func adopt(_ tree: StoredTree, into record: CacheRecord) {
-        tree.elements.journal = keepsJournals ? tree.elements.journal ?? Journal(base: nil) : nil
+        let hasJournal = keepsJournals || record.database.isDurable
+        tree.elements.journal = hasJournal ? tree.elements.journal ?? Journal(base: nil) : nil
         record.writeTree(tree)
         holdTrees(tree.elements.footprint)
     }

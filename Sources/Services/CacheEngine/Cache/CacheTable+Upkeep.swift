@@ -43,9 +43,9 @@ extension CacheTable {
 
     /// Voids every entry that was written before `version`; `clear` gives their memory back, partition by partition.
     ///
-    /// - Parameter database: nil for all of them.
+    /// - Parameter database: nil for all but the durable ones.
     package mutating func voidAll(of database: DatabaseID? = nil, before version: Version) {
-        for index in databases.indices where database == nil || database?.index == index {
+        for index in 0..<DatabaseID.count where database == nil || database?.index == index {
             databases[index].clearedAt = max(databases[index].clearedAt, version)
         }
         clearedAt = max(clearedAt, version)
@@ -60,7 +60,7 @@ extension CacheTable {
     ) -> ScanCursor? {
         let place = partitions.place(of: partition)
         guard isOwn(place) else { return nil }
-        if isReplicated, let database {
+        if isReplicated, let database, !partition.isDurable {
             flush(database, in: partition, version: version)
             return nil
         }
@@ -69,7 +69,7 @@ extension CacheTable {
                 CacheChange(
                     keyHash: Self.clearedHash, version: version, partition: partition, kind: .cleared,
                     leavesMark: false))
-            _ = clear(through: version, at: place)
+            if partition.isDurable { dropAll(at: place) } else { _ = clear(through: version, at: place) }
             return nil
         }
         var left = visits
@@ -120,6 +120,7 @@ extension CacheTable {
 
     private static func cursor(after partition: PartitionID) -> ScanCursor {
         let next = Int(partition.rawValue) + 1
-        return next == PartitionID.count ? .start : ScanCursor(partition: next, hash: 0)
+        guard next != PartitionID.count else { return ScanCursor(partition: PartitionID.durable.lowerBound, hash: 0) }
+        return next == PartitionID.durable.upperBound ? .start : ScanCursor(partition: next, hash: 0)
     }
 }

@@ -95,7 +95,7 @@ package struct CacheTable: ~Copyable {
     /// Where in the page being evacuated the next record to move is looked for.
     var evacuationPlace = 0
     /// By database number.
-    var databases = [DatabaseState](repeating: DatabaseState(), count: DatabaseID.count)
+    var databases = [DatabaseState](repeating: DatabaseState(), count: DatabaseID.storedCount)
     /// The latest `clearedAt` of any database, so that newer entries need only one comparison.
     var clearedAt = Version.zero
     /// The bytes of `queues.kept` that the account knows about.
@@ -114,6 +114,9 @@ package struct CacheTable: ~Copyable {
         isReplicated = settings.isReplicated
         keepsJournals = isReplicated
         copies = PartitionCopies(count: isReplicated ? partitions.count : 0)
+        for place in 0..<copies.count where partitions.isDurable(place) {
+            copies.change(place) { $0.isPrimary = false }
+        }
         use.fixed = partitions.bytes + copies.bytes
         account.charge(use.fixed)
     }

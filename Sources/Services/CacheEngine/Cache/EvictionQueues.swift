@@ -1,3 +1,5 @@
+import Cluster
+
 /// A first-in-first-out list of records, linked through their headers by refs.
 struct RecordQueue {
     /// Zero: empty.
@@ -70,6 +72,8 @@ struct EvictionQueues {
     var main = RecordQueue()
     /// Entries that are never evicted: see `CacheTable.isKept`.
     var kept = RecordQueue()
+    /// Their bytes by database.
+    private(set) var keptBytes = [Int](repeating: 0, count: DatabaseID.storedCount)
 
     var count: Int { evictableCount + kept.count }
     var evictableCount: Int { small.count + main.count }
@@ -87,7 +91,7 @@ struct EvictionQueues {
         record.flags.isMain = isMain
         if record.flags.isKept {
             kept.append(ref, arena)
-            kept.bytes += bytes
+            resize(ref, growth: bytes, arena)
         } else if isMain {
             main.append(ref, arena)
             main.bytes += bytes
@@ -100,7 +104,7 @@ struct EvictionQueues {
     mutating func remove(_ ref: UInt32, bytes: Int, _ arena: borrowing CacheArena) {
         if arena.record(ref).flags.isKept {
             kept.remove(ref, arena)
-            kept.bytes -= bytes
+            resize(ref, growth: -bytes, arena)
         } else if arena.record(ref).flags.isMain {
             main.remove(ref, arena)
             main.bytes -= bytes
@@ -125,6 +129,7 @@ struct EvictionQueues {
     mutating func resize(_ ref: UInt32, growth: Int, _ arena: borrowing CacheArena) {
         if arena.record(ref).flags.isKept {
             kept.bytes += growth
+            keptBytes[arena.record(ref).database.index] += growth
         } else if arena.record(ref).flags.isMain {
             main.bytes += growth
         } else {

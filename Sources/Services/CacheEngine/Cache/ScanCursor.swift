@@ -4,14 +4,19 @@ package import Cluster
 package struct ScanCursor: Hashable, Sendable {
     package static let start = ScanCursor(partition: 0, hash: 0)
 
-    /// 0 ..< `PartitionID.count`.
     package let partition: Int
     package let hash: UInt32
 
     package init(partition: Int, hash: UInt32) {
-        precondition(partition >= 0 && partition < PartitionID.count, "partition \(partition)")
+        precondition(PartitionID.exists(partition), "partition \(partition)")
         self.partition = partition
         self.hash = hash
+    }
+
+    /// Clients' cursors name only cache partitions, so a durable database is known by its home.
+    package func `in`(_ database: DatabaseID) -> ScanCursor {
+        guard database.isDurable, partition == database.shown.index else { return self }
+        return ScanCursor(partition: database.partitions.lowerBound, hash: hash)
     }
 }
 

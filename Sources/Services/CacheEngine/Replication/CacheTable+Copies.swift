@@ -47,7 +47,7 @@ extension CacheTable {
 
     /// A new entry is in the table. What else has its key hash ends.
     mutating func enlist(_ ref: UInt32, _ keyHash: UInt64, at place: Int) {
-        _ = takeOut(keyHash, through: Version(time: .max, node: .max), at: place)
+        _ = takeOut(keyHash, through: .latest, at: place)
         changeCopy(place) { $0.byKeyHash.insert(PartitionCopy.indexHash(keyHash), ref) }
         removeMark(keyHash, at: place)
         if !copies[place].isPrimary, !arena.record(ref).flags.isKept { foreignCount += 1 }
@@ -83,7 +83,7 @@ extension CacheTable {
 
     /// Remembers that what had this key hash ended with `version`. False: that, or something newer, was known.
     mutating func leaveMark(_ keyHash: UInt64, _ version: Version, at place: Int) -> Bool {
-        guard version > copies[place].clearedThrough else { return false }
+        guard version > copies[place].clearedThrough, !partitions.isDurable(place) else { return false }
         if let known = copies[place].marks.version(of: keyHash), known >= version { return false }
         if let database = DatabaseID(flushHash: keyHash) { takeOutAll(of: database, through: version, at: place) }
         // What is not taken out is newer.

@@ -10,8 +10,13 @@ extension CacheTable {
     /// The change of a tree for other nodes. It empties the journal.
     func publish(_ record: CacheRecord) -> ReplicaEntry.Content {
         let tree = record.tree
-        guard let journal = tree.elements.journal.take(), let base = journal.base else {
-            return tree.elements.byteCount > Self.streamedBytesMax ? .stub : .put(EntryCodec.encode(record))
+        // A log has nobody to pull a tree from, and its base may no longer have another key.
+        let isDurable = record.database.isDurable
+        guard let journal = tree.elements.journal.take(), let base = journal.base,
+            !isDurable || base.keyHash == keyHash(record)
+        else {
+            let isPulled = tree.elements.byteCount > Self.streamedBytesMax && !isDurable
+            return isPulled ? .stub : .put(EntryCodec.encode(record))
         }
         let splices = journal.splices
         return .edit(base: base, EntryCodec.encode(key: record.key, splices.span, record.metadata))
@@ -31,7 +36,7 @@ extension CacheTable {
     mutating func applyEdit(
         _ entry: ReplicaEntry, _ base: Journal.Base, _ bytes: [UInt8], at place: Int, now: UInt64
     ) -> Bool {
-        guard base.keyHash == entry.keyHash, base.version < entry.version,
+        guard base.keyHash == entry.keyHash, base.version < entry.version || partitions.isDurable(place),
             let parts = try? EntryCodec.Parts(bytes.span)
         else { return false }
         shedForCopy(bytes.count, now: now)

@@ -54,7 +54,7 @@ package struct SnapshotWalk: Sendable {
         var visits = Self.stepVisits
         let bytesMax = finishedBytes + things.byteCount + Self.stepBytes
         while !isReady, visits > 0, finishedBytes + things.byteCount < bytesMax {
-            guard place < contents.table.partitions.count else {
+            guard place < contents.table.partitions.cacheCount else {
                 isDone = true
                 return
             }

@@ -1,0 +1,71 @@
+package import Cluster
+import Reactor
+
+// A lane of a durable group's log. Entries and marks are in `ReplicationCodec`'s bytes:
+//
+//     record  length 4 | has mark 1 | mark | entries up to the end
+
+/// Collects records, and gives them out in chunks.
+package struct GroupRecordWriter: Sendable {
+    private var writer = WireWriter()
+    /// Bytes at the front of `writer` that were taken.
+    private var skipped = 0
+    /// Bytes that were ever taken.
+    package private(set) var taken = 0
+
+    package init() {}
+
+    package var untaken: Int { writer.bytes.count - skipped }
+    /// Bytes that were ever added.
+    package var end: Int { taken + untaken }
+
+    package mutating func add(_ entries: [ReplicaEntry], mark: WriteMark? = nil) {
+        writer.append(sized: { writer in
+            writer.append(mark != nil)
+            if let mark { ReplicationCodec.write(mark, to: &writer) }
+            for entry in entries { ReplicationCodec.write(entry, to: &writer) }
+        })
+    }
+
+    package mutating func take(max: Int) -> [UInt8] {
+        let count = min(max, untaken)
+        let chunk = Array(writer.bytes[skipped..<skipped + count])
+        (skipped, taken) = (skipped + count, taken + count)
+        if untaken == 0 {
+            (writer, skipped) = (WireWriter(), 0)
+        } else if skipped > untaken {
+            writer.removeFirst(skipped)
+            skipped = 0
+        }
+        return chunk
+    }
+}
+
+/// Puts records together from chunks.
+package struct GroupRecordReader: Sendable {
+    private var bytes: [UInt8] = []
+    private var place = 0
+    private var epoch: UInt64 = 0
+
+    package init() {}
+
+    /// A record that an earlier epoch left unfinished was never acknowledged, and is discarded.
+    package mutating func add(_ chunk: GroupChunk) {
+        bytes.removeFirst(chunk.epoch == epoch ? place : bytes.count)
+        bytes += chunk.bytes
+        (place, epoch) = (0, chunk.epoch)
+    }
+
+    /// Nil: the next record is not whole yet.
+    package mutating func next() throws(WireFault) -> (entries: [ReplicaEntry], mark: WriteMark?)? {
+        let bytes = bytes
+        var rest = WireReader(bytes.span.extracting(droppingFirst: place))
+        guard let length = try? rest.number(UInt32.self), length <= rest.remaining else { return nil }
+        var reader = WireReader(try rest.span(Int(length)))
+        let mark = try reader.flag() ? try ReplicationCodec.mark(&reader) : nil
+        var entries: [ReplicaEntry] = []
+        while reader.remaining > 0 { entries.append(try ReplicationCodec.entry(&reader)) }
+        place += 4 + Int(length)
+        return (entries, mark)
+    }
+}

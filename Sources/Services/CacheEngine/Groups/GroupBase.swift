@@ -1,0 +1,77 @@
+import Cluster
+import Reactor
+import Replication
+
+/// Copies all keys of a group into the base lane, in steps between which they may change (Group rule 6).
+struct GroupBase {
+    /// The durable database, or the one that moves into it.
+    private let source: DatabaseID
+    /// Nil: the index has been walked.
+    private var cursor: UInt64? = 0
+    /// Found and not written yet. By hash, because records move.
+    private var keyHashes: [UInt64] = []
+    /// A long structure, held still until its last part is written.
+    private var tree: (entry: TreeEntry, version: Version, position: Int)?
+    private var lane = GroupRecordWriter()
+
+    /// Keys that one step looks at, and one look into the index.
+    private static let stepKeysMax = 8_192
+    private static let lookKeys = 256
+
+    init(of source: DatabaseID) { self.source = source }
+
+    var byteCount: Int { lane.end }
+    var isDone: Bool { isWalked && lane.untaken == 0 }
+    private var isWalked: Bool { cursor == nil && keyHashes.isEmpty && tree == nil }
+
+    mutating func takeChunk(bytesMax: Int, from table: borrowing CacheTable) -> [UInt8] {
+        let place = table.place(of: source)
+        for _ in 0..<Self.stepKeysMax {
+            guard lane.untaken < bytesMax, !isWalked else { break }
+            if let (entry, version, position) = tree {
+                let (bytes, next) = entry.part(from: position, bytesMax: TreeEntry.partBytes)
+                tree = next.map { (entry, version, $0) }
+                add(bytes, version, table)
+            } else if let keyHash = keyHashes.popLast() {
+                copy(table.ref(of: keyHash, at: place), table)
+            } else if let from = cursor {
+                var (refs, visits): ([UInt32], Int) = ([], .max)
+                let next = table.copies[place].byKeyHash.collect(
+                    from: from, into: &refs, entriesMax: Self.lookKeys, visits: &visits)
+                for ref in refs { keyHashes.append(table.keyHash(table.arena.record(ref))) }
+                cursor = next < PartitionIndex.hashEnd ? next : nil
+            }
+        }
+        return lane.take(max: bytesMax)
+    }
+
+    private mutating func copy(_ ref: UInt32, _ table: borrowing CacheTable) {
+        guard ref != 0 else { return }
+        let record = table.arena.record(ref)
+        guard record.database == source, !table.isVoid(record) else { return }
+        if let entry = CacheEntry(record, isStale: false).inParts {
+            tree = (entry, record.version, 0)
+        } else {
+            add(EntryCodec.encode(record), record.version, table)
+        }
+    }
+
+    private mutating func add(_ encoded: [UInt8], _ version: Version, _ table: borrowing CacheTable) {
+        let bytes = source.isDurable ? encoded : EntryCodec.madeDurable(encoded)
+        guard let parts = try? EntryCodec.Parts(bytes.span) else { preconditionFailure("an entry does not decode") }
+        let keyHash = CacheKey.unreserved(XXH3.hash(parts.key, seed: table.settings.seed))
+        lane.add([ReplicaEntry(keyHash: keyHash, version: version, content: .put(bytes))])
+    }
+}
+
+extension EntryCodec {
+    /// An entry of a group, under its key in the durable database. Other bytes stay as they are.
+    static func madeDurable(_ entry: [UInt8]) -> [UInt8] {
+        guard let parts = try? Parts(entry.span) else { return entry }
+        let key = DatabaseID(of: parts.key).durable.key(for: parts.key)
+        let end = entry.count - parts.value.count
+        var moved = entry
+        moved.replaceSubrange(end - key.count..<end, with: key)
+        return moved
+    }
+}

@@ -1,0 +1,167 @@
+import Cluster
+import DequeModule
+import Replication
+
+/// One node's part in a durable group: it claims the log, loads it into the table, and holds every reply back until the
+/// log has confirmed it (Group rules 1 to 4). A pure core: tell it what happens, then call `nextCall` and `takeEnded`.
+///
+/// Requests run before their records are stored, so the table is ahead of the log. After any failure the core
+/// therefore drops all keys and loads again.
+struct GroupCore<Waiter> {
+    /// Where the cache plane has the group's home partition.
+    enum Home: Equatable {
+        /// `isWhole`: this node is sure to have the newest keys of the old database.
+        case here(isWhole: Bool)
+        case unsure
+        case away
+    }
+
+    enum Phase {
+        case idle, claiming, movingIn, loading, serving
+    }
+
+    let database: DatabaseID
+    private let limits: GroupLimits
+    private(set) var phase = Phase.idle
+    var home = Home.unsure
+    /// A request waits for the group to be loaded.
+    var isWanted = false
+    /// The log's last answer, without chunks.
+    private(set) var known: GroupAnswer?
+    /// The last load met a record that it could not apply.
+    private(set) var isUnloadable = false
+    private(set) var recent = RecentWrites()
+
+    private var load: GroupLoad?
+    private var writer: GroupWriter?
+    /// In the order in which their requests ran. `end`: of the tail at that time.
+    private var waiting: Deque<(waiter: Waiter, end: Int, bytes: Int)> = []
+    private var heldBytes = 0
+    private var ended: [(waiter: Waiter, copies: Int?)] = []
+    /// The call that is under way, and how many waited when it was sent.
+    private var call: (ticket: UInt64, waiters: Int)?
+    private var latestTicket: UInt64 = 0
+    private var restsUntil: UInt64 = 0
+    private var calledAt: UInt64?
+
+    init(_ database: DatabaseID, _ limits: GroupLimits = GroupLimits()) {
+        (self.database, self.limits) = (database, limits)
+    }
+
+    var takesRequests: Bool { phase == .serving && heldBytes + (writer?.tail.untaken ?? 0) < limits.backlogBytesMax }
+
+    /// Logs changes that the table has just made.
+    mutating func record(_ entries: [ReplicaEntry], mark: WriteMark? = nil, now: UInt64) {
+        guard phase == .serving else { return }
+        writer?.tail.add(entries, mark: mark)
+        if let mark { recent.insert(mark, now: now) }
+    }
+
+    /// Holds a reply of so many bytes until all that its request has seen or done is stored.
+    mutating func hold(_ waiter: Waiter, bytes: Int = 0) {
+        guard phase == .serving, let end = writer?.tail.end else { return ended.append((waiter, nil)) }
+        waiting.append((waiter, end, bytes))
+        heldBytes += bytes
+    }
+
+    /// `copies`: disks that have the change. Nil: the request has to be tried again, and may have taken effect.
+    mutating func takeEnded() -> [(waiter: Waiter, copies: Int?)] {
+        defer { ended = [] }
+        return ended
+    }
+
+    /// Call it at the end of each turn in which something has happened, and several times a second.
+    mutating func nextCall(_ table: inout CacheTable, now: UInt64) -> (ticket: UInt64, request: GroupRequest)? {
+        recent.forget(before: now - min(now, limits.outcomeTime))
+        if phase != .idle, home == .away && waiting.isEmpty || phase == .movingIn && home == .unsure {
+            giveUp(&table, now: now)
+        }
+        if phase == .idle, case .here(let isWhole) = home, isWhole || known?.state.sealed != 0, now >= restsUntil,
+            isNeeded(table)
+        {
+            (phase, call) = (.claiming, nil)
+        }
+        guard call == nil, let request = nextRequest(table, now: now) else { return nil }
+        latestTicket += 1
+        (call, calledAt) = ((latestTicket, waiting.count), now)
+        return (latestTicket, request)
+    }
+
+    /// The answer to a call that was given up is ignored.
+    mutating func answered(_ ticket: UInt64, _ answer: GroupAnswer?, _ table: inout CacheTable, at moment: Moment) {
+        guard let (awaited, count) = call, awaited == ticket else { return }
+        call = nil
+        guard let answer else { return giveUp(&table, now: moment.monotonic) }
+        known = answer
+        known?.chunks = []
+        switch phase {
+        case .idle: break
+        case .claiming where answer.state.sealed == 0:
+            guard home == .here(isWhole: true) else { return giveUp(&table, now: moment.monotonic) }
+            (phase, writer) = (.movingIn, GroupWriter(database, stored: (0, 0), limits))
+            writer?.moveIn(after: answer.state)
+        case .claiming, .movingIn:
+            guard answer.state.sealed > 0 else { return }
+            (phase, load) = (.loading, GroupLoad(answer.state, at: table.place(of: database)))
+        case .loading: take(answer.chunks, &table, at: moment)
+        case .serving: release(count, copies: answer.copies)
+        }
+    }
+
+    /// A group with keys is loaded before any request asks for it.
+    func isNeeded(_ table: borrowing CacheTable) -> Bool {
+        isWanted || table.entries(of: database.shown) > 0 || known?.state.size.keys ?? 0 > 0
+    }
+
+    private mutating func nextRequest(_ table: borrowing CacheTable, now: UInt64) -> GroupRequest? {
+        let isIdle = !table.account.hasKeptEntries && known != nil
+        let isLookDue = calledAt.map { now >= $0 + (isIdle ? limits.idleLookInterval : limits.lookInterval) } ?? true
+        switch phase {
+        case .idle: return isLookDue ? .figures : nil
+        case .claiming: return .claim
+        case .loading: return load?.request
+        case .movingIn, .serving:
+            guard let state = known?.state else { preconditionFailure("the group was not claimed") }
+            if let append = writer?.nextAppend(after: state, table, now: now) { return .append(append) }
+            return isLookDue || !waiting.isEmpty ? .check(epoch: state.epoch, last: state.last) : nil
+        }
+    }
+
+    private mutating func take(_ chunks: [GroupChunk], _ table: inout CacheTable, at moment: Moment) {
+        guard var load = load.take() else { preconditionFailure("no load has begun") }
+        do {
+            try load.take(chunks, into: &table, now: moment.wall) { mark in
+                if mark.executedAt + limits.outcomeTime > moment.wall { recent.insert(mark, now: moment.monotonic) }
+            }
+        } catch {
+            isUnloadable = true
+            return giveUp(&table, now: moment.monotonic)
+        }
+        guard load.isDone else {
+            self.load = load
+            return
+        }
+        table.setReign(at: table.place(of: database), isPrimary: true, leavesMarks: false)
+        (phase, isWanted, isUnloadable) = (.serving, false, false)
+        writer = GroupWriter(database, stored: load.bytes, limits)
+    }
+
+    /// A request that ran after the call was sent may have run after another node's claim, so it waits for the next.
+    private mutating func release(_ count: Int, copies: Int) {
+        let stored = writer?.tail.taken ?? 0
+        for _ in 0..<count where waiting[0].end <= stored {
+            let first = waiting.removeFirst()
+            heldBytes -= first.bytes
+            ended.append((first.waiter, copies))
+        }
+    }
+
+    private mutating func giveUp(_ table: inout CacheTable, now: UInt64) {
+        table.setReign(at: table.place(of: database), isPrimary: false, leavesMarks: false)
+        table.dropAll(at: table.place(of: database))
+        ended += waiting.map { ($0.waiter, nil) }
+        (phase, load, writer, call) = (.idle, nil, nil, nil)
+        (waiting, heldBytes, recent, isWanted) = ([], 0, RecentWrites(), false)
+        restsUntil = now + (isUnloadable ? limits.idleLookInterval : limits.restTime)
+    }
+}

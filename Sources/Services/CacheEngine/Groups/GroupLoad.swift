@@ -1,0 +1,63 @@
+import Cluster
+import Replication
+import Structures
+
+/// Rebuilds a durable group in a table from the pages of its log (Group rule 5).
+struct GroupLoad {
+    private let state: GroupState
+    private let place: Int
+    private var lane = GroupLane.base
+    private var from: UInt64
+    private var reader = GroupRecordReader()
+    /// The structure of the base whose parts are arriving.
+    private var tree = TreeEntry()
+    private(set) var bytes = (base: 0, tail: 0)
+    private(set) var isDone = false
+
+    init(_ state: GroupState, at place: Int) { (self.state, self.place, from) = (state, place, state.start) }
+
+    var request: GroupRequest { .page(epoch: state.epoch, lane: lane, from: from) }
+
+    /// Takes the answer to `request`. After a fault the group must not be served: a record is unreadable, or the
+    /// table has no addresses left.
+    mutating func take(
+        _ chunks: [GroupChunk], into table: inout CacheTable, now: UInt64, remember: (WriteMark) -> Void
+    ) throws(WireFault) {
+        for chunk in chunks {
+            reader.add(chunk)
+            while let (entries, mark) = try reader.next() {
+                for entry in entries where !replay(entry, in: &table, now: now) {
+                    table.overfull.remove(place)
+                    throw .invalid
+                }
+                if let mark { remember(mark) }
+            }
+            from = chunk.number + 1
+            if lane == .base { bytes.base += chunk.bytes.count } else { bytes.tail += chunk.bytes.count }
+        }
+        guard chunks.isEmpty else { return }
+        isDone = lane == .tail
+        (lane, from, reader) = (.tail, state.start, GroupRecordReader())
+    }
+
+    /// Order decides, not versions: the clocks of two primaries may differ.
+    private mutating func replay(_ entry: ReplicaEntry, in table: inout CacheTable, now: UInt64) -> Bool {
+        switch entry.content {
+        case .put(let bytes):
+            _ = table.takeOut(entry.keyHash, through: .latest, at: place)
+            guard EntryCodec.isPart(bytes.span) else { return table.applyPut(entry, bytes, at: place, now: now) }
+            guard tree.add(part: bytes.span) else { return false }
+            guard tree.isWhole else { return true }
+            defer { tree = TreeEntry() }
+            return table.install(tree, as: entry, at: place, now: now)
+        case .edit(let base, let bytes):
+            // The base was copied while the tail grew, so it may have this edit already.
+            guard table.version(of: entry.keyHash, at: place) == base.version else { return true }
+            return table.applyEdit(entry, base, bytes, at: place, now: now)
+        case .drop: _ = table.takeOut(entry.keyHash, through: .latest, at: place)
+        case .clear: table.dropAll(at: place)
+        case .stub: return false
+        }
+        return true
+    }
+}

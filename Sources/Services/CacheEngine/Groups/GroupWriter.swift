@@ -1,0 +1,80 @@
+import Cluster
+import Replication
+
+/// Cuts one epoch's records into appends, and compacts the log beside them (Group rule 6).
+struct GroupWriter {
+    var tail = GroupRecordWriter()
+    private let database: DatabaseID
+    private let limits: GroupLimits
+    /// Bytes that a load would read.
+    private var stored: (base: Int, tail: Int)
+    /// A compaction begins once the tail is taken up to here, where a record ends.
+    private var cutAt: Int?
+    private var compaction: Compaction?
+
+    private struct Compaction {
+        var base: GroupBase
+        let start: UInt64
+        let tailAtStart: Int
+        /// Not earlier, because a retry has to find the outcomes in the old tail.
+        let sealAt: UInt64
+        /// The base may show changes up to here, so it counts only once those are stored.
+        var tailShown = 0
+    }
+
+    init(_ database: DatabaseID, stored: (base: Int, tail: Int), _ limits: GroupLimits) {
+        (self.database, self.stored, self.limits) = (database, stored, limits)
+    }
+
+    /// Writes the keys of the old database as the first base, and seals it at once.
+    mutating func moveIn(after state: GroupState) {
+        compaction = Compaction(base: GroupBase(of: database.shown), start: state.last + 1, tailAtStart: 0, sealAt: 0)
+    }
+
+    /// Nil: there is nothing to store, to seal or to trim.
+    mutating func nextAppend(after state: GroupState, _ table: borrowing CacheTable, now: UInt64) -> GroupAppend? {
+        var append = GroupAppend(epoch: state.epoch, number: state.last + 1)
+        append.size = table.size(of: database)
+        if compaction == nil, cutAt == nil, isWasteful(append.size) { cutAt = tail.end }
+        if cutAt == tail.taken {
+            cutAt = nil
+            compaction = Compaction(
+                base: GroupBase(of: database), start: append.number, tailAtStart: tail.taken,
+                sealAt: now + limits.outcomeTime)
+        }
+        append.tail = tail.take(max: min(limits.chunkBytes, (cutAt ?? .max) - tail.taken))
+        stored.tail += append.tail.count
+        let isCopying = compaction?.base.isDone == false
+        if isCopying {
+            append.base = compaction?.base.takeChunk(bytesMax: limits.chunkBytes, from: table) ?? []
+            compaction?.tailShown = tail.end
+        }
+        if let done = compaction, done.base.isDone, tail.taken >= done.tailShown, now >= done.sealAt {
+            (append.seals, compaction) = (done.start, nil)
+            stored = (done.base.byteCount, tail.taken - done.tailAtStart)
+        }
+        let isNews = !append.tail.isEmpty || append.seals != nil || append.size.keys != state.size.keys
+        return isNews || isCopying || state.hasGarbage ? append : nil
+    }
+
+    /// The tail has outgrown the base, or most keys of the base are gone.
+    private func isWasteful(_ size: GroupSize) -> Bool {
+        stored.tail > max(limits.tailBytesMin, stored.base) || stored.base > limits.tailBytesMin + 4 * size.bytes
+    }
+}
+
+/// Times are milliseconds.
+struct GroupLimits {
+    var chunkBytes = GroupChunk.bytesMax
+    /// A shorter tail is not compacted.
+    var tailBytesMin = 4 << 20
+    /// With so many bytes of unsent records and held replies, further requests wait.
+    var backlogBytesMax = 16 << 20
+    /// An outcome is remembered for this long: longer than a change is retried, by any node's clock.
+    var outcomeTime = ForwardDeadline.changeTimeMax + 2_000
+    /// After a failed call.
+    var restTime: UInt64 = 100
+    /// Between two looks at a log without requests: if the node keeps any data, and otherwise.
+    var lookInterval: UInt64 = 1_000
+    var idleLookInterval: UInt64 = 10_000
+}
