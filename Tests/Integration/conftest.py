@@ -19,6 +19,8 @@ raise_descriptor_limit()
 
 
 THREE_NODES = "3-nodes"
+# With `groups.durable`: so many nodes, and loops in each.
+DURABLE = {"durable-alone": (1, 3), f"durable-{THREE_NODES}": (3, 1)}
 # `--quick` keeps the configuration with several loops, which has the ways within a loop and between loops.
 OTHER_CONFIGURATIONS = {"1-loop", THREE_NODES}
 
@@ -31,14 +33,15 @@ def pytest_configure(config):
     config.addinivalue_line("markers", "full: needs a browser, packages or the optimised build; not with --quick")
     config.addinivalue_line("markers", "clustered: these tests run against three nodes too (of a file: pytestmark)")
     config.addinivalue_line("markers", "alone: but not this one, for the reason it gives")
+    config.addinivalue_line("markers", "grouped: these tests run with durable groups too")
     config.addinivalue_line("markers", "memory: weighs the node, which means nothing of an instrumented one")
     config.addinivalue_line("markers", "heavy: gives nodes more work than instrumented ones do within their deadlines")
     config.addinivalue_line("markers", "release: looks into the program as it is shipped, which no instrumented one is")
 
 
 def pytest_collection_modifyitems(config, items):
-    """Three nodes are for the tests that say so."""
-    items[:] = [item for item in items if is_clustered(item) or not needs_three_nodes(item)]
+    """Three nodes and durable groups are for the tests that say so."""
+    items[:] = [item for item in items if asks_for_its_nodes(item)]
     if config.getoption("--quick"):
         config.hook.pytest_deselected(items=[item for item in items if not is_quick(item)])
         items[:] = [item for item in items if is_quick(item)]
@@ -53,8 +56,11 @@ def is_clustered(item) -> bool:
     return item.get_closest_marker("clustered") is not None and item.get_closest_marker("alone") is None
 
 
-def needs_three_nodes(item) -> bool:
-    return hasattr(item, "callspec") and item.callspec.params.get("node") == THREE_NODES
+def asks_for_its_nodes(item) -> bool:
+    nodes = item.callspec.params.get("node") if hasattr(item, "callspec") else None
+    if nodes in DURABLE:
+        return item.get_closest_marker("grouped") is not None and item.get_closest_marker("alone") is None
+    return nodes != THREE_NODES or is_clustered(item)
 
 
 def finish(server: Tribe):
@@ -72,14 +78,14 @@ def finish(server: Tribe):
     server.discard()
 
 
-class ThreeNodes:
+class AsOneNode:
     """A cluster that is used as one node: HTTP is spoken with one of them, the Redis protocol with another."""
 
-    def __init__(self):
-        self.cluster = Cluster(3, settings={"cache": {"memory": "256MiB"}}).start()
+    def __init__(self, count: int = 3, **settings):
+        self.cluster = Cluster(count, settings={"cache": {"memory": "256MiB"}} | settings).start()
         wait_until_settled(self.cluster.nodes)
         self.port = self.cluster["n1"].port
-        self.resp_port = self.cluster["n2"].entry["resp"]
+        self.resp_port = self.cluster.nodes[count // 2].entry["resp"]
 
     def end(self):
         try:
@@ -90,11 +96,12 @@ class ThreeNodes:
             self.cluster.end()
 
 
-@pytest.fixture(scope="module", params=[1, 4, THREE_NODES], ids=["1-loop", "4-loops", THREE_NODES])
+@pytest.fixture(scope="module", params=[1, 4, THREE_NODES, *DURABLE], ids=["1-loop", "4-loops", THREE_NODES, *DURABLE])
 def node(request):
     """A node with default settings, shared by the tests of a file: each takes keys of its own."""
-    if request.param == THREE_NODES:
-        nodes = ThreeNodes()
+    if request.param in (THREE_NODES, *DURABLE):
+        count, loops = DURABLE.get(request.param, (3, 1))
+        nodes = AsOneNode(count, loops=loops, groups={"durable": request.param in DURABLE})
         yield nodes
         nodes.end()
     else:

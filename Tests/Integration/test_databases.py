@@ -8,7 +8,7 @@ from resp_client import OK, Error, NullArray, RESPConnection, encode
 from upstash import command, error, run
 from waiting import wait_until
 
-pytestmark = pytest.mark.clustered
+pytestmark = [pytest.mark.clustered, pytest.mark.grouped]
 
 PAIRS = [(0, 1), (1, 8), (8, 0), (9, 15)]
 # How database 1 stores the name "a".

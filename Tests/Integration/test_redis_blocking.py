@@ -72,6 +72,7 @@ FORMS = [
 ]
 
 
+@pytest.mark.grouped
 @pytest.mark.parametrize("database", [0, 3, 8])
 def test_each_command_is_woken_by_a_write_and_does_not_block_if_there_is_something(resp, database):
     admin, worker = resp(database), resp(database)

@@ -6,7 +6,7 @@ from resp_client import OK, Map, RESPConnection
 from servers import Redis
 from waiting import wait_until
 
-pytestmark = pytest.mark.clustered
+pytestmark = [pytest.mark.clustered, pytest.mark.grouped]
 
 TOP = 2**64 - 1
 ENTRIES = f"""

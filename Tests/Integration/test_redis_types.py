@@ -9,7 +9,7 @@ from servers import Redis
 from upstash import run
 from waiting import wait_until
 
-pytestmark = pytest.mark.clustered
+pytestmark = [pytest.mark.clustered, pytest.mark.grouped]
 
 # By type: how a member is added and removed, how many there are, and the words of one member in a scan.
 TYPES = {

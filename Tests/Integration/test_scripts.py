@@ -109,6 +109,7 @@ def test_an_undeclared_key_needs_the_hash_tag_of_a_declared_one(node, db, key):
             db.eval(text, 1, key, key + ":other")
 
 
+@pytest.mark.grouped
 @pytest.mark.parametrize("number", [1, 8])
 def test_a_script_runs_in_the_database_of_its_connection(node, db, key, number):
     with redis.Redis(port=node.resp_port, db=number) as selected:

@@ -10,7 +10,7 @@ from resp_client import OK, RESPConnection
 from upstash import Events, command, error, post, result, run
 from upstash_ratelimit import Ratelimit, SlidingWindow
 
-pytestmark = pytest.mark.clustered
+pytestmark = [pytest.mark.clustered, pytest.mark.grouped]
 alone = pytest.mark.alone("starts a node of its own")
 
 

@@ -58,5 +58,11 @@ extension CacheService {
             How often the cache is saved to `dataDir`. It is then also saved when the node stops, and loaded when it \
             starts.
             """),
+        Setting(
+            "groups.durable", \.wantsDurableGroups, .boolean, .live,
+            """
+            Databases 8 to 15 answer a change only once a majority of nodes has synced it. Takes effect when all nodes \
+            have it, and cannot be switched off again. `tribe dev` ignores it.
+            """),
     ]
 }

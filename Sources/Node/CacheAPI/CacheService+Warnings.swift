@@ -11,7 +11,7 @@ extension CacheService {
 
     package var warnings: [String] {
         var warnings: [String] = []
-        if directory.account.hasKeptEntries, settings.snapshotInterval == nil, !settings.isDevelopment {
+        if directory.account.hasUnloggedEntries, settings.snapshotInterval == nil, !settings.isDevelopment {
             warnings.append(
                 "holds never-evicted entries, such as lists or database 8, that are not saved to disk: set "
                     + "cache.snapshot.every")

@@ -9,6 +9,7 @@ import Synchronization
 /// The cache as a service of its node: what it holds on every loop, and its copy on disk.
 package actor CacheService: NodeService {
     package nonisolated let directory: CacheDirectory
+    package nonisolated let groups = GroupBoard()
     let kept: SnapshotKeeper.Kept
     let begin: ServiceStart
     /// Nil: the node has no data directory.
@@ -49,6 +50,8 @@ package actor CacheService: NodeService {
         if let replication {
             replication.start()
             cluster.watch(replication)
+            node.live.hasDurableGroups = settings.wantsDurableGroups
+            if settings.wantsDurableGroups { replication.serveGroups() }
         }
         snapshots = begin.dataDirectory.map {
             SnapshotKeeper(node, $0, isDue: kept.isDamaged, logger: begin.logger)

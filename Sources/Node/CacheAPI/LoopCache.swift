@@ -1,6 +1,7 @@
 import CacheEngine
+package import Cluster
 package import Host
-import Reactor
+package import Reactor
 import Web
 
 /// The cache on one loop: its shard, its replicas, and the way of an HTTP request about one key. Used on its loop.
@@ -27,6 +28,14 @@ package final class LoopCache: LoopPart {
     }
 
     static func of(_ loop: EventLoop) -> LoopCache { LoopParts.of(loop)[LoopCache.self] }
+
+    /// See `ReplicaHost.whenStored`.
+    package static func whenStored(
+        in database: DatabaseID, on loop: EventLoop, bytes: Int, _ effect: @escaping () -> Void
+    ) {
+        guard let replicas = of(loop).replicas else { return effect() }
+        replicas.whenStored(in: database, bytes: bytes, effect)
+    }
 
     package func add(to reading: inout LoopReading) {
         reading.keys += shard.assumeIsolated { $0.statistics.entries }

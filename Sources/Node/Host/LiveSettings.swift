@@ -1,4 +1,4 @@
-import Cluster
+package import Cluster
 import Reactor
 package import Settings
 import Synchronization
@@ -11,6 +11,7 @@ package final class LiveSettings: Sendable {
     private let latencyThreshold = Atomic<Int64>(0)
     private let silentMilliseconds = Atomic<UInt64>(0)
     private let latestSlowID = Atomic<UInt64>(0)
+    private let durableGroups = Atomic(false)
 
     private let clients: Atomic<Int>
     private let output: Atomic<Int>
@@ -46,6 +47,15 @@ package final class LiveSettings: Sendable {
         refuses = Atomic(settings.eviction == .refuse)
         fileGeneration = Atomic(settings.generation)
     }
+
+    /// Whether clients' databases 8 to 15 are the durable ones.
+    package var hasDurableGroups: Bool {
+        get { durableGroups.load(ordering: .relaxed) }
+        set { durableGroups.store(newValue, ordering: .relaxed) }
+    }
+
+    /// The database that a client means by this number.
+    package func database(_ shown: DatabaseID) -> DatabaseID { hasDurableGroups ? shown.durable : shown }
 
     /// Takes over what a reload brings, but for `clientsMax`, which CONFIG SET may have changed.
     package func adopt(_ settings: NodeSettings) {

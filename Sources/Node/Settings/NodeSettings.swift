@@ -53,6 +53,7 @@ package struct NodeSettings: Sendable {
     package var valueMax = 64 << 20
     /// Between two snapshots on disk; nil: there are none.
     package var snapshotInterval: UInt64?
+    package var wantsDurableGroups = false
 
     // MARK: Limits
 

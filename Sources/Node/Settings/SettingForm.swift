@@ -157,7 +157,7 @@ extension SettingForm where Value == UInt64 {
 // MARK: - Words and texts
 
 extension SettingForm where Value == Bool {
-    static var boolean: SettingForm {
+    package static var boolean: SettingForm {
         SettingForm(
             noun: "true or false", phrase: "true or false", bounds: "", kinds: [.boolean],
             parse: { text, _ in

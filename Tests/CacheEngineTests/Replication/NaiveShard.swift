@@ -42,7 +42,7 @@ final class NaiveShard: ReplicaShard, @unchecked Sendable {
 
     var hasChanges: Bool { !changes.parts.isEmpty }
 
-    func discardChanges() { _ = takeChanges() }
+    func takeDurableChanges() -> ShardChanges { ShardChanges(parts: takeChanges().parts.filter(\.partition.isDurable)) }
 
     func takeChanges() -> ShardChanges {
         defer { changes = ShardChanges() }

@@ -186,6 +186,7 @@ final class BoardReplicas: ReplicaService {
     func certainty(of partition: PartitionID) -> ReignCertainty { .sure }
     func wantStructures(in partition: PartitionID) {}
     func commitDrops() {}
+    func confirm(_ partition: PartitionID, bytes: Int, token: WriteToken) {}
 
     var isStale: Bool { board.state.withLock { $0.stale.contains(own) } }
 

@@ -138,6 +138,7 @@ extension CacheNode: ReplicaService {
     }
 
     func commitDrops() {}
+    func confirm(_ partition: PartitionID, bytes: Int, token: WriteToken) {}
 
     var isStale: Bool { staleWindow.isOpen(at: now, isTrusted: isTrusted) }
     var isOutside: Bool { false }

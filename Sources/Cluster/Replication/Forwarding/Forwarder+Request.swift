@@ -37,6 +37,16 @@ extension Forwarder {
     enum State: Equatable {
         case new, parked, executing, finished
         case sent(to: NodeID)
+        /// A read of a durable group has run, and its reply waits for the log.
+        case confirming
+
+        /// A read in this state may have to run again.
+        var isAway: Bool {
+            switch self {
+            case .sent, .confirming: true
+            case .new, .parked, .executing, .finished: false
+            }
+        }
     }
 
     final class Request {
@@ -54,9 +64,11 @@ extension Forwarder {
         var sentAt: UInt64 = 0
         var state = State.new
         var hasBegun = false
+        /// A peer's request has run here in a durable group that was then unloaded.
+        var wasUnloaded = false
         /// How often it was sent, or ran in a reign that was lost.
         var tries = 0
-        /// Kept while the change waits for copies.
+        /// Kept while it waits for copies, or for its log.
         var outcome: [UInt8] = []
 
         init(

@@ -14,12 +14,12 @@ extension Forwarder {
         }
         if !request.traits.isChange, let key = request.orderedKey {
             let place = Int(partition.rawValue)
-            if case .sent = request.state, let index = readsAway[place].firstIndex(of: key) {
+            if request.state.isAway, let index = readsAway[place].firstIndex(of: key) {
                 readsAway[place].swapAt(index, readsAway[place].count - 1)
                 readsAway[place].removeLast()
                 if state == .finished, !isIdle(partition) { retry(partition, at: now) }
             }
-            if case .sent = state { readsAway[place].append(key) }
+            if state.isAway { readsAway[place].append(key) }
         }
         request.state = state
         guard !request.hasBegun, state != .parked else { return }
@@ -71,10 +71,13 @@ extension Forwarder {
         }
     }
 
-    /// A primary keeps the requests that wait for its lease: later ones would overtake any that it gave back.
+    /// A primary keeps the requests that wait for its lease or for a load: later ones would overtake any that it gave
+    /// back.
     func isOverdue(_ request: Request) -> Bool {
         guard now < request.deadline else { return true }
         guard !request.isOwn, request.state == .parked, now >= request.parkedAt + Limits.parkTime else { return false }
-        return route(request) != .execute || replicas.structureAccess(of: request.head.partition) != .soon
+        let partition = request.head.partition
+        guard !partition.isDurable else { return replicas.route(partition.home, isRead: false, hops: 0) != .execute }
+        return route(request) != .execute || replicas.structureAccess(of: partition) != .soon
     }
 }

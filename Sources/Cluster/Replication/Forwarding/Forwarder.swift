@@ -61,11 +61,12 @@ package final class Forwarder: ReplicaObserver {
     }
 
     package var isEmpty: Bool { slots.count == 0 && bytes == 0 }
-    package var hasParked: Bool { !parked.isEmpty }
+    /// Not counting requests for durable groups, which nothing can overtake.
+    package var hasParked: Bool { !parked.isEmpty && parked.keys.contains { !$0.isDurable } }
 
     /// Whether a read may skip the forwarder and run here at once.
     package func mayRead(_ partition: PartitionID) -> Bool {
-        guard isIdle(partition), !replicas.isOutside else { return false }
+        guard !partition.isDurable, isIdle(partition), !replicas.isOutside else { return false }
         switch replicas.route(partition, isRead: true, hops: 0) {
         case .execute, .read: return replicas.certainty(of: partition) == .sure
         case .forward, .wait, .full: return false
@@ -123,7 +124,10 @@ extension Forwarder {
             guard let request = slots[number], request.state == .executing else { return }
             guard !request.traits.isChange else { return commit(request, outcome, isStructure: changesStructure) }
             if !request.isOwn { bytesRead += outcome.count }
-            settle(request, done(request, outcome, copies: 1))
+            guard request.head.partition.isDurable else { return settle(request, done(request, outcome, copies: 1)) }
+            request.outcome = outcome
+            move(request, to: .confirming)
+            replicas.confirm(request.head.partition, bytes: outcome.count, token: WriteToken(rawValue: number.rawValue))
         }
     }
 
@@ -134,12 +138,18 @@ extension Forwarder {
 
     package func ended(_ token: WriteToken, _ end: WriteEnd) {
         call {
-            guard let request = slots[ForwardNumber(rawValue: token.rawValue)], request.state == .executing else {
+            guard let request = slots[ForwardNumber(rawValue: token.rawValue)],
+                request.state == .executing || request.state == .confirming
+            else {
                 return
             }
             switch end {
             case .held(let copies): settle(request, done(request, request.outcome, copies: copies))
             case .refused(.notEnoughCopies): settle(request, .refused(.notEnoughCopies))
+            case .refused(.reignLost) where request.head.partition.isDurable && !request.isOwn:
+                // Kept, because the requests that are on their way here would overtake it.
+                request.wasUnloaded = true
+                parkAndRetry(request)
             case .refused(.reignLost): settle(request, .reroute)
             }
         }
@@ -350,7 +360,8 @@ extension Forwarder {
     private static var structureOutcome: UInt8 { 2 }
 
     private func commit(_ request: Request, _ outcome: [UInt8], isStructure: Bool) {
-        let isShort = outcome.count < (isStructure ? WriteMark.longOutcomeBytesMax : WriteMark.outcomeBytesMax)
+        let isPrecious = isStructure || request.head.partition.isDurable
+        let isShort = outcome.count < (isPrecious ? WriteMark.longOutcomeBytesMax : WriteMark.outcomeBytesMax)
         let tag = !isShort ? Self.lostOutcome : isStructure ? Self.structureOutcome : Self.wholeOutcome
         var remembered = [UInt8](repeating: tag, count: isShort ? outcome.count + 1 : 1)
         if isShort { remembered.replaceSubrange(1..., with: outcome) }
@@ -401,7 +412,9 @@ extension Forwarder {
         if request.isOwn, request.traits.isChange, ending.isUnconfirmed { lastUnconfirmedAt = now }
         // A peer that has given up is told nothing.
         if let origin = request.origin, case .answered(let result) = ending {
-            answer(origin.number, result, to: origin.peer)
+            // These two say that nothing was done.
+            let isUntrue = request.wasUnloaded && (result == .refused(.late) || result == .refused(.full))
+            answer(origin.number, isUntrue ? .reroute : result, to: origin.peer)
         }
         endings.append((request.work, ending))
     }

@@ -84,6 +84,10 @@ package protocol ReplicaService: AnyObject {
     /// Only while `route` says `execute`. `outcome` is remembered for retries.
     func commit(_ partition: PartitionID, id: WriteID, outcome: [UInt8], demand: AckDemand, token: WriteToken)
 
+    /// A read of a durable group has run, and holds so many bytes. Reports `token` once all that it saw is stored and
+    /// no other node has taken over.
+    func confirm(_ partition: PartitionID, bytes: Int, token: WriteToken)
+
     /// Replicates changes that no request waits for, such as entries that reads found expired.
     func commitDrops()
 

@@ -43,6 +43,17 @@ final class NodeReplication: ReplicatedPartitions, @unchecked Sendable {
     /// On the first loop, once every loop is connected.
     func start() { hub.start(hosts) }
 
+    /// Once, when the whole cluster has switched to durable groups.
+    func serveGroups() {
+        guard let log = node.services.all.lazy.compactMap({ $0 as? any GroupLog }).first else { return }
+        let board = CacheService.of(node).groups
+        for host in hosts {
+            host.loop.executeHereOrThere {
+                host.serveGroups(in: LoopCache.of(host.loop).keyspace, log: log, board: board)
+            }
+        }
+    }
+
     func holdings(of loop: EventLoop) -> ReplicaHoldings? { hosts[loop.index].holdings }
 
     var orphanCount: Int { hosts.reduce(0) { $0 + $1.orphanCount } }

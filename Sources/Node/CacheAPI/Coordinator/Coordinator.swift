@@ -36,8 +36,8 @@ package final class Coordinator: @unchecked Sendable {
         forwarder.connect(host: self, replicas: replicas)
     }
 
-    /// Whether any request for this loop's partitions may run at once, as in `tribe dev`: there is no other node, and
-    /// no earlier request waits. The answer holds until the loop's next input.
+    /// Whether any request for this loop's cache partitions may run at once, as in `tribe dev`: there is no other node,
+    /// and no earlier request waits. The answer holds until the loop's next input.
     package var isSolo: Bool {
         guard replicas.isSolo, !forwarder.hasParked else { return false }
         commitDropsAtEndOfTurn()
@@ -58,7 +58,8 @@ package final class Coordinator: @unchecked Sendable {
 
     /// Whether a request may run at once, without the forwarder.
     package func mayRun(_ partition: PartitionID, isRead: Bool, isLocal: Bool) -> Bool {
-        isSolo ? !keyspace.isReserved(partition) : isRead && mayRead(partition, isLocal: isLocal)
+        !partition.isDurable && isSolo
+            ? !keyspace.isReserved(partition) : isRead && mayRead(partition, isLocal: isLocal)
     }
 
     /// Calls `completion` on this loop, now or later, once. `time`: milliseconds that the client waits.

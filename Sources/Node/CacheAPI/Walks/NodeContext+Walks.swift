@@ -14,6 +14,11 @@ extension NodeContext {
         LoopCache.of(home).coordinator.map { !$0.replicas.isAlone } ?? false
     }
 
+    /// Whether requests about the database have to pass the forwarder. A durable one needs that on a single node too.
+    package func isForwarded(_ database: DatabaseID, home: EventLoop) -> Bool {
+        database.isDurable || hasOthers(home: home)
+    }
+
     /// Whether every linked node knows about databases other than 0. Older ones would misplace their keys.
     package func hasDatabases(home: EventLoop) -> Bool { LoopParts.of(home).cluster.protocolMin >= 3 }
 
@@ -31,7 +36,7 @@ extension NodeContext {
         home: EventLoop, in database: DatabaseID = .zero, from position: KeyspacePosition = .start, isOrdered: Bool,
         isReserved: Bool = false, entriesMax: Int = 128
     ) -> any EntryWalk {
-        guard hasOthers(home: home) || isOrdered && isReplicated(home: home) else {
+        guard isForwarded(database, home: home) || isOrdered && isReplicated(home: home) else {
             return KeyspaceWalk(self, home: home, in: database, from: position, entriesMax: entriesMax)
         }
         return ClusterWalk(self, home: home, in: database, from: position, isOrdered: isOrdered, isReserved: isReserved)
@@ -42,7 +47,7 @@ extension NodeContext {
     package func countEntries(
         of database: DatabaseID, home: EventLoop, completion: @escaping @Sendable (Result<[Int], WalkFault>) -> Void
     ) {
-        guard hasOthers(home: home) else {
+        guard isForwarded(database, home: home) else {
             let shards = cache.shards
             return group.gather(on: home) { loop in
                 shards[loop.index].assumeIsolated { $0.entries(of: database) }

@@ -46,7 +46,7 @@ package final class PartitionSweep: @unchecked Sendable {
                 partition: PartitionID(rawValue: UInt16(place.partition)), task: task(from: place.hash),
                 database: aim.database)
         }
-        guard !works.isEmpty else { return completion(nil) }
+        guard !works.isEmpty else { return clearDurableGroups() }
         PartitionQuestions.ask(works, node, home: home) { [self] result in
             switch result {
             case .success(let answers):
@@ -54,6 +54,14 @@ package final class PartitionSweep: @unchecked Sendable {
                 run()
             case .failure(let fault): completion(fault)
             }
+        }
+    }
+
+    private func clearDurableGroups() {
+        guard case .all = aim, node.live.hasDurableGroups else { return completion(nil) }
+        let works = DatabaseID.allDurable.compactMap(\.partition).map { WalkWork(partition: $0, task: .clear) }
+        PartitionQuestions.ask(works, node, home: home) { [self] result in
+            if case .failure(let fault) = result { completion(fault) } else { completion(nil) }
         }
     }
 

@@ -52,7 +52,7 @@ final class LoopWaits {
     private func submit(
         _ request: WaitRequest, _ partition: PartitionID, completion: @escaping (WaitRequest.Answer) -> Void
     ) {
-        guard let coordinator = executor.coordinator, !coordinator.isSolo else {
+        guard let coordinator = executor.coordinator, partition.isDurable || !coordinator.isSolo else {
             return run(request) { completion($0.map { .ready($0) } ?? .nothing) }
         }
         var request = request

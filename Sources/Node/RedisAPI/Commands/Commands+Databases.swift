@@ -1,5 +1,6 @@
 import CacheEngine
 import Cluster
+import Host
 import Reactor
 import RedisCommands
 import Web
@@ -26,12 +27,14 @@ enum DatabaseCommands {
         let executor = LoopRedis.of(context.loop).executor
         do throws(CommandError) {
             let numbers = (try number(list.arguments, 1, "first"), try number(list.arguments, 2, "second"))
-            guard let first = DatabaseID(exactly: numbers.0), let second = DatabaseID(exactly: numbers.1) else {
+            guard let first = DatabaseID(exactly: numbers.0).map(context.node.live.database),
+                let second = DatabaseID(exactly: numbers.1).map(context.node.live.database)
+            else {
                 throw .noSuchDatabase
             }
             guard first != second else { return completion(.ok) }
             try executor.checkAvailable(first == .zero ? second : first)
-            guard context.isInTransaction || executor.hasOthers else {
+            guard context.isInTransaction || executor.hasOthers || first.isDurable || second.isDurable else {
                 // On a single node this comes back as a transaction with all keys reserved, which makes it atomic.
                 return executor.runOverLoops(try executor.table.resolve(list.arguments), list, completion: completion)
             }

@@ -80,6 +80,8 @@ struct ServerReading: Sendable {
         snapshots = loop === service.loop ? service.assumeIsolated { $0.snapshotStatistics } : nil
         let shard = parts.executor.shard
         cache = shard.assumeIsolated { $0.statistics }
-        databases = DatabaseID.all.map { database in shard.assumeIsolated { $0.statistics(of: database) } }
+        databases = DatabaseID.all.map(parts.executor.node.live.database).map { database in
+            shard.assumeIsolated { $0.statistics(of: database) }
+        }
     }
 }

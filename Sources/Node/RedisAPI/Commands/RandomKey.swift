@@ -13,20 +13,20 @@ final class RandomKey: @unchecked Sendable {
 
     private var oneLoop = OneLoop()
     private let context: CommandContext
-    private let hasOthers: Bool
+    private let isForwarded: Bool
     /// What was drawn by may have changed.
     private var isByRecentSizes = false
     private let completion: @Sendable (Result<[UInt8]?, WalkFault>) -> Void
 
     init(_ context: CommandContext, completion: @escaping @Sendable (Result<[UInt8]?, WalkFault>) -> Void) {
         self.context = context
-        hasOthers = context.node.hasOthers(home: context.loop)
+        isForwarded = context.node.isForwarded(context.database, home: context.loop)
         self.completion = completion
     }
 
     /// Calls the completion at home, now or later, once.
     func run() {
-        if hasOthers, let sizes = LoopRedis.of(context.loop).partitionSizes[context.database],
+        if isForwarded, let sizes = LoopRedis.of(context.loop).partitionSizes[context.database],
             sizes.isRecent(at: context.loop.now)
         {
             isByRecentSizes = true
@@ -42,7 +42,7 @@ final class RandomKey: @unchecked Sendable {
         context.node.countEntries(of: context.database, home: loop) { [self] result in
             switch result {
             case .success(let counts):
-                if hasOthers {
+                if isForwarded {
                     LoopRedis.of(loop).partitionSizes[context.database] = PartitionSizes(
                         counts: counts, askedAt: askedAt)
                 }
@@ -62,7 +62,7 @@ final class RandomKey: @unchecked Sendable {
             rest -= counts[part]
             part += 1
         }
-        guard hasOthers else { return draw(loop: part) }
+        guard isForwarded else { return draw(loop: part) }
         draw(partition: context.database.partition ?? PartitionID(rawValue: UInt16(part)))
     }
 

@@ -97,7 +97,7 @@ extension CommandExecutor {
     ) {
         let commands = commands.map { bind($0, requester.caller) }
         let isAboutKeys = !watched.isEmpty || commands.contains { $0.command.isKeyed || $0.command.asksEveryNode }
-        guard isAboutKeys, hasOthers else {
+        guard isAboutKeys, hasOthers || reachesDurableGroup(commands, watched) else {
             noteIfClusterWouldRefuse(bound: commands, watched)
             let work = Transaction(
                 commands, watched: watched, requester, executor: self,
@@ -113,6 +113,22 @@ extension CommandExecutor {
     }
 
     var hasOthers: Bool { coordinator.map { !$0.replicas.isAlone } ?? false }
+
+    /// If so, a single node runs the transaction as a cluster does, since only the forwarder waits for the log.
+    private func reachesDurableGroup(_ bound: [QueuedCommand], _ watched: [WatchedKey]) -> Bool {
+        guard node.live.hasDurableGroups else { return false }
+        return watched.contains { Self.isDurable($0.key) }
+            || bound.contains { queued in
+                let (command, list) = (queued.command, queued.list)
+                if command.name == "swapdb" {
+                    return (1...2).contains { (try? list.arguments.database($0))?.isGroup == true }
+                }
+                return command.name == "flushall" || command === TransferCommands.inSteps
+                    || queued.database.isDurable && (command.isKeyed || command.asksEveryNode)
+            }
+    }
+
+    private static func isDurable(_ key: [UInt8]) -> Bool { DatabaseID(of: key.span).isDurable }
 
     /// Refuses a command that EXEC could not do, when it is queued. `watched`: any of the watched keys.
     func checkQueueing(_ bound: @autoclosure () -> QueuedCommand, watched: WatchedKey?) throws(CommandError) {
@@ -133,7 +149,9 @@ extension CommandExecutor {
         _ keys: [[UInt8]], watched: WatchedKey?,
         completion: @escaping @Sendable (Result<[WatchedKey], CommandError>) -> Void
     ) {
-        guard hasOthers else { return versions(of: keys) { completion(.success($0)) } }
+        guard hasOthers || keys.contains(where: Self.isDurable) else {
+            return versions(of: keys) { completion(.success($0)) }
+        }
         let partitions = Set((keys + (watched.map { [$0.key] } ?? [])).map { shard.partition(of: $0.span) })
         guard partitions.count == 1, let partition = partitions.first else { return completion(.failure(.crossSlot)) }
         submit(partition, isRead: false, WatchWork(keys)) { ending in

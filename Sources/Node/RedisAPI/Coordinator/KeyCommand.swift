@@ -84,7 +84,11 @@ final class KeyCommand: Work {
         } else {
             let handler = pool.table.keyedHandlers[place]
             let reply = CommandExecutor.reply { () throws(CommandError) in try handler(pool.keyspace, arguments) }
-            if client == nil || isChange { outcome = CommandWork.bounded(reply) } else { localReply = reply }
+            if client == nil || isChange || partition.isDurable {
+                outcome = CommandWork.bounded(reply)
+            } else {
+                localReply = reply
+            }
         }
         pool.forwarder.ran(number, outcome)
     }

@@ -1,6 +1,7 @@
 import CacheAPI
 import CacheEngine
 import Cluster
+import Host
 import Reactor
 import RedisCommands
 import Web
@@ -29,11 +30,12 @@ extension CommandExecutor {
         guard command.needsBinding(in: database, caller) else { return queued }
         let arguments = list.arguments
         if command.isScript { return ScriptScope.bind(queued, caller) }
-        guard let transfer = Transfer(command, arguments, from: database) else {
+        guard let transfer = Transfer(command, arguments, from: database, node.live) else {
             return QueuedCommand(command: command, list: command.words(arguments, in: database), database: database)
         }
         let (source, target) = (transfer.source, transfer.target)
-        let isApart = hasOthers && shard.partition(of: source.span) != shard.partition(of: target.span)
+        let isDurable = database.isDurable || DatabaseID(of: target.span).isDurable
+        let isApart = (hasOthers || isDurable) && shard.partition(of: source.span) != shard.partition(of: target.span)
         return transfer.call(isApart ? TransferCommands.inSteps : TransferCommands.atOnce)
     }
 }

@@ -1,3 +1,4 @@
+import CacheAPI
 import CacheEngine
 import Cluster
 import Reactor
@@ -74,12 +75,15 @@ final class KeyEventPublisher {
         (pending, pendingBytes) = ([], 0)
         for event in events {
             let key = event.key
-            let (database, name) = (DatabaseID(of: key.span).number, [UInt8](span: DatabaseID.name(of: key.span)))
-            if types.contains(.byKey) {
-                send(Array(event.name.utf8), to: Array("__keyspace@\(database)__:".utf8) + name)
-            }
-            if types.contains(.byEvent) { send(name, to: Array("__keyevent@\(database)__:\(event.name)".utf8)) }
+            LoopCache.whenStored(in: DatabaseID(of: key.span), on: hub.loop, bytes: key.count) { [self] in send(event) }
         }
+    }
+
+    private func send(_ event: KeyEvent) {
+        let key = event.key
+        let (database, name) = (DatabaseID(of: key.span).shown.number, [UInt8](span: DatabaseID.name(of: key.span)))
+        if types.contains(.byKey) { send(Array(event.name.utf8), to: Array("__keyspace@\(database)__:".utf8) + name) }
+        if types.contains(.byEvent) { send(name, to: Array("__keyevent@\(database)__:\(event.name)".utf8)) }
     }
 
     private func send(_ payload: [UInt8], to channel: [UInt8]) {

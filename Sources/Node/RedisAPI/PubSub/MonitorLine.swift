@@ -13,7 +13,7 @@ enum MonitorLine {
     ) -> [UInt8] {
         let fraction = String(microseconds % 1_000_000)
         let zeros = String(repeating: "0", count: 6 - fraction.count)
-        var line = Array("\(microseconds / 1_000_000).\(zeros)\(fraction) [\(database.number) \(address)]".utf8)
+        var line = Array("\(microseconds / 1_000_000).\(zeros)\(fraction) [\(database.shown.number) \(address)]".utf8)
         let secrets = secretPlaces(in: arguments)
         for index in 0..<arguments.count {
             guard line.count < shownMax else {

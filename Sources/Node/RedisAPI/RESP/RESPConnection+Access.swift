@@ -1,4 +1,5 @@
 import CacheEngine
+import Host
 import Reactor
 import RedisCommands
 import Web
@@ -43,7 +44,7 @@ extension RESPConnection {
         switch login {
         case .token(let token):
             session.caller = .token(token)
-            if !session.hasSelected { session.database = token.database }
+            if !session.hasSelected { session.database = executor.node.live.database(token.database) }
             updatePlainness()
             updateGrant()
         case .wrong:

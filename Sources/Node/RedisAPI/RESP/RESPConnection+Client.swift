@@ -1,3 +1,4 @@
+import Host
 import Reactor
 import RedisCommands
 import Settings
@@ -69,7 +70,7 @@ extension RESPConnection {
     func select(_ arguments: Arguments) throws(CommandError) {
         defer { updatePlainness() }
         do throws(CommandError) {
-            let database = try arguments.database(1)
+            let database = executor.node.live.database(try arguments.database(1))
             try executor.checkAvailable(database)
             if session.transaction == nil {
                 session.database = database

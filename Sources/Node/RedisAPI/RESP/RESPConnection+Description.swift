@@ -20,7 +20,7 @@ extension RESPConnection {
             ("fd", "\(connection.descriptor)"), ("name", Self.text(session.name)),
             ("age", "\((loop.now - min(loop.now, session.connectedAt)) / 1_000)"),
             ("idle", "\((loop.monotonicNow - session.latestAt) / 1_000)"), ("flags", flagsText),
-            ("db", "\(session.database.number)"),
+            ("db", "\(session.database.shown.number)"),
             ("sub", "\(session.channelCount)"), ("psub", "\(session.patternCount)"),
             ("ssub", "\(session.shardChannelCount)"), ("multi", queued),
             ("qbuf", "\(inputCount)"), ("qbuf-free", "0"), ("argv-mem", "0"),

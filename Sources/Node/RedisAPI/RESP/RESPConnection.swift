@@ -310,7 +310,11 @@ extension RESPConnection {
         let list = command.words(arguments, in: database)
         let bound = list.arguments
         latestRow = place
-        guard runOnKey(plan, place, bound[1], bound) else { return false }
+        if database.isDurable, let partition = database.partition {
+            guard runAtPrimary(plan, place, partition, bound) else { return false }
+        } else {
+            guard runOnKey(plan, place, bound[1], bound) else { return false }
+        }
         count(place)
         return true
     }

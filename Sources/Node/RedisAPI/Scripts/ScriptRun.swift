@@ -1,3 +1,4 @@
+import CacheAPI
 import CacheEngine
 import Cluster
 import Reactor
@@ -90,7 +91,11 @@ final class ScriptRun {
         trace.report(to: LoopRedis.of(executor.loop), in: scope.database)
         if !messages.isEmpty {
             let (messages, context) = (messages, context)
-            context.loop.execute { for message in messages { PubSubCommands.publish(context, message) { _ in } } }
+            context.loop.execute { [database = scope.database] in
+                LoopCache.whenStored(in: database, on: context.loop, bytes: messages.reduce(0) { $0 + $1.footprint }) {
+                    for message in messages { PubSubCommands.publish(context, message) { _ in } }
+                }
+            }
             self.messages = []
         }
         if declared.count > Self.reusedMax { declared = ArgumentList() } else { declared.removeAll() }
@@ -120,7 +125,7 @@ final class ScriptRun {
     private func reply(to command: Command, _ words: Arguments) throws(CommandError) -> Reply {
         switch command.handler {
         case .keyed, .get, .set:
-            guard command.target(of: words) ?? scope.database == scope.database else { throw .notInScripts }
+            guard command.target(of: words) ?? scope.database.shown == scope.database.shown else { throw .notInScripts }
             for place in command.keys.places(in: words) { try check(words[place]) }
             if command.readsUnnamedKeys(words) {
                 guard mayUseUndeclared else {
@@ -133,7 +138,7 @@ final class ScriptRun {
             return try run(command, bound.arguments)
         case .local(let handler) where Self.localNames.contains(command.name): return try handler(context, words)
         case .local where command.name == "select":
-            guard try words.database(1) == scope.database else { throw .selectInScript }
+            guard try words.database(1) == scope.database.shown else { throw .selectInScript }
             return .ok
         case .node where command.name == "publish" || command.name == "spublish":
             guard !scope.isConfined else { throw .noPermissionForChannel }

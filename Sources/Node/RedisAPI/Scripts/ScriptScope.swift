@@ -61,7 +61,7 @@ struct ScriptScope {
     private mutating func unbind(_ arguments: Arguments) throws(CommandError) -> ArgumentList {
         let (places, last) = (try ScriptRunner.keyPlaces(arguments), arguments.count - 1)
         let scope = arguments.bytes(last)
-        guard scope.count == 3, let database = DatabaseID(exactly: Int64(scope[0])), places.upperBound <= last,
+        guard scope.count == 3, let database = DatabaseID(stored: scope[0]), places.upperBound <= last,
             !database.isGroup || !places.isEmpty, places.allSatisfy({ DatabaseID(of: arguments[$0]) == database })
         else { throw .syntax }
         self.database = database

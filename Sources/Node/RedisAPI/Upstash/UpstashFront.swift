@@ -172,7 +172,7 @@ extension UpstashFront {
     /// The database that the URL names, or else the caller's token.
     private func database(of exchange: HTTPExchange) throws(CommandError) -> DatabaseID {
         let head = exchange.head
-        return try UpstashPath.database(in: head.path) ?? caller(of: exchange).database
+        return executor.node.live.database(try UpstashPath.database(in: head.path) ?? caller(of: exchange).database)
     }
 
     /// Runs the command whose words were read.

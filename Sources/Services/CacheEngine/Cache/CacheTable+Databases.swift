@@ -30,8 +30,10 @@ extension CacheTable {
         return shape.bytes + (isInline ? 0 : valueLength) - old
     }
 
-    mutating func checkRoomToKeep(_ growth: Int) throws(CacheFault) {
-        guard !hasReservedRoom, !account.hasRoomToKeep(growth), !batch.hasChanged else { return }
+    mutating func checkRoomToKeep(_ growth: Int, in database: DatabaseID) throws(CacheFault) {
+        guard growth > 0, !hasReservedRoom, !account.hasRoomToKeep(growth) || databases[database.index].isDiskShort,
+            !batch.hasChanged
+        else { return }
         counts.refused += 1
         throw .full
     }
@@ -40,8 +42,8 @@ extension CacheTable {
     @inline(__always)
     mutating func settleKept() {
         guard queues.kept.bytes != keptReported else { return }
-        account.keep(queues.kept.bytes - keptReported)
-        keptReported = queues.kept.bytes
+        account.keep(queues.kept.bytes - keptReported, unlogged: queues.unloggedBytes - unloggedReported)
+        (keptReported, unloggedReported) = (queues.kept.bytes, queues.unloggedBytes)
     }
 
     /// Kept entries are not part of this table's share: all tables make room for them.
@@ -89,6 +91,8 @@ struct DatabaseState {
     var expiring = 0
     /// Entries older than this are void. Only set on a node that is alone.
     var clearedAt = Version.zero
+    /// The log of a durable group has reached `jobs.diskReserve`, so the group may not grow.
+    var isDiskShort = false
 }
 
 /// One shard's part of a database, for INFO.

@@ -40,7 +40,7 @@ extension CacheTable {
     /// there is no room for all of them.
     mutating func reserveRoom(forPairsOf words: Arguments, now: UInt64) throws(CacheFault) -> Int {
         let need = try roomNeed(forPairsOf: words)
-        try checkRoomToKeep(keptGrowth(forPairsOf: words))
+        try checkRoomToKeep(keptGrowth(forPairsOf: words), in: words.count > 1 ? DatabaseID(of: words[1]) : .zero)
         if account.reserveRoom(need, most: nil) { return need }
         return try shedForRoom(forPairsOf: words, now: now)
     }

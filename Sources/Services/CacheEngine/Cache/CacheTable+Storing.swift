@@ -26,7 +26,7 @@ extension CacheTable {
         }
         guard hasReservedRoom || fits(shape, value) else { throw .tooLarge }
         if Self.isKept(metadata.kind.rawValue, expiresAt: metadata.deadlines.expiresAt, in: key.database) {
-            try checkRoomToKeep(keptGrowth(shape, valueLength: value.count, over: ref))
+            try checkRoomToKeep(keptGrowth(shape, valueLength: value.count, over: ref), in: key.database)
         }
         var ref = ref
         let isInPlace = ref != 0 && arena.sizeClass(of: ref) == sizeClass

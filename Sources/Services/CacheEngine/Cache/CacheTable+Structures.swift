@@ -27,7 +27,7 @@ extension CacheTable {
         guard !isFresh || arena.record(ref).flags.kind == kind.rawValue else { throw .wrongKind }
         hasTouchedStructure = true
         if growth > 0 {
-            if !isFresh || arena.record(ref).flags.isKept { try checkRoomToKeep(growth) }
+            if !isFresh || arena.record(ref).flags.isKept { try checkRoomToKeep(growth, in: key.database) }
             if try makeRoom(for: nil, blobBytes: growth, now: now) { ref = locate(key) }
             isFresh = isFresh && ref != 0
         }

@@ -40,7 +40,7 @@ extension CacheTable {
         if record.isStructure { hasTouchedStructure = true }
         if record.flags.hasTree { openJournal(key, record) }
         if !record.flags.isKept, Self.isKept(record.flags.kind, expiresAt: deadlines.expiresAt, in: key.database) {
-            try checkRoomToKeep(footprint(ref))
+            try checkRoomToKeep(footprint(ref), in: key.database)
         }
         guard record.flags.hasExtras || deadlines.staleUntil == 0 else {
             try rebuild(key, ref, record.storedValue, deadlines, version: version)

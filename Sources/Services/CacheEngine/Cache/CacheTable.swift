@@ -100,6 +100,7 @@ package struct CacheTable: ~Copyable {
     var clearedAt = Version.zero
     /// The bytes of `queues.kept` that the account knows about.
     var keptReported = 0
+    var unloggedReported = 0
     /// Where `expireSome` goes on.
     var expiryCursor = ScanCursor.start
     /// The place of the partition that `maintain` looks at next.
@@ -135,7 +136,7 @@ package struct CacheTable: ~Copyable {
         }
         account.charge(use.blobs - use.total)
         account.hold(-use.blobs)
-        account.keep(-keptReported)
+        account.keep(-keptReported, unlogged: -unloggedReported)
     }
 
     package var statistics: CacheStatistics {

@@ -74,6 +74,8 @@ struct EvictionQueues {
     var kept = RecordQueue()
     /// Their bytes by database.
     private(set) var keptBytes = [Int](repeating: 0, count: DatabaseID.storedCount)
+    /// Their bytes outside durable groups.
+    private(set) var unloggedBytes = 0
 
     var count: Int { evictableCount + kept.count }
     var evictableCount: Int { small.count + main.count }
@@ -129,7 +131,9 @@ struct EvictionQueues {
     mutating func resize(_ ref: UInt32, growth: Int, _ arena: borrowing CacheArena) {
         if arena.record(ref).flags.isKept {
             kept.bytes += growth
-            keptBytes[arena.record(ref).database.index] += growth
+            let database = arena.record(ref).database
+            keptBytes[database.index] += growth
+            if !database.isDurable { unloggedBytes += growth }
         } else if arena.record(ref).flags.isMain {
             main.bytes += growth
         } else {

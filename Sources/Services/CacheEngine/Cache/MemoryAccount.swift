@@ -30,6 +30,10 @@ package final class MemoryAccount: MemoryBudget {
     private let heldBytes = Atomic<Int>(0)
     /// The part of `heldBytes` that groups keep, which is never evicted.
     private let keptBytes = Atomic<Int>(0)
+    /// The part of `keptBytes` outside durable groups.
+    private let unloggedBytes = Atomic<Int>(0)
+    /// Durable groups that other nodes serve. This one may have to take over all of them.
+    private let elsewhereBytes = Atomic<Int>(0)
     /// The part of `usedBytes` that clients are still sending.
     private let arrivingBytes = Atomic<Int>(0)
     /// The most that was refused of late; shards make room for it, so that a retry finds it.
@@ -166,15 +170,21 @@ package final class MemoryAccount: MemoryBudget {
     }
 
     /// Groups keep so much more, or less.
-    func keep(_ bytes: Int) {
+    func keep(_ bytes: Int, unlogged: Int) {
+        unloggedBytes.wrappingAdd(unlogged, ordering: .relaxed)
         keptBytes.wrappingAdd(bytes, ordering: .relaxed)
     }
 
-    package var hasKeptEntries: Bool { keptBytes.load(ordering: .relaxed) > 0 }
+    func keepElsewhere(_ bytes: Int) { elsewhereBytes.wrappingAdd(bytes, ordering: .relaxed) }
 
-    package func hasRoomToKeep(_ growth: Int) -> Bool {
-        growth <= 0 || keptBytes.load(ordering: .relaxed) + growth <= budget / 100 * Self.keptPercentMax
-    }
+    /// Whether there are never-evicted entries that only a snapshot saves.
+    package var hasUnloggedEntries: Bool { unloggedBytes.load(ordering: .relaxed) > 0 }
+
+    /// Bytes that count against `keptMax`.
+    package var kept: Int { keptBytes.load(ordering: .relaxed) + elsewhereBytes.load(ordering: .relaxed) }
+    package var keptMax: Int { budget / 100 * Self.keptPercentMax }
+
+    package func hasRoomToKeep(_ growth: Int) -> Bool { growth <= 0 || kept + growth <= keptMax }
 
     /// Whether an entry of a snapshot fits. A full cache is saved slightly over its budget, and evictable entries may
     /// come first in the file, so never-evicted ones may overdraw. Eviction pays that back (Cache rule 36).

@@ -43,6 +43,9 @@ struct GroupCore<Waiter> {
     private var latestTicket: UInt64 = 0
     private var restsUntil: UInt64 = 0
     private var calledAt: UInt64?
+    /// Since when the group is needed here and makes no progress.
+    private var stuckSince: UInt64?
+    private var counts = (loads: 0, appends: 0)
 
     init(_ database: DatabaseID, _ limits: GroupLimits = GroupLimits()) {
         (self.database, self.limits) = (database, limits)
@@ -76,8 +79,9 @@ struct GroupCore<Waiter> {
         if phase != .idle, home == .away && waiting.isEmpty || phase == .movingIn && home == .unsure {
             giveUp(&table, now: now)
         }
-        if phase == .idle, case .here(let isWhole) = home, isWhole || known?.state.sealed != 0, now >= restsUntil,
-            isNeeded(table)
+        let isDue = if case .here = home { isNeeded(table) } else { false }
+        stuckSince = isDue && (phase == .idle || phase == .claiming) ? stuckSince ?? now : nil
+        if phase == .idle, case .here(let isWhole) = home, isWhole || known?.state.sealed != 0, now >= restsUntil, isDue
         {
             (phase, call) = (.claiming, nil)
         }
@@ -92,6 +96,7 @@ struct GroupCore<Waiter> {
         guard let (awaited, count) = call, awaited == ticket else { return }
         call = nil
         guard let answer else { return giveUp(&table, now: moment.monotonic) }
+        if phase == .serving, answer.state.last != known?.state.last { counts.appends += 1 }
         known = answer
         known?.chunks = []
         switch phase {
@@ -108,13 +113,26 @@ struct GroupCore<Waiter> {
         }
     }
 
+    func report(_ table: borrowing CacheTable, now: UInt64) -> GroupReport {
+        var report = GroupReport(isServedHere: phase == .serving, loads: counts.loads, appends: counts.appends)
+        report.size = phase == .serving ? table.size(of: database) : known?.state.size ?? GroupSize()
+        if isUnloadable, home != .away {
+            report.trouble = .unloadable
+        } else if let stuckSince, now >= stuckSince + limits.troubleTime {
+            report.trouble = known?.state.sealed == 0 && home == .here(isWhole: false) ? .cannotMoveIn : .noLog
+        } else if phase == .serving, known?.isDiskShort == true {
+            report.trouble = .diskShort
+        }
+        return report
+    }
+
     /// A group with keys is loaded before any request asks for it.
     func isNeeded(_ table: borrowing CacheTable) -> Bool {
         isWanted || table.entries(of: database.shown) > 0 || known?.state.size.keys ?? 0 > 0
     }
 
     private mutating func nextRequest(_ table: borrowing CacheTable, now: UInt64) -> GroupRequest? {
-        let isIdle = !table.account.hasKeptEntries && known != nil
+        let isIdle = table.account.kept == 0 && known != nil
         let isLookDue = calledAt.map { now >= $0 + (isIdle ? limits.idleLookInterval : limits.lookInterval) } ?? true
         switch phase {
         case .idle: return isLookDue ? .figures : nil
@@ -143,6 +161,7 @@ struct GroupCore<Waiter> {
         }
         table.setReign(at: table.place(of: database), isPrimary: true, leavesMarks: false)
         (phase, isWanted, isUnloadable) = (.serving, false, false)
+        counts.loads += 1
         writer = GroupWriter(database, stored: load.bytes, limits)
     }
 
@@ -161,7 +180,8 @@ struct GroupCore<Waiter> {
         table.dropAll(at: table.place(of: database))
         ended += waiting.map { ($0.waiter, nil) }
         (phase, load, writer, call) = (.idle, nil, nil, nil)
-        (waiting, heldBytes, recent, isWanted) = ([], 0, RecentWrites(), false)
+        (waiting, heldBytes, recent) = ([], 0, RecentWrites())
+        isWanted = isWanted && home != .away
         restsUntil = now + (isUnloadable ? limits.idleLookInterval : limits.restTime)
     }
 }

@@ -74,6 +74,8 @@ struct GroupLimits {
     var outcomeTime = ForwardDeadline.changeTimeMax + 2_000
     /// After a failed call.
     var restTime: UInt64 = 100
+    /// A group that is needed and stuck for this long is reported.
+    var troubleTime: UInt64 = 3_000
     /// Between two looks at a log without requests: if the node keeps any data, and otherwise.
     var lookInterval: UInt64 = 1_000
     var idleLookInterval: UInt64 = 10_000

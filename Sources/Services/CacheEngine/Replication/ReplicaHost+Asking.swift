@@ -15,6 +15,7 @@ extension ReplicaHost {
 
     /// What may be done with a request, here and now. `hops`: nodes that have forwarded it.
     package func route(_ partition: PartitionID, isRead: Bool, hops: Int = 0) -> ReplicaRoute {
+        guard !partition.isDurable else { return groups[partition]?.route(hops: hops) ?? .wait }
         lookForStallAfterInput()
         guard !replicas.isEmpty else { return .wait }
         return ask(place(of: partition)) { $0.route(isRead: isRead, hops: hops) }
@@ -24,23 +25,24 @@ extension ReplicaHost {
     ///
     /// - Parameter issuedAt: when it was first taken, milliseconds since 1970 by the clock of the node that took it.
     package func answer(to id: WriteID, issuedAt: UInt64, _ partition: PartitionID) -> RecentWrites.Answer {
+        guard !partition.isDurable else { return group(partition).answer(to: id, issuedAt: issuedAt) }
         guard !replicas.isEmpty else { return .unknown }
         return ask(place(of: partition)) { $0.answer(to: id, issuedAt: issuedAt) }
     }
 
     /// Whether this node has all of the partition: its primary, or a complete copy.
     package func holds(_ partition: PartitionID) -> Bool {
-        !replicas.isEmpty && ask(place(of: partition)) { $0.isWhole }
+        !replicas.isEmpty && !partition.isDurable && ask(place(of: partition)) { $0.isWhole }
     }
 
     /// The most that a write can ask for beyond the primary: other nodes that live.
     package func copiesMax(_ partition: PartitionID) -> Int {
-        replicas.isEmpty ? 0 : ask(place(of: partition)) { $0.copiesMax }
+        replicas.isEmpty ? 0 : ask(place(of: partition.home)) { $0.copiesMax }
     }
 
     /// Whether the reign has not asked everybody who may hold something newer.
     package func isPartial(_ partition: PartitionID) -> Bool {
-        !replicas.isEmpty && ask(place(of: partition)) { $0.record?.isPartial ?? false }
+        !replicas.isEmpty && !partition.isDurable && ask(place(of: partition)) { $0.record?.isPartial ?? false }
     }
 
     /// The record that is in force here; nil: none is known.

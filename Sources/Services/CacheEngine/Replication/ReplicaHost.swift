@@ -36,8 +36,8 @@ package final class ReplicaHost: @unchecked Sendable {
     package private(set) var copiesWanted = 1
     /// By place: partition p is at p / L. Empty before the first view.
     var replicas: [PartitionReplica] = []
-    private var reviews: [Review]
-    private var soloCount = 0
+    private(set) var reviews: [Review]
+    private(set) var soloCount = 0
     private let orphans = Atomic(0)
     /// See `PartitionReplica.isOrphan`. From any loop.
     package var orphanCount: Int { orphans.load(ordering: .relaxed) }
@@ -45,7 +45,9 @@ package final class ReplicaHost: @unchecked Sendable {
     private(set) var pressed: Set<PartitionID> = []
     /// Of partitions that the shard held something of at the start, until there are replicas.
     var standings: [PartitionID: ReplicaStanding]
-    private let loopCount: Int
+    /// The durable groups whose homes are on this loop, once the cluster has switched them on.
+    var groups: [PartitionID: GroupHost] = [:]
+    let loopCount: Int
     private var timer: LoopTimer?
     private var timerAt = UInt64.max
     private var isTicking = false
@@ -66,8 +68,8 @@ package final class ReplicaHost: @unchecked Sendable {
     private var staleWindow = StaleWindow()
 
     /// For the observer, when the step is over.
-    private var ended: [(token: WriteToken, end: WriteEnd)] = []
-    private var rerouted: [PartitionID] = []
+    var ended: [(token: WriteToken, end: WriteEnd)] = []
+    var rerouted: [PartitionID] = []
     private var isTelling = false
 
     private var outbox = PeerOutbox(.replication, linkForLong: .control)
@@ -76,12 +78,12 @@ package final class ReplicaHost: @unchecked Sendable {
     private var dirty: [Int] = []
     private var isDirty: [Bool]
     private var isEnding = false
-    private var isClosed = false
+    private(set) var isClosed = false
 
     package var observer: (any ReplicaObserver)?
 
     /// The state of a replica after its last review.
-    private struct Review {
+    struct Review {
         var isServing = false
         var leavesMarks = true
         var isSolo = false
@@ -247,7 +249,7 @@ extension ReplicaHost {
 // MARK: - Time
 
 extension ReplicaHost {
-    private var moment: Moment { Moment(monotonic: ranAt, wall: loop.now) }
+    var moment: Moment { Moment(monotonic: ranAt, wall: loop.now) }
 
     private func tick() {
         timerAt = .max
@@ -262,6 +264,7 @@ extension ReplicaHost {
         comparisons.wake(now: ranAt)
         goOnComparing()
         lookAtMemory()
+        for group in groups.values { group.advanceAtEndOfTurn() }
         tell()
         isTicking = false
         // libuv runs a timer that is due at once before it looks at any socket.
@@ -349,7 +352,11 @@ extension ReplicaHost {
         case .publish(let record):
             published.append(.init(partition: partition, record: record))
             endTurn()
-        case .routeChanged: rerouted.append(partition)
+        case .routeChanged:
+            rerouted.append(partition)
+            guard let durable = partition.group?.durable.partition, let group = groups[durable] else { return }
+            rerouted.append(durable)
+            group.advanceAtEndOfTurn()
         case .release(let token, let copies): ended.append((token, .held(copies: copies)))
         case .refuse(let token, let refusal): ended.append((token, .refused(refusal)))
         case .merge(let time): shard.merge(time: time)
@@ -358,7 +365,7 @@ extension ReplicaHost {
     }
 
     /// Tells who waits. They may come back here, and what that brings about is told before this returns.
-    private func tell() {
+    func tell() {
         guard !isTelling else { return }
         isTelling = true
         while !ended.isEmpty || !rerouted.isEmpty {
@@ -372,7 +379,7 @@ extension ReplicaHost {
 
     // MARK: The end of a turn
 
-    private func endTurn() {
+    func endTurn() {
         guard !isEnding else { return }
         isEnding = true
         loop.atEndOfTurn { [self] in flush() }
@@ -398,82 +405,10 @@ extension ReplicaHost {
         tell()
     }
 
-    private func note(dirty place: Int) {
+    func note(dirty place: Int) {
         endTurn()
         guard !isDirty[place] else { return }
         isDirty[place] = true
         dirty.append(place)
-    }
-}
-
-// MARK: - Writing
-
-extension ReplicaHost: ReplicaService {
-    /// Replicates what a request has just changed in the shard, in the same turn in which `route` has said `execute`.
-    /// With nothing changed it waits for the copies of what came before: so does a request that is asked again and was
-    /// executed already.
-    package func commit(_ partition: PartitionID, id: WriteID, outcome: [UInt8], demand: AckDemand, token: WriteToken) {
-        let place = place(of: partition)
-        let changes = takeChanges(besides: partition)
-        endTurn()
-        guard !replicas.isEmpty else { return ended.append((token, .refused(.reignLost))) }
-        let (record, before) = record(changes.written, id: id, outcome: outcome, at: place)
-        if reviews[place].isServing {
-            replicas[place].wrote(record, behind: before, token: token, demand: demand, at: moment)
-        } else {
-            // The loop stalled between `route` and this call. The mark keeps a retry from running it again.
-            replicas[place].executed(record, behind: before)
-            ended.append((token, .refused(.reignLost)))
-        }
-        if !changes.dropped.isEmpty { replicas[place].dropped(changes.dropped) }
-        note(dirty: place)
-    }
-
-    package func structureAccess(of partition: PartitionID) -> StructureAccess {
-        reviews[place(of: partition)].grant.access(at: loop.now)
-    }
-
-    package func certainty(of partition: PartitionID) -> ReignCertainty {
-        reviews[place(of: partition)].grant.certainty
-    }
-
-    package func wantStructures(in partition: PartitionID) {
-        guard !replicas.isEmpty, replicas[place(of: partition)].wantStructures(at: moment) else { return }
-        note(dirty: place(of: partition))
-    }
-
-    package func commitDrops() {
-        guard shard.hasChanges else { return }
-        guard soloCount < reviews.count else { return shard.discardChanges() }
-        for part in shard.takeChanges().parts { log(part) }
-    }
-
-    /// The changes of one partition. Those of others are logged: they went by themselves, to make room for this.
-    private func takeChanges(besides partition: PartitionID) -> ShardChanges.Part {
-        var own = ShardChanges.Part(partition: partition)
-        for part in shard.takeChanges().parts {
-            if part.partition == partition { own = part } else { log(part) }
-        }
-        return own
-    }
-
-    private func log(_ part: ShardChanges.Part) {
-        guard !replicas.isEmpty else { return }
-        let place = place(of: part.partition)
-        replicas[place].dropped(part.written + part.dropped)
-        note(dirty: place)
-    }
-
-    /// Nil: see `wrote`. What is too much for one record goes `before` it: a copy may be seen to hold a part of it.
-    private func record(
-        _ entries: [ReplicaEntry], id: WriteID, outcome: [UInt8], at place: Int
-    ) -> (ReplicaRecord?, before: [ReplicaEntry]) {
-        if entries.isEmpty, ask(place, { $0.knows(id) }) {
-            return (ask(place) { repetition(of: id, $0, shard.store(of: $0.partition)) }, [])
-        }
-        let mark = WriteMark(id: id, executedAt: loop.now, outcome: outcome, touched: TouchedKey(entries))
-        guard entries.count > 1 else { return (ReplicaRecord(entries: entries, mark: mark), []) }
-        let last = ReplicaRecord.pieces(of: entries).last ?? []
-        return (ReplicaRecord(entries: last, mark: mark), entries.dropLast(last.count))
     }
 }

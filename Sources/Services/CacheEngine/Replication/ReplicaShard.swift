@@ -11,8 +11,8 @@ package protocol ReplicaShard: AnyObject {
     /// What has changed since the last call, but for what replication itself has applied.
     func takeChanges() -> ShardChanges
 
-    /// Forgets the changes without encoding them.
-    func discardChanges()
+    /// The same for durable groups. Other changes are forgotten without being encoded.
+    func takeDurableChanges() -> ShardChanges
 
     /// Whether `takeChanges` has something to give; cheap.
     var hasChanges: Bool { get }

@@ -47,10 +47,9 @@ extension ShardKeyspace: ReplicaShard {
         return box.contents.table.takeChanges()
     }
 
-    package func discardChanges() {
+    package func takeDurableChanges() -> ShardChanges {
         loop.assertInLoop()
-        box.contents.table.changes.clear()
-        box.contents.table.keepsJournals = false
+        return box.contents.table.takeDurableChanges()
     }
 
     /// Has `run` called on the loop whenever upkeep, or a removal of many entries, has left changes to be taken.

@@ -1,0 +1,168 @@
+package import Cluster
+import Reactor
+import Replication
+
+/// The shell around the `GroupCore` of one durable group, on the loop of its home partition. `ReplicaHost` hands it the
+/// group's requests.
+final class GroupHost {
+    enum Waiter {
+        case request(WriteToken)
+        /// Such as a keyspace event. It is dropped if its cause is not stored.
+        case effect(() -> Void)
+    }
+
+    private var core: GroupCore<Waiter>
+    private let partition: PartitionID
+    private unowned let replicas: ReplicaHost
+    private let keyspace: ShardKeyspace
+    private let log: any GroupLog
+    private let board: GroupBoard
+    private var willAdvance = false
+    private var wasServing = false
+    /// A request was told to wait.
+    private var hasParked = false
+    private var report = GroupReport()
+
+    /// Bytes of bookkeeping for one held reply.
+    private static let overhead = 128
+
+    init(
+        _ database: DatabaseID, in partition: PartitionID, _ replicas: ReplicaHost, _ keyspace: ShardKeyspace,
+        _ log: any GroupLog, _ board: GroupBoard
+    ) {
+        (core, self.partition, self.replicas) = (GroupCore(database), partition, replicas)
+        (self.keyspace, self.log, self.board) = (keyspace, log, board)
+    }
+
+    private var loop: EventLoop { replicas.loop }
+
+    // MARK: Requests
+
+    /// No copy may answer, so reads go the way of the home's writes (Group rule 1).
+    func route(hops: Int) -> ReplicaRoute {
+        let route = replicas.route(partition.home, isRead: false, hops: hops)
+        guard route == .execute else { return route }
+        guard !core.takesRequests else { return .execute }
+        (core.isWanted, hasParked) = (true, true)
+        advanceAtEndOfTurn()
+        return .wait
+    }
+
+    func answer(to id: WriteID, issuedAt: UInt64) -> RecentWrites.Answer {
+        core.recent.answer(to: id, issuedAt: issuedAt)
+    }
+
+    /// A request that changed nothing is logged too, or a late copy of it could run at the next primary.
+    func commit(_ changes: ShardChanges.Part, id: WriteID, outcome: [UInt8], token: WriteToken) {
+        let mark = WriteMark(id: id, executedAt: loop.now, outcome: outcome)
+        core.record(changes.written + changes.dropped, mark: mark, now: loop.monotonicNow)
+        hold(.request(token), bytes: outcome.count)
+    }
+
+    func log(_ changes: ShardChanges.Part) {
+        assert(changes.written.isEmpty, "only expiry changes a durable group outside of a commit")
+        core.record(changes.written + changes.dropped, now: loop.monotonicNow)
+        advanceAtEndOfTurn()
+    }
+
+    func hold(_ waiter: Waiter, bytes: Int) {
+        core.hold(waiter, bytes: bytes + Self.overhead)
+        advanceAtEndOfTurn()
+    }
+
+    // MARK: The log
+
+    /// The requests of one turn share a call.
+    func advanceAtEndOfTurn() {
+        guard !willAdvance else { return }
+        willAdvance = true
+        loop.atEndOfTurn { [self] in
+            guard !replicas.isClosed else { return }
+            lookAround()
+            willAdvance = false
+            if let call = core.nextCall(&keyspace.box.contents.table, now: loop.monotonicNow) { send(call) }
+            settle()
+        }
+    }
+
+    private func send(_ call: (ticket: UInt64, request: GroupRequest)) {
+        let host = LoopBound(self, on: loop)
+        log.call(core.database, call.request, on: loop) { [ticket = call.ticket] in host.value.answered(ticket, $0) }
+    }
+
+    private func answered(_ ticket: UInt64, _ answer: GroupAnswer?) {
+        guard !replicas.isClosed else { return }
+        lookAround()
+        let moment = Moment(monotonic: loop.monotonicNow, wall: loop.now)
+        core.answered(ticket, answer, &keyspace.box.contents.table, at: moment)
+        keyspace.box.contents.table.databases[core.database.index].isDiskShort = core.known?.isDiskShort == true
+        advanceAtEndOfTurn()
+        settle()
+    }
+
+    /// Tells the core of expired keys and of its home, and removes old keys that have moved in.
+    private func lookAround() {
+        let (home, old) = (partition.home, core.database.shown)
+        switch replicas.route(home, isRead: false) {
+        case .execute, .full:
+            core.home = .here(isWhole: replicas.structureAccess(of: home) == .open)
+            if core.known?.state.sealed ?? 0 == 0 {
+                if core.isNeeded(keyspace.box.contents.table) { replicas.wantStructures(in: home) }
+            } else if keyspace.box.contents.table.entries(of: old) > 0 {
+                _ = keyspace.shard.assumeIsolated { $0.clear(home, of: old) }
+            }
+        case .wait, .read: core.home = .unsure
+        case .forward: core.home = .away
+        }
+        replicas.commitDrops()
+    }
+
+    private func settle() {
+        if wasServing != (core.phase == .serving) {
+            wasServing.toggle()
+            if wasServing { breakWatches() } else { keyspace.box.contents.waitingRoom?.noteReignLost(partition) }
+        }
+        if case let new = core.report(keyspace.box.contents.table, now: loop.monotonicNow), new != report {
+            keyspace.account.keepElsewhere(new.bytesElsewhere - report.bytesElsewhere)
+            report = new
+            board[core.database] = new
+        }
+        for (waiter, copies) in core.takeEnded() {
+            switch waiter {
+            case .request(let token):
+                replicas.ended.append((token, copies.map { .held(copies: $0) } ?? .refused(.reignLost)))
+            case .effect(let run): if copies != nil { run() }
+            }
+        }
+        if hasParked, core.takesRequests {
+            hasParked = false
+            replicas.rerouted.append(partition)
+        }
+        replicas.tell()
+    }
+
+    /// A key that a client has watched as absent may have come and gone under another primary.
+    private func breakWatches() {
+        let now = keyspace.shard.assumeIsolated { $0.stamp() }.time
+        let place = keyspace.box.contents.table.place(of: core.database)
+        keyspace.box.contents.table.partitions.change(place) { $0.latestGone = now }
+    }
+}
+
+extension ReplicaHost {
+    /// Until this is called, requests for durable groups wait.
+    package func serveGroups(in keyspace: ShardKeyspace, log: any GroupLog, board: GroupBoard) {
+        for database in DatabaseID.allDurable {
+            guard let partition = database.partition, database.shown.index % loopCount == loop.index else { continue }
+            groups[partition] = GroupHost(database, in: partition, self, keyspace, log, board)
+        }
+    }
+
+    /// Runs `effect` once all changes of the database so far are stored, and never if they are not. Other databases
+    /// than durable ones have nothing to wait for. Not from within a command.
+    package func whenStored(in database: DatabaseID, bytes: Int, _ effect: @escaping () -> Void) {
+        guard database.isDurable, let partition = database.partition else { return effect() }
+        commitDrops()
+        groups[partition]?.hold(.effect(effect), bytes: bytes)
+    }
+}

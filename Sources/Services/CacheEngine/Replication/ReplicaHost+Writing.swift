@@ -1,0 +1,89 @@
+package import Cluster
+import Reactor
+package import Replication
+
+extension ReplicaHost: ReplicaService {
+    /// Replicates what a request has just changed in the shard, in the same turn in which `route` has said `execute`.
+    /// With nothing changed it waits for the copies of what came before: so does a request that is asked again and was
+    /// executed already.
+    package func commit(_ partition: PartitionID, id: WriteID, outcome: [UInt8], demand: AckDemand, token: WriteToken) {
+        let changes = takeChanges(besides: partition)
+        guard !partition.isDurable else {
+            return group(partition).commit(changes, id: id, outcome: outcome, token: token)
+        }
+        let place = place(of: partition)
+        endTurn()
+        guard !replicas.isEmpty else { return ended.append((token, .refused(.reignLost))) }
+        let (record, before) = record(changes.written, id: id, outcome: outcome, at: place)
+        if reviews[place].isServing {
+            replicas[place].wrote(record, behind: before, token: token, demand: demand, at: moment)
+        } else {
+            // The loop stalled between `route` and this call. The mark keeps a retry from running it again.
+            replicas[place].executed(record, behind: before)
+            ended.append((token, .refused(.reignLost)))
+        }
+        if !changes.dropped.isEmpty { replicas[place].dropped(changes.dropped) }
+        note(dirty: place)
+    }
+
+    package func confirm(_ partition: PartitionID, bytes: Int, token: WriteToken) {
+        commitDrops()
+        group(partition).hold(.request(token), bytes: bytes)
+    }
+
+    /// Of a request that `route` has let run.
+    func group(_ partition: PartitionID) -> GroupHost {
+        guard let group = groups[partition] else { preconditionFailure("\(partition) is not served here") }
+        return group
+    }
+
+    package func structureAccess(of partition: PartitionID) -> StructureAccess {
+        partition.isDurable ? .open : reviews[place(of: partition)].grant.access(at: loop.now)
+    }
+
+    package func certainty(of partition: PartitionID) -> ReignCertainty {
+        partition.isDurable ? .sure : reviews[place(of: partition)].grant.certainty
+    }
+
+    package func wantStructures(in partition: PartitionID) {
+        guard !replicas.isEmpty, replicas[place(of: partition)].wantStructures(at: moment) else { return }
+        note(dirty: place(of: partition))
+    }
+
+    package func commitDrops() {
+        guard shard.hasChanges else { return }
+        for part in (hasFollowers ? shard.takeChanges() : shard.takeDurableChanges()).parts { log(part) }
+    }
+
+    private var hasFollowers: Bool { soloCount < reviews.count }
+
+    /// The changes of one partition. Those of others are logged: they went by themselves, to make room for this.
+    private func takeChanges(besides partition: PartitionID) -> ShardChanges.Part {
+        var own = ShardChanges.Part(partition: partition)
+        for part in (!partition.isDurable || hasFollowers ? shard.takeChanges() : shard.takeDurableChanges()).parts {
+            if part.partition == partition { own = part } else { log(part) }
+        }
+        return own
+    }
+
+    private func log(_ part: ShardChanges.Part) {
+        guard !part.partition.isDurable else { return group(part.partition).log(part) }
+        guard !replicas.isEmpty else { return }
+        let place = place(of: part.partition)
+        replicas[place].dropped(part.written + part.dropped)
+        note(dirty: place)
+    }
+
+    /// Nil: see `wrote`. What is too much for one record goes `before` it: a copy may be seen to hold a part of it.
+    private func record(
+        _ entries: [ReplicaEntry], id: WriteID, outcome: [UInt8], at place: Int
+    ) -> (ReplicaRecord?, before: [ReplicaEntry]) {
+        if entries.isEmpty, ask(place, { $0.knows(id) }) {
+            return (ask(place) { repetition(of: id, $0, shard.store(of: $0.partition)) }, [])
+        }
+        let mark = WriteMark(id: id, executedAt: loop.now, outcome: outcome, touched: TouchedKey(entries))
+        guard entries.count > 1 else { return (ReplicaRecord(entries: entries, mark: mark), []) }
+        let last = ReplicaRecord.pieces(of: entries).last ?? []
+        return (ReplicaRecord(entries: last, mark: mark), entries.dropLast(last.count))
+    }
+}

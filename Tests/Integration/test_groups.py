@@ -1,0 +1,188 @@
+"""With `groups.durable`, databases 8 to 15 lose nothing that they have answered (docs/groups.md)."""
+import threading
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
+
+import pytest
+from job_groups import wait_until_settled
+from resp_client import OK, Error, NullArray, RESPConnection, encode
+from test_snapshot import folder
+from waiting import wait_until
+
+WRITES = [
+    ("SET", "text", "a" * 700_000), ("SET", "timed", 1, "PXAT", 4_000_000_000_000), ("SET", "gone", 1), ("DEL", "gone"),
+    ("RPUSH", "draft", *range(30_000)), ("LPOP", "draft", 7), ("RENAME", "draft", "list"), ("LSET", "list", 9, "x"),
+    ("HSET", "hash", *range(2_000)), ("HDEL", "hash", 2), ("SADD", "set", 1, 2), ("ZADD", "zset", *range(2_000)),
+    ("XADD", "stream", "1-1", "a", "b"), ("XGROUP", "CREATE", "stream", "g", 0), ("PFADD", "hll", "a", "b"),
+    ("XREADGROUP", "GROUP", "g", "c", "STREAMS", "stream", ">"), ("COPY", "zset", "copy"), ("ZPOPMIN", "copy"),
+    ("EVAL", "redis.call('RPUSH', 'list', 'lua') return redis.call('INCR', 'count')", 0),
+    ("MULTI",), ("INCR", "count"), ("LMOVE", "list", "list", "LEFT", "RIGHT"), ("EXEC",)]
+READS = [
+    ("MGET", "text", "gone", "count"), ("PEXPIRETIME", "timed"), ("LRANGE", "list", 0, -1), ("HGETALL", "hash"),
+    ("SMEMBERS", "set"), ("ZRANGE", "zset", 0, -1, "WITHSCORES"), ("ZCARD", "copy"), ("XRANGE", "stream", "-", "+"),
+    ("XPENDING", "stream", "g"), ("PFCOUNT", "hll"), ("DBSIZE",)]
+
+
+def durable(**more) -> dict:
+    return {"jobPartitions": 2, "groups": {"durable": True}} | more
+
+
+def group(node, number: int = 8) -> RESPConnection:
+    connection = RESPConnection(node.entry["resp"], timeout=60)
+    assert connection.call("SELECT", number) == OK
+    return connection
+
+
+def ask(node, *commands, number: int = 8) -> list:
+    """Once the group is served. No reply is an error."""
+    with group(node, number) as redis:
+        wait_until(lambda: isinstance(redis.call("DBSIZE"), int), f"database {number} is served", 60)
+        replies = [redis.call(*command) for command in commands]
+    assert not [reply for reply in replies if isinstance(reply, Error)]
+    return replies
+
+
+def primary(cluster, number: int = 8):
+    return cluster[cluster.running()[0].get("/v1/cluster/partitions")["partitions"][number]["primary"]]
+
+
+def crash_and_restart(cluster):
+    for node in cluster.nodes:
+        node.kill()
+    cluster.start()
+
+
+@pytest.fixture
+def three(start_cluster):
+    cluster = start_cluster(3, settings=durable())
+    cluster.wait_until_copied()
+    wait_until_settled(cluster.nodes)
+    ask(cluster["n1"])
+    return cluster
+
+
+@contextmanager
+def repeating(*steps):
+    """Calls each step again and again, on a thread of its own."""
+    is_over = threading.Event()
+
+    def repeat(step):
+        while not is_over.is_set():
+            step()
+
+    with ThreadPoolExecutor(len(steps)) as pool:
+        runs = [pool.submit(repeat, step) for step in steps]
+        try:
+            yield
+        finally:
+            is_over.set()
+            for run in runs:
+                run.result()
+
+
+@pytest.mark.parametrize("nodes, loops", [(1, 1), (1, 3), (3, 2)])
+def test_every_type_survives_a_crash_of_all_nodes(start_cluster, nodes, loops):
+    cluster = start_cluster(nodes, settings=durable(loops=loops))
+    first, last = cluster.nodes[0], cluster.nodes[-1]
+    before = {number: ask(first, *WRITES, *READS, number=number)[len(WRITES):] for number in (8, 15)}
+    ask(first, ("SET", "flushed", 1), ("FLUSHDB",), ("SET", "later", 1), number=9)
+    ask(first, ("SET", "moved", 1), ("MOVE", "moved", 9), number=0)
+    crash_and_restart(cluster)
+    assert {number: ask(last, *READS, number=number) for number in before} == before
+    assert sorted(ask(last, ("KEYS", "*"), number=9)[0]) == [b"later", b"moved"]
+    ask(last, ("MULTI",), ("FLUSHALL",), ("EXEC",), number=0)
+    crash_and_restart(cluster)
+    assert ask(first, ("DBSIZE",)) == [0]
+
+
+@pytest.mark.heavy
+@pytest.mark.parametrize("fault", ["kill", "stop", "pause"])
+def test_a_failover_loses_doubles_and_reorders_nothing(three, fault):
+    victim = primary(three)
+    replies = {node.id: [] for node in three.others(victim)}
+
+    def count(name: str):
+        with group(three[name]) as redis:
+            replies[name] += redis.pipeline(([("INCR", name)] * 9 + [("GET", name)]) * 3)
+
+    def wait_for_more():
+        goals = {name: len(each) + 600 for name, each in replies.items()}
+        wait_until(lambda: all(len(replies[name]) > goal for name, goal in goals.items()), "more replies", 60)
+
+    with repeating(*(lambda name=name: count(name) for name in replies)):
+        wait_for_more()
+        getattr(victim, fault)()
+        wait_for_more()
+        victim.resume() if fault == "pause" else victim.start()
+        wait_until(lambda: primary(three) is victim, "the group is back home", 60, interval=0.3)
+        wait_for_more()
+    for name, each in replies.items():
+        value, unknown = 0, 0
+        for place, reply in enumerate(each):
+            step = int(place % 10 < 9)
+            if isinstance(reply, Error):
+                unknown += step * (reply.code != "CLUSTERDOWN")
+            else:
+                assert value + step <= int(reply) <= value + step + unknown, each[max(0, place - 30):place + 30]
+                value, unknown = int(reply), unknown - (int(reply) - value - step)
+        assert ask(victim, ("GET", name)) == [b"%d" % value]
+
+
+@pytest.mark.heavy
+def test_a_failover_keeps_blocked_clients_and_breaks_a_watch(three):
+    victim = primary(three)
+    node = three.others(victim)[0]
+    with group(node) as worker, group(node) as watcher:
+        worker.send(encode("BLPOP", "queue", 0))
+        assert watcher.call("WATCH", "lock") == OK
+        ask(node, ("SET", "lock", 1), ("DEL", "lock"))
+        victim.kill()
+        ask(node, ("RPUSH", "queue", "job"))
+        assert worker.read() == [b"queue", b"job"]
+        assert watcher.pipeline([("MULTI",), ("SET", "lock", 2), ("EXEC",)])[-1] == NullArray
+
+
+@pytest.mark.heavy
+def test_a_script_that_stalls_its_node_runs_at_most_once(three):
+    script = """local function now() local time = redis.call('TIME') return time[1] + time[2] / 1e6 end
+        local start = now() while now() < start + 1.8 do end return redis.call('INCR', 'runs')"""
+    node = three.others(primary(three))[0]
+    with group(node) as redis:
+        reply = redis.call("EVAL", script, 0)
+    assert reply == 1 or b"may have taken effect" in reply.text
+    assert ask(node, ("GET", "runs"))[0] in ([b"1"] if reply == 1 else [b"1", None])
+
+
+@pytest.mark.heavy
+def test_a_primary_without_a_majority_answers_and_announces_nothing(three):
+    node = primary(three)
+    announce = "redis.call('SET', ARGV[1], 1) redis.call('PUBLISH', 'news', ARGV[1])"
+    with group(node) as redis, group(node) as listener:
+        assert redis.call("CONFIG", "SET", "notify-keyspace-events", "E$") == OK
+        listener.call("PSUBSCRIBE", "*")
+        ask(node, ("EVAL", announce, 0, "stored"))
+        assert {tuple(listener.read()[2:]) for _ in range(2)} == {(b"news", b"stored"), (b"__keyevent@8__:set", b"stored")}
+        for other in three.others(node):
+            other.pause()
+        assert isinstance(redis.call("EVAL", announce, 0, "unsure"), Error)
+        assert {reply.code for reply in redis.pipeline([("GET", "stored"), ("SETNX", "stored", 2)])} == {"CLUSTERDOWN"}
+        assert listener.call("PING") == [b"pong", b""]
+    for other in three.others(node):
+        other.resume()
+    assert ask(node, ("GET", "stored")) == [b"1"]
+
+
+@pytest.mark.heavy
+def test_the_log_of_a_small_queue_is_compacted(start_cluster):
+    cluster = start_cluster(1, settings=durable())
+    node = cluster["n1"]
+    before = ask(node, *WRITES, *READS)[len(WRITES):]
+    turn = [("RPUSH", "queue", "x" * 200_000), ("RENAME", "list", "away"), ("LPOP", "queue"), ("RENAME", "away", "list")]
+    ask(node, *turn * 80)
+
+    def size() -> int:
+        return sum(file.stat().st_size for file in (folder(node) / "jobs").rglob("*"))
+
+    wait_until(lambda: size() < 16 << 20, "the 60 MB of changes are gone from the disk", 90, interval=0.5)
+    crash_and_restart(cluster)
+    assert ask(node, *READS) == before
