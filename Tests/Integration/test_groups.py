@@ -4,8 +4,11 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 
 import pytest
+from cluster import tribe
 from job_groups import wait_until_settled
 from resp_client import OK, Error, NullArray, RESPConnection, encode
+from test_cache_restarts import saving
+from test_jobs_space import MIB, size
 from test_snapshot import folder
 from waiting import wait_until
 
@@ -43,7 +46,9 @@ def ask(node, *commands, number: int = 8) -> list:
 
 
 def primary(cluster, number: int = 8):
-    return cluster[cluster.running()[0].get("/v1/cluster/partitions")["partitions"][number]["primary"]]
+    asked = cluster.running()[0]
+    return cluster[wait_until(lambda: asked.get("/v1/cluster/partitions")["partitions"][number]["primary"],
+                              f"database {number} has a primary", 60)]
 
 
 def crash_and_restart(cluster):
@@ -161,7 +166,7 @@ def test_a_primary_without_a_majority_answers_and_announces_nothing(three):
         assert redis.call("CONFIG", "SET", "notify-keyspace-events", "E$") == OK
         listener.call("PSUBSCRIBE", "*")
         ask(node, ("EVAL", announce, 0, "stored"))
-        assert {tuple(listener.read()[2:]) for _ in range(2)} == {(b"news", b"stored"), (b"__keyevent@8__:set", b"stored")}
+        assert dict(listener.read()[2:] for _ in range(2)) == {b"news": b"stored", b"__keyevent@8__:set": b"stored"}
         for other in three.others(node):
             other.pause()
         assert isinstance(redis.call("EVAL", announce, 0, "unsure"), Error)
@@ -177,12 +182,60 @@ def test_the_log_of_a_small_queue_is_compacted(start_cluster):
     cluster = start_cluster(1, settings=durable())
     node = cluster["n1"]
     before = ask(node, *WRITES, *READS)[len(WRITES):]
-    turn = [("RPUSH", "queue", "x" * 200_000), ("RENAME", "list", "away"), ("LPOP", "queue"), ("RENAME", "away", "list")]
+    turn = [("RPUSH", "queue", "x" * 200_000), ("RENAME", "list", "to"), ("LPOP", "queue"), ("RENAME", "to", "list")]
     ask(node, *turn * 80)
-
-    def size() -> int:
-        return sum(file.stat().st_size for file in (folder(node) / "jobs").rglob("*"))
-
-    wait_until(lambda: size() < 16 << 20, "the 60 MB of changes are gone from the disk", 90, interval=0.5)
+    wait_until(lambda: 0 < size(folder(node)) < 16 * MIB, "the 60 MB of changes are gone", 90, interval=0.5)
     crash_and_restart(cluster)
     assert ask(node, *READS) == before
+
+
+@pytest.mark.heavy
+def test_a_snapshot_moves_in_whole_despite_a_crash_and_only_once(start_cluster):
+    cluster = start_cluster(1, settings=saving("256MiB"))
+    node = cluster["n1"]
+    bulk = [("SET", number, "x" * 500_000) for number in range(100)]
+    before = ask(node, *bulk, *WRITES, *READS)[-len(READS):]
+    assert node.stop() == 0
+    snapshot = (folder(node) / "snapshot").read_bytes()
+    cluster.give_settings(node, groups={"durable": True})
+    node.start()
+    wait_until(lambda: size(folder(node)) > 2 * MIB, "the keys begin to move", 30, 0.002)
+    crash_and_restart(cluster)
+    assert ask(node, *READS, ("DEL", "text")) == [*before, 1]
+    node.kill()
+    (folder(node) / "snapshot").write_bytes(snapshot)
+    cluster.start()
+    assert ask(node, ("EXISTS", "text", *range(100))) == [100]
+
+
+def is_refused(node, number: int = 8) -> bool:
+    with group(node, number) as redis:
+        reply = redis.call("RPUSH", "queue", "x" * 50_000)
+    assert not isinstance(reply, Error) or reply.code == "OOM"
+    return isinstance(reply, Error)
+
+
+@pytest.mark.heavy
+def test_memory_counts_groups_of_other_nodes_and_a_full_queue_can_be_drained_after_a_failover(three):
+    victim = primary(three)
+    node = three.others(victim)[0]
+    elsewhere = next(number for number in range(9, 16) if primary(three, number) is not victim)
+    ask(node, ("SET", "a", 1), number=elsewhere)
+    length = next(count for count in range(1_000) if is_refused(node))
+    wait_until(lambda: is_refused(node, elsewhere), "another primary refuses too", 20, 0.5)
+    victim.kill()
+    assert ask(node, *[("LPOP", "queue")] * (length + 1)).index(None) == length
+    assert not is_refused(node)
+
+
+def test_a_disk_below_its_reserve_refuses_additions_but_not_pops(start_cluster):
+    cluster = start_cluster(1, settings=durable())
+    node = cluster["n1"]
+    ask(node, ("RPUSH", "queue", "first", "second"))
+    cluster.give_settings(node, generation=2, jobs={"diskReserve": 1 << 49})
+    assert tribe("reload", "--url", node.url).returncode == 0
+    wait_until(lambda: is_refused(node), "additions are refused", 20, 0.2)
+    assert ask(node, ("LPOP", "queue")) == [b"first"]
+    cluster.give_settings(node, generation=3)
+    assert tribe("reload", "--url", node.url).returncode == 0
+    wait_until(lambda: not is_refused(node), "additions work again", 30, 0.2)

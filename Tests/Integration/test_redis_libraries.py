@@ -14,7 +14,9 @@ import upstash_redis
 from cluster import Cluster
 from resp_client import OK, RESPConnection
 from servers import REPOSITORY, Server
+from test_groups import ask, crash_and_restart
 from upstash_ratelimit import FixedWindow, Ratelimit, SlidingWindow, TokenBucket
+from waiting import wait_until
 
 pytestmark = pytest.mark.full
 
@@ -102,6 +104,11 @@ def three_nodes():
     yield from running(DefaultCluster(3))
 
 
+@pytest.fixture(scope="module")
+def durable_nodes():
+    yield from running(DefaultCluster(3, {"groups": {"durable": True}}))
+
+
 def check(library: Library, cluster: Cluster, path: str):
     """The worker and the program that enqueues use different nodes, if there are several."""
     first, last = cluster.nodes[0].resp_port, cluster.nodes[-1].resp_port
@@ -132,6 +139,29 @@ def test_a_library_works_on_one_node_with_default_settings(one_node, name):
 @pytest.mark.parametrize("name", LIBRARIES)
 def test_a_library_works_on_three_nodes_in_database_8(three_nodes, name):
     check(LIBRARIES[name], three_nodes, "/8")
+
+
+@pytest.mark.parametrize("name", LIBRARIES)
+def test_a_library_works_in_a_durable_group(durable_nodes, name):
+    check(LIBRARIES[name], durable_nodes, "/8")
+
+
+@pytest.mark.parametrize("name, done", [
+    ("sidekiq", ("LRANGE", "results", 0, -1)), ("bullmq", ("ZRANGE", "bull:sums:completed", 0, -1))])
+def test_a_library_runs_every_job_after_a_crash_of_all_nodes(durable_nodes, name, done):
+    library, node, count = LIBRARIES[name], durable_nodes["n1"], 300
+    ask(node, ("FLUSHDB",))
+    worker = Worker(library, f"redis://127.0.0.1:{node.resp_port}/8")
+    subprocess.run([worker.interpreter, PROGRAMS / library.program, "enqueue", str(count)], env=worker.environment(),
+                   timeout=90, check=True)
+    crash_and_restart(durable_nodes)
+    worker.start()
+    try:
+        wait_until(lambda: len(set(ask(node, done)[0])) == count, "every job has run", 90, 0.2)
+        assert len(ask(node, done)[0]) == count
+    finally:
+        worker.kill()
+        worker.discard()
 
 
 @pytest.mark.parametrize("name", ["sidekiq", "huey"])

@@ -59,10 +59,10 @@ extension CacheService {
             starts.
             """),
         Setting(
-            "groups.durable", \.wantsDurableGroups, .boolean, .live,
+            "groups.durable", \.wantsDurableGroups, .boolean, .restart,
             """
-            Databases 8 to 15 answer a change only once a majority of nodes has synced it. Takes effect when all nodes \
-            have it, and cannot be switched off again. `tribe dev` ignores it.
+            Experimental, and one way: databases 8 to 15 answer a change only once a majority of nodes has synced it. \
+            All nodes need the same value. `tribe dev` ignores it.
             """),
     ]
 }

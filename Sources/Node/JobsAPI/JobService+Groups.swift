@@ -13,9 +13,9 @@ extension JobService: GroupLog {
         let partition = JobPartitionID(rawValue: .init(Int(call.group) % begin.settings.jobPartitions))
         // Epochs and numbers make a repeat harmless, so there is no request id.
         let work: JobCalls.Work = request.isChange ? .command(.group(call), id: nil) : .query(.group(call))
-        begin({ _ in work }, partition, loop, GroupRequest.time) { reply in
-            guard case .answer(.group(let answer)) = reply else { return completion(nil) }
-            completion(answer)
+        let finish: @Sendable (JobReply) -> Void = { reply in
+            if case .answer(.group(let answer)) = reply { completion(answer) } else { completion(nil) }
         }
+        begin({ _ in work }, partition, loop, GroupRequest.time, finish)
     }
 }

@@ -46,4 +46,14 @@ async def produce():
         await part.close()
 
 
-asyncio.run(work() if sys.argv[1:] == ["worker"] else produce())
+async def enqueue(count):
+    queue = Queue("sums", OPTIONS)
+    for number in range(count):
+        await queue.add("add", [number], {"delay": 100 * (number % 2)})
+    await queue.close()
+
+
+if sys.argv[1:2] == ["enqueue"]:
+    asyncio.run(enqueue(int(sys.argv[2])))
+else:
+    asyncio.run(work() if sys.argv[1:] == ["worker"] else produce())

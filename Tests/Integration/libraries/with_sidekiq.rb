@@ -40,7 +40,9 @@ def wait_until
   value
 end
 
-if $PROGRAM_NAME == __FILE__
+if ARGV.first == "enqueue"
+  Integer(ARGV.last).times { |number| Add.perform_async("backlog", number) }
+elsif $PROGRAM_NAME == __FILE__
   Add.perform_async("sum", 2, 3)
   Add.set(queue: "urgent").perform_async("urgent", 4, 5)
   Add.perform_in(0.2, "delayed", 3, 4)

@@ -33,6 +33,7 @@ SCENARIOS = {
     "job-failover": "job_failover.run",
     "push": "push.run",
     "structures": "structures.run",
+    "groups": "groups.run",
 }
 
 

@@ -89,9 +89,9 @@ def fill(nodes: list[ClusterMember], keys: list[str]) -> list[Operation]:
     return written
 
 
-def add_node(stage: Stage) -> ClusterMember:
+def add_node(stage: Stage, fourth: ClusterMember | None = None) -> ClusterMember:
     """It is started with the new file, which is then given to n1 alone."""
-    fourth = ClusterMember("n4")
+    fourth = fourth or ClusterMember("n4")
     stage.cluster.add(fourth)
     stage.cluster.give_settings(fourth)
     fourth.start()

@@ -3,7 +3,7 @@ package import Reactor
 /// Stores the changes of durable groups on a majority of disks, and shuts out earlier primaries (docs/groups.md).
 /// The job plane provides it, and sees only bytes.
 package protocol GroupLog: Sendable {
-    /// Calls `completion` once, later, on `loop`. Nil: the request was refused, or had no answer in `GroupRequest.time`.
+    /// Calls `completion` once, later, on `loop`. Nil: refused, or no answer in `GroupRequest.time`.
     func call(
         _ group: DatabaseID, _ request: GroupRequest, on loop: EventLoop,
         completion: @escaping @Sendable (GroupAnswer?) -> Void)

@@ -1,0 +1,181 @@
+"""A counter, a lock, a list and a script in durable database 8, used at every node under one fault after another."""
+import itertools
+import random
+import threading
+import time
+from collections import Counter
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+from functools import partial
+
+from cluster import ClusterMember
+from job_groups import groups, wait_until_settled
+from network import Network
+from report import Target
+from resp_client import OK
+
+from chaos import growth, results, view
+from chaos.group_ledger import CounterLedger, Sight, overlap_count
+from chaos.jobs import Fault, cut_off, kill, stop
+from chaos.list_ledger import ListLedger, Outcome
+from chaos.results import Check, NotShown
+from chaos.stage import Stage, network_fault, say
+from chaos.structures import AWAY_SECONDS, GROUP, Client
+
+SETTINGS = {"groups": {"durable": True}, "jobPartitions": 1}
+ROUNDS = 4
+PAUSE_SECONDS = 0.005
+RELEASE = "if redis.call('GET', KEYS[1]) == ARGV[1] then return redis.call('DEL', KEYS[1]) end return 0"
+# Its result differs from zero if any run was applied in part. The ballast keeps compactions going.
+TAKE = """redis.call('SET', 'ballast', string.rep('x', 4000))
+    if redis.call('LMOVE', 'waiting', 'taken', 'LEFT', 'RIGHT') then redis.call('INCR', 'takings') end
+    return redis.call('LLEN', 'taken') - (redis.call('GET', 'takings') or 0)"""
+
+
+class Traffic:
+    def __init__(self) -> None:
+        self.counter, self.queue = CounterLedger(), ListLedger()
+        self.holds: list[tuple[float, float]] = []
+        self.differences: list[object] = []
+        self.serials = itertools.count()
+        self.wrong: list[str] = []
+        self.end = threading.Event()
+
+    def steps(self) -> list[Callable[[Client], None]]:
+        return [partial(self.count, "INCR"), partial(self.count, "GET"), self.lock, self.push, self.take]
+
+    def repeat(self, node: ClusterMember, step: Callable[[Client], None]) -> None:
+        client = Client(node, GROUP, self.wrong)
+        while not self.end.wait(PAUSE_SECONDS):
+            step(client)
+        client.close()
+
+    def count(self, command: str, client: Client) -> None:
+        began = time.monotonic()
+        outcome, reply = client.call(command, "counter")
+        if outcome is Outcome.DONE:
+            value = int(reply) if isinstance(reply, int | bytes) else 0
+            self.counter.sights.append(Sight(began, time.monotonic(), value, command == "INCR"))
+        elif outcome is Outcome.UNKNOWN and command == "INCR":
+            self.counter.unknown.append(began)
+
+    def lock(self, client: Client) -> None:
+        """The lock never expires. A client releases any earlier token of its own that it finds."""
+        token = f"{client.node.id} {next(self.serials)}"
+        if client.call("SET", "lock", token, "NX")[1] == OK:
+            granted = time.monotonic()
+            # The reply comes late if a fault begins, so the lock is held through the failover.
+            time.sleep(10 * PAUSE_SECONDS)
+            outcome, holder = client.call("GET", "lock")
+            if outcome is Outcome.DONE and holder != token.encode():
+                self.wrong.append(f"{token} has lost the lock to {holder!r}")
+            self.holds.append((granted, time.monotonic()))
+        holder = client.call("GET", "lock")[1]
+        if isinstance(holder, bytes) and holder.startswith(client.node.id.encode()):
+            client.call("EVAL", RELEASE, 1, "lock", holder)
+
+    def push(self, client: Client) -> None:
+        element = b"%d" % next(self.serials)
+        self.queue.note_push(element, client.call("RPUSH", "waiting", element)[0])
+
+    def take(self, client: Client) -> None:
+        outcome, difference = client.call("EVAL", TAKE, 0)
+        if outcome is Outcome.DONE:
+            self.differences.append(difference)
+
+    def read_back(self, node: ClusterMember) -> None:
+        client = Client(node, GROUP, self.wrong)
+        for key in ("waiting", "taken"):
+            elements = client.call("LRANGE", key, 0, -1)[1]
+            self.queue.popped += elements if isinstance(elements, list) else []
+        self.count("GET", client)
+        client.close()
+
+
+def run(is_short: bool) -> tuple[str, bool]:
+    rounds = 1 if is_short else ROUNDS
+    faults: dict[str, Fault] = {"killed": kill, "stopped": stop}
+    if (obstacle := network_fault()) is not None:
+        with Stage(settings=SETTINGS) as stage:
+            return play(stage, rounds, faults, None, NotShown("a node that is cut off", obstacle))
+    with Network(4) as network, Stage(network, SETTINGS) as stage:
+        return play(stage, rounds, faults | {"cut off": partial(cut_off, network, stage.nodes)}, network)
+
+
+def play(stage: Stage, rounds: int, faults: dict[str, Fault], network: Network | None,
+         *not_shown: NotShown) -> tuple[str, bool]:
+    traffic = Traffic()
+    places = list(itertools.product(stage.nodes, traffic.steps()))
+    with ThreadPoolExecutor(len(places)) as threads:
+        clients = [threads.submit(traffic.repeat, *place) for place in places]
+        try:
+            repairs = [recover(stage, traffic)]
+            for number in range(rounds):
+                for kind, fault in faults.items():
+                    # The group's primary and the leader of its log in turn.
+                    first = stage.nodes[0]
+                    victim = groups(first)[0]["leader"] if number % 2 else view.look(first).primaries[GROUP]
+                    say(f"{victim} {kind}")
+                    fault(stage.cluster[str(victim)], AWAY_SECONDS[kind])
+                    repairs.append(recover(stage, traffic))
+                kill_all(stage)
+                repairs.append(recover(stage, traffic))
+            replace_primary(stage, network)
+            repairs.append(recover(stage, traffic))
+        finally:
+            traffic.end.set()
+    for client in clients:
+        client.result()
+    traffic.read_back(stage.nodes[0])
+    heading = (f"{len(repairs) - 1} faults; {len(traffic.counter.sights):,} increments and reads, "
+               f"{len(traffic.holds):,} locks, {len(traffic.queue.acknowledged):,} pushes and "
+               f"{len(traffic.differences):,} scripts.")
+    return results.told([results.worst(repairs), *judge(traffic), *not_shown], heading)
+
+
+def recover(stage: Stage, traffic: Traffic) -> Check:
+    stage.cluster.wait_until_well(30)
+    wait_until_settled(stage.nodes)
+    if not (home := stage.until_home("every partition at home after a fault")).is_met:
+        return home
+    goal = len(traffic.queue.acknowledged) + 300
+    return stage.until(lambda: len(traffic.queue.acknowledged) > goal, "300 more pushes after a fault", 30)
+
+
+def kill_all(stage: Stage) -> None:
+    say("all killed")
+    for node in stage.nodes:
+        node.kill()
+    for node in random.sample(stage.nodes, len(stage.nodes)):
+        node.start()
+
+
+def replace_primary(stage: Stage, network: Network | None) -> None:
+    """A fourth node joins, and the one that has served the group leaves."""
+    old = stage.cluster[view.look(stage.nodes[0]).primaries[GROUP]]
+    say(f"{old.id} replaced")
+    growth.add_node(stage, ClusterMember("n4", {"host": network.address(4)}, network.inside(4)) if network else None)
+    stage.until_home("four nodes")
+    try:
+        growth.remove_node(stage, old)
+        stage.until_home("three nodes")
+        wait_until_settled(stage.nodes)
+    finally:
+        old.kill()
+        old.discard()
+
+
+def judge(traffic: Traffic) -> list[Check]:
+    for text, count in Counter(traffic.wrong).most_common(results.FINDINGS_TOLD_MAX):
+        say(f"  {count} times: {text}")
+    counter, queue = traffic.counter, traffic.queue
+    findings = {
+        "stale reads and lost increments": len(counter.stale()) + counter.repeated_count(),
+        "values above the increments sent": len(counter.excess()),
+        "locks with two holders": overlap_count(traffic.holds),
+        "elements lost or doubled": len(queue.lost()) + len(queue.doubled()),
+        "elements there although their push was refused": len(queue.invented()),
+        "scripts that saw another one half applied": sum(difference != 0 for difference in traffic.differences),
+        "answers that no fault explains": len(traffic.wrong)}
+    return [Target("locks granted", len(traffic.holds), 10),
+            *(Target(what, count, 0, True) for what, count in findings.items())]
