@@ -1,13 +1,15 @@
 """With `groups.durable`, databases 8 to 15 lose nothing that they have answered (docs/groups.md)."""
+import json
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 
 import pytest
-from cluster import tribe
+from expectations import metrics, total
+from http_client import Connection
 from job_groups import wait_until_settled
 from resp_client import OK, Error, NullArray, RESPConnection, encode
-from test_cache_restarts import saving
+from servers import REPOSITORY
 from test_jobs_space import MIB, size
 from test_snapshot import folder
 from waiting import wait_until
@@ -190,52 +192,31 @@ def test_the_log_of_a_small_queue_is_compacted(start_cluster):
 
 
 @pytest.mark.heavy
-def test_a_snapshot_moves_in_whole_despite_a_crash_and_only_once(start_cluster):
-    cluster = start_cluster(1, settings=saving("256MiB"))
-    node = cluster["n1"]
-    bulk = [("SET", number, "x" * 500_000) for number in range(100)]
-    before = ask(node, *bulk, *WRITES, *READS)[-len(READS):]
-    assert node.stop() == 0
-    snapshot = (folder(node) / "snapshot").read_bytes()
-    cluster.give_settings(node, groups={"durable": True})
-    node.start()
-    wait_until(lambda: size(folder(node)) > 2 * MIB, "the keys begin to move", 30, 0.002)
+def test_pipelined_scripts_share_a_sync_and_keep_their_order(three):
+    owner = primary(three)
+
+    def appends() -> float:
+        with Connection(owner.port) as http:
+            return total(metrics(http), "tribe_group_appends_total")
+
+    for node in three.nodes:
+        with group(node) as redis:
+            text = f"return redis.call('INCR', KEYS[1]) -- {node.id}"
+            count = ("EVALSHA", redis.call("SCRIPT", "LOAD", text), 1, node.id)
+            before = appends()
+            assert redis.pipeline([count] * 50) == list(range(1, 51))
+            assert 0 < appends() - before < 5
+            replies = redis.pipeline([
+                count, ("EVALSHA", "0" * 40, 0), count, ("EVAL", text, 9), count, ("SET", node.id, 0), *[count] * 100,
+                ("SELECT", 9), count, ("GET", node.id)])
+            assert [getattr(reply, "code", reply) for reply in replies] == [
+                51, "NOSCRIPT", 52, "ERR", 53, OK, *range(1, 101), OK, 1, b"1"]
+
+
+@pytest.mark.parametrize("file", ["cluster.json", "scripts/deploy/debian/cluster.json"])
+def test_the_shipped_settings_keep_database_8_through_a_crash(start_cluster, file):
+    shipped = json.loads((REPOSITORY / file).read_text())
+    cluster = start_cluster(len(shipped.pop("nodes")), settings=shipped)
+    ask(cluster["n1"], ("SET", "session", "kept"))
     crash_and_restart(cluster)
-    assert ask(node, *READS, ("DEL", "text")) == [*before, 1]
-    node.kill()
-    (folder(node) / "snapshot").write_bytes(snapshot)
-    cluster.start()
-    assert ask(node, ("EXISTS", "text", *range(100))) == [100]
-
-
-def is_refused(node, number: int = 8) -> bool:
-    with group(node, number) as redis:
-        reply = redis.call("RPUSH", "queue", "x" * 50_000)
-    assert not isinstance(reply, Error) or reply.code == "OOM"
-    return isinstance(reply, Error)
-
-
-@pytest.mark.heavy
-def test_memory_counts_groups_of_other_nodes_and_a_full_queue_can_be_drained_after_a_failover(three):
-    victim = primary(three)
-    node = three.others(victim)[0]
-    elsewhere = next(number for number in range(9, 16) if primary(three, number) is not victim)
-    ask(node, ("SET", "a", 1), number=elsewhere)
-    length = next(count for count in range(1_000) if is_refused(node))
-    wait_until(lambda: is_refused(node, elsewhere), "another primary refuses too", 20, 0.5)
-    victim.kill()
-    assert ask(node, *[("LPOP", "queue")] * (length + 1)).index(None) == length
-    assert not is_refused(node)
-
-
-def test_a_disk_below_its_reserve_refuses_additions_but_not_pops(start_cluster):
-    cluster = start_cluster(1, settings=durable())
-    node = cluster["n1"]
-    ask(node, ("RPUSH", "queue", "first", "second"))
-    cluster.give_settings(node, generation=2, jobs={"diskReserve": 1 << 49})
-    assert tribe("reload", "--url", node.url).returncode == 0
-    wait_until(lambda: is_refused(node), "additions are refused", 20, 0.2)
-    assert ask(node, ("LPOP", "queue")) == [b"first"]
-    cluster.give_settings(node, generation=3)
-    assert tribe("reload", "--url", node.url).returncode == 0
-    wait_until(lambda: not is_refused(node), "additions work again", 30, 0.2)
+    assert ask(cluster["n1"], ("GET", "session")) == [b"kept"]

@@ -6,6 +6,7 @@ import bench_cluster
 import bench_connections
 import bench_count
 import bench_forwarding
+import bench_groups
 import bench_http
 import bench_jobs
 import bench_memory
@@ -23,7 +24,8 @@ from servers import raise_descriptor_limit
 BENCHES = {"http": bench_http, "resp": bench_resp, "upstash": bench_upstash, "memory": bench_memory,
            "connections": bench_connections, "tls": bench_tls, "cluster": bench_cluster, "jobs": bench_jobs,
            "snapshot": bench_snapshot, "page": bench_page, "services": bench_services,
-           "forwarding": bench_forwarding, "count": bench_count, "push": bench_push, "types": bench_types}
+           "forwarding": bench_forwarding, "count": bench_count, "push": bench_push, "types": bench_types,
+           "groups": bench_groups}
 
 
 def parse_arguments() -> argparse.Namespace:

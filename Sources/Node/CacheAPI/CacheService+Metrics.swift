@@ -7,7 +7,9 @@ extension CacheService {
     package nonisolated func gather(on loop: EventLoop, completion: @escaping @Sendable ([MetricFamily]) -> Void) {
         begin.group.gather(on: loop) { [self] loop in
             let shard = directory.shards[loop.index].assumeIsolated { $0.statistics }
-            let own = loop.index == 0 ? assumeIsolated { Self.snapshots($0.snapshotStatistics) + [$0.conditions] } : []
+            let own =
+                loop.index == 0
+                ? assumeIsolated { Self.snapshots($0.snapshotStatistics) + $0.groupFigures + [$0.conditions] } : []
             return (shard: shard, families: own)
         } completion: { [directory] readings in
             let shards = readings.map(\.shard)

@@ -59,10 +59,10 @@ extension CacheService {
             starts.
             """),
         Setting(
-            "groups.durable", \.wantsDurableGroups, .boolean, .restart,
+            "groups.durable", \.wantsDurableGroups, .boolean, .live,
             """
-            Experimental, and one way: databases 8 to 15 answer a change only once a majority of nodes has synced it. \
-            All nodes need the same value. `tribe dev` ignores it.
+            Databases 8 to 15 answer a change only once a majority of nodes has synced it. \
+            It takes effect once all nodes have it, and cannot be undone. `tribe dev` ignores it.
             """),
     ]
 }

@@ -8,6 +8,7 @@ import Web
 extension CacheService {
     /// Seconds after a start for which an incomplete snapshot is reported.
     private static let lossNoticeTime = 3_600
+    private static let keptWarningPercent = 90
 
     package var warnings: [String] {
         var warnings: [String] = []
@@ -23,17 +24,28 @@ extension CacheService {
         if case let count = orphanCount, count > 0 {
             warnings.append("serves \(count) partitions whose newest data may be only on nodes that are away")
         }
-        return warnings
+        if isKeptNearlyFull {
+            warnings.append(
+                "has used over \(Self.keptWarningPercent)% of its memory for never-evicted entries, and refuses "
+                    + "additions with OOM when that is full: remove keys, or raise cache.memory")
+        }
+        return warnings + groupWarnings
     }
 
     /// The alert `cache-at-risk` watches these.
     var conditions: MetricFamily {
         var family = MetricFamily.conditions
         family.add(orphanCount > 0 ? 1 : 0, ("name", "copies_away"))
+        family.add(isKeptNearlyFull ? 1 : 0, ("name", "kept_memory_full"))
+        family.add(hasGroupTrouble ? 1 : 0, ("name", "group_refuses"))
         guard let snapshotStatistics else { return family }
         family.add(snapshotStatistics.isFailing ? 1 : 0, ("name", "snapshot_failed"))
         family.add(recentLoss == nil ? 0 : 1, ("name", "snapshot_incomplete"))
         return family
+    }
+
+    private var isKeptNearlyFull: Bool {
+        directory.account.kept > directory.account.keptMax / 100 * Self.keptWarningPercent
     }
 
     private var orphanCount: Int { replication?.orphanCount ?? 0 }

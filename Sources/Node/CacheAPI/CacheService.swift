@@ -14,6 +14,8 @@ package actor CacheService: NodeService {
     let begin: ServiceStart
     /// Nil: the node has no data directory.
     private var snapshots: SnapshotKeeper?
+    /// Nil: the node has no peer port.
+    private(set) var groupSwitch: GroupSwitchKeeper?
 
     /// Set once, if the node has a peer port. Outside the isolation, so that forwarded requests don't enter the actor.
     private let attachedReplication = AtomicLazyReference<NodeReplication>()
@@ -25,7 +27,7 @@ package actor CacheService: NodeService {
     /// Invalidates tags on all nodes.
     private(set) lazy var tags = makeTagInvalidator()
 
-    package static let questions: [PeerQuestion] = [.hotKeys, .clock, .invalidate]
+    package static let questions: [PeerQuestion] = [.hotKeys, .clock, .invalidate, .groups]
     package static let messages: [FrameType] = [.exchange, .replication, .records, .state, .tags]
 
     package init(_ start: ServiceStart) throws {
@@ -50,8 +52,7 @@ package actor CacheService: NodeService {
         if let replication {
             replication.start()
             cluster.watch(replication)
-            node.live.hasDurableGroups = settings.wantsDurableGroups
-            if settings.wantsDurableGroups { replication.serveGroups() }
+            groupSwitch = GroupSwitchKeeper(begin, cluster, whenComplete: replication.serveGroups)
         }
         snapshots = begin.dataDirectory.map {
             SnapshotKeeper(node, $0, isDue: kept.isDamaged, logger: begin.logger)
@@ -74,10 +75,12 @@ package actor CacheService: NodeService {
         if settings.eviction != self.settings.eviction { cluster.node.adopt(settings.eviction) }
         self.settings = settings
         snapshots?.adopt(settings.snapshotInterval)
+        groupSwitch?.adopt(settings)
     }
 
     package func clusterChanged(_ view: ClusterView) {
         if view.partitions.isFilled { snapshots?.noteFilled() }
+        groupSwitch?.review()
     }
 
     package func answer(
@@ -86,6 +89,8 @@ package actor CacheService: NodeService {
     ) {
         if question == .hotKeys {
             HotKeyReport.answerPeer(directory, prefix: payload, completion: completion)
+        } else if question == .groups {
+            completion(groupSwitch?.answer(payload, from: peer.id) ?? [])
         } else if question == .invalidate {
             invalidate(question.payload + payload, completion: completion)
         } else {
@@ -109,7 +114,10 @@ package actor CacheService: NodeService {
         replication?.unsent(payload, to: peer)
     }
 
-    package func lost(_ peer: NodeID) { replication?.lost(peer) }
+    package func lost(_ peer: NodeID) {
+        replication?.lost(peer)
+        groupSwitch?.lost(peer)
+    }
 
     package func stop() async {
         guard let snapshots else { return }

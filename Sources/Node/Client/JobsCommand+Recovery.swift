@@ -87,6 +87,10 @@ extension JobsCommand {
                     let lost = document.root.member("lost")?.integer(as: Int.self)
                 else { return Terminal.print(json: answer.body) }
                 HostProcess.writeToStandardOutput("\(salvaged) jobs salvaged, \(lost) lost\n")
+                guard var numbers = document.root.member("lostDatabases")?.elements else { return }
+                while let number = numbers.next() {
+                    HostProcess.writeToStandardOutput("database \(number.integer(as: Int.self) ?? 0) is lost\n")
+                }
             }
         }
     }

@@ -159,6 +159,22 @@ package final class DataDirectory: Sendable {
         }
     }
 
+    private var groupsFile: String { "\(folder)/groups" }
+
+    /// A file that cannot be read counts as `switched`: the node then serves no old group, and asks its peers.
+    package var groupMode: GroupMode {
+        guard HostFile.status(of: groupsFile) != nil else { return .off }
+        let bytes = try? HostFile.contents(of: groupsFile, bytesMax: Self.sectorBytes)
+        return GroupMode.allCases.first { Self.line(of: $0) == bytes } ?? .switched
+    }
+
+    /// Blocking.
+    package func keep(_ mode: GroupMode) throws(HostFile.Fault) {
+        try HostFile.replace(groupsFile, with: Self.line(of: mode))
+    }
+
+    private static func line(of mode: GroupMode) -> [UInt8] { Array("\(mode.rawValue)\n".utf8) }
+
     // MARK: The record
 
     private static func record(_ identity: NodeIdentity, joined: BootID?, _ settings: NodeSettings, _ fixed: [Setting])

@@ -12,6 +12,7 @@ package final class LiveSettings: Sendable {
     private let silentMilliseconds = Atomic<UInt64>(0)
     private let latestSlowID = Atomic<UInt64>(0)
     private let durableGroups = Atomic(false)
+    private let oldGroupsServed = Atomic(false)
 
     private let clients: Atomic<Int>
     private let output: Atomic<Int>
@@ -50,12 +51,23 @@ package final class LiveSettings: Sendable {
 
     /// Whether clients' databases 8 to 15 are the durable ones.
     package var hasDurableGroups: Bool {
-        get { durableGroups.load(ordering: .relaxed) }
-        set { durableGroups.store(newValue, ordering: .relaxed) }
+        get { durableGroups.load(ordering: .sequentiallyConsistent) }
+        set { durableGroups.store(newValue, ordering: .sequentiallyConsistent) }
     }
 
     /// The database that a client means by this number.
-    package func database(_ shown: DatabaseID) -> DatabaseID { hasDurableGroups ? shown.durable : shown }
+    package func database(_ shown: DatabaseID) -> DatabaseID {
+        if shown.isGroup, !hasDurableGroups { oldGroupsServed.store(true, ordering: .sequentiallyConsistent) }
+        return hasDurableGroups ? shown.durable : shown
+    }
+
+    /// Whether `database` may have named a group that is not durable.
+    package var hasServedOldGroups: Bool { oldGroupsServed.load(ordering: .sequentiallyConsistent) }
+
+    /// Whether the database is a group that its number no longer stands for.
+    package func isOutdated(_ database: DatabaseID) -> Bool {
+        database.isGroup && database.isDurable != hasDurableGroups
+    }
 
     /// Takes over what a reload brings, but for `clientsMax`, which CONFIG SET may have changed.
     package func adopt(_ settings: NodeSettings) {

@@ -11,6 +11,8 @@ package protocol LoopPart: AnyObject {
     func adopt(_ tls: TLSContext?)
     /// The loop has a new token table, so clients that are logged in need checking again.
     func tokensChanged()
+    /// `LiveSettings.hasDurableGroups` has changed.
+    func groupsSwitched()
     /// Called every 100 ms with the milliseconds by which the loop's timer was late.
     func look(lateness: UInt64)
     func add(to reading: inout LoopReading)
@@ -23,6 +25,7 @@ extension LoopPart {
     package func adopt(_ settings: NodeSettings) {}
     package func adopt(_ tls: TLSContext?) {}
     package func tokensChanged() {}
+    package func groupsSwitched() {}
     package func look(lateness: UInt64) {}
     package func add(to reading: inout LoopReading) {}
     package func drain(time: UInt64, completion: @escaping (_ cut: Int) -> Void) { completion(0) }

@@ -10,7 +10,7 @@ extension JobService: GroupLog {
         completion: @escaping @Sendable (GroupAnswer?) -> Void
     ) {
         let call = GroupCall(group: group.shown.number, request)
-        let partition = JobPartitionID(rawValue: .init(Int(call.group) % begin.settings.jobPartitions))
+        let partition = call.partition(of: begin.settings.jobPartitions)
         // Epochs and numbers make a repeat harmless, so there is no request id.
         let work: JobCalls.Work = request.isChange ? .command(.group(call), id: nil) : .query(.group(call))
         let finish: @Sendable (JobReply) -> Void = { reply in

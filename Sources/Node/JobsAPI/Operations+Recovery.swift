@@ -26,7 +26,7 @@ extension Operation {
         body: .json(
             .object([
                 .required("nodes", .array(.string), "Nodes that are gone for good, or have lost their files."),
-                .required("acceptLoss", .boolean, "true: jobs that only they had are lost."),
+                .required("acceptLoss", .boolean, "true: jobs and durable databases that only they had are lost."),
             ]), "The nodes to go on without."),
         answers: [Answer(200, "Their queues take jobs again.", [.json(begun)])],
         problems: problems)
@@ -43,6 +43,7 @@ extension Operation {
         .required("empty", .integer, "Those of them that start without jobs."),
         .optional("salvaged", .integer, "Jobs that were read from damaged files."),
         .optional("lost", .integer, "Jobs in them that are known to be lost."),
+        .optional("lostDatabases", .array(.integer), "Durable databases that were damaged, and are empty now."),
     ])
 
     private static let problems: [ProblemCode] = [.notFound, .conflict, .noQuorum, .draining, .deadline]

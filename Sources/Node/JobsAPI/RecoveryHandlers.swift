@@ -80,6 +80,8 @@ enum RecoveryHandlers {
                 guard !recovery.salvaged.isEmpty else { return }
                 json.member("salvaged", recovery.salvaged.reduce(0) { $0 + $1.jobs })
                 json.member("lost", recovery.salvaged.reduce(0) { $0 + $1.lost })
+                let groups = recovery.salvaged.flatMap(\.lostGroups).sorted()
+                json.array("lostDatabases") { json in for number in groups { json.integer(Int(number)) } }
             }
         case .failure(let problem): call.exchange.respond(problem)
         }

@@ -50,6 +50,17 @@ final class LoopRedis: LoopPart {
         upstash.reviewStreams()
     }
 
+    /// Clients connect again, and so lose their watches and open transactions.
+    func groupsSwitched() {
+        for client in Array(resp.clients.values) {
+            let session = client.session
+            let used =
+                [session.database, session.nextDatabase] + (session.transaction?.commands.map(\.database) ?? [])
+                + session.watched.keys.map { DatabaseID(of: $0.key.span) }
+            if used.contains(where: executor.node.live.isOutdated) { client.end() }
+        }
+    }
+
     func look(lateness: UInt64) { resp.look(lateness: lateness) }
 
     func drain(time: UInt64, completion: @escaping (_ cut: Int) -> Void) {

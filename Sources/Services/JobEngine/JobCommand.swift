@@ -1,3 +1,5 @@
+import Cluster
+
 // What may be asked of a job partition, and what it answers. The asking node checks all that can be checked without the
 // jobs, so the machine takes these as they are. Times are milliseconds.
 
@@ -35,6 +37,9 @@ package enum JobCommand: Hashable, Sendable {
         case .setRules, .schedule, .fire, .removeDead, .resume, .group: true
         }
     }
+
+    /// Whether it stores anything that a restore would replace.
+    package var addsData: Bool { if case .group(let call) = self { call.request.byteCount > 0 } else { addsJobs } }
 
     /// Whether it is refused while the disk is below its reserve.
     package var addsJobs: Bool {

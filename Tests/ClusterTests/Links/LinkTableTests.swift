@@ -52,7 +52,7 @@ struct LinkTableTests {
             roster: roster.mark)
         _ = table.step(.accepted(connection, claimed: nil), at: moment, using: &random)
         _ = table.step(.received(connection, hello.frame), at: moment, using: &random)
-        #expect(table.version(of: b) == min(versions.upperBound, 4))
+        #expect(table.version(of: b) == min(versions.upperBound, 5))
         #expect(table.write(Frame(type: .exchange), to: b, .control, .request, at: moment) != nil)
         let jobs = table.write(Frame(type: .jobs), to: b, .control, .request, at: moment)
         #expect((jobs != nil) == (versions.upperBound >= 3))
@@ -71,7 +71,7 @@ struct LinkTableTests {
             _ = table.step(.accepted(ConnectionID(rawValue: number), claimed: nil), at: moment, using: &random)
             _ = table.step(.received(ConnectionID(rawValue: number), hello.frame), at: moment, using: &random)
         }
-        #expect(table.version(of: b) == 4 && table.version(of: c) == nil && table.versions == 4...4)
+        #expect(table.version(of: b) == 4 && table.version(of: c) == nil && table.versions == 4...5)
     }
 
     /// The secret of a link goes, at one end or at both at once.
@@ -206,7 +206,7 @@ struct LinkTableTests {
         arguments: [
             ("x", "test", 1...1, LinkKind.control, nil, GoodbyeReason.notInRoster),
             ("a", "other", 1...1, .control, nil, .wrongCluster),
-            ("a", "test", 5...6, .control, nil, .version),
+            ("a", "test", 6...7, .control, nil, .version),
             ("a", "test", 1...1, .bulk, nil, .noControl),
             ("a", "test", 1...1, .control, "c", .wrongIdentity),
             ("b", "test", 1...1, .control, nil, .wrongIdentity),

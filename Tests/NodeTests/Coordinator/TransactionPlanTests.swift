@@ -41,7 +41,7 @@ struct TransactionPlanTests {
         #expect(throws: CommandError.crossSlot) { _ = try plan(["rename a b"]) }
         #expect(throws: CommandError.watchedApart) { _ = try plan(["set b 1"], watching: ["a"]) }
         #expect(throws: CommandError.watchedApart) { _ = try plan(["set a 1"], watching: ["a", "b"]) }
-        #expect(throws: CommandError.watchedApart) { _ = try plan(["dbsize"], watching: ["a"]) }
+        #expect(throws: CommandError.watchedWithAllKeys) { _ = try plan(["dbsize"], watching: ["a"]) }
         #expect(partitions(try plan(["set a 1", "del a2"], watching: ["a"])) == ["a"])
         #expect(partitions(try plan([], watching: ["a"])) == ["a"])
     }

@@ -27,9 +27,10 @@ package struct Hello: Hashable, Sendable {
     }
 
     /// Those that this program speaks. Version 3 has frames of the type `jobs`, and databases; 2 was never released.
-    /// Version 4 adds messages about jobs, backups, and structures.
-    package static let versionsSpoken: ClosedRange<UInt16> = 1...4
+    /// Version 4 adds messages about jobs, backups, and structures. Version 5 adds durable groups.
+    package static let versionsSpoken: ClosedRange<UInt16> = 1...5
     package static let versionWithStructures: UInt16 = 4
+    package static let versionWithGroups: UInt16 = 5
 
     /// Nobody could dial for long beyond this.
     private static let roundMax = UInt32.max / 2

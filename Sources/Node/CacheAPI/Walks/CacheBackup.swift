@@ -1,5 +1,6 @@
 import CacheEngine
 import Cluster
+import DequeModule
 package import Host
 package import Reactor
 import Replication
@@ -58,6 +59,9 @@ package final class CacheRestore: RestoreSink {
     private var stored = 0
     /// Never-evicted entries that were seen and not stored.
     private var keptSkipped = 0
+    /// Entries of groups in a backup from before `groups.durable`. They wait for the end, which replaces all logs.
+    private var deferred: Deque<Shares> = []
+    private var deferredBytes = 0
 
     private typealias Shares = [PartitionID: [[UInt8]]]
 
@@ -69,7 +73,7 @@ package final class CacheRestore: RestoreSink {
     package func take(_ block: BackupBlock, completion: @escaping (Problem?) -> Void) {
         if case .header(let header) = block { keepsTagged = header.cluster == node.settings.cluster }
         guard case .cache(let entries) = block else { return completion(nil) }
-        var (kept, others): (Shares, Shares) = ([:], [:])
+        var (kept, others, later): (Shares, Shares, Shares) = ([:], [:], [:])
         let shard = node.cache.shards[0]
         for entry in entries {
             let place = shard.place(ofEntry: entry, at: shard.loop.now + Self.travelTime)
@@ -78,15 +82,27 @@ package final class CacheRestore: RestoreSink {
                 if place?.isKept == true { keptSkipped += 1 }
             }
             guard let place, keepsTagged || !place.hasTags else { continue }
-            if place.isKept {
+            if node.live.hasDurableGroups, let partition = place.database.durable.partition {
+                deferredBytes += entry.count
+                guard place.isKept, deferredBytes <= node.cache.account.keptMax else { continue }
+                later[partition, default: []].append(CacheShard.madeDurable(entry))
+            } else if place.isKept {
                 kept[place.partition, default: []].append(entry)
             } else {
                 others[place.partition, default: []].append(entry)
             }
         }
+        if !later.isEmpty { deferred.append(later) }
         // A primary answers with one count, so the two kinds go apart.
         load(kept, areKept: true) { [self] problem in
             if let problem { completion(problem) } else { load(others, areKept: false, completion: completion) }
+        }
+    }
+
+    package func finish(completion: @escaping (Problem?) -> Void) {
+        guard let shares = deferred.popFirst() else { return completion(nil) }
+        load(shares, areKept: true) { [self] problem in
+            if let problem { completion(problem) } else { finish(completion: completion) }
         }
     }
 

@@ -59,6 +59,7 @@ package struct RestoreCommand: ParsableCommand {
         let count = { answer.root.member($0)?.integer(as: Int.self) ?? 0 }
         var text =
             "restored \(count("jobs")) jobs, \(count("settings")) settings and \(count("cacheEntries")) cache entries\n"
+        if count("groupKeys") > 0 { text += "restored \(count("groupKeys")) keys of databases 8 to 15\n" }
         if count("cacheEntriesSkipped") > 0 {
             text += "left out \(count("cacheEntriesSkipped")) cache entries: expired, without room, or tagged in a "
             text += "cluster of another name\n"

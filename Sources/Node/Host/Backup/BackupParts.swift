@@ -12,6 +12,9 @@ package protocol RestoreSink: AnyObject {
     /// Gets every block, from the header to the end, and acts on those that concern it.
     func take(_ block: BackupBlock, completion: @escaping (Problem?) -> Void)
 
+    /// All sinks have taken the end, so the restored job files are in force.
+    func finish(completion: @escaping (Problem?) -> Void)
+
     /// The restore is over, finished or not.
     func close()
 
@@ -20,5 +23,6 @@ package protocol RestoreSink: AnyObject {
 }
 
 extension RestoreSink {
+    package func finish(completion: @escaping (Problem?) -> Void) { completion(nil) }
     package func close() {}
 }

@@ -58,8 +58,14 @@ package final class NodeCluster: @unchecked Sendable {
         ) { [unowned shell] in shell.linkInput($0) }
         (self.shell, self.links) = (shell, links)
         if dataDirectory?.allowsStructures == true { shell.protocolFloor = Hello.versionWithStructures }
+        if dataDirectory?.groupMode ?? .off >= .switched { shell.protocolFloor = Hello.versionWithGroups }
         shell.start(links)
     }
+
+    /// The oldest version of the peer protocol that this node accepts. It learns it from peers too. Nil before `start`.
+    package var protocolFloor: UInt16? { shell?.protocolFloor }
+
+    package func refusePeers(below version: UInt16) { shell?.protocolFloor = version }
 
     /// Puts what was read anew in force.
     package func adopt(_ secrets: PeerSecrets?) {
@@ -225,7 +231,7 @@ package final class NodeCluster: @unchecked Sendable {
         case .drain: completion([drain(true).rawValue])
         case .undrain: completion([drain(false).rawValue])
         case .registry: completion(registry.answer(Array(payload.dropFirst())))
-        case .clock, .invalidate, .breakers, .metrics, .jobs, .workers, .scripts, .hotKeys, .subscribers, nil:
+        case .clock, .invalidate, .breakers, .metrics, .jobs, .workers, .scripts, .hotKeys, .subscribers, .groups, nil:
             completion([])
         }
     }

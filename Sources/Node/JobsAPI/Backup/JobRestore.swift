@@ -15,6 +15,7 @@ package final class JobRestore: RestoreSink {
     /// Of the files that are whole.
     private var logs: [JobPartitionID: UInt64] = [:]
     private var jobs: [UInt16: Int] = [:]
+    private var groupKeys: [UInt16: Int] = [:]
     private var random = LoopRandom()
     /// The files have to be removed if the restore ends now.
     private var isStaging = false
@@ -29,6 +30,7 @@ package final class JobRestore: RestoreSink {
     }
 
     private var held: HeldPartitions { parts.held }
+    private var hasDurableGroups: Bool { parts.cluster.protocolFloor ?? 0 >= Hello.versionWithGroups }
 
     package func take(_ block: BackupBlock, completion: @escaping (Problem?) -> Void) {
         switch block {
@@ -59,7 +61,10 @@ package final class JobRestore: RestoreSink {
         for file in files { file.discard() }
     }
 
-    package func write(to json: inout JSONWriter) { json.member("jobs", jobs.values.reduce(0, +)) }
+    package func write(to json: inout JSONWriter) {
+        json.member("jobs", jobs.values.reduce(0, +))
+        json.member("groupKeys", groupKeys.values.reduce(0, +))
+    }
 
     private func findObjection(completion: @escaping (Problem?) -> Void) {
         let roster = parts.cluster.view.snapshot.roster.nodes.map(\.id)
@@ -67,15 +72,20 @@ package final class JobRestore: RestoreSink {
         guard missing.isEmpty else {
             return completion(Problem(.noQuorum, "A restore needs all nodes, and \(missing.phrase) can't be reached."))
         }
-        var (problem, count): (Problem?, Int) = (nil, 0)
-        let countdown = Countdown(from: held.all.count) {
-            let detail = "This cluster holds \(count) jobs, finished ones included. Restore into one that has none."
-            completion(count > 0 ? Problem(.conflict, detail) : problem)
+        let groups = hasDurableGroups ? DatabaseID.allDurable.map { GroupCall(group: $0.shown.number, .figures) } : []
+        let queries =
+            held.all.map { ($0.id, JobQuery.queues) } + groups.map { ($0.partition(of: held.all.count), .group($0)) }
+        var (problem, count, keys): (Problem?, Int, Int) = (nil, 0, 0)
+        let countdown = Countdown(from: queries.count) {
+            let data = count > 0 ? "\(count) jobs, finished ones included" : "\(keys) keys in databases 8 to 15"
+            let detail = "This cluster holds \(data). Restore into one that has none."
+            completion(count + keys > 0 ? Problem(.conflict, detail) : problem)
         }
-        for partition in held.all {
-            parts.calls.begin(.query(.queues), in: partition.id, time: Self.answerTime) { reply in
+        for (partition, query) in queries {
+            parts.calls.begin(.query(query), in: partition, time: Self.answerTime) { reply in
                 problem = problem ?? Problem(reply)
                 if case .answer(.queues(let queues)) = reply { count += queues.flatMap(\.counts).reduce(0, +) }
+                if case .answer(.group(let group)) = reply { keys += group.state.size.keys }
                 countdown.arrive()
             }
         }
@@ -92,7 +102,12 @@ package final class JobRestore: RestoreSink {
                 try file.append(piece.bytes, at: piece.offset)
                 if let log { try file.finish(log: log, as: own, pausesQueues: pausesQueues, now: now) }
             }
-        } completion: { result in
+        } completion: { [self] result in
+            groupKeys[piece.partition] = file.groupKeys
+            guard groupKeys.isEmpty || hasDurableGroups else {
+                return completion(
+                    Problem(.conflict, "The backup has durable databases: set groups.durable on all nodes first."))
+            }
             guard case .failure(let fault) = result else { return completion(nil) }
             let cause = fault.isDamage ? "was damaged when the backup was made" : "cannot be restored"
             completion(Problem(.storageFailed, "Job partition \(id.rawValue) \(cause): \(fault)."))
@@ -107,6 +122,7 @@ package final class JobRestore: RestoreSink {
             guard isInForce, let plane = parts.keeper.plane, logs.allSatisfy({ plane[$0].log == $1 }) else {
                 return completion(Problem(.deadline, "The other nodes have not agreed in time. Run the restore again."))
             }
+            held.isRestoring = false
             held.logger.info("a backup was restored", metadata: ["jobs": "\(jobs.values.reduce(0, +))"])
             completion(nil)
         }

@@ -143,7 +143,7 @@ actor QueuePartition: LoopActor {
     }
 
     private func submit(_ command: JobCommand, id: WriteID?, completion: @escaping JobStore.Completion) {
-        if host.isFenced, command.addsJobs { return completion(.refused(.restoring)) }
+        if host.isFenced, command.addsData { return completion(.refused(.restoring)) }
         if let store { return store.submit(command, id: id, completion: completion) }
         guard case .unused = state else { return completion(nil) }
         let answer = command.answerWithoutJobs

@@ -86,7 +86,8 @@ extension AlertRule {
         AlertRule(
             "breaker-open", "A circuit breaker is open", series: "tribe_breaker_open", threshold: 0),
         AlertRule(
-            "cache-at-risk", "Data of the cache is missing or not saved: tribe status says why", severity: .critical,
+            "cache-at-risk", "Cache or database data is missing, unsaved or refused: tribe status says why",
+            severity: .critical,
             series: "tribe_condition", threshold: 0, for: 60_000),
         AlertRule(
             "dead-jobs", "There are new dead jobs", series: "tribe_jobs_dead_recently", threshold: 0),

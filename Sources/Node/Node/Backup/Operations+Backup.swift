@@ -45,6 +45,7 @@ extension Operation {
                             .required(
                                 "keptEntriesSkipped", .integer,
                                 "Those of them that had not expired and are never evicted."),
+                            .required("groupKeys", .integer, "Keys of durable databases in the job files so far."),
                         ]))
                 ])
         ],

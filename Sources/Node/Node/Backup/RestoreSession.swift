@@ -14,6 +14,8 @@ final class RestoreSession {
     /// Not nil: it is to end once the block under way is taken.
     private var whenCancelled: (() -> Void)?
 
+    private typealias Step = (_ completion: @escaping (Problem?) -> Void) -> Void
+
     /// Milliseconds between two pieces, after which the client counts as gone.
     private static let pauseMax: UInt64 = 60_000
 
@@ -37,7 +39,12 @@ final class RestoreSession {
         }
         timer?.stop()
         isBusy = true
-        let steps = blocks.flatMap { block in (block == .end ? others + [first] : [first] + others).map { ($0, block) }
+        var steps: [Step] = []
+        for block in blocks {
+            for sink in block == .end ? others + [first] : [first] + others {
+                steps.append { sink.take(block, completion: $0) }
+            }
+            if block == .end { steps += others.map { $0.finish } }
         }
         run(steps[...]) { [self] problem in
             isBusy = false
@@ -57,12 +64,12 @@ final class RestoreSession {
         completion()
     }
 
-    private func run(_ steps: ArraySlice<(any RestoreSink, BackupBlock)>, completion: @escaping (Problem?) -> Void) {
-        guard let (sink, block) = steps.first else { return completion(nil) }
+    private func run(_ steps: ArraySlice<Step>, completion: @escaping (Problem?) -> Void) {
+        guard let step = steps.first else { return completion(nil) }
         guard whenCancelled == nil else {
             return completion(Problem(.conflict, "Another restore has begun, or the node is stopping."))
         }
-        sink.take(block) { [self] problem in
+        step { [self] problem in
             guard problem == nil else { return completion(problem) }
             // Most steps end at once, and a piece may have thousands.
             loop.atEndOfTurn { [self] in run(steps.dropFirst(), completion: completion) }

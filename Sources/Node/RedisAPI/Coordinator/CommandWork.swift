@@ -13,34 +13,43 @@ import Replication
 struct CommandWork: CoordinatedWork {
     private let commands: [QueuedCommand]
     private let watched: [WatchedKey]
-    private let isTransaction: Bool
+    private let shape: Shape
     let isChange: Bool
     /// EVALSHA goes to a peer with the text of its script, which may be long. A transaction cannot try without it
     /// first.
     var sendsScriptText: Bool
 
+    private enum Shape: UInt8 {
+        case single = 0
+        case transaction = 1
+        /// See `ScriptBatch`. Each command meets the memory limit by itself. From version 5 of the peer protocol on.
+        case pipeline = 2
+    }
+
     /// Words of all commands together, and commands.
     private static let countMax = 1 << 20
 
     init(_ command: Command, _ list: ArgumentList) {
-        self.init([QueuedCommand(command: command, list: list)], watched: [], isTransaction: false)
+        self.init([QueuedCommand(command: command, list: list)], watched: [], .single)
     }
 
     init(transaction commands: [QueuedCommand], watched: [WatchedKey]) {
-        self.init(commands, watched: watched, isTransaction: true)
+        self.init(commands, watched: watched, .transaction)
     }
 
-    private init(_ commands: [QueuedCommand], watched: [WatchedKey], isTransaction: Bool) {
+    init(pipeline commands: [QueuedCommand]) { self.init(commands, watched: [], .pipeline) }
+
+    private init(_ commands: [QueuedCommand], watched: [WatchedKey], _ shape: Shape) {
         self.commands = commands
         self.watched = watched
-        self.isTransaction = isTransaction
-        sendsScriptText = isTransaction
+        self.shape = shape
+        sendsScriptText = shape != .single
         isChange = commands.contains { !$0.command.flags.contains(.readonly) }
     }
 
     /// Commands about one key are sent in one go; all others are under way alone.
     var orderedKey: UInt64? {
-        guard !isTransaction, let list = commands.first?.list, list.arguments.count > 1 else { return nil }
+        guard shape == .single, let list = commands.first?.list, list.arguments.count > 1 else { return nil }
         return Self.orderedKey(list.arguments)
     }
 
@@ -87,9 +96,9 @@ struct CommandWork: CoordinatedWork {
     }
 
     private func reply(of keys: any Keyspace, _ account: MemoryAccount) -> Reply {
-        guard isTransaction else { return reply(to: commands[0], keys) }
-        keys.beginBatch()
-        defer { keys.endBatch() }
+        guard shape != .single else { return reply(to: commands[0], keys) }
+        if shape == .transaction { keys.beginBatch() }
+        defer { if shape == .transaction { keys.endBatch() } }
         let charge = ReplyCharge(account)
         // What is longer than the error that would stand for it needs room beside as many errors as may follow.
         let replacement = Reply.error(.noRoomForReply)
@@ -121,7 +130,7 @@ struct CommandWork: CoordinatedWork {
 extension CommandWork {
     var forwarded: ForwardedWork {
         var writer = WireWriter(capacity: byteCount + 64)
-        writer.append(isTransaction)
+        writer.append(shape.rawValue)
         writer.append(UInt32(watched.count))
         for watched in watched {
             writer.append(UInt32(watched.key.count))
@@ -145,7 +154,7 @@ extension CommandWork {
 
     /// Commands that this version does not have, or that are not about keys, are faults.
     init(_ reader: inout WireReader) throws(WireFault) {
-        let isTransaction = try reader.flag()
+        let shape = try reader.word(Shape.self)
         var watched: [WatchedKey] = []
         for _ in 0..<(try reader.count(max: WatchedKeys.countMax)) {
             let key = try reader.key()
@@ -159,8 +168,8 @@ extension CommandWork {
             }
             commands.append(QueuedCommand(command: try Self.command(list), list: list))
         }
-        guard isTransaction || commands.count == 1 && watched.isEmpty else { throw .invalid }
-        self.init(commands, watched: watched, isTransaction: isTransaction)
+        guard shape != .single || commands.count == 1 && watched.isEmpty else { throw .invalid }
+        self.init(commands, watched: watched, shape)
     }
 
     private static func command(_ list: ArgumentList) throws(WireFault) -> Command {

@@ -169,7 +169,9 @@ final class CommandPool: CommandDecoder {
 
     private static func read(_ bytes: Span<UInt8>, into words: inout ArgumentList) throws(WireFault) -> Bool {
         var reader = WireReader(bytes)
-        guard try !reader.flag(), try reader.number(UInt32.self) == 0, try reader.number(UInt32.self) == 1 else {
+        guard try reader.number(UInt8.self) == 0, try reader.number(UInt32.self) == 0,
+            try reader.number(UInt32.self) == 1
+        else {
             return false
         }
         for _ in 0..<(try reader.number(UInt32.self)) {

@@ -64,6 +64,7 @@ struct TransactionPlan: Sendable {
             }
         }
         guard !watched.isEmpty else { return }
+        if commands.contains(where: \.command.asksEveryNode) { throw .watchedWithAllKeys }
         let isOne = rounds == [.parts(0..<1)] && watched.allSatisfy { partitionOf($0.key.span) == parts[0].partition }
         guard isOne else { throw .watchedApart }
     }
@@ -128,6 +129,8 @@ extension Command {
 }
 
 extension CommandError {
+    static let watchedWithAllKeys = CommandError(
+        "CROSSSLOT After WATCH a transaction cannot have a command on a whole database, such as DBSIZE: send it apart")
     static let watchedApart = CommandError(
         "CROSSSLOT After WATCH all keys of a transaction must share a slot: give them the same {hash tag}, or "
             + groupAdvice)

@@ -18,6 +18,7 @@ extension CommandExecutor {
         }
         guard database != .zero || command.target(of: arguments) ?? .zero != .zero else { return nil }
         guard !command.keys.isNone || command.flags.contains(.keyspace) else { return nil }
+        guard !node.live.isOutdated(database) else { return .groupsSwitched }
         return node.hasDatabases(home: loop) ? nil : .databasesNeedUpgrade
     }
 
@@ -90,5 +91,6 @@ extension CommandError {
     static let sameObjects = CommandError("ERR source and destination objects are the same")
     static let reservedKey = CommandError("ERR the first 8 bytes of this key are reserved for databases")
     static let databasesNeedUpgrade = CommandError("ERR only database 0 is available until all nodes are upgraded")
+    static let groupsSwitched = CommandError("TRYAGAIN This database is becoming durable. Nothing was done")
     static let selectRateLimited = CommandError("ERR SELECT exceeded the rate limit of this token: send it again")
 }

@@ -1,4 +1,5 @@
 import CacheEngine
+import Cluster
 import Reactor
 import RedisCommands
 
@@ -17,6 +18,7 @@ extension RESPConnection {
     func sendBatches() {
         hasBatches = false
         if coordinator != nil { sendPrimaryBatches() }
+        if database.isDurable { sendScriptBatch() }
         for owner in batches.indices where !isBatchUnderWay[owner] {
             guard let batch = batches[owner] else { continue }
             batches[owner] = nil

@@ -88,7 +88,7 @@ extension RESPConnection: CommandAsker {
         releaseReplies()
     }
 
-    private func hold(_ number: Int, _ write: (OutputBuffer) -> Void) {
+    func hold(_ number: Int, _ write: (OutputBuffer) -> Void) {
         let buffer = bufferForHeld
         let start = buffer.mark
         write(buffer)

@@ -45,6 +45,7 @@ final class RESPConnection: ConnectionHandler, @unchecked Sendable {
     private(set) var isSolo = true
     /// By loop: what the coordinators there have to see to.
     var primaryBatches: [PrimaryBatch?]
+    var scriptBatch: ScriptBatch?
     /// Among the replies that wait there may be one of a write.
     var hasWritesUnderWay = false
     private(set) var isDecoding = false
@@ -311,7 +312,7 @@ extension RESPConnection {
         let bound = list.arguments
         latestRow = place
         if database.isDurable, let partition = database.partition {
-            guard runAtPrimary(plan, place, partition, bound) else { return false }
+            guard scriptBatch == nil, runAtPrimary(plan, place, partition, bound) else { return false }
         } else {
             guard runOnKey(plan, place, bound[1], bound) else { return false }
         }

@@ -119,7 +119,7 @@ extension InfoPage {
             ("rdb_bgsave_in_progress", since == nil ? "0" : "1"), ("rdb_last_save_time", "\(savedAt / 1_000)"),
             ("rdb_last_bgsave_status", snapshots?.isFailing == true ? "err" : "ok"),
             ("rdb_last_bgsave_time_sec", savedAt == 0 ? "-1" : "\((snapshots?.nanoseconds ?? 0) / 1_000_000_000)"),
-            ("rdb_current_bgsave_time_sec", "\(runningSeconds ?? -1)"), ("aof_enabled", "0"),
+            ("rdb_current_bgsave_time_sec", "\(runningSeconds ?? -1)"), ("aof_enabled", database.isDurable ? "1" : "0"),
             ("aof_rewrite_in_progress", "0"), ("aof_rewrite_scheduled", "0"), ("aof_last_rewrite_time_sec", "-1"),
             ("aof_current_rewrite_time_sec", "-1"), ("aof_last_bgrewrite_status", "ok"),
             ("aof_last_write_status", "ok"),
@@ -185,7 +185,9 @@ extension InfoPage {
 
     private var keyspace: [Line] {
         (0..<DatabaseID.count).compactMap { number -> Line? in
-            let entries = sum { $0.databases[number].entries }
+            // Of a durable database that another node serves, only the number of keys is known.
+            let group = CacheService.of(node).groups[DatabaseID.all[number].durable]
+            let entries = max(sum { $0.databases[number].entries }, group.isServedHere ? 0 : group.size.keys)
             guard entries > 0 else { return nil }
             let expiring = sum { $0.databases[number].expiring }
             let left = sum { Double($0.databases[number].meanTimeLeft) * Double($0.databases[number].expiring) }

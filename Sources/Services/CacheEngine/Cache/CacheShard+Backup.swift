@@ -51,6 +51,7 @@ extension CacheShard {
         package let isLaterPart: Bool
         /// It is never evicted, and has not expired.
         package let isKept: Bool
+        package let database: DatabaseID
     }
 
     /// The entry's place in this cluster at `time`, in milliseconds since 1970. Nil if the bytes are no entry.
@@ -59,8 +60,11 @@ extension CacheShard {
         let expiresAt = parts.deadlines.expiresAt
         return EntryPlace(
             partition: partition(of: parts.key), hasTags: !parts.tags.isEmpty, isLaterPart: parts.part?.start ?? 0 > 0,
-            isKept: parts.isKept && (expiresAt == 0 || expiresAt > time))
+            isKept: parts.isKept && (expiresAt == 0 || expiresAt > time), database: DatabaseID(of: parts.key))
     }
+
+    /// See `EntryCodec.madeDurable`.
+    package static func madeDurable(_ entry: [UInt8]) -> [UInt8] { EntryCodec.madeDurable(entry) }
 
     /// Stores it unless its key has a value, which would be newer. False: it has expired, there is no room for it, or
     /// more parts are to come.

@@ -31,7 +31,7 @@ extension CacheTable {
     }
 
     mutating func checkRoomToKeep(_ growth: Int, in database: DatabaseID) throws(CacheFault) {
-        guard growth > 0, !hasReservedRoom, !account.hasRoomToKeep(growth) || databases[database.index].isDiskShort,
+        guard growth > 0, !hasReservedRoom, !account.hasRoomToKeep(growth) || databases[database.index].refusesGrowth,
             !batch.hasChanged
         else { return }
         counts.refused += 1
@@ -91,8 +91,8 @@ struct DatabaseState {
     var expiring = 0
     /// Entries older than this are void. Only set on a node that is alone.
     var clearedAt = Version.zero
-    /// The log of a durable group has reached `jobs.diskReserve`, so the group may not grow.
-    var isDiskShort = false
+    /// The log of a durable group has reached `jobs.diskReserve`, or an old group has been replaced by its twin.
+    var refusesGrowth = false
 }
 
 /// One shard's part of a database, for INFO.

@@ -32,6 +32,8 @@ final class GroupHost {
     ) {
         (core, self.partition, self.replicas) = (GroupCore(database), partition, replicas)
         (self.keyspace, self.log, self.board) = (keyspace, log, board)
+        // A node that joins without the setting may forward a write before it has heard of the switch.
+        keyspace.box.contents.table.databases[database.shown.index].refusesGrowth = true
     }
 
     private var loop: EventLoop { replicas.loop }
@@ -95,7 +97,7 @@ final class GroupHost {
         lookAround()
         let moment = Moment(monotonic: loop.monotonicNow, wall: loop.now)
         core.answered(ticket, answer, &keyspace.box.contents.table, at: moment)
-        keyspace.box.contents.table.databases[core.database.index].isDiskShort = core.known?.isDiskShort == true
+        keyspace.box.contents.table.databases[core.database.index].refusesGrowth = core.known?.isDiskShort == true
         advanceAtEndOfTurn()
         settle()
     }

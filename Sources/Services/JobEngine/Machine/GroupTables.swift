@@ -129,3 +129,31 @@ final class GroupTables {
         XXH3.hash(bytes.span, seed: id ^ epoch)
     }
 }
+
+// MARK: - Restore and salvage
+
+extension GroupTables {
+    /// Shuts out the primaries that the backup knew, and returns the number of keys.
+    func restore(at time: UInt64) throws(DatabaseFault) -> Int {
+        try database.prepare("UPDATE groups SET epoch = max(epoch + 1, ?)").bind(time).run()
+        return try database.prepare("SELECT total(keys) FROM groups").first { $0.int(0) } ?? 0
+    }
+
+    /// Empties the groups that lack their row or a chunk, and returns their numbers. The rest of such a log would
+    /// give contents that never existed.
+    func dropDamaged() throws(DatabaseFault) -> [UInt8] {
+        var damaged: [UInt8] = []
+        for group in DatabaseID.allDurable.map(\.shown.number) {
+            let (first, last) = (Self.id(group, .base, 0), Self.id(group, .tail, .max))
+            let areSound = try selectChunks.bind(first).bind(last).bind(Int.max).all {
+                $0.uint(2) == Self.checksum($0.uint(0), $0.uint(1), $0.blob(3))
+            }
+            let counted = try row(of: group)?.chunks ?? 0
+            guard areSound.contains(false) || areSound.count != counted else { continue }
+            try deleteChunks.bind(first).bind(last).run()
+            try save(Row(), of: group)
+            damaged.append(group)
+        }
+        return damaged
+    }
+}

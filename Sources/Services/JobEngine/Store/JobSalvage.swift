@@ -7,6 +7,8 @@ package struct JobSalvage: Sendable {
     package private(set) var jobs = 0
     /// Jobs that the queues had counted and that are gone, or have lost their payloads.
     package private(set) var lost = 0
+    /// The numbers of durable groups that are empty now.
+    package private(set) var lostGroups: [UInt8] = []
 
     /// How often a range of rows with damage at both ends is halved, in search of sound pages in between.
     private static let splitsMax = 12
@@ -37,6 +39,11 @@ package struct JobSalvage: Sendable {
             try JobSchema.raise(new)
             for table in ["rules", "plans", "suspension"] { try Rows(table, key: "id", from: old, to: new).copy() }
             try Rows("schedules", key: "number", from: old, to: new).copy()
+        }
+        if try JobSchema.hasGroups(old) {
+            try JobSchema.addGroups(new)
+            for table in ["groups", "chunks"] { try Rows(table, key: "id", from: old, to: new).copy() }
+            lostGroups = try GroupTables(new)?.dropDamaged() ?? []
         }
         let states = JobState.allCases.map { "\($0)" }.joined(separator: " + ")
         let counted = try new.prepare("SELECT total(\(states)) FROM queues").first { $0.int(0) } ?? 0

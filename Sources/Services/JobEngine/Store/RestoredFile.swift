@@ -10,6 +10,8 @@ package final class RestoredFile: @unchecked Sendable {
     private let file: JobFile
     private let partition: JobPartitionID
     private var draft: DraftFile?
+    /// Keys of durable groups, after `finish`. Nil: the file has no such group.
+    package private(set) var groupKeys: Int?
 
     package init(of file: JobFile, _ partition: JobPartitionID) {
         (self.file, self.partition) = (file.restored, partition)
@@ -41,6 +43,7 @@ package final class RestoredFile: @unchecked Sendable {
             try database.prepare("UPDATE meta SET entry = max(entry, ?)").bind(now * 1_000).run()
             if pausesQueues { try database.execute("UPDATE queues SET paused = 1;") }
             try AutomationTables(database)?.suspend()
+            groupKeys = try GroupTables(database)?.restore(at: now)
             let tables = try JobTables(database)
             for id in try tables.damagedPayloads(in: database) { try tables.markPayloadLost(of: id) }
             try database.execute("COMMIT;")
@@ -50,7 +53,7 @@ package final class RestoredFile: @unchecked Sendable {
     }
 
     package func discard() {
-        draft = nil
+        (draft, groupKeys) = (nil, nil)
         file.remove()
     }
 }

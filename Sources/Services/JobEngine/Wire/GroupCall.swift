@@ -18,6 +18,9 @@ package struct GroupCall: Hashable, Sendable {
 
     package init(group: UInt8, _ request: GroupRequest) { (self.group, self.request) = (group, request) }
 
+    /// The one of so many that has the group's log.
+    package func partition(of count: Int) -> JobPartitionID { JobPartitionID(rawValue: UInt16(Int(group) % count)) }
+
     func write(to writer: inout WireWriter) {
         writer.append(group)
         switch request {

@@ -1,0 +1,59 @@
+/// How far a node has come in switching to durable groups. From `switched` on there is no way back.
+package enum GroupMode: UInt8, CaseIterable, Comparable, Sendable {
+    case off = 0
+    /// `groups.durable` is set.
+    case willing = 1
+    /// Its clients no longer reach the old groups.
+    case switched = 2
+    /// No node's clients do, so the old keys may move in.
+    case complete = 3
+
+    package static func < (left: GroupMode, right: GroupMode) -> Bool { left.rawValue < right.rawValue }
+}
+
+/// Decides one node's `GroupMode` from those of its peers (Group rule 8). A pure core. Times are milliseconds.
+package struct GroupSwitch: Sendable {
+    /// The setting.
+    package var isWanted: Bool
+    /// As they have last reported. A node that is missing counts as off.
+    package var peers: [NodeID: GroupMode] = [:]
+    /// The mode on the disk, where `willing` stands for a node that was so from its first start.
+    package var saved: GroupMode
+    /// Until then a request for an old group may be under way.
+    package var quietAt: UInt64 = 0
+    /// The mode that ought to be on the disk.
+    package private(set) var goal: GroupMode
+
+    package init(isWanted: Bool, saved: GroupMode, isFirstStart: Bool) {
+        (self.isWanted, self.saved) = (isWanted, saved)
+        goal = saved >= .switched ? saved : isWanted && (isFirstStart || saved == .willing) ? .willing : .off
+    }
+
+    /// Whether clients' databases 8 to 15 are the durable ones.
+    package var meansDurable: Bool { goal != .off }
+
+    /// Peers count on it, so it never runs ahead of the disk.
+    package func reported(at now: UInt64) -> GroupMode {
+        if saved == .complete || saved == .switched && now >= quietAt { return saved }
+        return isWanted || goal >= .switched ? .willing : .off
+    }
+
+    /// - Parameters:
+    ///   - others: all other nodes that may have clients.
+    ///   - hasAnySwitched: known otherwise than by `peers`.
+    package mutating func review(others: [NodeID], hasAnySwitched: Bool, at now: UInt64) {
+        let modes = others.map { peers[$0] ?? .off } + [reported(at: now)]
+        if modes.contains(.complete) || modes.allSatisfy({ $0 == .switched }) {
+            goal = .complete
+        } else if hasAnySwitched || modes.contains(.switched) || !modes.contains(.off) {
+            goal = max(goal, .switched)
+        } else if goal == .willing, !isWanted {
+            goal = .off
+        }
+    }
+
+    /// The nodes that the next step waits for.
+    package func awaited(of others: [NodeID]) -> [NodeID] {
+        others.filter { peers[$0] ?? .off < max(goal, .willing) }
+    }
+}

@@ -1,0 +1,125 @@
+import Cluster
+import Host
+import Logging
+import Reactor
+import Settings
+
+/// The shell around a `GroupSwitch`: asks peers, saves the mode, and puts it in force. Used on the first loop.
+final class GroupSwitchKeeper {
+    private var core: GroupSwitch
+    private unowned let cluster: NodeCluster
+    private let directory: DataDirectory?
+    private let logger: Logger
+    /// Nil once it was called.
+    private var whenComplete: (() -> Void)?
+    private var timer: LoopTimer?
+    /// The mode that each peer was told in this interval.
+    private var told: [NodeID: GroupMode] = [:]
+    private var isSaving = false
+    private var saveFailure: String?
+
+    /// Milliseconds.
+    private static let interval: UInt64 = 1_000
+
+    init(_ start: ServiceStart, _ cluster: NodeCluster, whenComplete: @escaping () -> Void) {
+        (self.cluster, directory, logger, self.whenComplete) = (
+            cluster, start.dataDirectory, start.logger, whenComplete
+        )
+        core = GroupSwitch(
+            isWanted: start.settings.wantsDurableGroups && directory != nil, saved: directory?.groupMode ?? .off,
+            isFirstStart: directory?.formerBoot == nil)
+        timer = LoopTimer(loop: cluster.loop) { [unowned self] in
+            told = [:]
+            review()
+        }
+        timer?.start(after: Self.interval, every: Self.interval)
+        review()
+    }
+
+    private var now: UInt64 { cluster.loop.monotonicNow }
+
+    private var others: [NodeID] {
+        let snapshot = cluster.view.snapshot
+        return (snapshot.members + snapshot.departing.filter(\.isPresent)).map(\.id).filter { $0 != snapshot.own.id }
+    }
+
+    var isComplete: Bool { whenComplete == nil }
+
+    /// Why databases 8 to 15 are not durable yet, although they should be. Follows the node's id.
+    var warning: String? {
+        guard !isComplete, core.reported(at: now) != .off else { return nil }
+        let state = core.meansDurable ? "does not serve databases 8 to 15" : "keeps databases 8 to 15 only in memory"
+        if let saveFailure { return "\(state): \(saveFailure)" }
+        let awaited = core.awaited(of: others).map(\.text).joined(separator: ", ")
+        return "\(state) until all nodes run with groups.durable" + (awaited.isEmpty ? "" : ": waiting for \(awaited)")
+    }
+
+    func adopt(_ settings: NodeSettings) {
+        core.isWanted = settings.wantsDurableGroups && directory != nil
+        review()
+    }
+
+    /// The question has the mode of the node that asks.
+    func answer(_ question: [UInt8], from peer: NodeID) -> [UInt8] {
+        heard(question, from: peer)
+        return [core.reported(at: now).rawValue]
+    }
+
+    /// It may come back with other settings, or as another release.
+    func lost(_ peer: NodeID) { (core.peers[peer], told[peer]) = (nil, nil) }
+
+    func review() {
+        guard !isComplete else { return }
+        // The roster in force is known only once the peer port is open.
+        if let floor = cluster.protocolFloor {
+            core.review(others: others, hasAnySwitched: floor >= Hello.versionWithGroups, at: now)
+        }
+        let live = cluster.node.live
+        if live.hasDurableGroups != core.meansDurable {
+            live.hasDurableGroups = core.meansDurable
+            if live.hasServedOldGroups { core.quietAt = now + max(live.requestTime, Self.interval) + Self.interval }
+            for loop in cluster.node.group.loops {
+                loop.execute { for part in LoopParts.of(loop).services { part.groupsSwitched() } }
+            }
+        }
+        if core.goal != core.saved { save(core.goal) }
+        if core.saved >= .switched { cluster.refusePeers(below: Hello.versionWithGroups) }
+        tellPeers()
+        guard core.saved == .complete else { return }
+        timer.take()?.close()
+        logger.info("databases 8 to 15 are durable")
+        whenComplete.take()?()
+    }
+
+    private func tellPeers() {
+        let mode = core.reported(at: now)
+        for peer in others where mode != .off && told[peer] != mode && cluster.view.snapshot.links[peer] != nil {
+            told[peer] = mode
+            cluster.ask(peer, .groups, [mode.rawValue]) { [self] answer in
+                if let answer { heard(answer, from: peer) }
+            }
+        }
+    }
+
+    /// A node of 0.1.0 answers with no bytes.
+    private func heard(_ bytes: [UInt8], from peer: NodeID) {
+        core.peers[peer] = bytes.first.flatMap(GroupMode.init)
+        review()
+    }
+
+    private func save(_ mode: GroupMode) {
+        guard !isSaving else { return }
+        isSaving = true
+        cluster.loop.offload { [directory] in
+            Result { () throws(HostFile.Fault) in try directory?.keep(mode) }
+        } completion: { [self] result in
+            isSaving = false
+            if case .failure(let fault) = result {
+                saveFailure = "\(fault)"
+                return
+            }
+            (core.saved, saveFailure) = (mode, nil)
+            review()
+        }
+    }
+}

@@ -1,0 +1,58 @@
+import CacheEngine
+import Cluster
+import Reactor
+import RedisCommands
+
+/// Scripts for a durable group that arrived together. One after the other, each would wait for a sync of its own.
+struct ScriptBatch {
+    fileprivate var items: [(call: CommandCall, sent: ArgumentList, number: Int)] = []
+    fileprivate var byteCount = 0
+    fileprivate var isSent = false
+
+    fileprivate var hasRoom: Bool { !isSent && items.count < Self.countMax && byteCount < Self.bytesMax }
+
+    private static let countMax = 64
+    private static let bytesMax = 1 << 20
+}
+
+// Other commands wait while a connection has a batch of scripts.
+extension RESPConnection {
+    /// False: the script has to run by itself.
+    func batchScript(_ call: CommandCall, _ arguments: Arguments) -> Bool {
+        guard database.isDurable, isPlain, !server.isSpecial, scriptBatch?.hasRoom ?? !hasOrder,
+            let places = try? ScriptRunner.keyPlaces(arguments), places.allSatisfy({ CacheKey.fits(arguments[$0]) })
+        else { return false }
+        var batch = scriptBatch.take() ?? ScriptBatch()
+        batch.items.append((call, ArgumentList(arguments), order.appendWaiting()))
+        batch.byteCount += arguments.byteCount
+        (scriptBatch, hasOrder, hasBatches) = (batch, true, true)
+        return true
+    }
+
+    func sendScriptBatch() {
+        guard let batch = scriptBatch, !batch.isSent, let partition = database.partition else { return }
+        scriptBatch?.isSent = true
+        let commands = batch.items.map {
+            executor.bind(QueuedCommand(command: $0.call.command, list: $0.sent, database: database), session.caller)
+        }
+        guard commands.count > 1 else {
+            return executor.runKeyed(commands[0].command, commands[0].list) { [self] in answerScripts([$0]) }
+        }
+        let work = CommandWork(pipeline: commands)
+        executor.submit(partition, isRead: !work.isChange, work) { [self] ending in
+            let reply = Reply(ending)
+            if case .array(let replies) = reply, replies.count == commands.count { return answerScripts(replies) }
+            answerScripts(commands.map { _ in reply })
+        }
+    }
+
+    private func answerScripts(_ replies: [Reply]) {
+        guard let batch = scriptBatch.take(), connection.isOpen else { return }
+        for ((call, sent, number), found) in zip(batch.items, replies) {
+            let reply = charged(found)
+            note(call, reply, sent.arguments)
+            hold(number) { RESPWriter($0, version).write(reply) }
+        }
+        releaseReplies()
+    }
+}

@@ -1,0 +1,43 @@
+import Cluster
+import Testing
+
+struct GroupSwitchTests {
+    private let second = NodeID("n2")!
+    private let third = NodeID("n3")!
+
+    private func goal(_ core: inout GroupSwitch, _ one: GroupMode?, _ other: GroupMode?, at now: UInt64 = 0)
+        -> GroupMode
+    {
+        (core.peers[second], core.peers[third]) = (one, other)
+        core.review(others: [second, third], hasAnySwitched: false, at: now)
+        return core.goal
+    }
+
+    @Test func eachStepWaitsForEveryNodeForTheDiskAndForOldRequests() {
+        var core = GroupSwitch(isWanted: true, saved: .off, isFirstStart: false)
+        #expect(goal(&core, .willing, nil) == .off && !core.meansDurable)
+        #expect(core.awaited(of: [second, third]) == [third])
+        #expect(goal(&core, .willing, .willing) == .switched && core.meansDurable)
+        #expect(goal(&core, .switched, .switched) == .switched && core.reported(at: 0) == .willing)
+        (core.saved, core.quietAt) = (.switched, 10)
+        #expect(goal(&core, .switched, .switched, at: 9) == .switched)
+        #expect(goal(&core, .switched, nil, at: 10) == .switched)
+        #expect(goal(&core, .switched, .switched, at: 10) == .complete)
+    }
+
+    @Test(arguments: [GroupMode.switched, .complete]) func aNodeWithoutTheSettingFollowsForGood(mode: GroupMode) {
+        var core = GroupSwitch(isWanted: false, saved: .off, isFirstStart: true)
+        #expect(goal(&core, .willing, .willing) == .off)
+        #expect(goal(&core, mode, nil) == mode)
+        #expect(goal(&core, nil, nil) == mode)
+        #expect(GroupSwitch(isWanted: false, saved: mode, isFirstStart: false).meansDurable)
+    }
+
+    @Test func aNewNodeServesNoOldGroupsUnlessTheSettingIsTakenBack() {
+        #expect(GroupSwitch(isWanted: true, saved: .off, isFirstStart: true).meansDurable)
+        var core = GroupSwitch(isWanted: true, saved: .willing, isFirstStart: false)
+        #expect(goal(&core, .off, nil) == .willing && core.meansDurable)
+        core.isWanted = false
+        #expect(goal(&core, .off, nil) == .off)
+    }
+}

@@ -1,0 +1,98 @@
+"""A cluster switches to durable groups while it runs, and its old keys move in (Group rules 7 and 8)."""
+import itertools
+import shutil
+from contextlib import suppress
+
+import pytest
+from cluster import tribe
+from job_clusters import data, planned, status_says, wait_until_all_is_well
+from resp_client import BrokenReply, Error
+from test_cache_restarts import saving
+from test_cache_warnings import status
+from test_groups import READS, WRITES, ask, crash_and_restart, durable, group, primary, repeating
+from test_jobs_space import MIB, size
+from waiting import wait_until
+
+
+def set_durable(cluster, node, is_on: bool = True):
+    cluster.give_settings(node, generation=2 if is_on else 3, groups={"durable": is_on})
+    assert tribe("reload", "--url", node.url).returncode == 0
+
+
+@pytest.mark.heavy
+def test_a_switch_under_load_keeps_every_answered_push_once_and_is_for_good(start_cluster):
+    cluster = start_cluster(3, settings={"jobPartitions": 2})
+    cluster.wait_until_copied()
+    first, second, third = cluster.nodes
+    before = ask(first, *WRITES, *READS, number=9)[len(WRITES):]
+    serials, answered = itertools.count(), []
+
+    def push(node):
+        with suppress(BrokenReply, OSError), group(node) as redis:
+            for serial in itertools.islice(serials, 50):
+                if isinstance(redis.call("RPUSH", "queue", serial), Error):
+                    return
+                answered.append(b"%d" % serial)
+
+    with group(third) as idle, repeating(*(lambda node=node: push(node) for node in cluster.nodes)):
+        for node in (first, second):
+            set_durable(cluster, node)
+        wait_until(lambda: "groups.durable: waiting for n3" in tribe("status", "--url", third.url).stdout, "a warning")
+        set_durable(cluster, third)
+        with pytest.raises(BrokenReply):
+            idle.read()
+        wait_until(lambda: "all is well" in tribe("status", "--url", first.url).stdout, "the keys have moved", 60, 0.3)
+        goal = len(answered) + 100
+        wait_until(lambda: len(answered) > goal, "pushes go on", 30)
+    for node in cluster.nodes:
+        set_durable(cluster, node, False)
+    crash_and_restart(cluster)
+    queue = ask(second, ("LRANGE", "queue", 0, -1))[0]
+    assert len(set(queue)) == len(queue) and set(answered) <= set(queue)
+
+    wait_until_all_is_well(first)
+    third.kill()
+    shutil.rmtree(data(third))
+    third.start()
+    wait_until(lambda: "databases 8 to 15 are durable" in third.output() and third.takes_traffic(), "it follows", 60)
+    assert ask(third, *READS, number=9) == before
+
+
+@pytest.mark.heavy
+def test_a_snapshot_moves_in_whole_despite_a_crash_and_only_once(start_cluster):
+    cluster = start_cluster(1, settings=saving("256MiB"))
+    node = cluster["n1"]
+    bulk = [("SET", number, "x" * 500_000) for number in range(100)]
+    before = ask(node, *bulk, *WRITES, *READS)[-len(READS):]
+    assert node.stop() == 0
+    snapshot = (data(node) / "snapshot").read_bytes()
+    cluster.give_settings(node, groups={"durable": True})
+    node.start()
+    wait_until(lambda: size(data(node)) > 2 * MIB, "the keys begin to move", 30, 0.002)
+    crash_and_restart(cluster)
+    assert ask(node, *READS, ("DEL", "text")) == [*before, 1]
+    node.kill()
+    (data(node) / "snapshot").write_bytes(snapshot)
+    cluster.start()
+    assert ask(node, ("EXISTS", "text", *range(100))) == [100]
+
+
+def test_a_new_node_serves_no_group_until_all_have_the_setting():
+    with planned(2) as cluster:
+        first, second = cluster.nodes
+        cluster.give_settings(first, groups={"durable": True})
+        cluster.start()
+        status_says(first, "groups.durable: waiting for n2")
+        with group(first) as redis:
+            assert redis.call("SET", "a", 1).code == "CLUSTERDOWN"
+        set_durable(cluster, second)
+        ask(first, ("SET", "a", 1))
+        assert "all is well" in status(first, "--wait", "all")
+
+
+def test_without_the_switch_two_nodes_still_fail_over(start_cluster):
+    cluster = start_cluster(2, settings=durable(groups={"durable": False}))
+    cluster.wait_until_copied()
+    ask(cluster["n1"], ("SET", "a", 1))
+    primary(cluster).kill()
+    assert ask(cluster.running()[0], ("GET", "a")) == [b"1"]

@@ -1,0 +1,159 @@
+"""Durable database 8 beside Redis with `appendfsync always`: writes, the pause of a failover, and space over time.
+
+Servers and client share all cores and one disk. Rounds visit both sides in turn, so that a slow minute hits both alike.
+"""
+import argparse
+import select
+import socket
+import subprocess
+import time
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager
+
+import report
+from bench_memory import settled_memory
+from bench_resp import BenchmarkError
+from bench_types import GROUP, VALUE, Part, call
+from cluster import Cluster, ClusterMember
+from job_groups import wait_until_settled
+from replicated_queue import running
+from report import Target, median
+from resp_client import Error, RESPConnection, encode
+from servers import Redis
+from waiting import wait_until
+
+SYNCING = {"appendonly": "yes", "appendfsync": "always", "repl-diskless-sync-delay": "0"}
+# Keys, and the seconds that their failover aims at.
+PAUSES = {100_000: 1, 1_000_000: 4}
+MIB = 1 << 20
+
+
+def add_arguments(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument("--runs", type=int, default=3, help="rounds; the result is their median (3)")
+    parser.add_argument("--seconds", type=float, default=2, help="of one run of writes (2)")
+    parser.add_argument("--only", choices=PARTS, help="one of the three parts")
+
+
+def measure(arguments: argparse.Namespace) -> Part:
+    parts = [part(arguments) for name, part in PARTS.items() if arguments.only in (None, name)]
+    return "\n\n".join(text for text, _ in parts), [target for _, targets in parts for target in targets]
+
+
+@contextmanager
+def durable(count: int) -> Iterator[Cluster]:
+    cluster = Cluster(count, {"cache": {"memory": "1GiB"}, "groups": {"durable": True}})
+    try:
+        settle(cluster.start())
+        yield cluster
+    finally:
+        cluster.end()
+
+
+def settle(cluster: Cluster) -> None:
+    cluster.wait_until_well()
+    if len(cluster.nodes) > 1:
+        cluster.wait_until_copied()
+    wait_until_settled(cluster.nodes)
+    call(cluster.nodes[0], "DBSIZE", database=GROUP)
+
+
+def primary(cluster: Cluster) -> ClusterMember:
+    return cluster[wait_until(lambda: cluster.nodes[0].get("/v1/cluster/partitions")["partitions"][GROUP]["primary"],
+                              "the group has a primary", 60)]
+
+
+def rate(port: int, requests: list[bytes], lines: int, connections: int, seconds: float) -> float:
+    """Each connection waits for so many lines of reply before its next request. redis-benchmark cannot add WAIT."""
+    with ExitStack() as stack:
+        poll = stack.enter_context(select.epoll())
+        sockets = {each.fileno(): each for each in (
+            stack.enter_context(socket.create_connection(("127.0.0.1", port))) for _ in range(connections))}
+        missing = dict.fromkeys(sockets, 1)
+        for each in sockets.values():
+            each.send(encode("SELECT", GROUP))
+            poll.register(each, select.EPOLLIN)
+        count, end = -connections, time.monotonic() + seconds
+        while time.monotonic() < end:
+            for number, _ in poll.poll(1):
+                reply = sockets[number].recv(256)
+                if not reply or b"-" in reply:
+                    raise BenchmarkError(f"port {port} answered {reply!r}")
+                missing[number] -= reply.count(b"\n")
+                if missing[number] == 0:
+                    count, missing[number] = count + 1, lines
+                    sockets[number].send(requests[count % len(requests)])
+    return count / seconds
+
+
+def writes(arguments: argparse.Namespace) -> Part:
+    commands = {"SET": [encode("SET", f"key:{number}", VALUE) for number in range(10_000)],
+                "LPUSH": [encode("LPUSH", "list", VALUE)]}
+    rows, targets = [], []
+    for count in (1, 3):
+        servers = [Redis(options=SYNCING) for _ in range(count)]
+        with durable(count) as cluster, running(servers):
+            for replica in servers[1:]:
+                call(replica, "REPLICAOF", "127.0.0.1", servers[0].resp_port)
+            wait_until(lambda first=servers[0], others=count - 1: str(call(first, "INFO")).count("=online") == others,
+                       "the replicas follow", 30)
+            wait, lines = (encode("WAIT", 1, 0), 2) if count > 1 else (b"", 1)
+            for (name, requests), connections in ((item, many) for item in commands.items() for many in (1, 50)):
+                waiting = [request + wait for request in requests]
+                runs = [(rate(primary(cluster).resp_port, requests, 1, connections, arguments.seconds),
+                         rate(servers[0].resp_port, waiting, lines, connections, arguments.seconds))
+                        for _ in range(arguments.runs)]
+                ours, theirs = (median(side) for side in zip(*runs, strict=True))
+                case = f"{name}, {'one node' if count == 1 else 'three nodes'}, {connections} at a time"
+                rows.append([case, f"{ours:,.0f}", f"{theirs:,.0f}", f"{ours / theirs:.2f}"])
+                targets.append(Target(f"{case} vs redis", ours / theirs, 0.5))
+    return report.table(["writes/s", "tribe", "redis", "ratio"], rows), targets
+
+
+def failover(arguments: argparse.Namespace) -> Part:
+    targets = []
+    for keys, aim in PAUSES.items():
+        with durable(3) as cluster:
+            for start in range(0, keys, 1_000):
+                pairs = [word for number in range(start, start + 1_000) for word in (f"key:{number}", VALUE)]
+                call(cluster.nodes[0], "MSET", *pairs, database=GROUP)
+            pause = median(kill_primary(cluster, keys) for _ in range(arguments.runs))
+        targets.append(Target(f"pause with {keys:,} keys", pause, aim, True, " s"))
+    rows = [[target.what, f"{target.value:.2f}"] for target in targets]
+    return report.table(["from `kill -9` of the primary to the next write", "seconds"], rows), targets
+
+
+def kill_primary(cluster: Cluster, keys: int) -> float:
+    victim = primary(cluster)
+    with RESPConnection(cluster.others(victim)[0].resp_port) as redis:
+        redis.call("SELECT", GROUP)
+        began = time.monotonic()
+        victim.kill()
+        wait_until(lambda: not isinstance(redis.call("SET", "key:0", VALUE), Error), "a write is answered", 60)
+        pause = time.monotonic() - began
+        if (found := redis.call("DBSIZE")) != keys:
+            raise BenchmarkError(f"{found} keys of {keys} after the failover")
+    victim.start()
+    wait_until(lambda: primary(cluster) is victim, "the group is back home", 60, 0.3)
+    settle(cluster)
+    return pause
+
+
+def space(_: argparse.Namespace) -> Part:
+    """The log holds some seconds of changes, so its level depends on their rate."""
+    step, readings = 500_000, []
+    with durable(1) as cluster:
+        node = cluster.nodes[0]
+        call(node, "RPUSH", "queue", *[VALUE] * 100, database=GROUP)
+        for _step in range(6):
+            subprocess.run(["redis-benchmark", "-p", str(node.resp_port), "--dbnum", str(GROUP), "-n", str(step), "-c",
+                            "20", "RPOPLPUSH", "queue", "queue"], capture_output=True, check=True, timeout=900)
+            disk = sum(file.stat().st_size for file in (node.folder / "data").glob("jobs-*"))
+            readings.append((disk / MIB, settled_memory(node) / MIB))
+    series = dict(zip(("disk", "memory"), zip(*readings, strict=True), strict=True))
+    header = ["MiB after changes to a queue of 100", *(f"{step * number / 1e6:g} M" for number in range(1, 7))]
+    table = report.table(header, [[name, *(f"{size:.0f}" for size in sizes)] for name, sizes in series.items()])
+    return table, [Target(f"{name}, second half / first half", max(sizes[3:]) / max(sizes[:3]), 1.25, True)
+                   for name, sizes in series.items()]
+
+
+PARTS = {"writes": writes, "failover": failover, "space": space}
