@@ -9,7 +9,16 @@ from job_clusters import data, planned, status_says, wait_until_all_is_well
 from resp_client import BrokenReply, Error
 from test_cache_restarts import saving
 from test_cache_warnings import status
-from test_groups import READS, WRITES, ask, crash_and_restart, durable, group, primary, repeating
+from test_groups import (
+    READS,
+    WRITES,
+    ask,
+    crash_and_restart,
+    durable,
+    group,
+    primary,
+    repeating,
+)
 from test_jobs_space import MIB, size
 from waiting import wait_until
 

@@ -85,6 +85,12 @@ def rate(port: int, requests: list[bytes], lines: int, connections: int, seconds
     return count / seconds
 
 
+def replicate(source: Redis, replicas: list[Redis]) -> None:
+    for replica in replicas:
+        call(replica, "REPLICAOF", "127.0.0.1", source.resp_port)
+    wait_until(lambda: str(call(source, "INFO")).count("=online") == len(replicas), "the replicas follow", 30)
+
+
 def writes(arguments: argparse.Namespace) -> Part:
     commands = {"SET": [encode("SET", f"key:{number}", VALUE) for number in range(10_000)],
                 "LPUSH": [encode("LPUSH", "list", VALUE)]}
@@ -92,10 +98,7 @@ def writes(arguments: argparse.Namespace) -> Part:
     for count in (1, 3):
         servers = [Redis(options=SYNCING) for _ in range(count)]
         with durable(count) as cluster, running(servers):
-            for replica in servers[1:]:
-                call(replica, "REPLICAOF", "127.0.0.1", servers[0].resp_port)
-            wait_until(lambda first=servers[0], others=count - 1: str(call(first, "INFO")).count("=online") == others,
-                       "the replicas follow", 30)
+            replicate(servers[0], servers[1:])
             wait, lines = (encode("WAIT", 1, 0), 2) if count > 1 else (b"", 1)
             for (name, requests), connections in ((item, many) for item in commands.items() for many in (1, 50)):
                 waiting = [request + wait for request in requests]
