@@ -68,6 +68,8 @@ ALERTS = [
           " unless sum by (queue) (increase(tribe_jobs_completed_total[2m])) > 0"
           " unless sum by (queue) (increase(tribe_jobs_failed_total[2m])) > 0" + NOT_PAUSED, "10m",
           "critical", "No worker takes the jobs of {{ $labels.queue }}"),
+    Alert("TribePushFailing", "max by (queue) (tribe_push_failing) > 0", "30s",
+          "critical", "The pushes of {{ $labels.queue }} keep failing"),
     Alert("TribeJobsFailed", "sum by (queue) (tribe_jobs_dead_recently) > 0", "0s",
           "warning", "{{ $value }} jobs of {{ $labels.queue }} died in the last 5 minutes"),
     Alert("TribeAlertTargetFailing", "max by (target) (tribe_alert_target_failing) > 0", "0s",

@@ -19,6 +19,7 @@ extension JobService {
         tellLater { jobs in
             let storage = jobs.storage + jobs.automation
             jobs.collectFigures { queues, partitions in
+                jobs.parts?.pusher.failures.forgetIdle(among: queues)
                 let families = jobs.families(of: queues) + [Self.reported(partitions)] + storage
                 home.executeHereOrThere { completion(families) }
             }
@@ -60,10 +61,10 @@ extension JobService {
         let ranked = queues.sorted { ($1.weight, $0.name) < ($0.weight, $1.name) }
         let (named, others) = (ranked.prefix(Self.queuesMax), ranked.dropFirst(Self.queuesMax))
         let rows = named.map { Row(name: $0.name, queues: [$0]) }
-        var families = Self.sizes(rows, .highest, now: loop.now) + Self.totals(rows, .highest)
+        var families = Self.sizes(rows, .highest, now: loop.now) + Self.totals(rows, .highest) + [failing(rows)]
         if !others.isEmpty {
             let rest = [Row(name: "(others)", queues: Array(others))]
-            families += Self.sizes(rest, .sum, now: loop.now) + Self.totals(rest, .sum)
+            families += Self.sizes(rest, .sum, now: loop.now) + Self.totals(rest, .sum) + [failing(rest)]
         }
         return families + [waiting(Set(named.map(\.name)))]
     }
@@ -101,6 +102,16 @@ extension JobService {
             counter("tribe_jobs_completed_total", "Jobs completed.") { $0.completed },
             counter("tribe_jobs_failed_total", "Attempts that failed.") { $0.failed },
         ]
+    }
+
+    private func failing(_ rows: [Row]) -> MetricFamily {
+        var family = MetricFamily(
+            "tribe_push_failing", .gauge, "1 while the pushes of a queue keep failing, else 0.", merging: .highest)
+        for row in rows where row.queues.contains(where: { $0.setup?.rules.isPushed == true }) {
+            let isFailing = row.queues.contains { parts?.pusher.failures.isFailing($0.name) == true }
+            family.add(isFailing ? 1 : 0, ("queue", row.name))
+        }
+        return family
     }
 
     private func waiting(_ named: Set<String>) -> MetricFamily {

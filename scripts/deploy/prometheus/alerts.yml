@@ -67,6 +67,11 @@ groups:
         for: 10m
         labels: {severity: critical}
         annotations: {summary: "No worker takes the jobs of {{ $labels.queue }}"}
+      - alert: TribePushFailing
+        expr: "max by (queue) (tribe_push_failing) > 0"
+        for: 30s
+        labels: {severity: critical}
+        annotations: {summary: "The pushes of {{ $labels.queue }} keep failing"}
       - alert: TribeJobsFailed
         expr: "sum by (queue) (tribe_jobs_dead_recently) > 0"
         for: 0s

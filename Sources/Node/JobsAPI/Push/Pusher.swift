@@ -22,6 +22,7 @@ final class Pusher: @unchecked Sendable {
 
     var keys: PushKeys? { didSet { held.reviewSoon() } }
     var addresses = AddressGuard()
+    var failures = PushFailures()
     /// Calls that have ended since the node started, by outcome.
     private(set) var ended = ["completed": 0, "failed": 0, "released": 0, "aborted": 0]
 
@@ -78,6 +79,7 @@ final class Pusher: @unchecked Sendable {
             waits[name] = nil
             leases.withdraw(asker)
         }
+        failures.keep { [queues] in queues[$0] != nil }
         starved = []
         for name in queues.keys { wait(for: name) }
     }
@@ -165,7 +167,10 @@ extension Pusher {
             case .extend, nil: "aborted"
             }
         ended[word, default: 0] += 1
-        if let outcome { post(Settlement(id: job.id, token: job.token, outcome: outcome), for: number) }
+        if let outcome {
+            failures.note(outcome, of: job)
+            post(Settlement(id: job.id, token: job.token, outcome: outcome), for: number)
+        }
         while room > 0, !starved.isEmpty { wait(for: starved.removeFirst()) }
         finishDraining()
     }

@@ -119,6 +119,9 @@ extension AlertRule {
             "memory", "A node is running out of memory", severity: .critical, series: "tribe_memory_usage_ratio",
             threshold: 0.9, for: 60_000, endLevel: 0.85),
         AlertRule(
+            "push-failing", "The pushes of a queue keep failing", severity: .critical,
+            series: "tribe_push_failing", threshold: 0, for: 30_000),
+        AlertRule(
             "slow-responses", "Applications respond slowly",
             series: "tribe_app_response_average_seconds", threshold: 1, for: 60_000, endLevel: 0.8),
     ]

@@ -1,0 +1,40 @@
+"""Pushes to an application that is misconfigured, overloaded or dying."""
+import pytest
+from expectations import metrics, total
+from http_client import Connection
+from pushing import enqueue, job_in, pushing
+from receiver import Receiver, Reply, send
+from test_jobs_push import pushed
+from waiting import wait_until
+
+
+@pytest.fixture(scope="module")
+def node():
+    with pushing() as cluster:
+        yield cluster.nodes[0]
+
+
+def failing(node, queue: str) -> float:
+    with Connection(node.port) as client:
+        return total(metrics(client), "tribe_push_failing", queue)
+
+
+@pytest.mark.parametrize("statuses, is_failing", [
+    ([401], 1), ([403], 1), ([404], 1), ([307], 1), ([500, 0], 1),
+    ([500], 0), ([500, 200, 500], 0), ([401, 200], 0), ([500, 410], 0)])
+def test_a_broken_route_is_told_from_a_failing_job(node, statuses, is_failing):
+    with Receiver(lambda call: Reply(call.json()["payload"])) as target:
+        queue, states = pushed(node, target.url), {200: "completed", 410: "dead"}
+        jobs = [job_in(node, enqueue(node, queue, payload=each), states.get(each, "retrying")) for each in statuses]
+        assert failing(node, queue) == is_failing
+        for job in jobs:
+            send(node, "POST", f"/v1/jobs/{job['id']}/cancel")
+        wait_until(lambda: not failing(node, queue), "an idle queue is not failing")
+
+
+def test_the_retries_of_one_job_do_not_make_its_queue_failing(node):
+    with Receiver(lambda call: Reply(500, after=60 * (call.json()["attempt"] == 4))) as target:
+        queue = pushed(node, target.url)
+        enqueue(node, queue, backoff={"base": "10ms"})
+        wait_until(lambda: len(target.calls) == 4, "three failures")
+        assert not failing(node, queue)
