@@ -129,7 +129,7 @@ let package = Package(
         module("Node", "JobsAPI", ["Host", "JobEngine"], front),
         module("Node", "BreakersAPI", ["Host", "BreakerEngine"], front),
         module("Node", "MetricsAPI", ["Host", "MetricsEngine"], front),
-        module("Node", "Client", ["Host", argumentParser], cold),
+        module("Node", "Client", ["Host", "JobEngine", argumentParser], cold),
         module("Node", "Node", ["RedisAPI", "JobsAPI", "BreakersAPI", "MetricsAPI", "Client"], cold),
         .executableTarget(name: "Tribe", dependencies: ["Node"], swiftSettings: strict, linkerSettings: programLinking),
 

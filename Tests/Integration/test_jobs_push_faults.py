@@ -1,5 +1,8 @@
 """Pushes to an application that is misconfigured, overloaded or dying."""
+import json
+
 import pytest
+from cluster import tribe
 from expectations import metrics, total
 from http_client import Connection
 from pushing import enqueue, job_in, pushing
@@ -38,3 +41,18 @@ def test_the_retries_of_one_job_do_not_make_its_queue_failing(node):
         enqueue(node, queue, backoff={"base": "10ms"})
         wait_until(lambda: len(target.calls) == 4, "three failures")
         assert not failing(node, queue)
+
+
+def test_a_test_call_prints_the_answer_and_leaves_no_job_behind(node):
+    def push(*words):
+        return tribe("queues", "push", "trial", *words, "--url", node.url)
+
+    with Receiver(lambda _: Reply(401, b"Log in first")) as target:
+        refused = push(target.url, "--test")
+        assert refused.returncode == 1 and "401" in refused.stderr and "Log in first" in refused.stderr
+        assert [(job["type"], job["state"]) for job in node.get("/v1/jobs?queue=trial")["items"]] == [
+            ("tribe.test", "cancelled")]
+        target.answer = lambda _: Reply(after=1.5)
+        assert json.loads(push(target.url, "--test", "--json").stdout)["outcome"] == "completed"
+    assert [push(*words).returncode for words in ([], ["off", "--test"], ["off"])] == [2, 2, 0]
+    assert "no URL" in push("--test").stderr

@@ -107,6 +107,11 @@ def test_receive_turns_what_a_handler_does_into_an_answer(app, kind, state, word
         assert datetime.fromisoformat(job["runAt"]).timestamp() - time.time() > 100
 
 
+def test_receive_accepts_the_test_job(app):
+    configure(app.node, "more", push={"url": f"http://127.0.0.1:{app.port}/more"})
+    job_in(app.node, enqueue(app.node, "more", type="tribe.test"), "completed")
+
+
 def test_receive_refuses_forged_changed_and_old_calls(app):
     body = json.dumps({"id": "1", "type": "echo", "payload": 1})
 

@@ -10,6 +10,7 @@ extension QueuesCommand {
 
                 EXAMPLES
                   tribe queues push mail https://shop.example.com/api/jobs
+                  tribe queues push mail --test
                   tribe queues push mail off
                 """)
 
@@ -17,7 +18,10 @@ extension QueuesCommand {
         var name: String
 
         @Argument(help: ArgumentHelp("Where to send its jobs, or off.", valueName: "url"))
-        var target: String
+        var target: String?
+
+        @Flag(help: "Push a job of the type tribe.test, and print how that went.")
+        var test = false
 
         @Option(
             help: ArgumentHelp(
@@ -27,16 +31,27 @@ extension QueuesCommand {
 
         @OptionGroup var options: ClientOptions
 
+        func validate() throws {
+            if target == nil, !test { throw ValidationError("Give a URL, off or --test.") }
+            if target == nil, headers != nil { throw ValidationError("--headers needs the URL too.") }
+            if target == "off", test { throw ValidationError("Give either off or --test.") }
+        }
+
         func run() throws {
             try reportingFailures {
-                let fields = try headers.map(Self.read) ?? []
-                try QueuesCommand.put(name, options) { json in
-                    json.key("push")
-                    guard target != "off" else { return json.null() }
-                    json.object { json in
-                        json.member("url", target)
-                        json.object("headers") { json in for (name, value) in fields { json.member(name, value) } }
-                    }
+                if let target { try set(target) }
+                if test { try PushTrial(queue: name, client: options.client()).run(printsJSON: options.json) }
+            }
+        }
+
+        private func set(_ target: String) throws {
+            let fields = try headers.map(Self.read) ?? []
+            try QueuesCommand.put(name, options, isQuiet: test) { json in
+                json.key("push")
+                guard target != "off" else { return json.null() }
+                json.object { json in
+                    json.member("url", target)
+                    json.object("headers") { json in for (name, value) in fields { json.member(name, value) } }
                 }
             }
         }
@@ -131,14 +146,16 @@ extension QueuesCommand {
         }
     }
 
-    private static func put(_ name: String, _ options: ClientOptions, _ members: (inout JSONWriter) -> Void) throws {
+    private static func put(
+        _ name: String, _ options: ClientOptions, isQuiet: Bool = false, _ members: (inout JSONWriter) -> Void
+    ) throws {
         var json = JSONWriter()
         json.object(members)
         let answer = try options.client().request(
             "PUT", "/v1/queues/\(NodeClient.percentEncoded(name))", headers: [("Content-Type", "application/json")],
             body: json.bytes)
         answer.warnIfNew("queue", name)
-        if options.json { Terminal.print(json: answer.body) }
+        if options.json, !isQuiet { Terminal.print(json: answer.body) }
     }
 }
 

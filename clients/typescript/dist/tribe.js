@@ -201,17 +201,18 @@ await Promise.all(h);if(w&&!r)throw w;return f}return{processQueue(e,t,n={}){o("
 `${workOptions} max time`);return work(e,t,n)},receive:(f,h={})=>async e=>{const t=await e.text();
 const n=h.key??variable("TRIBE_SIGNING_KEY",true);if(!n)b("receive refuses all jobs: set TRIBE_SIGNING_KEY");if(
 !n||!await isSigned(e.headers,t,n))return new Response("Wrong signature",{status:401});const r=JSON.parse(t);if(
-!Object.keys(f).includes(r.type))return new Response(`No handler for '${r.type}'`,{status:501});const s={...h,handler:f[
-r.type],lease:0};const o=inMilliseconds(h.timeout??Infinity,"timeout");const{word:a,report:i,error:c}=await attempt(r,{
-...s,timeout:o},new AbortController);if(isSignal(c))throw c;const{result:l,retry:u}=Object(i);const d=retryAfterOf(c);
-return new Response(JSON.stringify(a==="complete"?l:i),{status:a==="complete"?200:u===false?410:500,headers:d?{
-"Retry-After":`${Math.ceil(d/1e3)}`}:{}})},worker(t,e,n={}){o("worker",n,workOptions);const r=new AbortController;
-const s=work(t,e,n,r.signal).catch(e=>b(`the worker for '${t}' cannot start: ${describe(e).message}`));return{
-async stop(){r.abort();await s}}}}}const verdictTime=5e3;const doubtTime=200;const ownRule={calls:20,window:3e4,
-inARow:5,openFor:5e3};function ownBreaker(){let s=[];let o={since:0,count:0};let a=0;return{acquire(){if(clock()<a
-)return{allow:false};if(a)a=clock()+ownRule.openFor;return{allow:true,isProbe:a>0}},note(e){const t=clock();if(!e&&a){
-a=0;s=[]}o={since:o.count?o.since:t,count:e?o.count+1:0};s=[...s,{at:t,failed:e}].slice(-ownRule.calls).filter(
-e=>t-e.at<ownRule.window);const n=s.length===ownRule.calls&&s.filter(e=>e.failed).length*2>=s.length;
+r.type==="tribe.test")return new Response("{}");if(!Object.keys(f).includes(r.type))return new Response(
+`No handler for '${r.type}'`,{status:501});const s={...h,handler:f[r.type],lease:0};const o=inMilliseconds(
+h.timeout??Infinity,"timeout");const{word:a,report:i,error:c}=await attempt(r,{...s,timeout:o},new AbortController);if(
+isSignal(c))throw c;const{result:l,retry:u}=Object(i);const d=retryAfterOf(c);return new Response(JSON.stringify(
+a==="complete"?l:i),{status:a==="complete"?200:u===false?410:500,headers:d?{"Retry-After":`${Math.ceil(d/1e3)}`}:{}})},
+worker(t,e,n={}){o("worker",n,workOptions);const r=new AbortController;const s=work(t,e,n,r.signal).catch(e=>b(
+`the worker for '${t}' cannot start: ${describe(e).message}`));return{async stop(){r.abort();await s}}}}}
+const verdictTime=5e3;const doubtTime=200;const ownRule={calls:20,window:3e4,inARow:5,openFor:5e3};function ownBreaker(
+){let s=[];let o={since:0,count:0};let a=0;return{acquire(){if(clock()<a)return{allow:false};if(a)a=clock(
+)+ownRule.openFor;return{allow:true,isProbe:a>0}},note(e){const t=clock();if(!e&&a){a=0;s=[]}o={since:o.count?o.since:t,
+count:e?o.count+1:0};s=[...s,{at:t,failed:e}].slice(-ownRule.calls).filter(e=>t-e.at<ownRule.window);
+const n=s.length===ownRule.calls&&s.filter(e=>e.failed).length*2>=s.length;
 const r=o.count>=ownRule.inARow&&t-o.since>ownRule.window;if(n||r)a=t+ownRule.openFor}}}function ownProbes(){
 const n=new Set;let r=false;return{letCallsPass:()=>r&&[...n].some(e=>clock()<e.until),begin(e){const t={until:clock()+e
 };n.add(t);return e=>{n.delete(t);r||=e}},reset(){n.clear();r=false}}}function makeBreaker(u,e,d){const{tryToAsk:s,

@@ -1360,6 +1360,7 @@ function workersOver({ warn, checkOptions }: Connection, { insist, askQueue }: J
       if (!keys) warn('receive refuses all jobs: set TRIBE_SIGNING_KEY')
       if (!keys || !await isSigned(request.headers, body, keys)) return new Response('Wrong signature', { status: 401 })
       const job: LeasedJob = JSON.parse(body)
+      if (job.type === 'tribe.test') return new Response('{}')
       if (!Object.keys(handlers).includes(job.type)) return new Response(`No handler for '${job.type}'`, { status: 501 })
       const plan = { ...options, handler: handlers[job.type]!, lease: 0 }
       const timeout = inMilliseconds(options.timeout ?? Infinity, 'timeout')
