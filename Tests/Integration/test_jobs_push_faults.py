@@ -56,3 +56,9 @@ def test_a_test_call_prints_the_answer_and_leaves_no_job_behind(node):
         assert json.loads(push(target.url, "--test", "--json").stdout)["outcome"] == "completed"
     assert [push(*words).returncode for words in ([], ["off", "--test"], ["off"])] == [2, 2, 0]
     assert "no URL" in push("--test").stderr
+
+
+def test_a_redirect_names_its_location_without_the_query(node):
+    with Receiver(lambda _: Reply(307, headers={"Location": "/login?next=hunter2"})) as target:
+        job = job_in(node, enqueue(node, pushed(node, target.url)), "retrying")
+    assert "/login," in job["attempts"][0]["error"]["message"] and "hunter2" not in str(job)

@@ -72,7 +72,11 @@ extension JobError {
     }
 
     init(_ response: HTTPTransfer.Response, detail: String) {
-        let hint = (300..<400).contains(response.status) ? ", and redirects are not followed" : ""
+        // A login page repeats the original URL in its query, secrets included.
+        let place =
+            response.header("Location").map { " with the location " + $0.prefix { $0 != "?" && $0 != "#" }.prefix(512) }
+            ?? ""
+        let hint = (300..<400).contains(response.status) ? "\(place), and redirects are not followed" : ""
         self.init(
             kind: "http_\(response.status)", message: "The target answered \(response.status)\(hint).", detail: detail)
     }
