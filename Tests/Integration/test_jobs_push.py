@@ -65,7 +65,8 @@ def test_the_answer_decides(node, reply, state, kind):
     assert "result" not in job
 
 
-@pytest.mark.parametrize("field, seconds", [("120", 120), ("9" * 12, 86_400), ("date", 300), ("soon", 15)])
+@pytest.mark.parametrize("field, seconds", [("120", 120), ("9" * 12, 86_400), ("date", 300), ("soon", 15),
+                                            ("1", 15)])
 def test_retry_after_counts_up_to_a_day(node, field, seconds):
     text = email.utils.formatdate(time.time() + seconds, usegmt=True) if field == "date" else field
     with Receiver(lambda _: Reply(429, headers={"Retry-After": text})) as target:

@@ -7,7 +7,7 @@ import uuid
 import pytest
 import qstash
 import tokens
-from pushing import KEY, NEXT_KEY, pushing
+from pushing import KEY, NEXT_KEY, job_in, pushing
 from qstash.errors import QStashError, SignatureError
 from qstash.log import LogState
 from receiver import Receiver, Reply, send
@@ -207,3 +207,11 @@ def test_tokens_need_the_role_and_the_queue(start_node, tmp_path, target):
         200, 404, 403, 401]
     assert [status("mail", "POST", f"{route}/{target.url}") for route in ("publish", "enqueue/mail")] == [403, 200]
     assert status("app", "GET", "keys") == 403
+
+
+def test_retry_after_does_not_shorten_the_retry_delay(sdk, node):
+    with Receiver(lambda _: Reply(429, headers={"Retry-After": "1"})) as busy:
+        sent = sdk.message.publish(url=busy.url, retry_delay="600000").message_id
+        job_in(node, sent[4:], "retrying")
+    assert sdk.message.get(sent).not_before / 1_000 == pytest.approx(time.time() + 600, abs=30)
+    sdk.message.cancel(sent)

@@ -48,7 +48,8 @@ struct PushCall: Sendable {
         case .success(let response):
             let detail = String(decoding: response.body.prefix(Self.excerptMax), as: UTF8.self)
             return .fail(
-                JobError(response, detail: detail), retryIn: response.retryAfter(at: now),
+                JobError(response, detail: detail),
+                retryIn: response.retryAfter(at: now).map { max($0, order.backoff) },
                 isFinal: response.status == 410)
         }
     }

@@ -43,7 +43,7 @@ extension PushCall {
             let kept = KeptResponse.json(of: response, bytesMax: JobLimits.errorBytesMax)
             return .fail(
                 JobError(response, detail: String(decoding: kept, as: UTF8.self)),
-                retryIn: response.retryAfter(at: now) ?? delay,
+                retryIn: response.retryAfter(at: now).map { max($0, delay ?? order.backoff) } ?? delay,
                 isFinal: response.status == 489 && response.header("Upstash-NonRetryable-Error")?.lowercased() == "true"
             )
         }

@@ -115,6 +115,8 @@ package struct PushOrder: Hashable, Sendable {
     }
 
     package var destination: Destination
+    /// Milliseconds that the job waits if this attempt fails.
+    package var backoff: UInt64
     /// Milliseconds.
     package var timeout: UInt64
 }

@@ -95,7 +95,8 @@ extension JobMachine {
         let message = try automation?.plan(of: job)?.message
         let destination: PushOrder.Destination =
             message.map { .message($0) } ?? rules.target.map { .queue($0) } ?? .none
-        leased.push = PushOrder(destination: destination, timeout: job.head.timeout)
+        leased.push = PushOrder(
+            destination: destination, backoff: job.head.wait(after: job.attempt, of: job.id), timeout: job.head.timeout)
         return leased
     }
 
