@@ -37,6 +37,14 @@ static inline void tribe_curl_set_opener(CURL *handle, tribe_curl_opener opener,
     curl_easy_setopt(handle, CURLOPT_OPENSOCKETDATA, context);
 }
 
+typedef int (*tribe_curl_gate)(void *context, char *peer, char *own, int peer_port, int own_port);
+
+// The gate is asked each time that the request is about to be sent.
+static inline void tribe_curl_set_gate(CURL *handle, tribe_curl_gate gate, void *context) {
+    curl_easy_setopt(handle, CURLOPT_PREREQFUNCTION, gate);
+    curl_easy_setopt(handle, CURLOPT_PREREQDATA, context);
+}
+
 // The address runs on behind the end of its struct.
 static inline const void *tribe_curl_address(const struct curl_sockaddr *address) {
     return &address->addr;

@@ -62,3 +62,13 @@ def test_a_redirect_names_its_location_without_the_query(node):
     with Receiver(lambda _: Reply(307, headers={"Location": "/login?next=hunter2"})) as target:
         job = job_in(node, enqueue(node, pushed(node, target.url)), "retrying")
     assert "/login," in job["attempts"][0]["error"]["message"] and "hunter2" not in str(job)
+
+
+def test_a_handler_that_dies_is_not_called_on_every_open_connection(node):
+    with Receiver(lambda call: Reply(0) if call.json()["payload"] else Reply(after=2)) as target:
+        queue = pushed(node, target.url)
+        for job_id in [enqueue(node, queue) for _ in range(8)]:
+            job_in(node, job_id, "completed")
+        assert target.connections > 2
+        job = job_in(node, enqueue(node, queue, payload="fatal", maxAttempts=1), "dead")
+    assert len(target.calls) == 8 + 2 and "closed without an answer" in job["attempts"][0]["error"]["message"]

@@ -22,6 +22,7 @@ final class CurlTransfer {
         }
         setOptions()
         receive()
+        limitRepeats()
         if request.objection != nil { guardSockets() }
     }
 
@@ -38,6 +39,7 @@ final class CurlTransfer {
             let words = unsafe String(cString: curl_easy_strerror(code))
             switch code {
             case CURLE_URL_MALFORMAT, CURLE_UNSUPPORTED_PROTOCOL: throw .malformedURL("\(request.name): \(words)")
+            case CURLE_ABORTED_BY_CALLBACK: throw .noAnswer("\(request.name): the connection closed without an answer")
             default: throw .noAnswer("\(request.name): \(words)")
             }
         }
@@ -80,6 +82,18 @@ final class CurlTransfer {
         }
         if request.method == "HEAD" { unsafe tribe_curl_set_long(handle, CURLOPT_NOBODY, 1) }
         unsafe tribe_curl_set_text(handle, CURLOPT_CUSTOMREQUEST, request.method)
+    }
+
+    /// When a kept connection closes without an answer, libcurl sends the request again, up to five times.
+    private func limitRepeats() {
+        unsafe tribe_curl_set_gate(
+            handle,
+            { context, _, _, _, _ in
+                guard let context = unsafe context,
+                    unsafe Unmanaged<TransferReceiver>.fromOpaque(context).takeUnretainedValue().maySend()
+                else { return CURL_PREREQFUNC_ABORT }
+                return CURL_PREREQFUNC_OK
+            }, unsafe Unmanaged.passUnretained(receiver).toOpaque())
     }
 
     /// Has libcurl ask before each connection, with the very address that it is about to dial.
@@ -133,12 +147,20 @@ private final class TransferReceiver {
     let sink: HTTPTransfer.Sink?
     private var isOK = false
     private var headerBytes = 0
+    private var sendCount = 0
 
+    /// One repeat is for a connection that went stale.
+    private static let sendsMax = 2
     /// Bytes of all header lines, interim answers included.
     private static let headerBytesMax = 256 << 10
 
     init(_ request: HTTPTransfer.Request, sink: HTTPTransfer.Sink?) {
         (bodyMax, objection, self.sink) = (request.bodyMax, request.objection, sink)
+    }
+
+    func maySend() -> Bool {
+        sendCount += 1
+        return sendCount <= Self.sendsMax
     }
 
     func mayDial(_ address: SocketAddress) -> Bool {
