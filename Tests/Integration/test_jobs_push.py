@@ -56,8 +56,12 @@ def test_a_job_is_posted_with_a_signature_of_each_key_and_the_answer_is_its_resu
 @pytest.mark.parametrize("reply, state, kind", [
     (Reply(204), "completed", None), (Reply(body=b"x" * 3_000_000), "completed", None),
     (Reply(410), "dead", "http_410"), (Reply(500), "retrying", "http_500"), (Reply(404), "retrying", "http_404"),
-    (Reply(0), "retrying", "no_answer"), (Reply(after=30), "retrying", "no_answer")],
-    ids=["empty", "long", "gone", "error", "not-found", "dropped", "stalled"])
+    (Reply(0), "retrying", "no_answer"), (Reply(after=30), "retrying", "no_answer"),
+    (Reply(body=b"12", missing=1), "completed", None), (Reply(503, missing=1), "retrying", "http_503"),
+    (Reply(body=b"12", headers={"Connection": "close"}, missing=1), "completed", None),
+    (Reply(103), "retrying", "no_answer")],
+    ids=["empty", "long", "gone", "error", "not-found", "dropped", "stalled", "slow-body", "slow-error", "short-body",
+         "interim"])
 def test_the_answer_decides(node, reply, state, kind):
     with Receiver(lambda _: reply) as target:
         job = job_in(node, enqueue(node, pushed(node, target.url), timeout="2s"), state)

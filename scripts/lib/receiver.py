@@ -52,6 +52,8 @@ class Reply:
     body: bytes = b""
     headers: dict[str, str] = field(default_factory=dict)
     after: float = 0
+    # Bytes that Content-Length promises beyond the body.
+    missing: int = 0
 
 
 class Receiver:
@@ -116,6 +118,6 @@ class Receiver:
         if reply.status == 0:
             return False
         fields = "".join(f"{name}: {value}\r\n" for name, value in reply.headers.items())
-        head = f"HTTP/1.1 {reply.status} X\r\n{fields}Content-Length: {len(reply.body)}\r\n\r\n"
+        head = f"HTTP/1.1 {reply.status} X\r\n{fields}Content-Length: {len(reply.body) + reply.missing}\r\n\r\n"
         writer.write(head.encode() + reply.body)
-        return True
+        return reply.headers.get("Connection") != "close"

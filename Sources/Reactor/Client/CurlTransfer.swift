@@ -34,6 +34,7 @@ final class CurlTransfer {
     /// The answer, when libcurl has done with the request and says `code`.
     func response(_ code: CURLcode) throws(HTTPTransfer.Fault) -> HTTPTransfer.Response {
         if receiver.response.isCut, !request.cutsLongBody { throw .bodyTooLarge(max: request.bodyMax) }
+        if code != CURLE_OK, request.cutsLongBody, receiver.hasHead { receiver.response.isCut = true }
         guard code == CURLE_OK || receiver.response.isCut else {
             if let reason = receiver.refusal, !receiver.hasDialled { throw .forbidden("\(request.name): \(reason)") }
             let words = unsafe String(cString: curl_easy_strerror(code))
@@ -145,7 +146,8 @@ private final class TransferReceiver {
     private let bodyMax: Int
     private let objection: ((SocketAddress) -> String?)?
     let sink: HTTPTransfer.Sink?
-    private var isOK = false
+    /// The head of the final answer is whole.
+    private(set) var hasHead = false
     private var headerBytes = 0
     private var sendCount = 0
 
@@ -171,7 +173,7 @@ private final class TransferReceiver {
 
     /// False: it is more than is taken.
     func receive(body bytes: UnsafeRawBufferPointer) -> Bool {
-        if isOK, let sink {
+        if response.status == 200, let sink {
             let piece = unsafe [UInt8](bytes)
             return sink(piece.span)
         }
@@ -187,8 +189,10 @@ private final class TransferReceiver {
         guard headerBytes <= Self.headerBytesMax else { return false }
         let line = line.filter { !$0.isNewline }
         if line.hasPrefix("HTTP/") {
-            (response.headers, isOK) = ([], line.split(separator: " ").dropFirst().first == "200")
+            response.headers = []
+            response.status = line.split(separator: " ").dropFirst().first.flatMap { Int($0) } ?? 0
         }
+        if line.isEmpty { hasHead = response.status >= 200 }
         guard let colon = line.firstIndex(of: ":") else { return true }
         let value = line[line.index(after: colon)...]
         response.headers.append((String(line[..<colon]), String(value.drop { $0 == " " })))

@@ -21,7 +21,7 @@ package struct HTTPTransfer {
         package var checksCertificate = true
         /// Bytes of the largest body that is taken.
         package var bodyMax = 1 << 30
-        /// A longer body is cut at `bodyMax`, instead of being a fault.
+        /// A body that is too long, breaks off or stalls is no fault: the response has `isCut`.
         package var cutsLongBody = false
         /// Says why an address may not be dialled. Nil: any may.
         package var objection: (@Sendable (SocketAddress) -> String?)?

@@ -254,7 +254,7 @@ package actor AlertService: NodeService {
         heartbeatAt = now + Self.heartbeatInterval
         var request = HTTPTransfer.Request("GET", url)
         (request.alias, request.timeout) = ("alerts.heartbeatURL", AlertTarget.answerTime)
-        request.bodyMax = AlertTarget.answerBytesMax
+        (request.bodyMax, request.cutsLongBody) = (AlertTarget.answerBytesMax, true)
         client?.send(request) { [logger] outcome in
             guard let failure = outcome.alertFailure(at: url) else { return }
             logger.warning("the heartbeat request failed", metadata: ["reason": "\(failure)"])

@@ -47,7 +47,7 @@ package struct AlertTarget: Equatable, Sendable {
         var request = HTTPTransfer.Request("POST", url)
         request.alias = name
         request.timeout = Self.answerTime
-        request.bodyMax = Self.answerBytesMax
+        (request.bodyMax, request.cutsLongBody) = (Self.answerBytesMax, true)
         // A target that gets a message twice can tell by its id.
         request.headers = [("Content-Type", "application/json"), ("webhook-id", message.id)]
         request.body =
