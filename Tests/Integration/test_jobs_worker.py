@@ -9,6 +9,8 @@ from pathlib import Path
 import pytest
 from http_client import Connection
 from job_client import enqueue, look, new_queue, state
+from pushing import configure
+from receiver import send
 from servers import TRIBE, Tribe, free_port
 from test_jobs_command import start_worker, tribe
 from waiting import wait_until
@@ -171,3 +173,22 @@ def test_a_misspelled_name_is_pointed_out(node, queue, words):
     first, second = tribe(node, *words, queue), tribe(node, *words, queue)
     assert first.returncode == 0 and f"'{queue}' was unknown" in first.stderr
     assert second.stderr == ""
+
+
+@pytest.mark.parametrize("is_keyed", [False, True])
+def test_a_rate_does_not_end_a_drain(node, queue, is_keyed):
+    limit = {"rate": {"count": 1, "per": "1200ms"}}
+    configure(node, queue, **{} if is_keyed else limit)
+    job = {"type": "a b", "queue": queue} | ({"limit": limit | {"key": "k"}} if is_keyed else {})
+    send(node, "POST", "/v1/jobs/batch", {"jobs": [job] * 3 + [{"type": "other", "queue": queue}]})
+    assert drain(node, queue, "true", "--type", "a b").returncode == 0
+    assert send(node, "GET", f"/v1/queues/{queue}").json()["counts"]["completed"] == 3
+
+
+@pytest.mark.parametrize("path", ["/v1/queues/{}/pause", "/v1/breakers/{}/open"])
+def test_a_pause_or_an_open_breaker_ends_a_drain(node, queue, path):
+    configure(node, queue, concurrency=1, breaker=queue)
+    send(node, "POST", "/v1/jobs", {"type": "t", "queue": queue})
+    assert send(node, "POST", path.format(queue)).status == 200
+    assert drain(node, queue, "true").returncode == 0
+    assert send(node, "GET", f"/v1/queues/{queue}").json()["counts"]["ready"] == 1

@@ -123,7 +123,10 @@ package protocol BreakerStates: NodeService {
     nonisolated func position(ofBreaker name: String) -> BreakerPosition
 }
 
-package enum BreakerPosition: Sendable { case closed, halfOpen, open }
+package enum BreakerPosition: String, Sendable {
+    case closed, open
+    case halfOpen = "half_open"
+}
 
 /// What a service is made from.
 package struct ServiceStart: Sendable {

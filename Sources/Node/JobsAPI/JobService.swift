@@ -184,5 +184,7 @@ extension JobService {
         search.start()
     }
 
+    func position(ofBreaker name: String) -> BreakerPosition? { parts?.leases.breakers?.position(ofBreaker: name) }
+
     func withdraw(_ ticket: UInt64) { searches.removeValue(forKey: ticket)?.withdraw() }
 }

@@ -38,6 +38,7 @@ extension OpenAPIComponent {
                 "How long the oldest ready job has waited; null if there is none."),
             .required("totals", .object(totals), "Totals since the queue was created."),
             .required("retention", .object(retentionMembers), "How long finished jobs are kept."),
+            .optional("breakerState", .words(["closed", "half_open", "open"]), "Its breaker's state; not in lists."),
         ] + ruleMembers(push: shownTarget))
 
     private static let shownTarget: [Schema.Member] = [

@@ -78,9 +78,15 @@ enum QueueHandlers {
 
     private static func answer(_ call: JobCall, _ answer: JobAnswer, isNew: Bool = false) {
         guard case .queues(let queues) = answer, let queue = queues.first else { return call.unexpected(answer) }
-        call.answer { json in
-            queue.write(to: &json, now: call.exchange.loop.now)
-            if isNew { json.member("new", true) }
+        call.perform {
+            // A worker's token may not read the breaker itself.
+            var breaker: BreakerPosition?
+            if let name = queue.setup?.rules.breaker { breaker = await call.jobs.position(ofBreaker: name) }
+            call.answer { json in
+                queue.write(to: &json, now: call.exchange.loop.now)
+                if let breaker { json.member("breakerState", breaker.rawValue) }
+                if isNew { json.member("new", true) }
+            }
         }
     }
 

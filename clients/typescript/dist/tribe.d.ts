@@ -216,7 +216,7 @@ export interface Tribe {
     }>;
     /**
      * Does the waiting jobs of a type and returns how many there were: for a cron route. A job that fails is tried again
-     * later, with growing pauses.
+     * later, with growing pauses. While a limit of the queue holds jobs back, it waits for them, up to `time`.
      *
      * @example await processQueue('send_email', (mail: Mail) => mailer.send(mail))
      */

@@ -173,12 +173,12 @@ e=>e.charCodeAt(0));async function isSigned(t,e,n){const[r,s,o]=["id","timestamp
 ),{name:"HMAC",hash:"SHA-256"},false,["verify"]);for(const[,l]of o.matchAll(/v1,([a-z\d+/]{43}=)/gi)){if(
 await crypto.subtle.verify("HMAC",c,bytesOf(l),a))return true}}return false}
 const workOptions="queue concurrency lease timeout isFailure keepResult waitsForBreakers";const resultMax=65536;
-const pauseMax=1e4;function workersOver({warn:b,checkOptions:o},{insist:u,askQueue:k}){function kept(e){try{
+const pauseMax=1e4;function workersOver({warn:k,checkOptions:o},{insist:u,askQueue:O}){function kept(e){try{
 const t=plainJSON(e)??"null";if((new TextEncoder).encode(t).length>resultMax)throw new Error("it has more than 64 KiB");
-warnOfLosses(e,b);return{result:JSON.parse(t)}}catch(e){b(`the result of a job is not kept: ${describe(e).message}`);
+warnOfLosses(e,k);return{result:JSON.parse(t)}}catch(e){k(`the result of a job is not kept: ${describe(e).message}`);
 return{}}}async function attempt(e,t,n){const{token:r,payload:s,...o}=e;try{const a=await limited(t.timeout,n,(
 )=>t.handler(payloadOf(e),{...o,signal:n.signal}));const i=returnedError(a,t.isFailure);if(i)throw i;return{
-word:"complete",report:t.keepResult?kept(a):{}}}catch(i){if(isSignal(i)){b(
+word:"complete",report:t.keepResult?kept(a):{}}}catch(i){if(isSignal(i)){k(
 `the handler of '${e.type}' ended with a signal of Next.js, so its job stays in the queue`);return{word:"release",
 report:{retryIn:"1m"},error:i}}const{name:c,...l}=describe(i);if(isBreakerOpen(i)&&t.waitsForBreakers){return{
 word:"release",report:{retryIn:"5s"}}}const u=Object(i).isDiscard===true||c==="Discard";return{word:"fail",report:{
@@ -186,33 +186,38 @@ error:{class:c,...l},...u&&{retry:false}},error:i}}}async function perform(e,t){
 const s=`/v1/jobs/${segment(e.id)}`;const o=new AbortController;let a=clock();const i=setInterval(()=>{u(`${s}/extend`,{
 token:n,lease:spanText(r)},clock()+r/3).then(()=>{a=clock()},e=>{if([404,409].includes(e.status)||clock()>a+r)o.abort()}
 )},r/3);const c=await attempt(e,t,o).finally(()=>clearInterval(i));const l=await u(`${s}/${c.word}`,{token:n,...c.report
-},clock()+r).then(()=>true,()=>false);return{...c,isNoted:l}}async function work(t,e,n,r){const{queue:s="default",
-concurrency:o=1,max:a=Infinity}=n;const i=inMilliseconds(n.lease??"30s","lease");const c={...n,handler:e,lease:i,
-timeout:inMilliseconds(n.timeout??Infinity,"timeout")};const l=r?2e4:0;const u=r?Infinity:clock()+inMilliseconds(
-n.time??"50s","time");const d=`${variable("HOSTNAME")||"client"}-${randomName().slice(-6)}`;const f={done:0,failed:0};
-const h=new Set;let[m,p]=[0,0];let w;function start(e){const r=perform(e,c).then(({word:e,error:t,isNoted:n})=>{
-h.delete(r);if(e==="release")w??=t;else f[n&&e==="complete"?"done":"failed"]++;if(isRateLimit(t))p=clock()+Math.min(
-retryAfterOf(t)??1e3,pauseMax)});h.add(r);m++}while(m<a&&Math.max(clock(),p)<u&&!r?.aborted){if(p>clock())await sleep(
-p-clock());const g=h.size>0;let e=[];try{({jobs:e}=await k(s,`/v1/queues/${segment(s)}/lease`,{worker:d,types:[t],
-max:Math.min(o-h.size,a-m,1e3),lease:spanText(i),wait:spanText(l)},{wait:l,signal:r}))}catch(e){if(!r&&!m)throw e;if(
-isSignal(e))w=e;if(!r||r.aborted)break;if(!isPassing(e))b(`the worker for '${t}' gets no jobs: ${describe(e).message}`);
-await sleep(1e3)}e.forEach(start);const y=!e.length&&!r;if(y&&!g)break;if(h.size&&(y||h.size>=o))await Promise.race(h)}
-await Promise.all(h);if(w&&!r)throw w;return f}return{processQueue(e,t,n={}){o("processQueue",n,
-`${workOptions} max time`);return work(e,t,n)},receive:(f,h={})=>async e=>{const t=await e.text();
-const n=h.key??variable("TRIBE_SIGNING_KEY",true);if(!n)b("receive refuses all jobs: set TRIBE_SIGNING_KEY");if(
-!n||!await isSigned(e.headers,t,n))return new Response("Wrong signature",{status:401});const r=JSON.parse(t);if(
-r.type==="tribe.test")return new Response("{}");if(!Object.keys(f).includes(r.type))return new Response(
-`No handler for '${r.type}'`,{status:501});const s={...h,handler:f[r.type],lease:0};const o=inMilliseconds(
-h.timeout??Infinity,"timeout");const{word:a,report:i,error:c}=await attempt(r,{...s,timeout:o},new AbortController);if(
-isSignal(c))throw c;const{result:l,retry:u}=Object(i);const d=retryAfterOf(c);return new Response(JSON.stringify(
-a==="complete"?l:i),{status:a==="complete"?200:u===false?410:500,headers:d?{"Retry-After":`${Math.ceil(d/1e3)}`}:{}})},
-worker(t,e,n={}){o("worker",n,workOptions);const r=new AbortController;const s=work(t,e,n,r.signal).catch(e=>b(
-`the worker for '${t}' cannot start: ${describe(e).message}`));return{async stop(){r.abort();await s}}}}}
-const verdictTime=5e3;const doubtTime=200;const ownRule={calls:20,window:3e4,inARow:5,openFor:5e3};function ownBreaker(
-){let s=[];let o={since:0,count:0};let a=0;return{acquire(){if(clock()<a)return{allow:false};if(a)a=clock(
-)+ownRule.openFor;return{allow:true,isProbe:a>0}},note(e){const t=clock();if(!e&&a){a=0;s=[]}o={since:o.count?o.since:t,
-count:e?o.count+1:0};s=[...s,{at:t,failed:e}].slice(-ownRule.calls).filter(e=>t-e.at<ownRule.window);
-const n=s.length===ownRule.calls&&s.filter(e=>e.failed).length*2>=s.length;
+},clock()+r).then(()=>true,()=>false);return{...c,isNoted:l}}async function isHeldBack(t,n){const r=await u(
+`/v1/queues/${segment(t)}`,undefined,0).catch(e=>{if(e.status!==404)throw e});if(!r||r.paused||r.breakerState==="open"
+)return false;const e=r.rate||r.concurrency||r.breakerState==="half_open";for(const s of e?["held","ready"]:["held"]){
+for(let e=r.counts?.[s]?"":undefined;e!=null;){const o=new URLSearchParams({queue:t,type:n,state:s,limit:"1",...e&&{
+cursor:e}});const a=await u(`/v1/jobs?${o}`,undefined,0);if(a.items.length)return true;e=a.next}}return false}
+async function work(t,e,n,r){const{queue:s="default",concurrency:o=1,max:a=Infinity}=n;const i=inMilliseconds(
+n.lease??"30s","lease");const c={...n,handler:e,lease:i,timeout:inMilliseconds(n.timeout??Infinity,"timeout")};
+const l=r?Infinity:clock()+inMilliseconds(n.time??"50s","time");const u=`${variable("HOSTNAME")||"client"}-${randomName(
+).slice(-6)}`;const d={done:0,failed:0};const f=new Set;let[h,m,p]=[0,0,false];let w;function start(e){const r=perform(e
+,c).then(({word:e,error:t,isNoted:n})=>{f.delete(r);if(e==="release")w??=t;else d[n&&e==="complete"?"done":"failed"]++;
+if(isRateLimit(t))m=clock()+Math.min(retryAfterOf(t)??1e3,pauseMax)});f.add(r);h++}while(h<a&&Math.max(clock(),m
+)<l&&!r?.aborted){if(m>clock())await sleep(m-clock());const g=f.size>0;const y=r?2e4:p?Math.max(0,Math.min(1e3,
+Math.ceil(l-clock()))):0;let e=[];try{({jobs:e}=await O(s,`/v1/queues/${segment(s)}/lease`,{worker:u,types:[t],
+max:Math.min(o-f.size,a-h,1e3),lease:spanText(i),wait:spanText(y)},{wait:y,signal:r}));
+p=!e.length&&!r&&await isHeldBack(s,t)}catch(e){if(!r&&!h)throw e;if(isSignal(e))w=e;if(!r||r.aborted)break;if(
+!isPassing(e))k(`the worker for '${t}' gets no jobs: ${describe(e).message}`);await sleep(1e3)}e.forEach(start);
+const b=!e.length&&!r&&!p;if(b&&!g)break;if(f.size&&(b||f.size>=o))await Promise.race(f)}await Promise.all(f);if(w&&!r
+)throw w;return d}return{processQueue(e,t,n={}){o("processQueue",n,`${workOptions} max time`);return work(e,t,n)},
+receive:(f,h={})=>async e=>{const t=await e.text();const n=h.key??variable("TRIBE_SIGNING_KEY",true);if(!n)k(
+"receive refuses all jobs: set TRIBE_SIGNING_KEY");if(!n||!await isSigned(e.headers,t,n))return new Response(
+"Wrong signature",{status:401});const r=JSON.parse(t);if(r.type==="tribe.test")return new Response("{}");if(
+!Object.keys(f).includes(r.type))return new Response(`No handler for '${r.type}'`,{status:501});const s={...h,handler:f[
+r.type],lease:0};const o=inMilliseconds(h.timeout??Infinity,"timeout");const{word:a,report:i,error:c}=await attempt(r,{
+...s,timeout:o},new AbortController);if(isSignal(c))throw c;const{result:l,retry:u}=Object(i);const d=retryAfterOf(c);
+return new Response(JSON.stringify(a==="complete"?l:i),{status:a==="complete"?200:u===false?410:500,headers:d?{
+"Retry-After":`${Math.ceil(d/1e3)}`}:{}})},worker(t,e,n={}){o("worker",n,workOptions);const r=new AbortController;
+const s=work(t,e,n,r.signal).catch(e=>k(`the worker for '${t}' cannot start: ${describe(e).message}`));return{
+async stop(){r.abort();await s}}}}}const verdictTime=5e3;const doubtTime=200;const ownRule={calls:20,window:3e4,
+inARow:5,openFor:5e3};function ownBreaker(){let s=[];let o={since:0,count:0};let a=0;return{acquire(){if(clock()<a
+)return{allow:false};if(a)a=clock()+ownRule.openFor;return{allow:true,isProbe:a>0}},note(e){const t=clock();if(!e&&a){
+a=0;s=[]}o={since:o.count?o.since:t,count:e?o.count+1:0};s=[...s,{at:t,failed:e}].slice(-ownRule.calls).filter(
+e=>t-e.at<ownRule.window);const n=s.length===ownRule.calls&&s.filter(e=>e.failed).length*2>=s.length;
 const r=o.count>=ownRule.inARow&&t-o.since>ownRule.window;if(n||r)a=t+ownRule.openFor}}}function ownProbes(){
 const n=new Set;let r=false;return{letCallsPass:()=>r&&[...n].some(e=>clock()<e.until),begin(e){const t={until:clock()+e
 };n.add(t);return e=>{n.delete(t);r||=e}},reset(){n.clear();r=false}}}function makeBreaker(u,e,d){const{tryToAsk:s,

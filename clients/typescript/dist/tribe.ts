@@ -210,7 +210,7 @@ export interface Tribe {
     type: string, payload: Payload, options?: EnqueueOptions): Promise<{ id: string; duplicate: boolean }>
   /**
    * Does the waiting jobs of a type and returns how many there were: for a cron route. A job that fails is tried again
-   * later, with growing pauses.
+   * later, with growing pauses. While a limit of the queue holds jobs back, it waits for them, up to `time`.
    *
    * @example await processQueue('send_email', (mail: Mail) => mailer.send(mail))
    */
@@ -1296,17 +1296,35 @@ function workersOver({ warn, checkOptions }: Connection, { insist, askQueue }: J
     return { ...ending, isNoted }
   }
 
+  /** Whether jobs wait only for a limit. A pause or an open breaker may last for hours. */
+  async function isHeldBack(queue: string, type: string): Promise<boolean> {
+    const rules = await insist(`/v1/queues/${segment(queue)}`, undefined, 0).catch(error => {
+      if (error.status !== 404) throw error
+    })
+    if (!rules || rules.paused || rules.breakerState === 'open') return false
+    const isLimited = rules.rate || rules.concurrency || rules.breakerState === 'half_open'
+    for (const state of isLimited ? ['held', 'ready'] : ['held']) {
+      // A page may be empty before the end of its list.
+      for (let cursor: string | undefined = rules.counts?.[state] ? '' : undefined; cursor != null;) {
+        const query: URLSearchParams = new URLSearchParams({ queue, type, state, limit: '1', ...cursor && { cursor } })
+        const page = await insist(`/v1/jobs?${query}`, undefined, 0)
+        if (page.items.length) return true
+        cursor = page.next
+      }
+    }
+    return false
+  }
+
   /** Leases no more jobs than it can start at once: a job that waits here could be done elsewhere. */
   async function work(type: string, handler: Handler<never>, options: ProcessOptions, stopping?: AbortSignal) {
     const { queue = 'default', concurrency = 1, max = Infinity } = options
     const lease = inMilliseconds(options.lease ?? '30s', 'lease')
     const plan = { ...options, handler, lease, timeout: inMilliseconds(options.timeout ?? Infinity, 'timeout') }
-    const wait = stopping ? 20_000 : 0
     const ends = stopping ? Infinity : clock() + inMilliseconds(options.time ?? '50s', 'time')
     const worker = `${variable('HOSTNAME') || 'client'}-${randomName().slice(-6)}`
     const counts = { done: 0, failed: 0 }
     const running = new Set<Promise<unknown>>()
-    let [started, pausedUntil] = [0, 0]
+    let [started, pausedUntil, isHeld] = [0, 0, false]
     let signal: unknown
 
     function start(job: LeasedJob) {
@@ -1324,12 +1342,14 @@ function workersOver({ warn, checkOptions }: Connection, { insist, askQueue }: J
     while (started < max && Math.max(clock(), pausedUntil) < ends && !stopping?.aborted) {
       if (pausedUntil > clock()) await sleep(pausedUntil - clock())
       const wasBusy = running.size > 0
+      const wait = stopping ? 20_000 : isHeld ? Math.max(0, Math.min(1000, Math.ceil(ends - clock()))) : 0
       let jobs: LeasedJob[] = []
       try {
         ({ jobs } = await askQueue(queue, `/v1/queues/${segment(queue)}/lease`, {
           worker, types: [type], max: Math.min(concurrency - running.size, max - started, 1000),
           lease: spanText(lease), wait: spanText(wait),
         }, { wait, signal: stopping }))
+        isHeld = !jobs.length && !stopping && await isHeldBack(queue, type)
       } catch (error) {
         if (!stopping && !started) throw error
         if (isSignal(error)) signal = error
@@ -1339,7 +1359,7 @@ function workersOver({ warn, checkOptions }: Connection, { insist, askQueue }: J
       }
       jobs.forEach(start)
       // A handler that is still running may enqueue the next job.
-      const isEmpty = !jobs.length && !stopping
+      const isEmpty = !jobs.length && !stopping && !isHeld
       if (isEmpty && !wasBusy) break
       if (running.size && (isEmpty || running.size >= concurrency)) await Promise.race(running)
     }

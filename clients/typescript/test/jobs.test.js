@@ -10,7 +10,7 @@ function startQueue(test, payloads, settle = () => ({})) {
     request.path.endsWith('/lease') ? { body: { jobs: jobs.splice(0, request.body.max) } } : settle(request))
 }
 
-const settlements = node => node.requests.filter(({ path }) => !path.endsWith('/lease'))
+const settlements = node => node.requests.filter(({ path }) => path.startsWith('/v1/jobs/'))
   .map(({ path, body }) => ({ ...body, ending: path.replace('/v1/jobs/', '') }))
 
 test('a job is enqueued once, however often that is tried', async test => {
@@ -143,3 +143,18 @@ test('a worker waits for jobs, and ends what it does before it stops', async tes
   assert.deepEqual(done, ['late'])
   assert(took < 19_000, 'it has waited for the lease to end')
 })
+
+for (const [rules, state, done] of [
+  [{ rate: { count: 1, per: '1s' } }, 'ready', 1], [{ breakerState: 'half_open' }, 'ready', 1], [{}, 'held', 1],
+  [{ concurrency: 1, paused: true }, 'ready', 0], [{ concurrency: 1, breakerState: 'open' }, 'ready', 0],
+]) {
+  test(`a drain does ${done} ${state} job behind ${JSON.stringify(rules)}`, async test => {
+    const jobs = [{ id: '0', type: 'greet', attempt: 1, token: 't' }]
+    const node = await startNode(test, ({ path, query, body }) => {
+      if (path.endsWith('/lease')) return { body: { jobs: body.wait === '1000ms' ? jobs.splice(0) : [] } }
+      if (path === '/v1/jobs') return { body: query.cursor ? { items: jobs, next: null } : { items: [], next: 'on' } }
+      return { body: { ...rules, counts: { [state]: jobs.length } } }
+    })
+    assert.deepEqual(await connect(node).processQueue('greet', () => {}), { done, failed: 0 })
+  })
+}

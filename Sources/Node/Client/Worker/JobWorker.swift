@@ -14,6 +14,8 @@ final class JobWorker: @unchecked Sendable {
     private var isStopping = false
     /// A command ran or ended during the latest request for jobs, and may have enqueued more.
     private var wasBusy = false
+    /// A limit kept jobs from the latest request.
+    private var wasHeldBack = false
     /// Milliseconds until the next attempt to reach a node.
     private var pause = pauseMin
     /// Why it ends before it was told to.
@@ -46,12 +48,14 @@ final class JobWorker: @unchecked Sendable {
         guard !isStopping, !isLeasing, runs.count < plan.concurrency else { return }
         (isLeasing, wasBusy) = (true, !runs.isEmpty)
         let (plan, room) = (plan, plan.concurrency - runs.count)
-        loop.offload {
-            plan.leaseJobs(max: room)
+        loop.offload { [wasHeldBack] in
+            plan.leaseJobs(max: room, wasHeldBack: wasHeldBack)
         } completion: { [self] result in
             isLeasing = false
             switch result {
-            case .success(let jobs): take(jobs)
+            case .success(let answer):
+                wasHeldBack = answer.isHeldBack
+                take(answer.jobs)
             case .failure(let failure): leaseFailed(failure)
             }
         }
@@ -65,7 +69,7 @@ final class JobWorker: @unchecked Sendable {
             return giveBack(jobs)
         }
         for job in jobs { start(job) }
-        if jobs.isEmpty, plan.endsWhenEmpty {
+        if jobs.isEmpty, plan.endsWhenEmpty, !wasHeldBack {
             // The end of each command leads to another request.
             guard runs.isEmpty else { return }
             isStopping = !wasBusy

@@ -30,7 +30,7 @@ final class WaitingLeases {
     private var abandoned: Set<UInt64> = []
     private let loop: EventLoop
 
-    private let breakers: (any BreakerStates)?
+    let breakers: (any BreakerStates)?
     private var gate = BreakerGate()
     private var gateTimer: LoopTimer?
     private var isWatchingGate = false
