@@ -159,3 +159,28 @@ def test_a_token_reaches_only_the_schedules_of_its_queues(start_node, tmp_path):
         ("all", "other"), ("mail", "mail"), ("mail", "other"), ("viewer", "mail")]] == [200, 200, 403, 403]
     assert [item["queue"] for item in ask("mail", "GET", "/v1/schedules").json()["items"]] == ["mail"]
     assert ask("mail", "PUT", "/v1/queues/mail", {"push": {"url": "http://127.0.0.1:9"}}).status == 403
+
+
+@pytest.mark.parametrize("typed, cron, zone", [
+    (' "0 3 * * *" ', "0 3 * * *", "UTC"), ("*/60 */24 * * *", "0 0 * * *", "UTC"),
+    ("@every 1h30m0s", "@every 5400s", "UTC"), ("@every  90m", "@every  90m", "UTC"),
+    ("'CRON_TZ=Europe/Paris @daily'", "@daily", "Europe/Paris"), ("CRON_TZ=utc @daily", "@daily", "UTC")])
+def test_spellings_of_other_schedulers_are_stored_as_every_release_reads_them(node, typed, cron, zone):
+    made = put(node, "spelled", "s", typed).json()
+    assert (made["cron"], made["timeZone"]) == (cron, zone)
+
+
+@pytest.mark.parametrize("typed, words", [
+    ("0 0 9 * * MON", "Leave out the seconds"), ("0 3 * * * backup --all", "the command"), ("0 0 L * *", "L for"),
+    ("CRON_TZ=Europe/Paris @daily", "another time zone"), ('"0 25 * * *"', "in '0 25 * * *' at position 3"),
+    ("@every 1h30", "duration"), ('"', "5 fields")])
+def test_other_spellings_get_advice_that_fits(node, typed, words):
+    assert words in fault_of(put(node, "spelled", "s", typed, timeZone="utc"))[1]
+
+
+@pytest.mark.parametrize("words, end", [
+    (["next", "CRON_TZ=Asia/Kolkata 0 3 * * *"], "+05:30"),
+    (["set", "zoned", "0 3 * * *", "t", "--zone", "Pacific/Honolulu"], "-10:00")])
+def test_the_command_prints_times_in_the_zone_of_the_schedule(node, words, end):
+    lines = tribe("schedules", *words, "--url", node.url).stdout.splitlines()
+    assert [line[11:] for line in lines] == ["03:00:00 " + end] * 5

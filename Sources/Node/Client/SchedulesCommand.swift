@@ -1,5 +1,7 @@
 package import ArgumentParser
+import JobEngine
 import Reactor
+import Web
 
 /// `tribe schedules`: jobs that are enqueued by the clock.
 package struct SchedulesCommand: ParsableCommand {
@@ -28,11 +30,18 @@ package struct SchedulesCommand: ParsableCommand {
         var path: String { QueuesCommand.path(queue, "schedules/" + NodeClient.percentEncoded(id)) }
     }
 
-    static let zoneHelp = ArgumentHelp("Time zone of the expression, such as Europe/Brussels.", valueName: "name")
+    static let zoneHelp = ArgumentHelp(
+        "Time zone of the expression, such as Europe/Brussels. (default: UTC)", valueName: "name")
 
-    /// `2027-03-28 01:00:00 UTC`
-    fileprivate static func short(_ time: String?) -> String {
-        time.map { $0.prefix(10) + " " + $0.dropFirst(11).prefix(8) + " UTC" } ?? "-"
+    /// `2027-03-28 03:00:00 +02:00`, or `2027-03-28 01:00:00 UTC`, also if this machine lacks the zone.
+    fileprivate static func short(_ text: String?, zone name: String?) -> String {
+        guard let text, let time = try? Timestamp(rfc3339: text.utf8.span) else { return "-" }
+        let offset = name.flatMap { ZoneRules.read([$0])[$0] }?.offset(at: Int(time.milliseconds / 1_000)) ?? 0
+        let shifted = Timestamp(milliseconds: time.milliseconds + Int64(offset) * 1_000).rfc3339
+        let local = String(copying: shifted.span)
+        let parts = [abs(offset) / 3_600, abs(offset) / 60 % 60].map { "0\($0)".suffix(2) }
+        let suffix = offset == 0 ? "UTC" : (offset < 0 ? "-" : "+") + parts.joined(separator: ":")
+        return "\(local.prefix(10)) \(local.dropFirst(11).prefix(8)) \(suffix)"
     }
 }
 
@@ -55,7 +64,8 @@ extension SchedulesCommand {
                 let missing = try options.client().list("/v1/schedules", [], pageMax: 100) { schedule in
                     guard !options.json else { return HostProcess.writeToStandardOutput(schedule.sourceText + "\n") }
                     var times = schedule.member("next")?.elements
-                    let next = schedule.member("paused")?.boolean == true ? "paused" : short(times?.next()?.string)
+                    let time = short(times?.next()?.string, zone: schedule.member("timeZone")?.string)
+                    let next = schedule.member("paused")?.boolean == true ? "paused" : time
                     let words = ["id", "queue", "cron", "timeZone"].map { schedule.member($0)?.string ?? "" }
                     rows.append(words.map { Terminal.cut($0, to: 24) } + [next])
                 }
@@ -77,12 +87,14 @@ extension SchedulesCommand {
         var cron: String
 
         @Option(help: zoneHelp)
-        var zone = "UTC"
+        var zone: String?
 
         @OptionGroup var options: ClientOptions
 
         func run() throws {
-            let query = "cron=\(NodeClient.percentEncoded(cron))&timeZone=\(NodeClient.percentEncoded(zone))"
+            let query =
+                "cron=\(NodeClient.percentEncoded(cron))"
+                + (zone.map { "&timeZone=" + NodeClient.percentEncoded($0) } ?? "")
             try send("GET", "/v1/schedules/next?" + query, options)
         }
     }
@@ -107,7 +119,7 @@ extension SchedulesCommand {
         var payload = "null"
 
         @Option(help: zoneHelp)
-        var zone = "UTC"
+        var zone: String?
 
         @Flag(help: "Enqueue no job for ticks that were missed by over a minute.")
         var skipMissed = false
@@ -124,7 +136,7 @@ extension SchedulesCommand {
             var json = JSONWriter()
             json.object { json in
                 json.member("cron", cron)
-                json.member("timeZone", zone)
+                if let zone { json.member("timeZone", zone) }
                 json.member("misfire", skipMissed ? "skip" : "fire_once")
                 json.object("job") { json in
                     json.member("type", type)
@@ -184,8 +196,9 @@ extension ParsableCommand {
             guard var times = document.root.member("next")?.elements else {
                 return HostProcess.writeToStandardOutput((document.root.member("id")?.string ?? "") + "\n")
             }
+            let zone = document.root.member("timeZone")?.string
             while let time = times.next() {
-                HostProcess.writeToStandardOutput(SchedulesCommand.short(time.string) + "\n")
+                HostProcess.writeToStandardOutput(SchedulesCommand.short(time.string, zone: zone) + "\n")
             }
         }
     }

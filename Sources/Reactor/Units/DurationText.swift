@@ -32,6 +32,18 @@ package enum DurationText {
         return duration
     }
 
+    /// Go's spelling, which QStash and other schedulers use: `1h30m3s`.
+    package static func milliseconds(ofSum text: String) -> UInt64? {
+        var (rest, total): (Substring, UInt64) = (text[...], 0)
+        repeat {
+            let length = rest.prefix { !$0.isLetter }.count
+            let part = String(rest.prefix(length + rest.dropFirst(length).prefix(while: \.isLetter).count))
+            guard let time = try? parse(part.utf8.span).milliseconds else { return nil }
+            (rest, total) = (rest.dropFirst(part.count), total + UInt64(time))
+        } while !rest.isEmpty && total <= longest.milliseconds
+        return total <= longest.milliseconds ? total : nil
+    }
+
     /// The digits behind a point at `start`, if there is one. Digits after the ninth are cut off.
     private static func fraction(_ text: Span<UInt8>, from start: Int) throws(Fault) -> (billionths: Int64, end: Int) {
         guard start < text.count, text[start] == UInt8(ascii: ".") else { return (0, start) }

@@ -123,7 +123,7 @@ struct QStashOptions {
         )
         for item in self["Flow-Control-Value"].map(Self.items) ?? [] {
             let value = String(item.drop { $0 != "=" }.dropFirst())
-            switch (item.prefix { $0 != "=" }.lowercased(), Int(value), Self.milliseconds(value)) {
+            switch (item.prefix { $0 != "=" }.lowercased(), Int(value), DurationText.milliseconds(ofSum: value)) {
             case ("parallelism", let number?, _) where 1...JobLimits.concurrencyMax ~= number:
                 limit.concurrency = number
             case ("rate", let number?, _) where 1...JobLimits.rateMax ~= number: count = number
@@ -146,22 +146,10 @@ struct QStashOptions {
 
     private func duration(_ name: String, in range: ClosedRange<UInt64>) throws -> UInt64? {
         try self[name].map { text in
-            if let time = Self.milliseconds(text), range.contains(time) { return time }
+            if let time = DurationText.milliseconds(ofSum: text), range.contains(time) { return time }
             let longest = DurationText.render(.milliseconds(Int64(range.upperBound)))
             throw fault(name, "a duration like 90s or 1h30m, up to \(longest)")
         }
-    }
-
-    /// Durations may be compound: `1h30m3s`.
-    private static func milliseconds(_ text: String) -> UInt64? {
-        var (rest, total): (Substring, UInt64) = (text[...], 0)
-        repeat {
-            let length = rest.prefix { !$0.isLetter }.count
-            let part = String(rest.prefix(length + rest.dropFirst(length).prefix(while: \.isLetter).count))
-            guard let time = try? DurationText.parse(part.utf8.span).milliseconds else { return nil }
-            (rest, total) = (rest.dropFirst(part.count), total + UInt64(time))
-        } while !rest.isEmpty && total <= JobLimits.waitMax
-        return total
     }
 
     private static func items(_ list: String) -> [String] {

@@ -29,15 +29,12 @@ extension QStashRequest {
     private static let zonePrefix = "CRON_TZ="
 
     private static func schedule(_ text: String, _ job: NewJob) throws -> Schedule {
-        let zone = text.hasPrefix(zonePrefix) ? text.prefix { $0 != " " } : ""
-        let cron = String(text.dropFirst(zone.count).drop { $0 == " " })
-        do throws(Cron.Fault) {
-            _ = try Cron(cron)
+        do throws(CronSpelling.Fault) {
+            let spelling = try CronSpelling(text, zone: nil)
+            return Schedule(cron: spelling.text, zone: spelling.zone, job: job)
         } catch {
-            throw Problem.invalid("Upstash-Cron\(zone.isEmpty ? "" : ", behind its zone,") is wrong \(error).")
+            throw Problem.invalid("Upstash-Cron is wrong \(error).")
         }
-        return Schedule(
-            cron: cron, zone: zone.isEmpty ? ZoneRules.utcName : String(zone.dropFirst(zonePrefix.count)), job: job)
     }
 
     /// The caller's schedules of messages: all, or those with this id.

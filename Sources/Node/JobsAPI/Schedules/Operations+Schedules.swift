@@ -52,7 +52,14 @@ extension Operation {
         ],
         answers: [
             Answer(
-                200, "The ticks.", [.json(.object([.required("next", .array(.formatted("date-time")), "Five times.")]))]
+                200, "The ticks.",
+                [
+                    .json(
+                        .object([
+                            .required("timeZone", .string, "The zone of the expression."),
+                            .required("next", .array(.formatted("date-time")), "Five times."),
+                        ]))
+                ]
             )
         ])
 

@@ -84,16 +84,19 @@ enum ScheduleHandlers {
     static let next: APIRoute.Handler = { service, exchange, _ in
         let (call, head) = (JobCall(service, exchange), exchange.head)
         var query = QueryFields(head.query)
-        let (text, name) = (query.text("cron") ?? "", query.text("timeZone") ?? ZoneRules.utcName)
-        let parsed = Result { () throws(Cron.Fault) in try Cron(text) }
+        let (text, name) = (query.text("cron") ?? "", query.text("timeZone"))
+        let parsed = Result { () throws(CronSpelling.Fault) in try CronSpelling(text, zone: name) }
         if case .failure(let fault) = parsed { query.fault("cron", "\(fault)") }
-        guard query.finish(exchange), case .success(let cron) = parsed else { return }
+        guard query.finish(exchange), case .success(let spelling) = parsed else { return }
         call.perform {
-            guard let zone = await call.jobs.zones([name])[name] else {
+            guard let zone = await call.jobs.zones([spelling.zone])[spelling.zone] else {
                 let fault = Problem.Fault(parameter: "timeZone", ZoneRules.unknown)
                 throw Problem(.invalidParameter, "The request has invalid parameters or headers.", faults: [fault])
             }
-            call.answer { write(next: cron.ticks(nextCount, after: exchange.loop.now, in: zone), to: &$0) }
+            call.answer { json in
+                json.member("timeZone", spelling.zone)
+                write(next: spelling.cron.ticks(nextCount, after: exchange.loop.now, in: zone), to: &json)
+            }
         }
     }
 
@@ -117,13 +120,14 @@ enum ScheduleHandlers {
         let (job, misfire) = (fields.required("job", job), fields.optional("misfire", .word as JSONShape<Misfire>))
         let isPaused = fields.optional("paused", .boolean)
         guard let cron else { return nil }
-        do throws(Cron.Fault) {
-            _ = try Cron(cron)
+        var spelling: CronSpelling?
+        do throws(CronSpelling.Fault) {
+            spelling = try CronSpelling(cron, zone: zone)
         } catch {
             fields.fault("cron", "\(error)")
         }
-        guard let job else { return nil }
-        var schedule = Schedule(cron: cron, zone: zone ?? ZoneRules.utcName, job: job)
+        guard let job, let spelling else { return nil }
+        var schedule = Schedule(cron: spelling.text, zone: spelling.zone, job: job)
         schedule.skipsMissed = misfire == .skip
         return (schedule, isPaused)
     }

@@ -31,7 +31,7 @@ struct CronFields: Hashable, Sendable {
     /// `end`: the position behind the expression.
     init(_ words: [CronWord], end: Int) throws(Cron.Fault) {
         guard words.count == 5 else {
-            let hint = words.count == 6 ? ". There is no field for seconds: use @every 30s" : ""
+            let hint = words.count > 5 ? ". Leave out the seconds, the year or the command" : ""
             throw Cron.Fault(
                 position: words.count > 5 ? words[5].position : end,
                 message: "expected 5 fields (minute, hour, day, month, weekday), got \(words.count)\(hint)")
@@ -77,7 +77,8 @@ struct CronFields: Hashable, Sendable {
             return index + field.range.lowerBound
         }
         let names = field.words.first.map { " or a name like \($0.prefix(3))" } ?? ""
-        throw word.fault("the \(field.name) is \(field.range.lowerBound) to \(field.range.upperBound)\(names)")
+        let last = name.drop(while: \.isNumber) == "l" ? "; L for the last day is not supported" : ""
+        throw word.fault("the \(field.name) is \(field.range.lowerBound) to \(field.range.upperBound)\(names)\(last)")
     }
 
     var hasAllHours: Bool { hours.nonzeroBitCount == 24 }

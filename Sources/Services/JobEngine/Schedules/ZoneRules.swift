@@ -23,7 +23,7 @@ package struct ZoneRules: Sendable {
     private static let offsets = -89_999...93_599
 
     /// Seconds ahead of UTC.
-    func offset(at time: Int) -> Int {
+    package func offset(at time: Int) -> Int {
         let past = countOfTransitions(through: time)
         if past == transitions.count, let yearly { return yearly.offset(at: time) }
         return past == 0 ? firstOffset : transitions[past - 1].offset
