@@ -215,3 +215,15 @@ def test_retry_after_does_not_shorten_the_retry_delay(sdk, node):
         job_in(node, sent[4:], "retrying")
     assert sdk.message.get(sent).not_before / 1_000 == pytest.approx(time.time() + 600, abs=30)
     sdk.message.cancel(sent)
+
+
+@pytest.mark.parametrize("field", ["label", "queueName"])
+def test_a_filter_matches_any_of_its_values(sdk, node, target, field):
+    names = [name() for _ in range(3)]
+    sent = [send(node, "POST", f"/v2/enqueue/{each}/{target.url}",
+                 **{"Upstash-Label": each, "Upstash-Delay": "1h"}).json()["messageId"] for each in names]
+    for query in (f"label={names[0]}&queueName={names[1]}", "label="):
+        assert send(node, "DELETE", "/v2/messages?" + query).json() == {"cancelled": 0}
+    assert send(node, "DELETE", f"/v2/messages?{field}={names[0]}&{field}={names[1]}").json() == {"cancelled": 2}
+    assert len(node.get(f"/v2/events?{field}={names[0]}&state=CREATED&state=CANCELED")["events"]) == 2
+    sdk.message.cancel(sent[2])

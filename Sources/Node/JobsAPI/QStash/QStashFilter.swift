@@ -8,13 +8,14 @@ struct QStashFilter: Sendable {
     /// Nil: any message.
     private(set) var ids: [JobID]?
     private(set) var count: Int?
-    /// Of events.
-    private(set) var state: String?
     /// Where the page begins, and how many of its events were on the last one.
     private(set) var after: JobPosition?
     private(set) var skipped = 0
-    private var queue: String?
-    private var tags: [String] = []
+    /// Any value of a field matches, and so does a field without values.
+    private var queues: Set<String> = []
+    private var scheduleTags: Set<String> = []
+    private var labelTags: Set<String> = []
+    private var eventStates: Set<String> = []
 
     static let pageMax = 100
     private static let idsMax = 1_000
@@ -25,11 +26,13 @@ struct QStashFilter: Sendable {
         for (name, value) in request.query {
             switch name {
             case idsName, "messageId": texts = (texts ?? []) + value.split(separator: ",").map(String.init)
-            case "queueName": queue = try QStashName.queue(value)
-            case "scheduleId": tags.append(QStashName.schedule + value)
-            case "label": tags.append(QStashName.label + value)
+            case "queueName": queues.insert(try QStashName.queue(value))
+            case "scheduleId": scheduleTags.insert(QStashName.schedule + value)
+            case "label":
+                let labels = value.split(separator: ",", omittingEmptySubsequences: false)
+                labelTags.formUnion(labels.map { QStashName.label + $0 })
             case "count" where Int(value) ?? 0 > 0: count = Int(value)
-            case "state" where takesState && QStashMessage.states.contains(value): state = value
+            case "state" where takesState && QStashMessage.states.contains(value): eventStates.insert(value)
             case "cursor" where !takeCursor(value): throw Problem.invalid("This cursor is not from this list.")
             case "cursor": break
             default:
@@ -70,13 +73,17 @@ struct QStashFilter: Sendable {
 
     func jobFilter(_ state: JobState?) -> JobFilter {
         var filter = JobFilter()
-        (filter.type, filter.state, filter.queue, filter.tag) = (QStashName.type, state, queue, tags.first)
+        (filter.type, filter.state, filter.queue) = (QStashName.type, state, queues.count == 1 ? queues.first : nil)
+        filter.tag = [scheduleTags, labelTags].first { $0.count == 1 }?.first
         return filter
     }
 
     func admits(_ job: JobSummary, _ state: JobState?) -> Bool {
-        (queue ?? job.queue) == job.queue && (state ?? job.state) == job.state && tags.allSatisfy(job.tags.contains)
+        (queues.isEmpty || queues.contains(job.queue)) && (state ?? job.state) == job.state
+            && [scheduleTags, labelTags].allSatisfy { $0.isEmpty || !$0.isDisjoint(with: job.tags) }
     }
+
+    func admits(_ event: QStashMessage.Event) -> Bool { eventStates.isEmpty || eventStates.contains(event.state) }
 }
 
 extension QStashRequest {
@@ -95,7 +102,7 @@ extension QStashRequest {
                 if case .jobs(let jobs, let next) = try reply.answer { merging.add(jobs, next: next) }
             }
             let page = merging.page(limit: limit)
-            (ids, next) = (page.0.map(\.id), page.next)
+            (ids, next) = (page.0.filter { filter.admits($0, state) }.map(\.id), page.next)
         }
         return (try await messages(ids).filter { filter.admits($0.summary, state) }, next)
     }

@@ -58,7 +58,7 @@ extension QStashRequest {
         var cursor = next.map { QStashFilter.cursor(after: $0) }
         for (place, message) in messages.enumerated() {
             let skipped = place == 0 ? filter.skipped : 0
-            let events = message.events.filter { (filter.state ?? $0.state) == $0.state }.dropFirst(skipped)
+            let events = message.events.filter(filter.admits).dropFirst(skipped)
             let taken = events.prefix(filter.pageSize - found.count)
             found += taken.map { (message, $0) }
             guard taken.count == events.count else {
