@@ -227,3 +227,18 @@ def test_a_filter_matches_any_of_its_values(sdk, node, target, field):
     assert send(node, "DELETE", f"/v2/messages?{field}={names[0]}&{field}={names[1]}").json() == {"cancelled": 2}
     assert len(node.get(f"/v2/events?{field}={names[0]}&state=CREATED&state=CANCELED")["events"]) == 2
     sdk.message.cancel(sent[2])
+
+
+@pytest.mark.parametrize("method, path", [("DELETE", "dlq"), ("POST", "dlq/retry")])
+def test_the_cursor_leads_through_all_dead_messages_once(sdk, node, target, method, path):
+    label = name()
+    for _ in range(5):
+        job_in(node, sdk.message.publish(url=target.url + "/489", label=label).message_id[4:], "dead")
+    counts, cursor = [], ""
+    while cursor is not None and len(counts) < 9:
+        answer = send(node, method, f"/v2/{path}?label={label}&count=2&cursor={cursor}").json()
+        counts.append(answer.get("deleted", len(answer.get("responses", []))))
+        cursor = answer.get("cursor")
+        wait_until(lambda: {job["state"] for job in node.get(f"/v1/jobs?tag=label:{label}")["items"]} <= {"dead"},
+                   "those that were retried are dead again")
+    assert counts == [2, 2, 1]

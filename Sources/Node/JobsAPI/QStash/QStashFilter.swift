@@ -107,23 +107,20 @@ extension QStashRequest {
         return (try await messages(ids).filter { filter.admits($0.summary, state) }, next)
     }
 
-    /// Has `change` work through the messages in these states, up to the filter's count, and adds up its results.
-    /// Fails when the request's time is over, so that the caller does not take a part for all.
+    /// Has `change` work through the messages in a state from the filter's cursor on, and adds its results to `done`,
+    /// up to the filter's count. Fails when the request's time is over, so that no caller takes a part for all.
     func sweep(
-        _ filter: QStashFilter, _ states: [JobState], _ change: ([QStashMessage]) async throws -> Int
-    ) async throws -> Int {
-        var count = 0
-        for state in states {
-            var position: JobPosition?
-            repeat {
-                let left = (filter.count ?? .max) - count
-                guard left > 0 else { return count }
-                guard call.exchange.isAnswerable else { throw Problem(.deadline, "The request timed out.") }
-                let page = try await page(filter, state, after: position, limit: min(left, QStashFilter.pageMax))
-                count += try await change(page.messages)
-                position = page.next
-            } while position != nil
-        }
-        return count
+        _ filter: QStashFilter, _ state: JobState, done: Int = 0, _ change: ([QStashMessage]) async throws -> Int
+    ) async throws -> (count: Int, next: JobPosition?) {
+        var (count, position) = (done, filter.after)
+        repeat {
+            let left = (filter.count ?? .max) - count
+            guard left > 0 else { break }
+            guard call.exchange.isAnswerable else { throw Problem(.deadline, "The request timed out.") }
+            let page = try await page(filter, state, after: position, limit: min(left, QStashFilter.pageMax))
+            count += try await change(page.messages)
+            position = page.next
+        } while position != nil
+        return (count, position)
     }
 }

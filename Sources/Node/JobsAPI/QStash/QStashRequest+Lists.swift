@@ -20,8 +20,11 @@ extension QStashRequest {
     }
 
     func deleteDead() async throws -> Answer {
-        let count = try await sweep(try QStashFilter(self, idsName: "dlqIds"), [.dead]) { try await remove($0) }
-        return Self.object { $0.member("deleted", count) }
+        let (count, next) = try await sweep(try QStashFilter(self, idsName: "dlqIds"), .dead) { try await remove($0) }
+        return Self.object { json in
+            json.member("deleted", count)
+            if let next { json.member("cursor", QStashFilter.cursor(after: next)) }
+        }
     }
 
     func removeDead(_ messages: [QStashMessage]) async throws -> Answer {
@@ -40,13 +43,14 @@ extension QStashRequest {
     /// A message keeps its id.
     func retryDead() async throws -> Answer {
         var retried: [String] = []
-        _ = try await sweep(try QStashFilter(self, idsName: "dlqIds"), [.dead]) { messages in
+        let (_, next) = try await sweep(try QStashFilter(self, idsName: "dlqIds"), .dead) { messages in
             let ids = try await change(messages) { .retry($0) }.map(\.id)
             retried += ids
             return ids.count
         }
         return Self.object { json in
             json.array("responses") { json in for id in retried { json.object { $0.member("messageId", id) } } }
+            if let next { json.member("cursor", QStashFilter.cursor(after: next)) }
         }
     }
 

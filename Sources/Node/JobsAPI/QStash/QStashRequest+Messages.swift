@@ -105,10 +105,14 @@ extension QStashRequest {
     }
 
     func cancelMany() async throws -> Answer {
-        let (filter, states) = (
-            try QStashFilter(self, idsName: "messageIds"), JobState.allCases.filter { !$0.isSettled }
-        )
-        let count = try await sweep(filter, states) { try await cancel($0) }
+        let filter = try QStashFilter(self, idsName: "messageIds")
+        guard filter.after == nil else {
+            throw Problem.invalid("Cancelling takes no cursor: repeat it until none is left.")
+        }
+        var count = 0
+        for state in JobState.allCases where !state.isSettled {
+            count = try await sweep(filter, state, done: count) { try await cancel($0) }.count
+        }
         return Self.object { $0.member("cancelled", count) }
     }
 
