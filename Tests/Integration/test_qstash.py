@@ -242,3 +242,11 @@ def test_the_cursor_leads_through_all_dead_messages_once(sdk, node, target, meth
         wait_until(lambda: {job["state"] for job in node.get(f"/v1/jobs?tag=label:{label}")["items"]} <= {"dead"},
                    "those that were retried are dead again")
     assert counts == [2, 2, 1]
+
+
+@pytest.mark.parametrize("route", ["publish", "enqueue/line", "schedules"])
+def test_options_that_cannot_be_obeyed_are_refused_by_name(node, target, route):
+    for query, headers, option in [("?a=1&Upstash-delay=1h", {}, "Upstash-delay"),
+                                   ("", {"Upstash-Header-Forward": "True"}, "Upstash-Header-Forward")]:
+        answer = send(node, "POST", f"/v2/{route}/{target.url}/{query}", **headers | {"Upstash-Cron": "@daily"})
+        assert answer.status == 400 and option in answer.json()["error"]

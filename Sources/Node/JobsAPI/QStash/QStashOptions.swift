@@ -21,6 +21,7 @@ struct QStashOptions {
 
     func job(to destination: String, body: [UInt8], queue: String) throws -> NewJob {
         guard self["Workflow-RunId"] == nil else { throw Problem.notBuilt("workflows") }
+        try refuseOtherForms(destination)
         let text = String(validating: body, as: UTF8.self)
         var payload = JSONWriter(capacity: body.count + 16)
         payload.string(text ?? body.base64)
@@ -41,6 +42,18 @@ struct QStashOptions {
             throw Problem(.payloadTooLarge, "The URLs and headers of a message may take 64 KiB together.")
         }
         return job
+    }
+
+    /// QStash obeys these, so ignoring them would deliver the message too early or without its headers.
+    private func refuseOtherForms(_ destination: String) throws {
+        let names = destination.drop { $0 != "?" }.split { $0 == "?" || $0 == "&" }.map { $0.prefix { $0 != "=" } }
+        if let name = names.first(where: { $0.lowercased().hasPrefix("upstash-") }) {
+            throw Problem.invalid("Tribe takes no options in the query: send \(name) as a header.")
+        }
+        guard self["Header-Forward"]?.lowercased() != "true" else {
+            throw Problem.invalid(
+                "Tribe does not have Upstash-Header-Forward: send each header as Upstash-Forward-NAME.")
+        }
     }
 
     /// The message itself or a callback, from the headers whose names go on with `prefix`.
