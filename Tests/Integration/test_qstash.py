@@ -250,3 +250,22 @@ def test_options_that_cannot_be_obeyed_are_refused_by_name(node, target, route):
                                    ("", {"Upstash-Header-Forward": "True"}, "Upstash-Header-Forward")]:
         answer = send(node, "POST", f"/v2/{route}/{target.url}/{query}", **headers | {"Upstash-Cron": "@daily"})
         assert answer.status == 400 and option in answer.json()["error"]
+
+
+def test_callbacks_carry_whole_answers_and_the_headers_of_their_messages(sdk, target):
+    body = bytes(range(256)) * 4_096
+    with Receiver(lambda _: Reply(body=body)) as wordy:
+        sdk.message.batch([{"url": wordy.url, "callback": target.url, "headers": {"X-Order": "7"}}] * 3)
+        for call in calls(target, 3):
+            assert base64.b64decode(call.json()["body"]) == body and call.json()["sourceHeader"]["X-Order"] == ["7"]
+
+
+@pytest.mark.parametrize("kind", ["Callback", "Failure-Callback"])
+@pytest.mark.parametrize("own, retries", [({}, 7), ({"-Retries": "1"}, 1)])
+def test_a_callback_has_its_delay_and_the_retries_of_its_message(sdk, node, target, kind, own, retries):
+    headers = {f"Upstash-{kind}{end}": value for end, value in ({"": target.url, "-Delay": "1h"} | own).items()}
+    sent = send(node, "POST", f"/v2/publish/{target.url}/489", **headers | {"Upstash-Retries": "7"}).json()["messageId"]
+    (job,) = wait_until(lambda: node.get(f"/v1/jobs?tag=parent:{sent[4:]}")["items"], "the callback")
+    callback = sdk.message.get("msg_" + job["id"])
+    assert callback.max_retries == retries and callback.not_before / 1_000 == pytest.approx(time.time() + 3_600, abs=30)
+    sdk.message.cancel(callback.message_id)

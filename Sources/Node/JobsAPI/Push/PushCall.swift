@@ -34,7 +34,9 @@ struct PushCall: Sendable {
         request.headers += target.headers.map { ($0.name, $0.value) }
         (request.alias, request.timeout) = (target.origin, Int(order.timeout))
         // An error for a long answer would repeat a call that has succeeded.
-        (request.bodyMax, request.cutsLongBody) = (JobLimits.resultBytesMax, true)
+        (request.bodyMax, request.cutsLongBody) = (
+            isAnswerReported ? Self.reportedBytesMax : JobLimits.resultBytesMax, true
+        )
         return request
     }
 

@@ -217,8 +217,11 @@ extension Pusher {
         let (batches, sentAt) = (outbox, loop.monotonicNow)
         outbox = [:]
         for (partition, all) in batches {
-            for start in stride(from: 0, to: all.count, by: Self.jobsPerLease) {
-                let batch = all[start...].prefix(Self.jobsPerLease)
+            var rest = all[...]
+            while !rest.isEmpty {
+                let count = rest.prefix(Self.jobsPerLease).prefix { !$0.settlement.needsOwnEntry }.count
+                let batch = rest.prefix(max(1, count))
+                rest = rest.dropFirst(batch.count)
                 unanswered += 1
                 let command = JobCommand.settle(batch.map(\.settlement))
                 calls.begin(.command(command, id: nil), in: partition, time: draining == nil ? Self.leaseTime : 2_000) {
@@ -236,6 +239,13 @@ extension Pusher {
         flights[number]?.isExtending = false
         guard flights[number] != nil, case .answer(.settled(let all)) = reply, place < all.count else { return }
         if case .done = all[place] { flights[number]?.renewedAt = sentAt } else { abort(number) }
+    }
+}
+
+extension Settlement {
+    /// A hundred answers that are kept for callbacks would not fit into one entry.
+    fileprivate var needsOwnEntry: Bool {
+        if case .complete(let result?) = outcome { result.count > JobLimits.resultBytesMax } else { false }
     }
 }
 

@@ -9,6 +9,11 @@ extension PushCall {
     /// QStash's wait after a failure, unless the message has its own.
     private static let defaultDelay = "1000 * exp(2.5 * (retried + 1))"
 
+    /// Of a successful answer in a callback: as much as QStash takes in a message.
+    static let reportedBytesMax = 1 << 20
+
+    var isAnswerReported: Bool { if case .message = order.destination { order.passesResultOn } else { false } }
+
     /// The parent of a callback.
     var reportedJob: JobID? {
         guard case .message(let message) = order.destination, message.isCallback else { return nil }
@@ -38,7 +43,9 @@ extension PushCall {
         switch result {
         case .failure(let fault): return .fail(JobError(fault), retryIn: delay, isFinal: false)
         case .success(let response) where response.isSuccess:
-            return .complete(result: KeptResponse.json(of: response, bytesMax: JobLimits.resultBytesMax))
+            // The request has limited the body already.
+            let bytesMax = isAnswerReported ? .max : JobLimits.resultBytesMax
+            return .complete(result: KeptResponse.json(of: response, bytesMax: bytesMax))
         case .success(let response):
             let kept = KeptResponse.json(of: response, bytesMax: JobLimits.errorBytesMax)
             return .fail(
@@ -52,7 +59,9 @@ extension PushCall {
     /// The body of a callback. Times are numbers and `sourceBody` is always there: applications reject anything else.
     private func report(isFailure: Bool) -> [UInt8] {
         var (kept, attempt) = ("", 1)
-        if let document = try? JSONDocument(job.payload), let parent = document.root.member("parent") {
+        if let document = try? JSONDocument(job.payload, limits: JSONLimits(bytesMax: job.payload.count + 1)),
+            let parent = document.root.member("parent")
+        {
             let result = parent.member("result")?.sourceText ?? ""
             kept = parent.member("error")?.member("detail")?.string ?? result
             attempt = parent.member("attempt")?.integer(as: Int.self) ?? 1
@@ -70,6 +79,7 @@ extension PushCall {
             if isFailure { json.member("dlqId", id) }
             json.member("url", source?.message.target.url ?? "")
             json.member("method", source?.message.method ?? "POST")
+            json.member("sourceHeader", json: (source?.message.target.headers ?? []).json)
             json.member("sourceBody", source.map { $0.message.body(of: $0.details.payload).base64 } ?? "")
             json.member("notBefore", number: source?.notBefore ?? job.enqueuedAt)
             json.member("createdAt", number: reportedJob?.milliseconds ?? job.enqueuedAt)
@@ -90,7 +100,8 @@ struct KeptResponse {
     private static let headerBytesMax = 4 << 10
 
     init(_ text: String) {
-        guard let document = try? JSONDocument(Array(text.utf8)) else { return }
+        guard let document = try? JSONDocument(Array(text.utf8), limits: JSONLimits(bytesMax: text.utf8.count + 1))
+        else { return }
         status = document.root.member("status")?.integer(as: Int.self) ?? 0
         headers = Array((document.root.member("header")?.sourceText ?? "{}").utf8)
         let encoded = document.root.member("body")?.string ?? ""

@@ -36,6 +36,8 @@ struct QStashOptions {
             guard let url = self[name] else { continue }
             var callback = try request(kind, name + "-", to: url, queue: queue)
             callback.priority = JobLimits.priorityMax
+            callback.start = try duration(name + "-Delay", in: JobRanges.delay).map { .after($0) } ?? .now
+            if self[name + "-Retries"] == nil { callback.attemptsMax = job.attemptsMax }
             job.plan?.followUps.append(FollowUp(on: trigger, callback))
         }
         guard job.plan?.bytes.count ?? 0 <= JobLimits.planBytesMax else {

@@ -117,6 +117,8 @@ package struct PushOrder: Hashable, Sendable {
     package var destination: Destination
     /// Milliseconds that the job waits if this attempt fails.
     package var backoff: UInt64
+    /// A follow-up gets the result.
+    package var passesResultOn: Bool
     /// Milliseconds.
     package var timeout: UInt64
 }

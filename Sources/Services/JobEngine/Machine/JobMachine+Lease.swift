@@ -92,11 +92,12 @@ extension JobMachine {
             attemptsMax: job.head.attemptsMax, token: job.token, expiresAt: job.rank, enqueuedAt: job.enqueuedAt,
             priority: job.head.priority, tags: job.head.tags)
         guard let rules = automation?.rules[job.queue], rules.isPushed else { return leased }
-        let message = try automation?.plan(of: job)?.message
+        let plan = try automation?.plan(of: job)
         let destination: PushOrder.Destination =
-            message.map { .message($0) } ?? rules.target.map { .queue($0) } ?? .none
+            plan?.message.map { .message($0) } ?? rules.target.map { .queue($0) } ?? .none
         leased.push = PushOrder(
-            destination: destination, backoff: job.head.wait(after: job.attempt, of: job.id), timeout: job.head.timeout)
+            destination: destination, backoff: job.head.wait(after: job.attempt, of: job.id),
+            passesResultOn: plan?.followUps.contains { $0.trigger != .dead } ?? false, timeout: job.head.timeout)
         return leased
     }
 
