@@ -269,3 +269,10 @@ def test_a_callback_has_its_delay_and_the_retries_of_its_message(sdk, node, targ
     callback = sdk.message.get("msg_" + job["id"])
     assert callback.max_retries == retries and callback.not_before / 1_000 == pytest.approx(time.time() + 3_600, abs=30)
     sdk.message.cancel(callback.message_id)
+
+
+def test_a_message_lists_its_labels_and_no_parallelism_that_it_was_not_given(sdk, node, target):
+    sent = sdk.message.publish(url=target.url, delay="1h", label="b,a", flow_control={"key": name(), "rate": 5})
+    shown = node.get(f"/v2/messages/{sent.message_id}")
+    assert (shown["label"], shown["labels"], shown["rate"], shown.get("parallelism")) == ("b", ["b", "a"], 5, None)
+    sdk.message.cancel(sent.message_id)

@@ -104,11 +104,16 @@ extension JobPlan {
             json.member(callback.kind == .callback ? "callback" : "failureCallback", callback.target.url)
         }
         let labels = tags.values(after: QStashName.label)
-        if !labels.isEmpty { json.member("label", labels.joined(separator: ",")) }
+        if let first = labels.first {
+            json.member("label", first)
+            json.member("labels", texts: labels)
+        }
         if let delay = message.retryDelay { json.member("retryDelayExpression", delay) }
         guard let limit, limit.key != message.target.origin else { return }
         json.member("flowControlKey", limit.key)
-        if let concurrency = limit.limit.concurrency { json.member("parallelism", concurrency) }
+        if let concurrency = limit.limit.concurrency, concurrency != QStashOptions.defaultParallelism {
+            json.member("parallelism", concurrency)
+        }
         if let rate = limit.limit.rate { json.member("rate", rate.count) }
         json.member("period", number: (limit.limit.rate?.per ?? 1_000) / 1_000)
     }

@@ -7,7 +7,7 @@ struct QStashOptions {
     private let headers: [PushTarget.Header]
 
     private static let methods = ["GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OPTIONS"]
-    private static let defaultParallelism = 100
+    static let defaultParallelism = 100
     private static let dedupeWindow: UInt64 = 600_000
 
     init(_ headers: [PushTarget.Header]) { self.headers = headers }
