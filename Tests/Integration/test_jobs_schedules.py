@@ -158,6 +158,11 @@ def test_a_token_reaches_only_the_schedules_of_its_queues(start_node, tmp_path):
     assert [ask(name, "PUT", f"/v1/queues/{queue}/schedules/s", body).status for name, queue in [
         ("all", "other"), ("mail", "mail"), ("mail", "other"), ("viewer", "mail")]] == [200, 200, 403, 403]
     assert [item["queue"] for item in ask("mail", "GET", "/v1/schedules").json()["items"]] == ["mail"]
+    for name in "abz":
+        ask("all", "PUT", f"/v1/queues/other/schedules/{name}", body)
+    page = ask("mail", "GET", "/v1/schedules?limit=1").json()
+    assert len(page["items"]) == 1 and b"other" not in bytes.fromhex(page["next"])
+    assert ask("mail", "GET", f"/v1/schedules?limit=1&cursor={page['next']}").json() == {"items": [], "next": None}
     assert ask("mail", "PUT", "/v1/queues/mail", {"push": {"url": "http://127.0.0.1:9"}}).status == 403
 
 

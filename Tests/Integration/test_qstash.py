@@ -194,7 +194,8 @@ def test_refusals_say_why(sdk, node, target):
 
 def test_tokens_need_the_role_and_the_queue(start_node, tmp_path, target):
     entries = [tokens.entry("app", ["jobs"]), tokens.entry("mail", ["jobs"], queues=["qstash:mail"]),
-               tokens.entry("viewer", ["read"])]
+               tokens.entry("viewer", ["read"]), tokens.entry("root", ["admin"]),
+               tokens.entry("bound", ["admin"], queues=["qstash:mail"])]
     node = start_node(tokens=tokens.write(tmp_path / "tokens.json", entries))
 
     def status(who: str, method: str, path: str) -> int:
@@ -206,7 +207,7 @@ def test_tokens_need_the_role_and_the_queue(start_node, tmp_path, target):
     assert [status(who, "GET", f"messages/{sent}") for who in ("app", "mail", "viewer", "nobody")] == [
         200, 404, 403, 401]
     assert [status("mail", "POST", f"{route}/{target.url}") for route in ("publish", "enqueue/mail")] == [403, 200]
-    assert status("app", "GET", "keys") == 403
+    assert [status(who, "GET", "keys") for who in ("app", "bound", "root")] == [403, 403, 200]
 
 
 def test_retry_after_does_not_shorten_the_retry_delay(sdk, node):

@@ -25,7 +25,7 @@ struct JobCall: Sendable {
     }
 
     private static func bound(_ exchange: HTTPExchange) -> Token? {
-        guard let token = exchange.caller as? Token, let queues = token.queues, !queues.meansAll else { return nil }
+        guard let token = exchange.caller as? Token, !token.hasAllQueues else { return nil }
         return token
     }
 

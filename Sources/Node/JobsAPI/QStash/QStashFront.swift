@@ -36,6 +36,10 @@ final class QStashFront: HTTPFallback {
             exchange.caller = token
             let role: Roles = head.path.starts(with: "/v2/keys") ? .admin : .jobs
             guard token.roles.satisfy(role) else { return Problem(.forbidden, APIService.lacks(token, role)) }
+            guard role != .admin || token.hasAllQueues else {
+                return Problem(
+                    .forbidden, "The keys sign for all queues, and the token '\(token.name)' is bound to some.")
+            }
             return token.limiter?.take(now: EventLoop.nanoseconds).map { _ in
                 Problem(.tooManyRequests, "The token '\(token.name)' has reached its rate limit.")
             }

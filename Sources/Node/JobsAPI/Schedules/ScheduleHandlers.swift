@@ -67,11 +67,11 @@ enum ScheduleHandlers {
         }
         let filter = asked
         call.perform {
-            let (page, missing) = try await call.schedules(filter)
+            let (page, missing) = try await call.permittedSchedules(filter)
             let zones = await call.jobs.zones(Set(page.map(\.schedule.zone)))
             call.answer { json in
                 json.array("items") { json in
-                    for details in page where call.permits(details.name.queue) {
+                    for details in page {
                         json.object { write(details, to: &$0, zones, now: exchange.loop.now) }
                     }
                 }
@@ -217,6 +217,22 @@ extension JobCall {
 
     func requireZone(_ name: String, member: String) async throws {
         if await jobs.zones([name]).isEmpty { throw Problem(member: member, ZoneRules.unknown) }
+    }
+
+    /// Reads on until the page is full, because a cursor spells the name of the page's last schedule.
+    fileprivate func permittedSchedules(_ asked: ScheduleFilter) async throws -> ([ScheduleDetails], MissingPartitions)
+    {
+        var (found, missing, filter): ([ScheduleDetails], _, _) = ([], MissingPartitions(), asked)
+        while exchange.isAnswerable {
+            let (page, absent) = try await schedules(filter)
+            found += page.filter { permits($0.name.queue) }
+            if absent.count > missing.count { missing = absent }
+            guard found.count < asked.limit, page.count == filter.limit else {
+                return (Array(found.prefix(asked.limit)), missing)
+            }
+            (filter.after, filter.limit) = (page.last?.name, JobLimits.schedulesPerPageMax)
+        }
+        throw Problem(.deadline, "The request timed out.")
     }
 
     /// One page from all partitions that may have such schedules, and those that did not answer.

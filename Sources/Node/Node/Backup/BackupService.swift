@@ -59,7 +59,7 @@ actor BackupService: NodeService {
     }
 
     private static func admits(_ exchange: HTTPExchange) -> Bool {
-        guard let token = exchange.caller as? Token, !token.hasAllKeys || token.queues?.meansAll == false else {
+        guard let token = exchange.caller as? Token, !token.hasAllKeys || !token.hasAllQueues else {
             return true
         }
         exchange.respond(.forbidden, "A backup covers all keys and queues, but the token is limited to some.")

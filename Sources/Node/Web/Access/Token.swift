@@ -36,6 +36,7 @@ package final class Token: Sendable {
 
     /// Whether it may have every key: it is bound to none, or to `*`.
     package var hasAllKeys: Bool { keys?.meansAll ?? true }
+    package var hasAllQueues: Bool { queues?.meansAll ?? true }
 
     package func permits(key: Span<UInt8>) -> Bool { keys?.contain(key) ?? true }
 
