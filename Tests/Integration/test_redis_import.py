@@ -237,3 +237,12 @@ def test_a_terminal_shows_a_progress_bar(source, start_node):
         os.close(screen)
         os.close(terminal)
     assert shown.startswith(b"\rcopying [" + b"-" * 24 + b"] 0 of 1 keys") and shown.endswith(b"\r\x1b[K")
+
+
+def test_database_0_is_not_the_one_where_the_token_starts(source, start_node, tmp_path):
+    node = start_node(tokens=tokens.write(tmp_path / "tokens.json", [tokens.entry("app", database=8)]))
+    run(source, ["SET", "key", "imported"])
+    assert run_import(url(source), node, TRIBE_TOKEN=tokens.text("app")).returncode == 0
+    with RESPConnection(node.resp_port) as connection:
+        assert connection.pipeline([["AUTH", tokens.text("app")], ["GET", "key"], ["SELECT", 0], ["GET", "key"]]) == [
+            OK, None, OK, b"imported"]

@@ -36,7 +36,8 @@ struct ImportServer {
         // PING finds a wrong port or scheme before the password is sent to it.
         _ = try ask(words("PING"))
         if let password = url.password { try logIn(password) }
-        if database != 0 { _ = try require(words("SELECT", database)) }
+        // A token may start its connections in another database. A server that has only one may refuse SELECT.
+        _ = database == 0 ? try ask(words("SELECT", 0)) : try require(words("SELECT", database))
     }
 
     /// Quotes neither the reply nor a fault, since an error about an unknown command repeats the arguments.
