@@ -11,6 +11,7 @@ from certificates import Certificate
 from cluster import tribe
 from resp_client import OK, Error, RESPConnection
 from servers import TRIBE, Redis, free_port
+from waiting import wait_until
 
 BINARY = bytes(range(256))
 PASSWORD = "p@ss:word/of the source"
@@ -225,8 +226,8 @@ def test_a_source_that_is_silent_or_no_redis_ends_the_import(start_node):
 
 def test_a_terminal_shows_a_progress_bar(source, start_node):
     node = start_node()
-    run(source, ["SET", "key", 1])
-    # The bar appears once an import has taken a while.
+    run(source, ["RPUSH", "key", *range(20_000)])
+    # The bar appears once an import has taken a while, here before the list's second page.
     assert run(node, ["CLIENT", "PAUSE", 1_000, "WRITE"]) == [OK]
     screen, terminal = pty.openpty()
     try:
@@ -246,3 +247,32 @@ def test_database_0_is_not_the_one_where_the_token_starts(source, start_node, tm
     with RESPConnection(node.resp_port) as connection:
         assert connection.pipeline([["AUTH", tokens.text("app")], ["GET", "key"], ["SELECT", 0], ["GET", "key"]]) == [
             OK, None, OK, b"imported"]
+
+
+@pytest.fixture(scope="module")
+def primary():
+    """One of a Redis Cluster's two primaries. It has only the slot of `key`. Its user `reader` may not call INFO."""
+    buses = [free_port(), free_port()]
+    first, second = (Redis(options={"cluster-enabled": "yes", "cluster-port": str(bus)}) for bus in buses)
+    with first, second:
+        run(second, ["CLUSTER", "ADDSLOTSRANGE", 0, 12_538, 12_540, 16_383])
+        run(first, ["CLUSTER", "ADDSLOTS", 12_539], ["CLUSTER", "MEET", "127.0.0.1", second.port, buses[1]])
+        wait_until(lambda: b"cluster_state:ok" in run(first, ["CLUSTER", "INFO"])[0], "a whole cluster", 30)
+        run(first, ["SET", "key", 1], ["ACL", "SETUSER", "reader", "on", ">word", "~*", "+@read", "+@connection"])
+        yield first
+
+
+@pytest.mark.parametrize("user", ["", "reader:word@"])
+def test_one_primary_of_a_redis_cluster_is_imported(primary, start_node, user):
+    node = start_node()
+    result = run_import(f"redis://{user}127.0.0.1:{primary.port}", node)
+    assert result.returncode == 0 and run(node, ["KEYS", "*"]) == [[b"key"]], result
+
+
+def test_a_user_of_some_keys_needs_info_and_the_marker_is_deleted(source, start_node):
+    node, limited = start_node(), f"redis://app:word@127.0.0.1:{source.port}"
+    run(source, ["SET", "app:1", 1], ["ACL", "SETUSER", "app", "on", ">word", "~app:*", "+@read", "+@connection"])
+    refused = run_import(limited, node)
+    assert refused.returncode == 4 and "INFO" in refused.stderr and run(node, ["DBSIZE"]) == [0]
+    run(source, ["ACL", "SETUSER", "app", "+info"])
+    assert run_import(limited, node).returncode == 0

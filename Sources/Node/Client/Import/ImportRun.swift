@@ -41,17 +41,32 @@ final class ImportRun {
     /// several nodes, so this writes a key to the target and looks for it in the source.
     private func refuseSameServer() throws(CommandFailure) {
         _ = try source.keyCount()
+        let facts = [try source.information(), try target.information()]
+        // Only one of them is a Tribe.
+        if !facts.contains(where: \.isEmpty), facts.count(where: { $0["tribe_version"] != nil }) == 1 { return }
         let marker = "tribe-import:\(UInt64.random(in: 0 ... .max))"
         _ = try target.require(words("SET", marker, "", "PX", 600_000))
+        let isSame = Result { () throws(CommandFailure) in try sourceHas(marker) }
+        _ = try target.require(words("DEL", marker))
+        if try isSame.get() {
+            throw CommandFailure(kind: .usage, message: "the source and the target are the same server")
+        }
+    }
+
+    private func sourceHas(_ marker: String) throws(CommandFailure) -> Bool {
         let switches = source.database != target.database
         let isSelected = switches ? try source.ask(words("SELECT", target.database)).errorText == nil : true
-        let isSame = isSelected ? try source.require(words("EXISTS", marker)).number == 1 : false
+        let reply = isSelected ? try source.ask(words("EXISTS", marker)) : .null
         // A server that has only database 0 may refuse SELECT altogether.
         if switches, try source.ask(words("SELECT", source.database)).errorText != nil, isSelected {
             throw CommandFailure(kind: .negative, message: "the source \(source.url) refused SELECT")
         }
-        _ = try target.require(words("DEL", marker))
-        if isSame { throw CommandFailure(kind: .usage, message: "the source and the target are the same server") }
+        // The target has taken the marker without a redirect.
+        guard let error = reply.errorText, !error.hasPrefix("MOVED") else { return reply.number == 1 }
+        throw CommandFailure(
+            kind: error.hasPrefix("NOPERM") ? .forbidden : .negative,
+            message: Terminal.plain(
+                "cannot tell the source \(source.url) from the target: allow its user INFO or all keys (\(error))"))
     }
 
     private func forEachBatch(
