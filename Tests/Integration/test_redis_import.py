@@ -267,6 +267,7 @@ def test_one_primary_of_a_redis_cluster_is_imported(primary, start_node, user):
     node = start_node()
     result = run_import(f"redis://{user}127.0.0.1:{primary.port}", node)
     assert result.returncode == 0 and run(node, ["KEYS", "*"]) == [[b"key"]], result
+    assert ("refuses INFO" if user else "one node of a Redis Cluster") in result.stdout
 
 
 def test_a_user_of_some_keys_needs_info_and_the_marker_is_deleted(source, start_node):

@@ -28,6 +28,9 @@ struct ImportReport {
 
     /// `information`: the fields of the source's INFO.
     mutating func noteOmissions(source information: [String: String], database: Int) {
+        if information.isEmpty {
+            notes.append("The source refuses INFO, so it could not be checked for other nodes and databases.")
+        }
         let others = information.keys.filter { $0.hasPrefix("db") }.compactMap { Int($0.dropFirst(2)) }
             .filter { $0 != database }.sorted().map(String.init)
         if !others.isEmpty {
