@@ -183,6 +183,11 @@ extension TLSContext {
         return unsafe TLSContext(pointer: pointer, role: .client, proof: .trust)
     }
 
+    /// A client's context that takes any certificate for any name.
+    package static func uncheckedClient(minVersion: TLSVersion) -> TLSContext {
+        unsafe TLSContext(pointer: make(.client, minVersion: minVersion, suites: suites), role: .client, proof: .trust)
+    }
+
     /// One end of links between nodes. TLS 1.3 alone: only there a key that both have is more than a shared password.
     package static func peer(_ role: TLSRole, _ secrets: TLSSecrets) -> TLSContext {
         let pointer = unsafe make(role, minVersion: .tls13, suites: peerSuites)

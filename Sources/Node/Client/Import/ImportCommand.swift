@@ -51,6 +51,9 @@ package struct ImportCommand: ParsableCommand {
             let node = try options.client()
             var from = try RedisURL(source[0], name: "the source")
             from.password = from.password ?? ClientOptions.variable("REDISCLI_AUTH")?.word
+            guard sourceCa == nil || from.checksCertificate else {
+                throw CommandFailure(kind: .usage, message: "give either --source-ca or ssl_cert_reqs=none")
+            }
             from.database = from.database ?? 0
             var into = try to.map { try RedisURL($0, name: "--to") } ?? Self.redisPort(of: node)
             into.password = into.password ?? node.token?.word

@@ -26,9 +26,16 @@ struct ImportServer {
     init(_ role: String, _ url: RedisURL, trusted: String?, loop: EventLoop, timeout: Int) throws(CommandFailure) {
         (self.role, self.url) = (role, url)
         do {
+            var tls: TLSContext?
+            if !url.checksCertificate {
+                HostProcess.writeToStandardError("warning: the certificate of \(role) \(url) is not checked\n")
+                tls = .uncheckedClient(minVersion: .tls12)
+            } else if url.usesTLS {
+                tls = try .client(trusting: trusted, minVersion: .tls12)
+            }
             client = try RedisClient(
                 loop: loop, address: SocketAddress(resolving: url.address),
-                tls: url.usesTLS ? TLSContext.client(trusting: trusted, minVersion: .tls12) : nil, name: url.host,
+                tls: tls, name: url.host,
                 silenceMax: UInt64(timeout))
         } catch {
             throw CommandFailure(kind: error is TLSFault ? .usage : .unreachable, message: "\(role) \(url): \(error)")

@@ -3,6 +3,8 @@ import Reactor
 /// `redis[s]://[[user]:password@]host[:port][/database]`. No message quotes the text, which may hold a password.
 struct RedisURL: CustomStringConvertible {
     var usesTLS: Bool
+    /// False after `?ssl_cert_reqs=none`, as redis-py and Celery spell it.
+    private(set) var checksCertificate = true
     var user: [UInt8]?
     var password: [UInt8]?
     /// An IPv6 address has no brackets here.
@@ -36,6 +38,15 @@ struct RedisURL: CustomStringConvertible {
             user = decoded.count == 2 && !decoded[0].isEmpty ? decoded[0] : nil
             password = decoded.last.flatMap { $0.isEmpty ? nil : $0 }
             rest = rest[at...].dropFirst()
+        }
+        if let mark = rest.firstIndex(of: "?") {
+            let values = ["none": false, "cert_none": false, "required": true, "cert_required": true]
+            let query = rest[mark...].lowercased()
+            guard usesTLS, let value = values.first(where: { query == "?ssl_cert_reqs=" + $0.key })?.value else {
+                throw CommandFailure(
+                    kind: .usage, message: "the only option of \(name) is ?ssl_cert_reqs=none, with rediss://")
+            }
+            (checksCertificate, rest) = (value, rest[..<mark])
         }
         let path = rest.drop { $0 != "/" }.dropFirst()
         database = UInt16(path).map(Int.init)
