@@ -29,6 +29,19 @@ package enum HostFile {
         }
     }
 
+    /// The path at the end of a chain of symbolic links. No file needs to be there yet.
+    package static func resolvingLinks(_ start: String) throws(Fault) -> String {
+        let linksMax = 40
+        var (path, bytes) = (start, [UInt8](repeating: 0, count: Int(PATH_MAX)))
+        for _ in 0..<linksMax {
+            let count = unsafe readlink(path, &bytes, Int(PATH_MAX))
+            guard count > 0 else { return path }
+            let target = String(decoding: bytes[..<count], as: UTF8.self)
+            path = target.hasPrefix("/") ? target : (path.lastIndex(of: "/").map { path[...$0] } ?? "") + target
+        }
+        throw Fault(path: start, reason: "too many symbolic links")
+    }
+
     package static func status(of path: String) -> Status? {
         var status = stat()
         guard unsafe stat(path, &status) == 0 else { return nil }

@@ -6,7 +6,7 @@ import Reactor
 package struct BackupCommand: ParsableCommand {
     package static let configuration = CommandConfiguration(
         commandName: "backup",
-        abstract: "Save all jobs and run-time settings of a running cluster in one file.",
+        abstract: "Save all jobs, durable databases and run-time settings in one file.",
         discussion: """
             The file is replaced only by a complete backup, and only its owner may read it. It holds every job that \
             was acknowledged before the command began. The token needs the role admin. See docs/backup.md.
@@ -14,10 +14,11 @@ package struct BackupCommand: ParsableCommand {
             EXAMPLES
               tribe backup shop.backup --url http://10.0.0.1:8080
               tribe backup shop.backup --cache
+              tribe backup - | gzip > shop.backup.gz
               tribe backup --check shop.backup
             """)
 
-    @Argument(help: "The backup file.")
+    @Argument(help: "The backup file, or - for standard output.")
     var file: String
 
     @Flag(help: "Add the entries of the cache.")
@@ -35,29 +36,47 @@ package struct BackupCommand: ParsableCommand {
 
     package func validate() throws {
         if check, cache { throw ValidationError("--check reads the whole file: leave --cache out") }
+        if isPiped, HostProcess.isTerminal(descriptor: 1) {
+            throw ValidationError("a backup is no text: send it to a pipe or a file")
+        }
     }
+
+    private var isPiped: Bool { file == "-" && !check }
 
     package func run() throws {
         try reportingFailures {
             let reader = check ? try BackupFile(file).check() : try download()
-            BackupSummary(file, reader).print(asJSON: options.json)
+            let summary = BackupSummary(file, reader).text(asJSON: options.json)
+            if isPiped { HostProcess.writeToStandardError(summary) } else { HostProcess.writeToStandardOutput(summary) }
         }
     }
 
+    /// Renaming a draft over a link would replace the link, and leave its target as it was.
+    private func makeDraft() throws -> DraftFile {
+        let path = try HostFile.resolvingLinks(file)
+        DraftFile.removeLeftover(of: path)
+        return try DraftFile(of: path)
+    }
+
+    private func pipe(_ bytes: Span<UInt8>) throws {
+        HostProcess.writeToStandardOutput(Array(span: bytes))
+        if let reason = HostProcess.outputFault { throw HostFile.Fault(path: "standard output", reason: reason) }
+    }
+
     private func download() throws -> BackupReader {
-        guard HostFile.status(of: file)?.isFile ?? true else {
+        guard isPiped || HostFile.status(of: file)?.isFile ?? true else {
             throw CommandFailure(kind: .usage, message: "\(file) is not a plain file: name one that can be replaced")
         }
+        let verdict = isPiped ? "the output is no whole backup" : "no backup was written"
         let (client, progress) = (try options.client(), ProgressLine())
         defer { progress.end() }
         var (reader, failure): (BackupReader, (any Error)?) = (BackupReader(), nil)
         do {
-            DraftFile.removeLeftover(of: file)
-            let draft = try DraftFile(of: file)
+            let draft = isPiped ? nil : try makeDraft()
             let answer = try client.ask("GET", "/v1/backup?cache=\(cache)", waitingFor: Self.silenceMax) { bytes in
                 do {
                     _ = try reader.read(bytes)
-                    try draft.append(bytes)
+                    if let draft { try draft.append(bytes) } else { try pipe(bytes) }
                 } catch {
                     failure = error
                 }
@@ -67,12 +86,12 @@ package struct BackupCommand: ParsableCommand {
             }
             guard answer.status == 200 else { throw NodeClient.failure(answer) }
             try reader.finish()
-            try draft.commit()
+            try draft?.commit()
             return reader
         } catch let error as CommandFailure where failure == nil {
-            throw CommandFailure(kind: error.kind, message: "no backup was written: \(error.message)")
+            throw CommandFailure(kind: error.kind, message: "\(verdict): \(error.message)")
         } catch {
-            throw CommandFailure(kind: .negative, message: "no backup was written: \(failure ?? error)")
+            throw CommandFailure(kind: .negative, message: "\(verdict): \(failure ?? error)")
         }
     }
 }

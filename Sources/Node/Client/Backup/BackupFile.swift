@@ -53,12 +53,13 @@ struct BackupSummary {
 
     init(_ path: String, _ reader: BackupReader) { (self.path, self.reader) = (path, reader) }
 
-    func print(asJSON: Bool) {
-        guard let header = reader.header else { return }
+    func text(asJSON: Bool) -> String {
+        guard let header = reader.header else { return "" }
         let contents = reader.contents
         let states = contents.jobs.sorted { $0.key < $1.key }
         guard !asJSON else {
-            return Terminal.print { json in
+            var json = JSONWriter()
+            json.object { json in
                 json.member("bytes", reader.count)
                 json.member("cluster", header.cluster)
                 json.member("version", header.version)
@@ -70,6 +71,7 @@ struct BackupSummary {
                 json.member("settings", contents.settings)
                 if header.hasCache { json.member("cacheEntries", contents.cacheEntries) }
             }
+            return String(decoding: json.bytes, as: UTF8.self) + "\n"
         }
         let time = Timestamp(milliseconds: Int64(header.time)).rfc3339
         let jobs = states.filter { $0.value > 0 }.map { ", \($0.value) \($0.key)" }.joined()
@@ -81,6 +83,6 @@ struct BackupSummary {
             ["settings", "\(contents.settings)"],
             ["cache", header.hasCache ? "\(contents.cacheEntries) entries" : "not included"],
         ]
-        HostProcess.writeToStandardOutput(Terminal.table(rows.map { $0.map(Terminal.plain) }))
+        return Terminal.table(rows.map { $0.map(Terminal.plain) })
     }
 }

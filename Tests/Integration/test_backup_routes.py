@@ -1,0 +1,40 @@
+"""The ways that a backup takes: through pipes, links and load balancers, and into a cluster that waits for it."""
+import json
+import os
+import subprocess
+
+import pytest
+from job_clusters import running
+from pushing import enqueue
+from servers import TRIBE
+from test_backup import run, succeed
+
+JOBS = 10
+
+
+@pytest.fixture(scope="module")
+def origin():
+    """Its backup has two pieces."""
+    with running(1) as cluster:
+        for _ in range(JOBS):
+            enqueue(cluster["n1"], "mail", payload=os.urandom(250_000).hex())
+        yield cluster["n1"]
+
+
+def test_a_backup_goes_into_a_pipe_and_fails_with_its_output(origin, tmp_path):
+    words = [TRIBE, "backup", "-", "--json", "--url", origin.url]
+    piped = subprocess.run(words, capture_output=True, cwd=tmp_path, timeout=60, check=True)
+    assert not list(tmp_path.iterdir())
+    (tmp_path / "piped").write_bytes(piped.stdout)
+    assert succeed(origin, "backup", "--check", tmp_path / "piped") == json.loads(piped.stderr)
+    with open("/dev/full", "wb") as full:
+        failed = subprocess.run(words, stdout=full, stderr=subprocess.PIPE, timeout=60, check=False)
+    assert failed.returncode == 1 and b"no whole backup" in failed.stderr
+
+
+def test_a_backup_reaches_the_end_of_symbolic_links(origin, tmp_path):
+    for name, target in [("first", tmp_path / "second"), ("second", "file"), ("loop", "loop")]:
+        (tmp_path / name).symlink_to(target)
+    for _ in ("new", "replaced"):
+        assert succeed(origin, "backup", tmp_path / "first") == succeed(origin, "backup", "--check", tmp_path / "file")
+    assert "too many" in run(origin, "backup", tmp_path / "loop").stderr
