@@ -2,12 +2,14 @@
 import json
 import os
 import subprocess
+from contextlib import contextmanager
 
 import pytest
 from job_clusters import running
 from pushing import enqueue
+from receiver import Receiver, Reply
 from servers import TRIBE
-from test_backup import run, succeed
+from test_backup import request, run, succeed
 
 JOBS = 10
 
@@ -38,3 +40,37 @@ def test_a_backup_reaches_the_end_of_symbolic_links(origin, tmp_path):
     for _ in ("new", "replaced"):
         assert succeed(origin, "backup", tmp_path / "first") == succeed(origin, "backup", "--check", tmp_path / "file")
     assert "too many" in run(origin, "backup", tmp_path / "loop").stderr
+
+
+@pytest.fixture(scope="module")
+def backup(origin, tmp_path_factory):
+    file = tmp_path_factory.mktemp("backups") / "backup"
+    succeed(origin, "backup", file)
+    return file
+
+
+@contextmanager
+def balancer(*turns):
+    """Gives each piece to the next of `turns`: a node, or a status to answer with."""
+    rest = list(turns)
+
+    def answer(call) -> Reply:
+        if isinstance(turn := rest.pop(0), int):
+            return Reply(turn)
+        passed = request(turn, call.method, call.target, call.body, **{"Content-Type": call.headers["content-type"]})
+        return Reply(passed.status, passed.body)
+
+    with Receiver(answer) as proxy:
+        yield proxy
+    assert not rest
+
+
+def test_a_restore_through_a_balancer_asks_for_one_node_and_starts_over_after_a_503(backup):
+    with running(3) as cluster:
+        first, second, _ = cluster.nodes
+        for turns, words in [((first, second), "name one node"), ((413,), "name one node"), ((503,) * 4, "503")]:
+            with balancer(*turns) as proxy:
+                refused = run(proxy, "restore", backup)
+            assert refused.returncode == 1 and words in refused.stderr
+        with balancer(first, 503, first, first) as proxy:
+            assert succeed(proxy, "restore", backup)["jobs"] == JOBS

@@ -1,4 +1,5 @@
 package import ArgumentParser
+import Glibc
 import Host
 import Reactor
 
@@ -6,7 +7,7 @@ import Reactor
 package struct RestoreCommand: ParsableCommand {
     package static let configuration = CommandConfiguration(
         commandName: "restore",
-        abstract: "Fill a running cluster that holds no jobs from a backup.",
+        abstract: "Fill a running cluster that holds no jobs or durable keys from a backup.",
         discussion: """
             The cluster may have any size and name, but needs the same jobPartitions, and all its nodes must run. The \
             node that is asked needs disk space for all jobs, and copies them to the others afterwards. An interrupted \
@@ -27,6 +28,15 @@ package struct RestoreCommand: ParsableCommand {
 
     /// Milliseconds beyond --timeout for one piece: the node checks a partition's whole file after its last one.
     private static let pieceTime = 3_600_000
+    private static let restartsMax = 3
+    /// Microseconds.
+    private static let restartPause: UInt32 = 1_000_000
+
+    private struct Refusal: Error {
+        let status: Int
+        let offset: Int
+        let failure: CommandFailure
+    }
 
     package init() {}
 
@@ -34,14 +44,7 @@ package struct RestoreCommand: ParsableCommand {
         try reportingFailures {
             let (backup, client) = (try BackupFile(file), try options.client())
             _ = try backup.check()
-            var last: [UInt8] = []
-            try backup.forEachPiece(saying: "restored") { offset, bytes in
-                let answer = try client.ask(
-                    "POST", "/v1/restore?offset=\(offset)&paused=\(paused)",
-                    headers: [("Content-Type", "application/octet-stream")], body: bytes, waitingFor: Self.pieceTime)
-                guard answer.status == 200 else { throw NodeClient.failure(answer) }
-                last = answer.body
-            }
+            let last = try upload(backup, client)
             guard let document = try? JSONDocument(last), document.root.member("done")?.boolean == true else {
                 throw CommandFailure(kind: .negative, message: "the node has not confirmed the restore: run it again")
             }
@@ -52,6 +55,31 @@ package struct RestoreCommand: ParsableCommand {
                     message: "\(lost) never-evicted entries, such as lists or keys of database 8, were left out: raise "
                         + "cache.memory, and restore again into a cluster without jobs")
             }
+        }
+    }
+
+    /// Returns the answer to the last piece.
+    private func upload(_ backup: BackupFile, _ client: NodeClient, restarts: Int = 0) throws -> [UInt8] {
+        var last: [UInt8] = []
+        do {
+            try backup.forEachPiece(saying: "restored") { offset, bytes in
+                let answer = try client.ask(
+                    "POST", "/v1/restore?offset=\(offset)&paused=\(paused)",
+                    headers: [("Content-Type", "application/octet-stream")], body: bytes, waitingFor: Self.pieceTime)
+                guard answer.status == 200 else {
+                    throw Refusal(status: answer.status, offset: offset, failure: NodeClient.failure(answer))
+                }
+                last = answer.body
+            }
+            return last
+        } catch let refusal as Refusal where refusal.status == 503 && restarts < Self.restartsMax {
+            HostProcess.writeToStandardError("tribe: starting over after \(refusal.failure.message)\n")
+            usleep(Self.restartPause)
+            return try upload(backup, client, restarts: restarts + 1)
+        } catch let refusal as Refusal {
+            guard refusal.status == 413 || refusal.status == 409 && refusal.offset > 0 else { throw refusal.failure }
+            let advice = "All pieces must reach the same node. If the URL is a load balancer, name one node with --url."
+            throw CommandFailure(kind: .negative, message: refusal.failure.message + "\n" + advice)
         }
     }
 
