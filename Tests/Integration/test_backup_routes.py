@@ -6,10 +6,14 @@ from contextlib import contextmanager
 
 import pytest
 from job_clusters import running
+from job_groups import wait_until_settled
 from pushing import enqueue
-from receiver import Receiver, Reply
+from receiver import Receiver, Reply, send
+from resp_client import OK, Error, RESPConnection
 from servers import TRIBE
 from test_backup import request, run, succeed
+from test_groups import ask, crash_and_restart
+from waiting import wait_until
 
 JOBS = 10
 
@@ -74,3 +78,34 @@ def test_a_restore_through_a_balancer_asks_for_one_node_and_starts_over_after_a_
             assert refused.returncode == 1 and words in refused.stderr
         with balancer(first, 503, first, first) as proxy:
             assert succeed(proxy, "restore", backup)["jobs"] == JOBS
+
+
+def enqueue_status(node) -> int:
+    return send(node, "POST", "/v1/jobs", {"type": "t"}).status
+
+
+def test_a_cluster_that_awaits_its_restore_takes_data_only_afterwards(origin, tmp_path):
+    assert ask(origin, ("SET", "old", 1)) == [OK]
+    succeed(origin, "backup", tmp_path / "first", "--cache")
+    with running(3, jobs={"awaitRestore": True}, groups={"durable": True}) as cluster:
+        node = cluster["n1"]
+        status = run(node, "status", "--wait", "all")
+        assert status.returncode == 0 and "jobs.awaitRestore" in status.stdout and "all is well" not in status.stdout
+        assert [enqueue_status(each) for each in cluster.nodes] == [503] * 3
+        with RESPConnection(node.resp_port) as early:
+            assert isinstance(early.pipeline([("SELECT", 8), ("SET", "early", 1)])[1], Error)
+        assert succeed(node, "restore", tmp_path / "first")["jobs"] == JOBS
+        assert ask(node, ("SET", "late", 1), ("GET", "old")) == [OK, b"1"]
+        wait_until_settled(cluster.nodes)
+        assert succeed(node, "backup", tmp_path / "second")["settings"] == 0
+        crash_and_restart(cluster)
+        wait_until(lambda: enqueue_status(node) == 202, "the hold does not come back", 30)
+        assert "awaitRestore" not in run(node, "status").stdout
+
+
+def test_a_reload_ends_the_wait_for_a_restore():
+    with running(1, jobs={"awaitRestore": True}) as cluster:
+        (node,) = cluster.nodes
+        assert enqueue_status(node) == 503
+        cluster.give_settings(node, generation=2, jobs={"awaitRestore": False})
+        assert run(node, "reload").returncode == 0 and enqueue_status(node) == 202

@@ -54,7 +54,8 @@ extension Problem {
         case .upgradePending:
             self.init(.upgradePending, "Limits, follow-ups, push and schedules begin once all nodes run this release.")
         case .busy: self.init(.overloaded, "Too many requests are waiting for the disk.")
-        case .restoring: self.init(.overloaded, "A backup is being restored. Try again when it has finished.")
+        case .restoring:
+            self.init(.overloaded, "A backup is being restored, or awaited (jobs.awaitRestore). Try again afterwards.")
         }
     }
 

@@ -83,6 +83,14 @@ package actor JobService: NodeService {
         updateGuard(parts.held.peers.view.snapshot.roster)
     }
 
+    package func registryChanged(_ view: RegistryView) { parts?.held.wasRestored = view[JobRestore.doneKey] != nil }
+
+    /// No issue, because the operator waits for a sound cluster before the restore.
+    package var warnings: [String] {
+        guard parts?.held.awaitsRestore == true else { return [] }
+        return ["takes no jobs or durable writes until `tribe restore` has run (jobs.awaitRestore)"]
+    }
+
     /// A node that is told to stop does not wait for what cannot happen. One that an operator drains has to.
     package var needing: Int {
         // The others take no copies of jobs that are not the cluster's.

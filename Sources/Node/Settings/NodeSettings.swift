@@ -126,6 +126,7 @@ package struct TLSSettings: Equatable, Sendable {
 /// `jobs`
 package struct JobSettings: Equatable, Sendable {
     package var payloadMax = 1 << 20
+    package var awaitsRestore = false
     /// Of settled jobs, per queue; the first limit that is reached counts.
     package var retentionCount = 100_000
     package var retentionAge: UInt64 = 7 * 86_400_000

@@ -40,6 +40,7 @@ import Testing
         Sample("cache.memory", "17MiB", "18MiB", "19MiB"), Sample("cache.eviction", "refuse", "evict", "refuse"),
         Sample("cache.valueMax", "1KiB", "2KiB", "3KiB"), Sample("cache.snapshot.every", "1m", "2m", "3m"),
         Sample("cache.keyspaceEvents", "KA", "Ex", "Kg"),
+        Sample("jobs.awaitRestore", "true", "false", "true", quoted: false),
         Sample("groups.durable", "true", "false", "true", quoted: false),
         Sample("limits.connections", numbers: 1, 2, 3), Sample("limits.headerMax", "9KiB", "10KiB", "11KiB"),
         Sample("limits.fieldsMax", numbers: 1, 2, 3), Sample("limits.uriMax", "1KiB", "2KiB", "3KiB"),

@@ -32,8 +32,13 @@ final class HeldPartitions {
     var outrankedBy: [NodeID] = [] { didSet { if outrankedBy != oldValue { reviewSoon() } } }
     /// This node takes a backup in.
     var isRestoring = false { didSet { reviewSoon() } }
-    /// Some node does, so no new jobs are taken.
-    private(set) var isFenced = false
+    private var isAnyRestoring = false
+    /// The registry says that this cluster has taken a backup in.
+    var wasRestored = false
+
+    var awaitsRestore: Bool { settings.jobs.awaitsRestore && !wasRestored }
+    /// No new jobs are taken, because a restore needs a cluster that has none.
+    var isFenced: Bool { isAnyRestoring || awaitsRestore }
 
     private var placement: JobPlacement
     private(set) var clock: ClusterClock
@@ -156,7 +161,7 @@ extension HeldPartitions {
         let nodes = peers.all.merging([own.id: .linked(own.uid, report)]) { $1 }
         logNews(in: report.notes?.notices ?? [])
         reports = nodes.compactMapValues(\.report)
-        isFenced = reports.values.contains { $0.notes?.isRestoring == true }
+        isAnyRestoring = reports.values.contains { $0.notes?.isRestoring == true }
         if let plane {
             let settings = storeSettings
             groups = all.map { JobGroup($0.id, plane, homes: placement.replicas(of: $0.id), peers: nodes) }

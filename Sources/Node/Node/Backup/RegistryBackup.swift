@@ -1,5 +1,6 @@
 import Cluster
 import Host
+import JobsAPI
 import Reactor
 import Web
 
@@ -7,7 +8,10 @@ import Web
 final class RegistryBackup: BackupSource {
     private var block: BackupBlock?
 
-    init(_ node: NodeContext) { block = .settings(node.registry.view.records.map(BackupBlock.Setting.init)) }
+    init(_ node: NodeContext) {
+        let records = node.registry.view.records.filter { $0.key != JobRestore.doneKey }
+        block = .settings(records.map(BackupBlock.Setting.init))
+    }
 
     func next(completion: @escaping (Result<BackupBlock?, Problem>) -> Void) { completion(.success(block.take())) }
 }
@@ -21,8 +25,20 @@ final class RegistryRestore: RestoreSink {
     init(_ node: NodeContext) { registry = node.registry }
 
     func take(_ block: BackupBlock, completion: @escaping (Problem?) -> Void) {
-        if case .settings(let all) = block { settings = all[...] }
+        // A node of 0.1.0 does not leave the key out of its backups.
+        if case .settings(let all) = block { settings = all.filter { $0.key != JobRestore.doneKey }[...] }
         if block == .end { setNext(completion) } else { completion(nil) }
+    }
+
+    func finish(completion: @escaping (Problem?) -> Void) {
+        registry.change(JobRestore.doneKey, to: Array("true".utf8), by: "restore") { outcome in
+            switch outcome {
+            case .done, .overtaken: completion(nil)
+            case .refused, .notKept:
+                let detail = "The jobs are restored, but the registry cannot note it. Switch jobs.awaitRestore off."
+                completion(Problem(.storageFull, detail))
+            }
+        }
     }
 
     func write(to json: inout JSONWriter) { json.member("settings", count) }
