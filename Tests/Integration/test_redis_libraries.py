@@ -4,6 +4,7 @@ Each program in libraries/ defines jobs for a worker. Run by itself, it enqueues
 """
 import json
 import os
+import re
 import subprocess
 import sys
 from dataclasses import dataclass
@@ -15,6 +16,7 @@ from cluster import Cluster
 from resp_client import OK, RESPConnection
 from servers import REPOSITORY, Server
 from test_groups import ask, crash_and_restart
+from test_redis_sentinel import master_name
 from upstash_ratelimit import FixedWindow, Ratelimit, SlidingWindow, TokenBucket
 from waiting import wait_until
 
@@ -109,6 +111,17 @@ def durable_nodes():
     yield from running(DefaultCluster(3, {"groups": {"durable": True}}))
 
 
+def produce(worker: Worker, url: str) -> str:
+    """Runs the library's program, checks its results, and returns the output of both."""
+    result = subprocess.run([worker.interpreter, PROGRAMS / worker.library.program], capture_output=True, text=True,
+                            timeout=90, check=False, env=worker.environment() | {"REDIS_URL": url})
+    output = f"{result.stderr[-4_000:]}\nThe worker:\n{worker.output()[-4_000:]}"
+    assert result.returncode == 0, output
+    assert json.loads(result.stdout) == worker.library.results, output
+    assert worker.process.poll() is None, output
+    return output
+
+
 def check(library: Library, cluster: Cluster, path: str):
     """The worker and the program that enqueues use different nodes, if there are several."""
     first, last = cluster.nodes[0].resp_port, cluster.nodes[-1].resp_port
@@ -116,13 +129,7 @@ def check(library: Library, cluster: Cluster, path: str):
         assert connection.call("FLUSHALL") == OK
     worker = Worker(library, f"redis://127.0.0.1:{last}{path}").start()
     try:
-        result = subprocess.run(
-            [worker.interpreter, PROGRAMS / library.program], capture_output=True, text=True, timeout=90, check=False,
-            env=worker.environment() | {"REDIS_URL": f"redis://127.0.0.1:{first}{path}"})
-        output = f"{result.stderr[-4_000:]}\nThe worker:\n{worker.output()[-4_000:]}"
-        assert result.returncode == 0, output
-        assert json.loads(result.stdout) == library.results, output
-        assert worker.process.poll() is None, output
+        output = produce(worker, f"redis://127.0.0.1:{first}{path}")
         # Workers log the errors of their housekeeping and carry on.
         for error in ("ResponseError", "CommandError", "CROSSSLOT"):
             assert error not in worker.output(), output
@@ -159,6 +166,26 @@ def test_a_library_runs_every_job_after_a_crash_of_all_nodes(durable_nodes, name
     try:
         wait_until(lambda: len(set(ask(node, done)[0])) == count, "every job has run", 90, 0.2)
         assert len(ask(node, done)[0]) == count
+    finally:
+        worker.kill()
+        worker.discard()
+
+
+def has_waiting_worker(node) -> bool:
+    return re.search(rb"cmd=(brpop|bzpopmin)", ask(node, ("CLIENT", "LIST"))[0]) is not None
+
+
+@pytest.mark.parametrize("name", ["celery", "sidekiq", "bullmq"])
+def test_a_library_with_sentinels_goes_on_when_its_node_is_killed(start_cluster, monkeypatch, name):
+    cluster = start_cluster(3, settings={"groups": {"durable": True}})
+    monkeypatch.setenv("SENTINEL_PORTS", " ".join(str(node.resp_port) for node in cluster.nodes))
+    monkeypatch.setenv("SENTINEL_MASTER", master_name(cluster["n1"]))
+    worker = Worker(LIBRARIES[name], "").start()
+    try:
+        wait_until(lambda: has_waiting_worker(cluster["n1"]), "the worker waits at the first node", 60)
+        cluster["n1"].kill()
+        wait_until(lambda: any(map(has_waiting_worker, cluster.running())), "the worker has moved", 90)
+        produce(worker, "")
     finally:
         worker.kill()
         worker.discard()

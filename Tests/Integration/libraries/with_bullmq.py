@@ -5,8 +5,12 @@ import os
 import sys
 
 from bullmq import FlowProducer, Job, Queue, QueueEvents, Worker
+from redis.asyncio import Sentinel
 
 OPTIONS = {"connection": os.environ["REDIS_URL"]}
+if ports := os.environ.get("SENTINEL_PORTS"):
+    finder = Sentinel([("127.0.0.1", int(port)) for port in ports.split()])
+    OPTIONS = {"connection": finder.master_for(os.environ["SENTINEL_MASTER"], db=8, decode_responses=True)}
 
 
 async def process(job, _token):

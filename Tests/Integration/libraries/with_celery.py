@@ -5,6 +5,11 @@ import os
 from celery import Celery, chord
 
 app = Celery("with_celery", broker=os.environ["REDIS_URL"], backend=os.environ["REDIS_URL"])
+if ports := os.environ.get("SENTINEL_PORTS"):
+    urls = ";".join(f"sentinel://127.0.0.1:{port}/8" for port in ports.split())
+    master = {"master_name": os.environ["SENTINEL_MASTER"]}
+    app.conf.update(broker_url=urls, result_backend=urls, broker_transport_options=master,
+                    result_backend_transport_options=master)
 
 
 @app.task

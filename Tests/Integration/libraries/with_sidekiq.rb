@@ -5,6 +5,11 @@ require "sidekiq/api"
 
 Redis.silence_deprecations = true
 
+if ENV["SENTINEL_PORTS"]
+  sentinels = ENV["SENTINEL_PORTS"].split.map { |port| {host: "127.0.0.1", port: Integer(port)} }
+  Sidekiq.redis = {url: "redis://#{ENV["SENTINEL_MASTER"]}/8", sentinels: sentinels, size: 15}
+end
+
 class Add
   include Sidekiq::Worker
 

@@ -175,7 +175,10 @@ LEFT_OUT = {
 } | dict.fromkeys(
     ["cluster", "cluster|help", "cluster|info", "cluster|keyslot", "cluster|myid", "cluster|nodes", "cluster|shards",
      "cluster|slots", "readonly", "readwrite"],
-    "errors in a Redis that is no cluster; transcripts and test_redis_cluster.py have it")
+    "errors in a Redis that is no cluster; transcripts and test_redis_cluster.py have it") | dict.fromkeys(
+    ["role", "sentinel", "sentinel|get-master-addr-by-name", "sentinel|help", "sentinel|master", "sentinel|masters",
+     "sentinel|replicas", "sentinel|sentinels", "sentinel|slaves"],
+    "for Sentinel clients; test_redis_sentinel.py has it")
 
 # Not called while it might change what others do in the same block.
 RARE = {"flushall": 0.02, "flushdb": 0.02, "exec": 0.1, "discard": 0.1, "command|list": 0.1, "client|list": 0.3,

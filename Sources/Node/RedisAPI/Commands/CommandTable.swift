@@ -12,7 +12,7 @@ final class CommandTable: Sendable {
         stringCommands + bitmapCommands + keyCommands + expiryCommands + inspectionCommands + keyspaceCommands
             + connectionCommands + clientCommands + accessCommands + configCommands + introspectionCommands
             + diagnosticCommands + pubsubCommands + transactionCommands + scriptCommands + functionCommands
-            + clusterCommands + databaseCommands + listCommands + hashCommands + setCommands
+            + clusterCommands + sentinelCommands + databaseCommands + listCommands + hashCommands + setCommands
             + sortedSetCommands + geoCommands + hyperLogLogCommands + streamCommands + blockingCommands + sortCommands)
 
     let commands: [Command]

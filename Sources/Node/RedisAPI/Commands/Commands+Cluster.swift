@@ -135,19 +135,22 @@ struct ClusterNode {
 
     private init(_ identity: PeerIdentity, _ state: MemberState, isOwn: Bool, _ view: ClusterView) {
         id = identity.uid.text.filter { $0 != "-" } + "00000000"
-        let address = view.addresses(of: identity.id).resp
+        let (listens, port) = Self.split(view.addresses(of: identity.id).resp)
         let node = view.snapshot.roster[identity.id]
-        let end = address.lastIndex(of: ":") ?? address.endIndex
-        let listens = address[..<end].drop { $0 == "[" }.prefix { $0 != "]" }
         // Where it listens on all addresses, the roster says which of them is its own; without one the client knows.
         let isAnywhere = listens == "0.0.0.0" || listens == "::"
         let named = node.flatMap { $0.resp == 0 ? nil : $0.host } ?? ""
-        host = isAnywhere ? named : String(listens)
-        port = Int(address[end...].dropFirst()) ?? 0
+        host = isAnywhere ? named : listens
+        self.port = port
         peerPort = node?.peer ?? 0
         generation = view.snapshot.roster.generation
         self.state = state
         self.isOwn = isOwn
+    }
+
+    static func split(_ address: String) -> (host: String, port: Int) {
+        let end = address.lastIndex(of: ":") ?? address.endIndex
+        return (String(address[..<end].drop { $0 == "[" }.prefix { $0 != "]" }), Int(address[end...].dropFirst()) ?? 0)
     }
 
     /// As CLUSTER NODES has it: id, address, flags, primary, ping, pong, epoch, link, slots. `primary`: the id of this
