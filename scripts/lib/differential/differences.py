@@ -80,6 +80,10 @@ def lacks_a_subcommand(name: str, call: list[bytes], ours, theirs) -> bool:
     return is_unknown and name in ("function|list", "acl|list")
 
 
+def takes_a_fourth_word(name: str, call: list[bytes], ours, theirs) -> bool:
+    return name in ("zrank", "zrevrank") and len(call) > 3 and isinstance(theirs, Error)
+
+
 def refuses_a_rank_without_negative(name: str, call: list[bytes], ours, theirs) -> bool:
     is_refused = isinstance(ours, Error) and ours.text.startswith(b"ERR value is out of range, value must between")
     return is_refused and name == "lpos" and b"%d" % -2**63 in call
@@ -109,6 +113,7 @@ KNOWN = [
     Known("FUNCTION LIST and ACL LIST, which a spoilt call may spell, are missing.", lacks_a_subcommand),
     Known("A script that begins like compiled Lua is refused in other words.", refuses_compiled_lua),
     Known("COMMAND GETKEYS reads the number of keys as strictly as the command does.", refuses_a_malformed_key_count),
+    Known("ZRANK and ZREVRANK take WITHSCORE, as in Redis 7.2.", takes_a_fourth_word),
     Known("LPOS refuses a RANK of -2^63, which overflows in Redis 7.0.", refuses_a_rank_without_negative),
     Known("SORT ALPHA compares all bytes, and Redis those before a zero byte.", sorts_past_a_zero_byte),
     Known("Errors are text: of what they repeat, bytes that are no UTF-8 become U+FFFD.", repeats_what_is_no_text),

@@ -47,10 +47,10 @@ extension CommandTable {
             "zmscore", arity: -3, [.readonly, .fast], keys: .one, .sortedSet, since: "6.2.0", complexity: "O(log N)",
             "Returns the scores of several members.", .keyed(SortedSetCommands.scores)),
         Command(
-            "zrank", arity: 3, [.readonly, .fast], keys: .one, .sortedSet, since: "2.0.0", complexity: "O(log N)",
+            "zrank", arity: -3, [.readonly, .fast], keys: .one, .sortedSet, since: "2.0.0", complexity: "O(log N)",
             "Returns a member's rank, from the lowest score.", .keyed(SortedSetCommands.rank(reversed: false))),
         Command(
-            "zrevrank", arity: 3, [.readonly, .fast], keys: .one, .sortedSet, since: "2.0.0", complexity: "O(log N)",
+            "zrevrank", arity: -3, [.readonly, .fast], keys: .one, .sortedSet, since: "2.0.0", complexity: "O(log N)",
             "Returns a member's rank, from the highest score.", .keyed(SortedSetCommands.rank(reversed: true))),
         Command(
             "zrange", arity: -4, [.readonly], keys: .one, .sortedSet, since: "1.2.0", complexity: "O(log N + M)",

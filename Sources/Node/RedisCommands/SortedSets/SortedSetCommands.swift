@@ -101,9 +101,13 @@ package enum SortedSetCommands {
 
     package static func rank(reversed: Bool) -> KeyedHandler {
         { keys, arguments throws(CommandError) in
+            guard arguments.count <= 4 else { throw .arity(reversed ? "zrevrank" : "zrank") }
+            let withScore = arguments.count == 4
+            guard !withScore || arguments.has("withscore", at: 3) else { throw .syntax }
             let set = try keys.read(SortedSetValue.self, arguments[1])
-            guard let rank = set.find(arguments[2])?.rank else { return .null }
-            return .integer(reversed ? set.count - 1 - rank : rank)
+            guard let entry = set.find(arguments[2]) else { return withScore ? .nullArray : .null }
+            let rank = Reply.integer(reversed ? set.count - 1 - entry.rank : entry.rank)
+            return withScore ? .array([rank, .double(entry.score)]) : rank
         }
     }
 

@@ -1,0 +1,25 @@
+"""Options that are newer than the Redis 7.0 of the differential tests."""
+import pytest
+import redis
+
+pytestmark = pytest.mark.clustered
+
+
+@pytest.fixture(params=[(0, 2), (8, 3)], ids=["cache", "group"])
+def db(node, request):
+    with redis.Redis(port=node.resp_port, db=request.param[0], protocol=request.param[1]) as client:
+        yield client
+
+
+def refusal(db, *words) -> str:
+    with pytest.raises(redis.ResponseError) as error:
+        db.execute_command(*words)
+    return str(error.value)
+
+
+def test_a_rank_comes_with_its_score(db, key):
+    db.zadd(key, {"a": 1.5, "b": 2})
+    assert [rank(key, "a", withscore=True) for rank in (db.zrank, db.zrevrank)] == [[0, 1.5], [1, 1.5]]
+    assert db.zrank(key, "c", withscore=True) is None
+    assert "syntax" in refusal(db, "ZRANK", key, "a", "WITHSCORES")
+    assert "number of arguments" in refusal(db, "ZRANK", key, "a", "WITHSCORE", "x")
