@@ -23,3 +23,12 @@ def test_a_rank_comes_with_its_score(db, key):
     assert db.zrank(key, "c", withscore=True) is None
     assert "syntax" in refusal(db, "ZRANK", key, "a", "WITHSCORES")
     assert "number of arguments" in refusal(db, "ZRANK", key, "a", "WITHSCORE", "x")
+
+
+@pytest.mark.parametrize("count", [3, 600])
+def test_a_hash_is_scanned_without_its_values(db, key, count):
+    fields = {b"f%d" % number: "value" for number in range(count)}
+    db.hset(key, mapping=fields | {"other": 1})
+    assert sorted(db.hscan_iter(key, match="f*", count=50, no_values=True)) == sorted(fields)
+    db.zadd(key + "z", {"a": 1})
+    assert "syntax" in refusal(db, "ZSCAN", key + "z", 0, "NOVALUES")

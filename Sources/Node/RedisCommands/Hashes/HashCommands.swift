@@ -125,7 +125,7 @@ package enum HashCommands {
     package static let scan: KeyedHandler = { keys, arguments throws(CommandError) in
         var scan = try MemberScan(arguments)
         let hash = try keys.read(HashValue.self, arguments[1])
-        if hash.count > 0 { try scan.readOptions(arguments, isSmall: !hash.table.isHashed) }
+        if hash.count > 0 { try scan.readOptions(arguments, isSmall: !hash.table.isHashed, isHash: true) }
         hash.table.continueScan(&scan)
         return try scan.reply()
     }

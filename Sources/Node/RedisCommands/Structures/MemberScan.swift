@@ -12,6 +12,7 @@ struct MemberScan {
     private var latest: UInt64?
     private var next: UInt64 = 0
     private var work = Self.workMax
+    private(set) var omitsValues = false
     var found = StringList(.array)
 
     /// Bytes that one call may compare with its pattern.
@@ -20,8 +21,13 @@ struct MemberScan {
     init(_ arguments: Arguments) throws(CommandError) { cursor = try arguments.cursor(2) }
 
     /// Redis does not look at the options if the key is absent.
-    mutating func readOptions(_ arguments: Arguments, isSmall: Bool) throws(CommandError) {
-        for index in stride(from: 3, to: arguments.count, by: 2) {
+    mutating func readOptions(_ arguments: Arguments, isSmall: Bool, isHash: Bool = false) throws(CommandError) {
+        var index = 3
+        while index < arguments.count {
+            if isHash, arguments.has("novalues", at: index) {
+                (omitsValues, index) = (true, index + 1)
+                continue
+            }
             guard index + 1 < arguments.count else { throw .syntax }
             if arguments.has("count", at: index) {
                 let count = try arguments.integer(index + 1)
@@ -32,6 +38,7 @@ struct MemberScan {
             } else {
                 throw .syntax
             }
+            index += 2
         }
         if isSmall { left = nil }
     }

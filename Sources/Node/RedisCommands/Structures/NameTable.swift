@@ -101,7 +101,7 @@ struct NameTable {
             let name = nameRange(in: element)
             guard scan.matches(element.extracting(name)) else { return true }
             scan.found.append(element.extracting(name))
-            if hasValues { scan.found.append(element.extracting(name.upperBound...)) }
+            if hasValues, !scan.omitsValues { scan.found.append(element.extracting(name.upperBound...)) }
             return true
         }
     }
