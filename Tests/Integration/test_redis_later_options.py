@@ -32,3 +32,13 @@ def test_a_hash_is_scanned_without_its_values(db, key, count):
     assert sorted(db.hscan_iter(key, match="f*", count=50, no_values=True)) == sorted(fields)
     db.zadd(key + "z", {"a": 1})
     assert "syntax" in refusal(db, "ZSCAN", key + "z", 0, "NOVALUES")
+
+
+def test_scan_follows_each_key_with_its_type(db, key):
+    db.set(key + "s", 1)
+    db.rpush(key + "l", 1)
+    cursor, found = None, []
+    while cursor != 0:
+        cursor, page = db.execute_command("SCAN", cursor or 0, "WITHTYPE", "MATCH", key + "?", "COUNT", 1_000)
+        found += zip(page[::2], page[1::2], strict=True)
+    assert sorted(found) == [(f"{key}l".encode(), b"list"), (f"{key}s".encode(), b"string")]

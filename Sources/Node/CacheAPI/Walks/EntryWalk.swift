@@ -47,6 +47,8 @@ package struct WalkRow: Equatable, Sendable {
     /// Nil: nobody asked.
     var facts: Facts?
 
+    package var typeName: StaticString? { facts?.kind.typeName }
+
     /// What a row costs apart from its key's bytes while it is collected.
     package static let overhead = 32
 

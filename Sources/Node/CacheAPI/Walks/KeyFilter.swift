@@ -17,7 +17,7 @@ package struct KeyFilter: Sendable {
     /// Nil: values of any kind.
     package var kinds: [ValueKind]?
     /// Not the keys alone are asked for.
-    var wantsFacts = false
+    package var wantsFacts = false
 
     package init() {}
 

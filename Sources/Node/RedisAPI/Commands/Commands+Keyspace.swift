@@ -136,6 +136,10 @@ struct ScanRequest {
         position = KeyspacePosition(scanCursor: cursor, loops: loops)
         var index = 2
         while index < arguments.count {
+            if arguments.has("withtype", at: index) {
+                (filter.wantsFacts, index) = (true, index + 1)
+                continue
+            }
             guard index + 1 < arguments.count else { throw .syntax }
             if arguments.has("count", at: index) {
                 let number = try arguments.integer(index + 1)

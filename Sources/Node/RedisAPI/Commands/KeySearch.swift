@@ -66,15 +66,23 @@ final class KeySearch: @unchecked Sendable {
                 let (rest, attempt) = (rows, attempt)
                 return home.execute { [self] in take(rest, attempt) }
             }
-            if isMatch { add(row.key) }
+            if isMatch { add(row) }
             rows.removeFirst()
             attempt = GlobPattern.Attempt()
         }
         run()
     }
 
-    private func add(_ key: [UInt8]) {
-        keys.append(.bytes(key))
-        byteCount += key.count + WalkRow.overhead
+    private func add(_ row: WalkRow) {
+        row.append(to: &keys)
+        byteCount += row.key.count + WalkRow.overhead
+    }
+}
+
+extension WalkRow {
+    /// The key, and after Upstash's `WITHTYPE` its type.
+    func append(to replies: inout [Reply]) {
+        replies.append(.bytes(key))
+        if let typeName { replies.append(.text(typeName.description)) }
     }
 }

@@ -59,7 +59,7 @@ struct ScriptSearch {
             shown += step.findings.shown
             for row in step.findings.rows {
                 if !row.isDecided, try !matches(row.key, filter) { continue }
-                names.append(.bytes(row.key))
+                row.append(to: &names)
                 bytes += row.key.count + WalkRow.overhead
             }
         }
