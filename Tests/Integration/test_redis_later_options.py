@@ -1,4 +1,6 @@
 """Options that are newer than the Redis 7.0 of the differential tests."""
+from concurrent.futures import ThreadPoolExecutor
+
 import pytest
 import redis
 
@@ -42,3 +44,22 @@ def test_scan_follows_each_key_with_its_type(db, key):
         cursor, page = db.execute_command("SCAN", cursor or 0, "WITHTYPE", "MATCH", key + "?", "COUNT", 1_000)
         found += zip(page[::2], page[1::2], strict=True)
     assert sorted(found) == [(f"{key}l".encode(), b"list"), (f"{key}s".encode(), b"string")]
+
+
+@pytest.mark.parametrize("value", [b"", b"7", b"x" * 100_000], ids=len)
+def test_set_compares_first(db, key, value):
+    assert [db.set(key, value, ifeq=value), db.set(key, value, ifne=value)] == [None, True]
+    assert [db.set(key, "b", ifne=value), db.set(key, "b", ifeq="other", pxat=1, get=True)] == [None, value]
+    assert db.set(key, "b", ifeq=value, ex=100) and db.get(key) == b"b" and db.ttl(key) > 0
+    for words in (["NX", "IFEQ", "b"], ["IFNE", "a", "XX"], ["IFEQ"], ["IFEQ", "b", "IFNE", "a"]):
+        assert "syntax" in refusal(db, "SET", key, "c", *words)
+    assert "IFDEQ" in refusal(db, "SET", key, "c", "IFDEQ", "0")
+    db.rpush(key + "l", 1)
+    assert "WRONGTYPE" in refusal(db, "SET", key + "l", "c", "IFNE", "a")
+
+
+def test_one_of_many_concurrent_swaps_wins(db, key):
+    db.set(key, "free")
+    with ThreadPoolExecutor(8) as pool:
+        won = list(pool.map(lambda number: db.set(key, number, ifeq="free"), range(32)))
+    assert [number for number, has_won in enumerate(won) if has_won] == [int(db.get(key))]

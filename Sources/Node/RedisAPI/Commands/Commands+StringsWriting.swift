@@ -36,6 +36,7 @@ extension StringCommands {
         _ keys: any Keyspace, _ arguments: Arguments, value place: Int, _ options: StringOptions, expiresAt: UInt64?
     ) throws(CommandError) -> Bool {
         let key = arguments[1]
+        if let comparison = options.comparison, try !comparison.holds(in: keys, arguments) { return false }
         if let expiresAt, expiresAt <= keys.now {
             guard options.presence == .any || (keys.facts(of: key) != nil) == (options.presence == .present) else {
                 return false

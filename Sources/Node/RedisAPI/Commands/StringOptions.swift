@@ -14,6 +14,7 @@ struct StringOptions {
     private(set) var keepsDeadlines = false
     private(set) var persists = false
     private(set) var expiry: Expiry?
+    private(set) var comparison: ValueComparison?
 
     /// When a key is to expire, and which word says so.
     struct Expiry {
@@ -42,11 +43,14 @@ struct StringOptions {
                 returnsOld = true
             } else if arguments.has("keepttl", at: index), expiry == nil {
                 keepsDeadlines = true
+            } else if comparison == nil, let found = try ValueComparison(arguments, at: index) {
+                (comparison, index) = (found, index + 1)
             } else {
                 try readExpiry(arguments, &index)
             }
             index += 1
         }
+        guard comparison == nil || presence == .any else { throw .syntax }
     }
 
     /// Of GETEX.
@@ -83,6 +87,28 @@ struct StringOptions {
     func expiresAt(_ arguments: Arguments, now: UInt64, _ name: String) throws(CommandError) -> UInt64? {
         guard let expiry else { return nil }
         return try expiry.unit.time(arguments.integer(expiry.place), now: now, name)
+    }
+}
+
+/// `IFEQ value` or `IFNE value`.
+struct ValueComparison {
+    private let wantsEqual: Bool
+    private let place: Int
+
+    /// Nil if the words at `index` are something else.
+    init?(_ arguments: Arguments, at index: Int) throws(CommandError) {
+        guard !arguments.has("ifdeq", at: index), !arguments.has("ifdne", at: index) else {
+            throw CommandError("ERR IFDEQ and IFDNE are not supported: use IFEQ or IFNE")
+        }
+        (wantsEqual, place) = (arguments.has("ifeq", at: index), index + 1)
+        guard wantsEqual || arguments.has("ifne", at: index), place < arguments.count else { return nil }
+    }
+
+    /// For the key of word 1. An absent key equals nothing.
+    func holds(in keys: any Keyspace, _ arguments: Arguments) throws(CommandError) -> Bool {
+        var isEqual = false
+        try keys.string(arguments[1], isCounted: false)?.withBytes { isEqual = $0.isEqual(to: arguments[place]) }
+        return isEqual == wantsEqual
     }
 }
 

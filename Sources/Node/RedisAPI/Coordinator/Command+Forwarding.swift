@@ -22,7 +22,10 @@ extension Command {
         guard !isScript, name != "borrowing-write" else { return true }
         switch group {
         case .string, .bitmap, .hyperloglog:
-            if name == "set" { return (try? StringOptions(set: arguments))?.presence == .absent }
+            if name == "set" {
+                let options = try? StringOptions(set: arguments)
+                return options?.presence == .absent || options?.comparison != nil
+            }
             return flags.contains(.write) && !Self.overwriting.contains(name)
         case .list, .hash, .set, .sortedSet, .stream, .geo:
             guard flags.contains(.readonly) else { return false }
