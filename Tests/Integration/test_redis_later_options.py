@@ -63,3 +63,14 @@ def test_one_of_many_concurrent_swaps_wins(db, key):
     with ThreadPoolExecutor(8) as pool:
         won = list(pool.map(lambda number: db.set(key, number, ifeq="free"), range(32)))
     assert [number for number, has_won in enumerate(won) if has_won] == [int(db.get(key))]
+
+
+def test_delex_deletes_only_if_its_condition_holds(db, key):
+    for wrong, right in [({"ifeq": "b"}, {"ifeq": "a"}), ({"ifne": "a"}, {"ifne": "b"})]:
+        db.set(key, "a")
+        assert [db.delex(key, **each) for each in (wrong, right, right)] == [0, 1, 0]
+    db.rpush(key, 1)
+    for words, error in [(["IFNE", "a"], "WRONGTYPE"), (["IFDNE", "0"], "IFDNE"), (["IF", "a"], "syntax"),
+                         (["IFEQ"], "number of arguments")]:
+        assert error in refusal(db, "DELEX", key, *words)
+    assert db.delex(key) == 1

@@ -171,6 +171,7 @@ LEFT_OUT = {
     "client|pause": "it would stop both servers for a time; transcripts have it",
     "client|setinfo": "Redis has it from 7.2 on",
     "client|no-touch": "Redis has it from 7.2 on",
+    "delex": "Redis has it from 8.4 on; test_redis_later_options.py has it",
     "config|set": "what can be set differs, and what was set would change what follows",
 } | dict.fromkeys(
     ["cluster", "cluster|help", "cluster|info", "cluster|keyslot", "cluster|myid", "cluster|nodes", "cluster|shards",

@@ -66,7 +66,8 @@ struct KeyUse {
         "decr": ["RW", "access", "update"], "incrby": ["RW", "access", "update"], "decrby": ["RW", "access", "update"],
         "incrbyfloat": ["RW", "access", "update"], "setbit": ["RW", "access", "update"],
         "bitfield": ["RW", "access", "update", "variable_flags"], "del": ["RM", "delete"], "unlink": ["RM", "delete"],
-        "exists": ["RO"], "touch": ["RO"], "type": ["RO"], "watch": ["RO"], "object|refcount": ["RO"],
+        "delex": ["RW", "delete"], "exists": ["RO"], "touch": ["RO"], "type": ["RO"], "watch": ["RO"],
+        "object|refcount": ["RO"],
         "eval": ["RW", "access", "update"], "evalsha": ["RW", "access", "update"], "move": ["RW", "access", "update"],
         "object|encoding": ["RO"], "object|freq": ["RO"], "object|idletime": ["RO"], "memory|usage": ["RO"],
     ]

@@ -25,6 +25,9 @@ extension CommandTable {
             "Returns the longest common subsequence of two values, its length or its positions.",
             .keyed(StringCommands.commonSubsequence)),
         Command(
+            "delex", arity: -2, [.write, .fast], keys: .one, .string, since: "8.4.0",
+            "Deletes a key, with an optional condition on its value.", .keyed(StringCommands.deleteIf)),
+        Command(
             "getdel", arity: 2, [.write, .fast], keys: .one, .string, since: "6.2.0",
             "Returns a value and deletes it.", .keyed(StringCommands.getAndDelete)),
         Command(

@@ -15,6 +15,15 @@ extension StringCommands {
         return Reply(value)
     }
 
+    static let deleteIf: KeyedHandler = { keys, arguments throws(CommandError) in
+        if arguments.count > 2 {
+            guard arguments.count == 4 else { throw .arity("delex") }
+            guard let comparison = try ValueComparison(arguments, at: 2) else { throw .syntax }
+            guard try comparison.holds(in: keys, arguments) else { return .integer(0) }
+        }
+        return .flag(keys.remove(arguments[1]))
+    }
+
     static let getAndExpire: KeyedHandler = { keys, arguments throws(CommandError) in
         let (key, options) = (arguments[1], try StringOptions(getex: arguments))
         guard let value = try keys.string(key) else { return .null }

@@ -90,7 +90,7 @@ extension KeyEventRule {
     private typealias Rows = [(String, KeyEventRule)]
 
     private static let generic: Rows =
-        rows(.generic, "del unlink getdel getex expire pexpire expireat pexpireat persist")
+        rows(.generic, "del delex unlink getdel getex expire pexpire expireat pexpireat persist")
         + rows(.generic, "rename renamenx", as: "rename_to", .whole(from: "rename_from"))
         + rows(.generic, "copy", as: "copy_to", .whole(from: nil))
         // Each half of a transfer between partitions knows only its own key, like the halves of Redis' MIGRATE.
