@@ -74,3 +74,11 @@ def test_delex_deletes_only_if_its_condition_holds(db, key):
                          (["IFEQ"], "number of arguments")]:
         assert error in refusal(db, "DELEX", key, *words)
     assert db.delex(key) == 1
+
+
+def test_hgetdel_returns_each_field_once(db, key):
+    db.hset(key, mapping={"a": 1, "b": 2})
+    for words in (["FIELDS", 2, "a"], ["FIELDS", 1, "a", "b"], ["FIELD", 1, "a"]):
+        assert "FIELDS" in refusal(db, "HGETDEL", key, *words)
+    assert db.hgetdel(key, "a", "c", "a") == [b"1", None, None]
+    assert [db.hgetdel(key, "b"), db.hgetdel(key, "b"), db.exists(key)] == [[b"2"], [None], 0]

@@ -172,6 +172,7 @@ LEFT_OUT = {
     "client|setinfo": "Redis has it from 7.2 on",
     "client|no-touch": "Redis has it from 7.2 on",
     "delex": "Redis has it from 8.4 on; test_redis_later_options.py has it",
+    "hgetdel": "Redis has it from 8.0 on; test_redis_later_options.py has it",
     "config|set": "what can be set differs, and what was set would change what follows",
 } | dict.fromkeys(
     ["cluster", "cluster|help", "cluster|info", "cluster|keyslot", "cluster|myid", "cluster|nodes", "cluster|shards",

@@ -12,6 +12,9 @@ extension CommandTable {
             "hsetnx", arity: 4, [.write, .denyOOM, .fast], keys: .one, .hash, since: "2.0.0", complexity: "O(log N)",
             "Sets a field unless it exists.", .keyed(HashCommands.setIfAbsent)),
         Command(
+            "hgetdel", arity: -5, [.write, .fast], keys: .one, .hash, since: "8.0.0", complexity: "O(log N)",
+            "Returns the values of fields and removes them.", .keyed(HashCommands.getAndRemove)),
+        Command(
             "hdel", arity: -3, [.write, .fast], keys: .one, .hash, since: "2.0.0", complexity: "O(log N)",
             "Removes fields.", .keyed(HashCommands.remove)),
         Command(

@@ -115,7 +115,7 @@ extension KeyEventRule {
 
     private static let keyed: Rows =
         rows(.hash, "hset hmset", as: "hset", .always(place: 1)) + rows(.hash, "hsetnx", as: "hset")
-        + rows(.hash, "hincrby hincrbyfloat", .always(place: 1)) + rows(.hash, "hdel")
+        + rows(.hash, "hincrby hincrbyfloat", .always(place: 1)) + rows(.hash, "hdel hgetdel", as: "hdel")
         + rows(.set, "sadd srem spop sinterstore sunionstore sdiffstore") + rows(.set, "smove", as: "sadd", .setMove)
         + rows(.sortedSet, "zadd") { isIncrement($0) ? "zincr" : "zadd" }
         + rows(.sortedSet, "zincrby", as: "zincr") + rows(.sortedSet, "geoadd", as: "zadd")

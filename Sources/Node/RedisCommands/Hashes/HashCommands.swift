@@ -41,6 +41,21 @@ package enum HashCommands {
         }
     }
 
+    package static let getAndRemove: KeyedHandler = { keys, arguments throws(CommandError) in
+        guard arguments.has("fields", at: 2) else { throw CommandError("ERR FIELDS must follow the key") }
+        guard try arguments.integer(3) == arguments.count - 4 else {
+            throw CommandError("ERR the number after FIELDS must be that of the fields")
+        }
+        let bytesMax = keys.repeatedBytesMax
+        return try keys.change(arguments[1]) { (hash: inout HashValue) throws(CommandError) in
+            // Nothing is removed if the reply would be too large.
+            var values = try values(in: hash, arguments, from: 4, bytesMax: bytesMax)
+            // A field that is named twice is gone the second time.
+            for index in values.indices where !hash.table.remove(arguments[4 + index]) { values[index] = .null }
+            return .array(values)
+        }
+    }
+
     package static let incrementBy: KeyedHandler = { keys, arguments throws(CommandError) in
         let amount = try arguments.integer(3)
         return try keys.change(arguments[1], growth: arguments.growth) { (hash: inout HashValue) throws(CommandError) in
@@ -76,16 +91,21 @@ package enum HashCommands {
 
     package static let getMany: KeyedHandler = { keys, arguments throws(CommandError) in
         let hash = try keys.read(HashValue.self, arguments[1])
-        let bytesMax = keys.repeatedBytesMax
+        return .array(try values(in: hash, arguments, from: 2, bytesMax: keys.repeatedBytesMax))
+    }
+
+    private static func values(in hash: HashValue, _ arguments: Arguments, from start: Int, bytesMax: Int)
+        throws(CommandError) -> [Reply]
+    {
         var (items, copied) = ([Reply](), 0)
-        items.reserveCapacity(arguments.count - 2)
-        for index in 2..<arguments.count {
+        items.reserveCapacity(arguments.count - start)
+        for index in start..<arguments.count {
             let value = hash.value(of: arguments[index])
             copied += value?.count ?? 0
             guard copied <= bytesMax else { throw .replyExceeds(bytesMax) }
             items.append(value.map { .bytes($0) } ?? .null)
         }
-        return .array(items)
+        return items
     }
 
     package static func all(fields: Bool, values: Bool) -> KeyedHandler {
