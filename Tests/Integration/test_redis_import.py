@@ -281,3 +281,36 @@ def test_a_user_of_some_keys_needs_info_and_the_marker_is_deleted(source, start_
     assert refused.returncode == 4 and "INFO" in refused.stderr and run(node, ["DBSIZE"]) == [0]
     run(source, ["ACL", "SETUSER", "app", "+info"])
     assert run_import(limited, node).returncode == 0
+
+
+@pytest.mark.parametrize("database", [0, 8])
+def test_an_export_copies_all_types_into_a_redis(start_cluster, database):
+    node = start_cluster(3, settings={"cache": {"memory": "128MiB"}, "groups": {"durable": True}})["n1"]
+    fill(node, database)
+    run(node, ["XADD", "events", "1-1", "n", BINARY], ["XGROUP", "CREATE", "events", "mail", 0],
+        ["XREADGROUP", "GROUP", "mail", "ada", "STREAMS", "events", ">"], ["SET", "brief", 1, "EX", 900],
+        database=database)
+    with Redis() as target:
+        result = tribe("export", url(target, "/2"), "--database", str(database), "--url", node.url)
+        assert result.returncode == 0 and "2 set, 2 hash, 1 stream, 3 zset" in result.stdout, result
+        assert contents(target, 2) == contents(node, database)
+        assert 800 < run(target, ["TTL", "brief"], database=2)[0] <= 900
+
+
+def test_an_export_never_shows_the_token_to_its_target(start_node, tmp_path):
+    node = start_node(tokens=tokens.write(tmp_path / "tokens.json", [tokens.entry("viewer", ["read"])]))
+    token = tokens.text("viewer")
+    with Redis(options={"requirepass": token}) as target:
+        words = ("export", url(target), "--url", f"http://127.0.0.1:{node.port}")
+        refused = tribe(*words, TRIBE_TOKEN=token)
+        assert refused.returncode == 4 and "NOAUTH" in refused.stderr
+        assert tribe(*words, TRIBE_TOKEN=token, REDISCLI_AUTH=token).returncode == 0
+
+
+def test_an_export_refuses_a_redis_cluster_and_its_own_cluster(primary, start_node):
+    node = start_node()
+    run(node, ["RPUSH", "key", 2])
+    for target, words in [(primary, "Redis Cluster"), (node, "same server")]:
+        refused = tribe("export", url(target), "--url", f"http://127.0.0.1:{node.port}")
+        assert refused.returncode == 2 and words in refused.stderr
+    assert run(primary, ["GET", "key"]) + run(node, ["LLEN", "key"]) == [b"1", 1]

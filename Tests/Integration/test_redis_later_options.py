@@ -4,7 +4,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 import redis
 
-pytestmark = pytest.mark.clustered
+pytestmark = [pytest.mark.clustered, pytest.mark.filterwarnings("ignore:.*experimental")]
 
 
 @pytest.fixture(params=[(0, 2), (8, 3)], ids=["cache", "group"])

@@ -36,9 +36,6 @@ package struct ImportCommand: ParsableCommand {
 
     @OptionGroup var options: ClientOptions
 
-    /// Milliseconds. A cluster may hold a write back for seconds while it fails over.
-    private static let timeoutDefault = 30_000
-
     package init() {}
 
     package func validate() throws {
@@ -49,28 +46,9 @@ package struct ImportCommand: ParsableCommand {
     package func run() throws {
         try reportingFailures {
             let node = try options.client()
-            var from = try RedisURL(source[0], name: "the source")
-            from.password = from.password ?? ClientOptions.variable("REDISCLI_AUTH")?.word
-            guard sourceCa == nil || from.checksCertificate else {
-                throw CommandFailure(kind: .usage, message: "give either --source-ca or ssl_cert_reqs=none")
-            }
-            from.database = from.database ?? 0
-            var into = try to.map { try RedisURL($0, name: "--to") } ?? Self.redisPort(of: node)
-            into.password = into.password ?? node.token?.word
-            if let database, let named = into.database, database != named {
-                throw CommandFailure(kind: .usage, message: "--to and --database name different databases")
-            }
-            into.database = database ?? into.database ?? from.database
-
-            HostProcess.ignoreBrokenPipes()
-            let loop = try EventLoop(index: 0)
-            defer { loop.stopAndJoin() }
-            let timeout = options.timeout == nil ? Self.timeoutDefault : node.timeout
-            let report = try ImportRun(
-                from: ImportServer("the source", from, trusted: sourceCa, loop: loop, timeout: timeout),
-                to: ImportServer("the target", into, trusted: node.certificatesFile, loop: loop, timeout: timeout)
-            ).run()
-            report.print(asJSON: options.json)
+            let from = try RedisURL(foreign: source[0], name: "the source", trusted: sourceCa)
+            let into = try node.redisURL(to, option: "--to", database: database, other: from)
+            let report = try options.copy(from: (from, sourceCa), to: (into, node.certificatesFile))
             // The target of --to may be another cluster than the one that the options name.
             if to == nil || options.url != nil { Self.printWarnings(of: node) }
             guard report.differentCount == 0 else { throw ExitCode(CommandFailure.Kind.negative.rawValue) }
@@ -83,19 +61,4 @@ package struct ImportCommand: ParsableCommand {
         HostProcess.writeToStandardError(StatusReport(answer.body)?.warningLines ?? "")
     }
 
-    /// Asks a node for its Redis port. The HTTP port would not do for the copy, since JSON cannot carry all bytes.
-    private static func redisPort(of node: NodeClient) throws -> RedisURL {
-        let response = try node.request(
-            "POST", "/", headers: [("Content-Type", "application/json"), ("Upstash-Response-Format", "resp2")],
-            body: #"["INFO","server"]"#.word)
-        let base = try node.addresses.choose { _ throws(CommandFailure) in true }
-        let parts = base.split(separator: "/")
-        guard let port = RedisReply(response.body)?.informationFields["tcp_port"].flatMap({ UInt16($0) }), port > 0,
-            parts.count > 1
-        else { throw CommandFailure(kind: .usage, message: "the node names no Redis port: pass one with --to") }
-        let host = parts[1].split(separator: "@").last ?? ""
-        var url = try RedisURL((parts[0].lowercased() == "https:" ? "rediss://" : "redis://") + host, name: "--url")
-        url.port = port
-        return url
-    }
 }

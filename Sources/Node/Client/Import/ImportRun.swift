@@ -27,6 +27,7 @@ final class ImportRun {
 
     func run() throws(CommandFailure) -> ImportReport {
         defer { progress.end() }
+        try refuseRedisCluster()
         try refuseSameServer()
         let limit = try target.ask(words("CONFIG GET", "proto-max-bulk-len"))["proto-max-bulk-len"]?.text
         wordBytesMax = limit.flatMap { Int($0) } ?? wordBytesMax
@@ -35,6 +36,13 @@ final class ImportRun {
         report.noteOmissions(source: try source.information(), database: source.database)
         report.targetKeyCount = try target.keyCount()
         return report
+    }
+
+    /// One primary would take only the keys of its own slots.
+    private func refuseRedisCluster() throws(CommandFailure) {
+        let facts = try target.information()
+        guard facts["cluster_enabled"] == "1", facts["tribe_version"] == nil else { return }
+        throw CommandFailure(kind: .usage, message: "the target \(target.url) is a Redis Cluster: name a single server")
     }
 
     /// Copying a key onto itself would delete it. Addresses prove nothing, since a server has many and a cluster has

@@ -32,7 +32,7 @@ struct TribeCommand: ParsableCommand {
             DevCommand.self, DemoCommand.self, StartCommand.self, StatusCommand.self, TopCommand.self,
             MetricsCommand.self, PartitionsCommand.self, CacheCommand.self, BreakersCommand.self, AlertsCommand.self,
             JobsCommand.self, QueuesCommand.self, SchedulesCommand.self, WorkerCommand.self,
-            RedisCommand.self, ImportCommand.self,
+            RedisCommand.self, ImportCommand.self, ExportCommand.self,
             ConfigCommand.self, ReloadCommand.self, DrainCommand.self, UndrainCommand.self, BackupCommand.self,
             RestoreCommand.self, TokenCommand.self,
             DoctorCommand.self, HealthCommand.self, VersionCommand.self,
