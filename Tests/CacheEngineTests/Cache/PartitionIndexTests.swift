@@ -78,6 +78,28 @@ import Testing
         #expect(Self.refs(of: 100_000 &* 0x9E37_79B1, in: index) == [100_000])
     }
 
+    @Test(arguments: [false, true]) func aWalkThatDeletesCrowdsNoSlots(isBackwards: Bool) {
+        var (index, generator) = (PartitionIndex(), SeededRandom(seed: 7))
+        let hashes = (0..<50_000).map { _ in UInt32.random(in: 0 ... .max, using: &generator) }
+        for hash in hashes { index.insert(hash, 1) }
+        for hash in isBackwards ? hashes.sorted(by: >) : hashes.sorted() {
+            index.remove(hash, 1)
+            guard index.count.isMultiple(of: 2_000) else { continue }
+            let slots = (0..<index.table.end).map { index.table.words[$0] }
+            #expect(slots.split(separator: 0).allSatisfy { $0.count <= 1_024 })
+        }
+        index.move(visits: .max)
+        #expect(index.bytes < 40_000)
+    }
+
+    @Test func hashesThatArriveInOrderAreFoundInTheirLongRun() {
+        var index = PartitionIndex()
+        for number in 1...20_000 as ClosedRange<UInt32> { index.insert(number * 2, number) }
+        for number in 1...20_000 as ClosedRange<UInt32> {
+            #expect(Self.refs(of: number * 2, in: index) == [number] && Self.refs(of: number * 2 + 1, in: index) == [])
+        }
+    }
+
     @Test func oneHashForAllOverflowsTheTailAndIsStillFound() {
         var index = PartitionIndex()
         for number in 1...1_000 as ClosedRange<UInt32> {

@@ -10,6 +10,8 @@ struct PartitionIndex: ~Copyable {
     /// One past every hash.
     static let hashEnd: UInt64 = 1 << 32
     private static let capacityMin = 8
+    /// So many slots are shifted in about a microsecond.
+    private static let harmlessRun = 1_024
 
     private(set) var count = 0
     private(set) var table = SlotTable(capacity: 0)
@@ -73,8 +75,17 @@ struct PartitionIndex: ~Copyable {
         count -= 1
         move(visits: Self.moveVisits)
         if !isMoving, table.capacity > Self.capacityMin, count * 20 < table.capacity * 7 {
-            resize()
+            shrink()
         }
+    }
+
+    /// A walk that deletes empties one end and leaves the other as full as it was. A table sized by the count would
+    /// squeeze that end into one run, and each removal would shift all of it.
+    private mutating func shrink() {
+        guard count > Self.harmlessRun else { return resize() }
+        guard count.isMultiple(of: SlotTable.window) else { return }
+        let homes = table.countAtPeakLoad() * 8 / 7
+        if homes * 5 < table.capacity * 3 { resize(homesMin: homes) }
     }
 
     /// The entry at `ref` is at `newRef` now.
@@ -91,9 +102,9 @@ struct PartitionIndex: ~Copyable {
         return index
     }
 
-    /// Begins to move everything to a table whose load will be 0.7.
-    private mutating func resize() {
-        let homes = max(Self.capacityMin, (count * 10 / 7 + 7) / 8 * 8)
+    /// Begins to move everything to a table whose load will be 0.7 at most.
+    private mutating func resize(homesMin: Int = capacityMin) {
+        let homes = max(homesMin, (count * 10 / 7 + 7) / 8 * 8)
         swap(&old, &table)
         table = SlotTable(capacity: homes)
         front = 0

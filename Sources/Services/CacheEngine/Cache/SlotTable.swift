@@ -17,6 +17,9 @@ struct SlotTable: ~Copyable {
     private static let tailMin = 8
     /// Capacity per further slot of tail.
     private static let tailFraction = 16
+    /// Slots of a sample, and of a search before it bisects.
+    static let window = 256
+    private static let samples = 16
 
     /// How many homes there are; zero: there is no table.
     let capacity: Int
@@ -56,8 +59,32 @@ struct SlotTable: ~Copyable {
         var index = max(home(of: hash), start)
         while words[index] != 0, words[index].slotHash < hash {
             index += 1
+            if index & (Self.window - 1) == 0 { return bisect(for: hash, from: index) }
         }
         return index
+    }
+
+    /// `lowerBound` in a long run. Hashes that arrive in their order, as from another table, form a single one.
+    @inline(never)
+    private func bisect(for hash: UInt32, from start: Int) -> Int {
+        func isBelow(_ index: Int) -> Bool { words[index] != 0 && words[index].slotHash < hash }
+        var (low, high) = (start, start)
+        while isBelow(high) { (low, high) = (high + 1, min(end, 2 * high - start + 1)) }
+        while low < high {
+            let middle = (low + high) / 2
+            if isBelow(middle) { low = middle + 1 } else { high = middle }
+        }
+        return low
+    }
+
+    /// The entries that it would hold if all of it were as full as the fullest of some samples, both ends included.
+    func countAtPeakLoad() -> Int {
+        var peak = 0
+        for sample in 0..<Self.samples {
+            let start = (capacity - Self.window) * sample / (Self.samples - 1)
+            peak = max(peak, (start..<start + Self.window).count { words[$0] != 0 })
+        }
+        return capacity * peak / Self.window
     }
 
     /// Puts a slot in its place. False: the tail is full, and nothing changed.
@@ -75,7 +102,7 @@ struct SlotTable: ~Copyable {
 
     /// Puts a slot whose hash is not below any other's at or behind `start`. Nil: the tail is full.
     mutating func append(_ word: UInt64, from start: Int) -> Int? {
-        var place = max(home(of: word.slotHash), start)
+        var place = lowerBound(word.slotHash, from: start)
         while words[place] != 0 {
             place += 1
         }
