@@ -51,7 +51,8 @@ final class GroupSwitchKeeper {
         let state = core.meansDurable ? "does not serve databases 8 to 15" : "keeps databases 8 to 15 only in memory"
         if let saveFailure { return "\(state): \(saveFailure)" }
         let awaited = core.awaited(of: others).map(\.text).joined(separator: ", ")
-        return "\(state) until all nodes run with groups.durable" + (awaited.isEmpty ? "" : ": waiting for \(awaited)")
+        let step = core.goal >= .switched ? "have finished the switch to" : "run with"
+        return "\(state) until all nodes \(step) groups.durable" + (awaited.isEmpty ? "" : ": waiting for \(awaited)")
     }
 
     func adopt(_ settings: NodeSettings) {
