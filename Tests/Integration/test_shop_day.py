@@ -8,7 +8,9 @@ from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from cluster import Cluster
+import receiver
+from cluster import Cluster, tribe
+from job_clusters import planned
 from job_groups import wait_until_settled
 from test_alerts import Recorder
 from test_shop import Shop, ask
@@ -125,3 +127,24 @@ def test_a_day_with_three_outages(node, slack, request):
     assert [status for status, _ in declined[:2]] == [402, 402]
     assert all(status == 201 for number, (status, _) in enumerate(orders) if number % 7)
     assert news(slack) == expected
+
+
+@pytest.mark.full
+def test_a_deployment_that_breaks_the_job_route_brings_one_alert_and_one_all_clear(slack):
+    with planned(3, jobs={"push": {"keysFile": "push.keys", "allow": ["127.0.0.1", "::1"]}}) as cluster:
+        receiver.give_keys(cluster, receiver.new_key())
+        for member in cluster.nodes:
+            member.settings["TRIBE_SLACK_WEBHOOK_URL"] = slack.url("/slack")
+        node = cluster.start().nodes[0]
+        wait_until_settled(cluster.nodes)
+        with Shop(cluster, TRIBE_SIGNING_KEY=receiver.new_key()) as broken:
+            for number in range(3):
+                broken.book(number)
+            wait_until(slack.lines, "the alert", 90)
+            assert "Wrong signature" in tribe("queues", "push", "default", "--test", "--url", node.url).stderr
+        with Shop(cluster):
+            assert tribe("queues", "push", "default", "--test", "--url", node.url).returncode == 0
+            skip_backoff(node)
+            wait_until(lambda: len(slack.lines()) > 1 and node.get("/api/health")["score"] == 100, "the all-clear", 90)
+        alert, all_clear = slack.lines()
+        assert alert[0] != all_clear[0] and all("keep failing (queue: default)" in line for line in (alert, all_clear))
