@@ -73,3 +73,10 @@ def test_the_container_has_every_library_that_the_program_loads():
 def test_what_the_container_copies_is_there():
     for source in re.findall(r"^COPY (?!--from)(\S+)", CONTAINERFILE, re.MULTILINE):
         assert (REPOSITORY / source).exists(), source
+
+
+def test_the_container_keeps_its_data_on_its_volume():
+    variables = re.findall(r"^ENV (\S+)", CONTAINERFILE, re.MULTILINE)
+    shown = output_of("env", *variables, TRIBE, "config", "show", "--config", DEPLOY / "debian/cluster.json", "--node",
+                      "n1")
+    assert re.search(r'^dataDir\W+var/lib/tribe/n1"?$', shown, re.MULTILINE), shown
