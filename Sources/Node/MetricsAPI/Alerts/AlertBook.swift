@@ -139,7 +139,8 @@ struct AlertBook {
         case .wrong(let rule, let value):
             var firing = alert ?? Alert(instance.labels, rule, input)
             if alert == nil || firing.endedAt != nil { firing.begin(rule, value, at: now) }
-            firing.remind(value, input)
+            firing.value = value
+            firing.remind(input)
             alert = firing
         case .fine:
             guard alert?.endedAt == nil else { break }
@@ -190,14 +191,13 @@ extension Alert {
     }
 
     /// Tells of an alert that fires, if that is due.
-    fileprivate mutating func remind(_ value: Double, _ input: AlertBook.Input) {
+    fileprivate mutating func remind(_ input: AlertBook.Input) {
         guard !input.silences.contains(where: { $0.covers(key) }) else { return }
         let now = input.now.wall
         guard let last = announcedAt else { return announce(.firing, input.message, at: now, to: input.targets) }
         // The clock has gone back: the interval begins anew.
         if last > now { announcedAt = now }
         guard last <= now, now - last >= input.repeatInterval, notices.isEmpty else { return }
-        self.value = value
         announce(.reminder, input.message, at: now, to: input.targets)
     }
 

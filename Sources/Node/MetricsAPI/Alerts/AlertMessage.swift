@@ -106,7 +106,9 @@ extension AlertMessage {
 
     /// The three characters that Slack gives a meaning of their own, whatever the message says of markup.
     private static func escaped(_ text: String) -> String {
-        text.replacing("&", with: "&amp;").replacing("<", with: "&lt;").replacing(">", with: "&gt;")
+        // By scalars: a `<` beside a combining mark is part of another `Character`, but still a `<` to Slack.
+        let entities: [Unicode.Scalar: String] = ["&": "&amp;", "<": "&lt;", ">": "&gt;"]
+        return text.unicodeScalars.map { entities[$0] ?? String($0) }.joined()
     }
 }
 
