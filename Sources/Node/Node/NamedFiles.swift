@@ -52,7 +52,7 @@ struct NamedFiles: Sendable {
             do throws(PeerSecrets.Fault) {
                 secrets = try PeerSecrets.read(path)
             } catch {
-                note("secretFile", "\(error)", hint: "One secret a line, the newest first, mode 0600")
+                note("secretFile", "\(error)", hint: "One secret a line, the newest first")
             }
         }
         self.secrets = secrets

@@ -184,7 +184,7 @@ struct SettingsRules {
             if setting.isPrivateFile, status.isOpenToOthers {
                 add(
                     setting.key, root, "\(path) has mode \(status.modeText): others may read it",
-                    hint: "chmod 600 \(path)")
+                    hint: "chmod \(status.privateMode) \(path)")
             }
         }
     }

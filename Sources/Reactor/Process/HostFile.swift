@@ -10,6 +10,10 @@ package enum HostFile {
         /// The lower 12 bits.
         package let mode: UInt32
         package let isOwn: Bool
+        fileprivate let group: gid_t
+
+        /// For chmod. With 600, a node could no longer read a file that it reaches through its group.
+        package var privateMode: String { !isOwn || group == HostFile.serviceGroup ? "440" : "600" }
 
         /// Somebody beside its owner, or the service that it was mounted for, may do something with it.
         package var isOpenToOthers: Bool { Self.isOpenToOthers(mode: mode, isOwn: isOwn) }
@@ -29,6 +33,9 @@ package enum HostFile {
         }
     }
 
+    /// The group `tribe`, if this machine has one.
+    package static let serviceGroup: UInt32? = unsafe getgrnam("tribe")?.pointee.gr_gid
+
     /// The path at the end of a chain of symbolic links. No file needs to be there yet.
     package static func resolvingLinks(_ start: String) throws(Fault) -> String {
         let linksMax = 40
@@ -47,7 +54,7 @@ package enum HostFile {
         guard unsafe stat(path, &status) == 0 else { return nil }
         return Status(
             isFile: status.st_mode & S_IFMT == S_IFREG, isFolder: status.st_mode & S_IFMT == S_IFDIR,
-            mode: status.st_mode & 0o7777, isOwn: status.st_uid == geteuid())
+            mode: status.st_mode & 0o7777, isOwn: status.st_uid == geteuid(), group: status.st_gid)
     }
 
     package struct Fault: Error, CustomStringConvertible {
@@ -132,7 +139,8 @@ package enum HostFile {
         let mode = "it has mode 0\(String(status.st_mode & 0o777, radix: 8)): "
         let isOpen = Status.isOpenToOthers(mode: status.st_mode & 0o7777, isOwn: status.st_uid == geteuid())
         if demand.contains(.ownerOnly), isOpen {
-            throw Fault(path: path, reason: mode + "other users have access to it; chmod 600 '\(path)'")
+            let cure = Self.status(of: path)?.privateMode ?? "600"
+            throw Fault(path: path, reason: mode + "other users have access to it; chmod \(cure) '\(path)'")
         }
         if demand.contains(.restricted), status.st_mode & (S_IROTH | S_IWOTH) != 0 {
             throw Fault(path: path, reason: mode + "everybody may read or change it; chmod o-rw '\(path)'")

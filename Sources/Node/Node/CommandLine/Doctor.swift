@@ -22,6 +22,8 @@ struct HostFacts {
     var libraries: [(name: String, version: String)]
     /// Why the peers' secret cannot be read; nil: it can, or there is none.
     var secretFault: String?
+    /// See `HostFile.Status.privateMode`.
+    var secretMode = "600"
     /// The node's host in the roster, if it is a loopback address on this machine alone; see `ListeningAddresses`.
     var ownName: (host: String, address: String)?
     /// Other nodes of the roster, with why their peer port cannot be reached from here; nil: it can.
@@ -190,7 +192,8 @@ struct Doctor: Equatable {
             return Finding(severity: .ok, subject: "secret", detail: "only its owner can read \(path)")
         }
         return Finding(
-            severity: .fault, subject: "secret", detail: fault, fix: "chmod 600 \(path); one secret per line")
+            severity: .fault, subject: "secret", detail: fault,
+            fix: "chmod \(host.secretMode) \(path); one secret per line")
     }
 
     private static func library(_ library: (name: String, version: String)) -> Finding {

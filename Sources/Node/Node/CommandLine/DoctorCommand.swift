@@ -63,6 +63,7 @@ extension HostFacts {
         } catch {
             pushKeysFault = "\(error)"
         }
+        secretMode = settings.secretFile.flatMap(HostFile.status)?.privateMode ?? "600"
         secretFault = settings.secretFile.flatMap { path in
             do {
                 _ = try PeerSecrets.read(path)
