@@ -1,10 +1,17 @@
 """Advice, listings and small commands, as a tired operator reads them."""
 import os
+from datetime import UTC, datetime
 
 import pytest
 import tokens
 from cluster import tribe
-from job_clusters import planned
+from job_clusters import planned, running
+
+
+@pytest.fixture(scope="module")
+def run():
+    with running(1) as cluster:
+        yield lambda *words: tribe(*words, "--url", cluster["n1"].url)
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="gives a file away")
@@ -17,3 +24,35 @@ def test_the_advised_mode_lets_the_node_read_a_file_of_another_user(tmp_path, ow
         assert f"chmod {mode} {file}" in tribe(*words).stderr
         file.chmod(int(mode, 8))
         assert tribe(*words).returncode == 0
+
+
+def test_listings_have_one_plain_line_for_each_item_and_no_time_to_come(run):
+    run("cache", "set", "odd\x1b[2J\nkey", "1")
+    assert run("cache", "scan", "--prefix", "odd").stdout.startswith("odd?[2J?key\t")
+    run("schedules", "set", "nightly", "0 3\n* * *", "report")
+    assert len(run("schedules").stdout.splitlines()) == 2
+    run("jobs", "enqueue", "later", "--delay", "1h")
+    assert datetime.fromisoformat(run("jobs", "list", "--type", "later").stdout.split()[-1]) <= datetime.now(UTC)
+
+
+def test_a_queue_shows_its_limits_and_an_unknown_breaker_gets_a_warning(run):
+    limited = run("queues", "limit", "mail", "--rate", "2/s", "--breaker", "emial")
+    assert limited.returncode == 0 and "'emial' is unknown" in limited.stderr
+    shown = dict(line.split() for line in run("queues", "show", "mail").stdout.splitlines())
+    assert (shown["rate.count"], shown["breaker"], shown["counts.ready"]) == ("2", "emial", "0")
+    run("breakers", "open", "email")
+    assert run("queues", "limit", "mail", "--breaker", "email").stderr == ""
+    assert run("queues", "show", "missing").returncode == 1
+
+
+def test_entries_are_invalidated_by_tag_and_prefix(run):
+    entries = {"a": "tours", "page:1": "pages", "b": "other"}
+    for key, tag in entries.items():
+        run("cache", "set", key, "1", "--tags", tag)
+    assert [run("cache", "invalidate", *words).returncode
+            for words in ([], ["--prefix", ""], ["--tag", "tours", "--prefix", "page:"])] == [2, 2, 0]
+    assert [run("cache", "get", key).returncode for key in entries] == [1, 1, 0]
+
+
+def test_a_test_alert_fails_without_a_target(run):
+    assert run("alerts", "test").returncode == 1

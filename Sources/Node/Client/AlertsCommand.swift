@@ -107,7 +107,8 @@ private struct SilenceAlerts: ParsableCommand {
 
 private struct TestAlerts: ParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "test", abstract: "Send a test message to every target. Exits with 1 if one fails.",
+        commandName: "test",
+        abstract: "Send a test message to every target. Exits with 1 if one fails, or there is none.",
         discussion: """
             EXAMPLES
               tribe alerts test
@@ -120,7 +121,7 @@ private struct TestAlerts: ParsableCommand {
             let answer = try options.client().request("POST", AlertsCommand.path + "/test")
             guard let document = try? JSONDocument(answer.body), var targets = document.root.member("targets")?.elements
             else { throw CommandFailure(kind: .negative, message: "the answer cannot be read") }
-            var (lines, isWell) = ("", true)
+            var (lines, isWell) = ("", targets.count > 0)
             while let target = targets.next() {
                 let failure = target.member("failure")?.string
                 isWell = isWell && failure == nil

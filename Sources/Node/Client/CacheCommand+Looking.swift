@@ -59,7 +59,7 @@ extension CacheCommand {
                     let key = item.member("key")?.string ?? "base64:" + (item.member("key64")?.string ?? "")
                     let ttl = DurationText.approximate(item.member("ttl")?.string ?? "-")
                     let size = item.member("size")?.int64 ?? 0
-                    HostProcess.writeToStandardOutput("\(key)\t\(size)\t\(ttl)\n")
+                    HostProcess.writeToStandardOutput("\(Terminal.plain(key))\t\(size)\t\(ttl)\n")
                 }
             }
             return count

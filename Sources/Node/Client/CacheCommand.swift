@@ -15,7 +15,7 @@ package struct CacheCommand: ParsableCommand {
               tribe cache del greeting
               tribe cache stats --json
             """,
-        subcommands: [Get.self, Set.self, Delete.self, Scan.self, Stats.self])
+        subcommands: [Get.self, Set.self, Delete.self, Invalidate.self, Scan.self, Stats.self])
 
     package init() {}
 }
@@ -153,6 +153,41 @@ extension CacheCommand {
 
         /// The largest value that a node may be set up to take.
         private static let bytesMax = 1 << 30
+    }
+
+    struct Invalidate: ParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Delete all entries with a tag or a prefix.",
+            discussion: """
+                EXAMPLES
+                  tribe cache invalidate --tag tours
+                  tribe cache invalidate --prefix page:
+                """)
+
+        @Option(help: ArgumentHelp("Entries with this tag. May be repeated.", valueName: "text"))
+        var tag: [String] = []
+
+        @Option(help: ArgumentHelp("Keys that begin with this. May be repeated.", valueName: "text"))
+        var prefix: [String] = []
+
+        @OptionGroup var options: ClientOptions
+
+        func validate() throws {
+            guard !(tag + prefix).isEmpty, !(tag + prefix).contains("") else {
+                throw ValidationError("Give --tag or --prefix, with text that is not empty.")
+            }
+        }
+
+        func run() throws {
+            try reportingFailures {
+                for (name, text) in tag.map({ ("tag", $0) }) + prefix.map({ ("prefix", $0) }) {
+                    let path = "/v1/cache?\(name)=\(NodeClient.percentEncoded(text))"
+                    let answer = try options.client().request("DELETE", path)
+                    answer.warnOfPendingNodes()
+                    if options.json { Terminal.print(json: answer.body) }
+                }
+            }
+        }
     }
 
     struct Delete: ParsableCommand {

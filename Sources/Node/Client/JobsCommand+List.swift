@@ -7,7 +7,8 @@ extension JobsCommand {
             abstract: "List jobs.",
             discussion: """
                 Newest first. With --state, unfinished jobs are listed in the order they will run, and dead or \
-                retrying ones with their last error. --json prints one object per line.
+                retrying ones with their last error. SINCE: when a job became ready or finished, else when it was \
+                enqueued. --json prints one object per line.
 
                 EXAMPLES
                   tribe jobs list
@@ -133,12 +134,12 @@ enum JobText {
     private static func lastError(_ job: JSONValue) -> [String] {
         let parts = ["class", "message"].compactMap { job.member("lastError")?.member($0)?.string }
         let words = parts.filter { !$0.isEmpty }.joined(separator: ": ").split(whereSeparator: \.isWhitespace)
-        return words.isEmpty ? [] : [Terminal.cut(Terminal.plain(words.joined(separator: " ")), to: errorWidth)]
+        return words.isEmpty ? [] : [Terminal.cut(words.joined(separator: " "), to: errorWidth)]
     }
 
-    /// When its state began or ends, to the second.
+    /// To the second. A list does not say when a wait or a lease began, so those jobs show when they were enqueued.
     private static func time(_ job: JSONValue) -> String {
-        for name in ["runAt", "readyAt", "expiresAt", "finishedAt"] {
+        for name in ["readyAt", "finishedAt", "enqueuedAt"] {
             if let time = job.member(name)?.string { return String(time.prefix(19)) + "Z" }
         }
         return ""
@@ -180,7 +181,8 @@ extension Terminal {
         }.joined()
     }
 
+    /// A cell of a table, without control characters.
     static func cut(_ text: String, to width: Int) -> String {
-        text.count <= width ? text : text.prefix(width - 1) + "…"
+        plain(text.count <= width ? text : text.prefix(width - 1) + "…")
     }
 }

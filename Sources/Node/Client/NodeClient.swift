@@ -120,4 +120,14 @@ extension HTTPTransfer.Response {
         guard let document = try? JSONDocument(body), document.root.member("new")?.boolean == true else { return }
         HostProcess.writeToStandardError("tribe: the \(noun) '\(name)' was unknown, and has been created\n")
     }
+
+    package func warnOfPendingNodes() {
+        guard let document = try? JSONDocument(body), var nodes = document.root.member("pending")?.elements else {
+            return
+        }
+        while let node = nodes.next() {
+            HostProcess.writeToStandardError(
+                "tribe: \(node.string ?? "") is pending: it gets the change when it is back\n")
+        }
+    }
 }

@@ -57,7 +57,7 @@ struct PushTrial {
         guard outcome != "completed" else { return }
         let reason = attempt.member("error")?.member("message")?.string ?? "it was \(outcome)"
         let detail = attempt.member("error")?.member("detail")?.string ?? ""
-        let excerpt = detail.isEmpty ? "" : "\n  " + Terminal.cut(Terminal.plain(detail), to: 200)
+        let excerpt = detail.isEmpty ? "" : "\n  " + Terminal.cut(detail, to: 200)
         throw CommandFailure(kind: .negative, message: "the test job failed: " + Terminal.plain(reason) + excerpt)
     }
 }

@@ -142,6 +142,12 @@ extension QueuesCommand {
                         json.member("per", period)
                     }
                 }
+                guard let breaker, breaker != "off",
+                    (try? options.client().ask("GET", "/v1/breakers/" + NodeClient.percentEncoded(breaker)))?.status
+                        == 404
+                else { return }
+                HostProcess.writeToStandardError(
+                    "tribe: the breaker '\(breaker)' is unknown, and counts as closed until it is used\n")
             }
         }
     }

@@ -12,7 +12,7 @@ package struct QueuesCommand: ParsableCommand {
               tribe queues pause mail
               tribe queues redrive mail --type send_email --dry-run
             """,
-        subcommands: [List.self, Pause.self, Resume.self, Purge.self, Redrive.self, Push.self, Limit.self],
+        subcommands: [List.self, Show.self, Pause.self, Resume.self, Purge.self, Redrive.self, Push.self, Limit.self],
         defaultSubcommand: List.self)
 
     package init() {}
@@ -66,6 +66,39 @@ extension QueuesCommand {
             guard queue.member("push") != nil else { return "" }
             return "pushed"
                 + (queue.member("push")?.member("origin")?.string.map { " to " + Terminal.cut($0, to: 40) } ?? "")
+        }
+    }
+
+    struct Show: ParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Show the counts, limits and push target of a queue.",
+            discussion: """
+                EXAMPLES
+                  tribe queues show mail
+                """)
+
+        @Argument(help: "Name of the queue.")
+        var name: String
+
+        @OptionGroup var options: ClientOptions
+
+        func run() throws {
+            try reportingFailures {
+                let answer = try options.client().request("GET", "/v1/queues/" + NodeClient.percentEncoded(name))
+                guard !options.json else { return Terminal.print(json: answer.body) }
+                let queue = try JSONDocument(answer.body)
+                HostProcess.writeToStandardOutput(Terminal.table(Self.rows(of: queue.root)))
+            }
+        }
+
+        private static func rows(of value: JSONValue, at path: [String] = []) -> [[String]] {
+            guard var members = value.members else {
+                return value.isNull
+                    ? [] : [[path.joined(separator: "."), Terminal.plain(value.string ?? value.sourceText)]]
+            }
+            var all: [[String]] = []
+            while let member = members.next() { all += rows(of: member.value, at: path + [member.name.string ?? ""]) }
+            return all
         }
     }
 
