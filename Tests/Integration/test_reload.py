@@ -136,9 +136,17 @@ def test_a_reload_of_what_is_in_force_is_no_fault(start):
     assert reload(node).stdout == "Generation 1 is already in force.\n"
 
 
-def test_a_change_without_a_higher_generation_is_refused_with_the_number_to_write(start):
+def test_a_setting_needs_no_higher_generation_and_is_reported_after_the_file_watch_has_applied_it(start):
     node = start()
     node.write(node.members | {"cache": {"memory": "80MiB"}})
+    wait_until(lambda: config(node, b"maxmemory") == b"%d" % (80 << 20), "the watch has applied it")
+    assert reload(node).stdout == "Generation 1 is in force. Applied: cache.memory.\n"
+    assert reload(node).stdout == "Generation 1 is already in force.\n"
+
+
+def test_a_roster_without_a_higher_generation_is_refused_with_the_number_to_write(start):
+    node = start()
+    node.write(node.members | {"replicas": 3, "cache": {"memory": "80MiB"}})
     result = reload(node)
     assert result.returncode == 2
     assert "/generation" in result.stderr and 'Write "generation": 2' in result.stderr

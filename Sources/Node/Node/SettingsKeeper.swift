@@ -22,6 +22,8 @@ final class SettingsKeeper: @unchecked Sendable {
     private var contents: String?
     /// The generation that added the second node. The file watch usually reads it before `tribe reload` asks.
     private var grownGeneration: Int?
+    /// The last change that the file watch has applied. It usually comes before the `tribe reload` that asks about it.
+    private var unreported: [String] = []
     private var isReading = false
     /// Those who wait for a reading that has not begun, and why.
     private var waiting: [(cause: String, completion: @Sendable (ReloadReport) -> Void)] = []
@@ -58,6 +60,16 @@ final class SettingsKeeper: @unchecked Sendable {
         loop.assertInLoop()
         waiting.append((cause, completion))
         if !isReading { read() }
+    }
+
+    /// A reload whose report also has the last change that nobody was told of.
+    func reloadOnRequest(completion: @escaping @Sendable (ReloadReport) -> Void) {
+        reload(cause: "requested over HTTP") { [self] report in
+            var report = report
+            if report.applied.isEmpty { report.applied = unreported }
+            unreported = []
+            completion(report)
+        }
     }
 
     /// Closes its handles.
@@ -175,7 +187,9 @@ extension SettingsKeeper {
 
     private func fileChanged() {
         if settling == nil {
-            settling = LoopTimer(loop: loop) { [unowned self] in reload(cause: "a file has changed") { _ in } }
+            settling = LoopTimer(loop: loop) { [unowned self] in
+                reload(cause: "a file has changed") { [self] in if !$0.applied.isEmpty { unreported = $0.applied } }
+            }
         }
         settling?.start(after: Self.quietTime)
     }
@@ -185,7 +199,7 @@ extension SettingsKeeper {
 struct ReloadReport: Sendable {
     /// Of the settings that are in force.
     let generation: Int
-    let applied: [String]
+    var applied: [String]
     let needsRestart: [String]
     /// None: nothing was refused.
     let faults: [SettingFault]

@@ -85,9 +85,10 @@ package struct SettingsChange: Sendable {
         let (old, new) = (current.generation, reading.settings.generation)
         guard sources.file != nil, new <= old else { return }
         let place = reading.place(of: reading.table["generation"], sources)
-        if reading.contents != contents {
+        if reading.contents != contents, changed.contains(where: { ["cluster", "nodes", "replicas"].contains($0.key) })
+        {
             let latest = max(old, clusterGeneration)
-            let message = "the settings have changed and generation \(new) has not risen: \(latest) is in force"
+            let message = "the roster has changed and generation \(new) has not risen: \(latest) is in force"
             faults.append(SettingFault(place, message, hint: "Write \"generation\": \(latest + 1)"))
         } else if new < old {
             let message = "generation \(new) is older than \(old), which is in force"

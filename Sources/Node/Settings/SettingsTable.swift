@@ -30,7 +30,7 @@ package struct SettingsTable: Sendable {
         ),
         Setting(
             "generation", \.generation, .number(0...Int(UInt32.max)), .live, default: "none", is: .required,
-            "Version of this file. Raise it with every change: the highest one spreads to all nodes."),
+            "Version of the roster. Raise it when `nodes` or `replicas` change: the highest spreads to all nodes."),
         Setting(
             "nodes", \.roster, .roster, .live, default: "none", from: .file, is: .required,
             """

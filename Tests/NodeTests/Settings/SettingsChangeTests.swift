@@ -71,9 +71,10 @@ import Testing
         (1, 1, true, true), (1, 1, false, false), (1, 2, true, false), (1, 2, false, false), (2, 1, true, true),
         (2, 1, false, true),
     ])
-    func theGenerationRisesWithTheContents(old: Int, new: Int, differs: Bool, isRefused: Bool) {
+    func theGenerationRisesWithTheRoster(old: Int, new: Int, differs: Bool, isRefused: Bool) {
         var (before, after) = (NodeSettings(), NodeSettings())
         (before.generation, after.generation) = (old, new)
+        if differs { after.replicas += 1 }
         let change = change(from: before, to: after, differs ? "b" : "a")
         #expect(change.isRejected == isRefused)
         #expect(change.settings.generation == (isRefused ? old : new))
@@ -84,8 +85,10 @@ import Testing
     @Test func theGenerationToWriteIsAboveThatOfTheCluster() {
         var settings = NodeSettings()
         settings.generation = 1
-        #expect(change(from: settings, to: settings, clusterGeneration: 7).faults[0].hint == "Write \"generation\": 8")
-        #expect(change(from: settings, to: settings, clusterGeneration: 1).faults[0].hint == "Write \"generation\": 2")
+        var new = settings
+        new.replicas += 1
+        #expect(change(from: settings, to: new, clusterGeneration: 7).faults[0].hint == "Write \"generation\": 8")
+        #expect(change(from: settings, to: new, clusterGeneration: 1).faults[0].hint == "Write \"generation\": 2")
     }
 
     @Test func moreMemoryThanThereAreAddressesForWaits() {

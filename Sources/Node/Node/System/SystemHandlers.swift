@@ -55,7 +55,7 @@ enum SystemHandlers {
                     exchange.respond(.noSettingsFile, "This node was started without a settings file.")
                 }
             }
-            keeper.reload(cause: "requested over HTTP") { report in
+            keeper.reloadOnRequest { report in
                 home.executeHereOrThere { answer(exchange, report) }
             }
         }
