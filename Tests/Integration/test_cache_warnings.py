@@ -63,7 +63,7 @@ def test_an_incomplete_snapshot_is_a_warning_and_an_alert(start_cluster, cause):
     cluster.start()
     text = status(node, "--wait", "all")
     assert "serving, with warnings" in text and cause in text and condition(node, "snapshot_incomplete") == 1
-    put_rule(node, "cache-at-risk", **{"for": "0s"})
+    put_rule(node, "needs-attention", **{"for": "0s"})
     wait_until(lambda: any(line.get("label.name") == "snapshot_incomplete" for line in node.log()), "it alerts", 30)
 
 

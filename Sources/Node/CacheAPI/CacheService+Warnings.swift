@@ -32,7 +32,7 @@ extension CacheService {
         return warnings + groupWarnings
     }
 
-    /// The alert `cache-at-risk` watches these.
+    /// The alert `needs-attention` watches these.
     var conditions: MetricFamily {
         var family = MetricFamily.conditions
         family.add(orphanCount > 0 ? 1 : 0, ("name", "copies_away"))

@@ -185,7 +185,9 @@ package struct StatusReport: Equatable {
 
     private var verdict: String {
         guard !isWell else {
-            let isAtRisk = nodes.contains { $0.figures?.warnings.isEmpty == false }
+            // A single node also has warnings about a second one, which do not count yet.
+            let isAtRisk =
+                nodes.count > 1 ? !warnings.isEmpty : nodes.contains { $0.figures?.warnings.isEmpty == false }
             return isAtRisk ? "serving, with warnings" : Terminal.coloured("all is well", .green)
         }
         let lines = issues.enumerated().map { index, issue in

@@ -41,6 +41,12 @@ package protocol NodeService: LoopActor {
     /// Data of this node that is missing or at risk, for `tribe status`. Each text follows the node's id.
     var warnings: [String] { get }
 
+    /// Like `warnings`, but they make the cluster degraded.
+    var nodeIssues: [String] { get }
+
+    /// Texts that should be the same on all nodes. Only a short hash of each leaves this one.
+    var comparedTexts: [NodeFigures.Compared: String] { get }
+
     /// Uses of this node, while it was alone, that stop working once there is a second one.
     var growthWarnings: [String] { get }
 
@@ -92,6 +98,8 @@ extension NodeService {
     package var holdsOnlyCopies: Bool { false }
     package var issues: [String] { [] }
     package var warnings: [String] { [] }
+    package var nodeIssues: [String] { [] }
+    package var comparedTexts: [NodeFigures.Compared: String] { [:] }
     package var growthWarnings: [String] { [] }
     package func clusterChanged(_ view: ClusterView) {}
     package func registryChanged(_ view: RegistryView) {}

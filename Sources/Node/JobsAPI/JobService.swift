@@ -85,6 +85,8 @@ package actor JobService: NodeService {
 
     package func registryChanged(_ view: RegistryView) { parts?.held.wasRestored = view[JobRestore.doneKey] != nil }
 
+    package var comparedTexts: [NodeFigures.Compared: String] { [.pushKeys: pushKeys?.texts.joined() ?? ""] }
+
     /// No issue, because the operator waits for a sound cluster before the restore.
     package var warnings: [String] {
         guard parts?.held.awaitsRestore == true else { return [] }

@@ -15,11 +15,13 @@ final class SettingsKeeper: @unchecked Sendable {
 
     private let node: NodeContext
     private let server: HTTPServer
-    private let tls: NodeTLS
+    let tls: NodeTLS
     private let reader: SettingsReader
     private let logger: Logger
     private var settings: NodeSettings
-    private var contents: String?
+    private(set) var contents: String?
+    /// The first fault of the last reading.
+    private(set) var rejection: SettingFault?
     /// The generation that added the second node. The file watch usually reads it before `tribe reload` asks.
     private var grownGeneration: Int?
     /// The last change that the file watch has applied. It usually comes before the `tribe reload` that asks about it.
@@ -123,6 +125,7 @@ extension SettingsKeeper {
             // Refused already, and the cluster cannot take it over. It holds a condition until the file is mended.
             _ = cluster.read(Roster(of: fresh.reading.settings, own: node.identity.peer.id))
         }
+        rejection = change.faults.first
         guard !change.isRejected else {
             return completion(ReloadReport(change, generation: max(settings.generation, clusterGeneration)))
         }

@@ -1,4 +1,4 @@
-import Cluster
+package import Cluster
 package import Reactor
 import Replication
 
@@ -6,14 +6,32 @@ import Replication
 package struct ClusterStatus {
     let view: ClusterView
     /// Of those that answered.
-    let figures: [NodeID: NodeFigures]
+    package let figures: [NodeID: NodeFigures]
     var serviceIssues: [String] = []
     var growthWarnings: [String] = []
 
     /// Unlike issues, these do not make the cluster degraded.
     var warnings: [String] {
         figures.sorted { $0.key < $1.key }.flatMap { id, figures in figures.warnings.map { "\(id) \($0)" } }
-            + growthWarnings
+            + growthWarnings + differences
+    }
+
+    /// These are normal during an upgrade or a rotation.
+    private var differences: [String] {
+        var texts = NodeFigures.Compared.allCases.compactMap { kind in
+            let camps = nodes { $0.hashes[kind] }.values.sorted()
+            return camps.count > 1 ? "nodes have different \(kind.noun): " + camps.joined(separator: " against ") : nil
+        }
+        func numbers(_ version: String) -> [Int] { version.split { !$0.isNumber }.compactMap { Int($0) } }
+        let releases = nodes(by: \.version).sorted { numbers($0.key).lexicographicallyPrecedes(numbers($1.key)) }
+        for (version, ids) in releases.dropLast() { texts.append("versions differ: \(version) still runs on \(ids)") }
+        return texts
+    }
+
+    /// For each value, the nodes that have it: `n1, n2`.
+    private func nodes(by value: (NodeFigures) -> String?) -> [String: String] {
+        let pairs = figures.compactMapValues(value).sorted { $0.key < $1.key }.map { ($0.value, $0.key.text) }
+        return Dictionary(pairs) { "\($0), \($1)" }
     }
 
     var missing: [NodeID] { view.snapshot.members.map(\.id).filter { figures[$0] == nil } }
@@ -32,6 +50,7 @@ package struct ClusterStatus {
                 continue
             }
             if !figures.isReady { issues.append("\(id) is not ready (\(figures.reasons.joined(separator: ", ")))") }
+            issues += figures.issues.map { "\(id) \($0)" }
             if figures.rosterHash != snapshot.roster.hashText {
                 issues.append("\(id) has another roster, of generation \(figures.generation)")
             }

@@ -5,12 +5,22 @@ import Web
 
 /// What a node says of itself for `tribe status`.
 package struct NodeFigures: Equatable, Sendable {
+    package enum Compared: String, CaseIterable, Sendable {
+        case tokens, pushKeys, settings
+
+        var noun: String { self == .pushKeys ? "push keys" : rawValue }
+    }
+
     package var version = TribeVersion.text
     var isReady = true
     /// Why it is not ready.
     var reasons: [String] = []
     /// See `NodeService.warnings`.
     package var warnings: [String] = []
+    /// See `NodeService.nodeIssues`.
+    var issues: [String] = []
+    /// A node of 0.1.0 sends none.
+    var hashes: [Compared: String] = [:]
     package var uptimeSeconds = 0
     package var keys = 0
     /// Bytes.
@@ -45,6 +55,8 @@ package struct NodeFigures: Equatable, Sendable {
         json.member("generation", generation)
         json.member("rosterHash", rosterHash)
         if !warnings.isEmpty { json.member("warnings", texts: warnings) }
+        if !issues.isEmpty { json.member("issues", texts: issues) }
+        for kind in Compared.allCases { if let hash = hashes[kind] { json.member(kind.rawValue + "Hash", hash) } }
         if let needing { json.member("needing", needing) }
     }
 }
@@ -53,6 +65,12 @@ extension NodeFigures {
     /// Reads what `write` has written; nil: some figure is missing.
     package init?(_ value: JSONValue) {
         func number(_ name: String) -> Int? { value.member(name)?.integer(as: Int.self) }
+        func texts(_ name: String) -> [String] {
+            guard var elements = value.member(name)?.elements else { return [] }
+            var all: [String] = []
+            while let element = elements.next() { all.append(element.string ?? "") }
+            return all
+        }
         guard let version = value.member("version")?.string, let isReady = value.member("ready")?.boolean,
             let uptimeSeconds = number("uptimeSeconds"), let keys = number("keys"),
             let memoryUsed = number("memoryUsed"), let memoryBudget = number("memoryBudget"),
@@ -61,12 +79,8 @@ extension NodeFigures {
         else { return nil }
         self.version = version
         self.isReady = isReady
-        if var elements = value.member("reasons")?.elements {
-            while let element = elements.next() { reasons.append(element.string ?? "") }
-        }
-        if var elements = value.member("warnings")?.elements {
-            while let element = elements.next() { warnings.append(element.string ?? "") }
-        }
+        (reasons, warnings, issues) = (texts("reasons"), texts("warnings"), texts("issues"))
+        for kind in Compared.allCases { hashes[kind] = value.member(kind.rawValue + "Hash")?.string }
         self.uptimeSeconds = uptimeSeconds
         self.keys = keys
         self.memoryUsed = memoryUsed
@@ -97,6 +111,10 @@ extension NodeFigures {
             figures.isReady = readiness.isReady
             figures.reasons = readiness.reasons
             figures.warnings = node.services.enterEach { $0.warnings }.flatMap(\.self)
+            figures.issues = node.services.enterEach { $0.nodeIssues }.flatMap(\.self)
+            for (kind, text) in node.services.enterEach({ $0.comparedTexts }).joined() {
+                figures.hashes[kind] = String(SHA256Digest(of: text.utf8.span).hex.prefix(8))
+            }
             figures.uptimeSeconds = Int(node.uptimeSeconds)
             figures.keys = readings.reduce(0) { $0 + $1.keys }
             figures.memoryUsed = readings.reduce(0) { $0 + $1.memoryUsed }

@@ -86,10 +86,6 @@ extension AlertRule {
         AlertRule(
             "breaker-open", "A circuit breaker is open", series: "tribe_breaker_open", threshold: 0),
         AlertRule(
-            "cache-at-risk", "Cache or database data is missing, unsaved or refused: tribe status says why",
-            severity: .critical,
-            series: "tribe_condition", threshold: 0, for: 60_000),
-        AlertRule(
             "dead-jobs", "There are new dead jobs", series: "tribe_jobs_dead_recently", threshold: 0),
         AlertRule(
             "errors", "Applications report many errors", severity: .critical,
@@ -118,6 +114,10 @@ extension AlertRule {
         AlertRule(
             "memory", "A node is running out of memory", severity: .critical, series: "tribe_memory_usage_ratio",
             threshold: 0.9, for: 60_000, endLevel: 0.85),
+        AlertRule(
+            "needs-attention", "Data, settings or a certificate need attention: tribe status says why",
+            severity: .critical,
+            series: "tribe_condition", threshold: 0, for: 60_000),
         AlertRule(
             "push-failing", "The pushes of a queue keep failing", severity: .critical,
             series: "tribe_push_failing", threshold: 0, for: 30_000),

@@ -115,6 +115,10 @@ extension OpenAPIComponent {
         .required("generation", .integer, "The generation of its roster."),
         .required("rosterHash", .string, "The same."),
         .optional("warnings", .array(.string), "Data of the node that is missing or at risk."),
+        .optional("issues", .array(.string), "Faults of the node that make the cluster degraded."),
+        .optional("tokensHash", .string, "Equal on nodes with the same valid tokens."),
+        .optional("pushKeysHash", .string, "Equal on nodes with the same signing keys."),
+        .optional("settingsHash", .string, "Equal on nodes with the same settings file."),
         .optional("needing", .integer, "While draining: partitions that still need the node. At 0 it can be stopped."),
     ]
 

@@ -1,0 +1,41 @@
+import Host
+import Reactor
+import Web
+
+// The settings and the certificate in `tribe status` and `tribe_condition`.
+extension SystemService {
+    /// Milliseconds. certbot renews 30 days ahead, so by now its renewal has failed for two weeks.
+    private static let renewalTime: Int64 = 14 * 86_400_000
+
+    private var certificateTime: Int64 { settingsKeeper?.tls.timeLeft ?? .max }
+    private var isCertificateEnding: Bool { (0..<Self.renewalTime).contains(certificateTime) }
+
+    var nodeIssues: [String] {
+        [
+            settingsKeeper?.rejection.map {
+                "has rejected its settings, and reads no new tokens file or certificate until a reload passes: \($0)"
+            },
+            certificateTime < 0 ? "has an expired certificate, so clients cannot connect: renew it" : nil,
+        ].compactMap(\.self)
+    }
+
+    var warnings: [String] {
+        guard isCertificateEnding else { return [] }
+        return [
+            "has a certificate that ends in \(DurationText.approximate(milliseconds: UInt64(clamping: certificateTime))): renew it"
+        ]
+    }
+
+    var comparedTexts: [NodeFigures.Compared: String] { settingsKeeper?.contents.map { [.settings: $0] } ?? [:] }
+
+    nonisolated func gather(on home: EventLoop, completion: @escaping @Sendable ([MetricFamily]) -> Void) {
+        tell { system in
+            var family = MetricFamily.conditions
+            family.add(system.settingsKeeper?.rejection == nil ? 0 : 1, ("name", "settings_rejected"))
+            family.add(system.certificateTime < 0 ? 1 : 0, ("name", "certificate_expired"))
+            // It stays on, or the moment of the expiry would bring an all-clear.
+            family.add(system.certificateTime < Self.renewalTime ? 1 : 0, ("name", "certificate_ending"))
+            home.executeHereOrThere { [family] in completion([family]) }
+        }
+    }
+}

@@ -1,0 +1,65 @@
+"""`tribe status` knows of settings and certificates on any node, and the audit list of who changed what."""
+import subprocess
+
+import pytest
+from certificates import Certificate
+from cluster import tribe, write_secret
+from job_clusters import status_says
+from pushing import KEY, NEXT_KEY, pushing
+from receiver import send
+from waiting import wait_until
+
+
+@pytest.fixture
+def cluster():
+    with pushing(3) as cluster:
+        yield cluster
+
+
+def warnings(node) -> str:
+    return " ".join(node.get("/v1/cluster/status").get("warnings", []))
+
+
+def is_alerted(node, condition: str) -> bool:
+    """Setting the rule has it evaluated."""
+    send(node, "PUT", "/api/admin/alerts/rules/needs-attention", {"for": "0s"})
+    return condition in tribe("alerts", "--json", "--url", node.url).stdout
+
+
+def test_rejected_settings_are_an_issue_until_they_are_mended(cluster):
+    cluster.give_settings(cluster["n3"], alerts={"repaet": "1h"})
+    assert "repaet" in status_says(cluster["n1"], "n3 has rejected its settings")
+    wait_until(lambda: is_alerted(cluster["n1"], "settings_rejected"), "the alert", 40, 0.5)
+    cluster.give_settings(cluster["n3"])
+    assert "all is well" in tribe("status", "--wait", "all", "--url", cluster["n1"].url).stdout
+
+
+def test_other_settings_and_keys_are_warnings(cluster):
+    node, odd, _ = cluster.nodes
+    cluster.give_settings(odd, alerts={"repeat": "2h"})
+    write_secret(odd.folder / "push.keys", KEY)
+    for noun in ("settings", "push keys"):
+        wait_until(lambda noun=noun: f"different {noun}: n1, n3 against n2" in warnings(node), noun)
+    status = tribe("status", "--wait", "all", "--url", node.url)
+    assert status.returncode == 0 and "all is well" not in status.stdout
+    cluster.give_settings(odd)
+    write_secret(odd.folder / "push.keys", KEY, NEXT_KEY)
+    wait_until(lambda: not warnings(node), "all are alike")
+
+
+def test_a_certificate_warns_before_it_ends_and_is_an_issue_afterwards(cluster, tmp_path):
+    node, files = cluster["n1"], Certificate(tmp_path)
+
+    def use(days: int):
+        signed = tmp_path / f"{days}.pem"
+        subprocess.run(["openssl", "x509", "-in", files.certificate, "-key", files.key, "-days", str(days), "-out",
+                        signed], check=True)
+        cluster.give_settings(cluster["n3"], tls={"cert": str(signed), "key": str(files.key)})
+
+    use(13)
+    wait_until(lambda: "n3 has a certificate that ends in 12d" in warnings(node), "the warning")
+    wait_until(lambda: is_alerted(node, "certificate_ending"), "the alert", 40, 0.5)
+    use(-1)
+    status_says(node, "n3 has an expired certificate")
+    use(15)
+    wait_until(lambda: "certificate" not in str(node.get("/v1/cluster/status")), "it is renewed")
