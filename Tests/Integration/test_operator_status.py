@@ -63,3 +63,20 @@ def test_a_certificate_warns_before_it_ends_and_is_an_issue_afterwards(cluster, 
     status_says(node, "n3 has an expired certificate")
     use(15)
     wait_until(lambda: "certificate" not in str(node.get("/v1/cluster/status")), "it is renewed")
+
+
+def test_the_audit_list_has_queues_schedules_drains_and_rosters_but_no_secrets_or_repeats(cluster):
+    node, long = cluster["n1"], "é" * 256
+    for words in [("queues", "push", "mail", "http://127.0.0.1:9/hunter2"), ("queues", "pause", long),
+                  *[("schedules", "set", "s", "@yearly", "report", '"hunter2"')] * 2, ("schedules", "delete", "s"),
+                  ("drain", "n3"), ("undrain", "n3")]:
+        assert tribe(*words, "--url", node.url).returncode == 0, words
+    cluster.give_settings(node, generation=2, replicas=3)
+    assert tribe("reload", "--url", node.url).returncode == 0
+    items = cluster["n2"].get("/v1/audit")["items"]
+    assert [(item["key"], item["action"]) for item in reversed(items)] == [
+        ("queues/mail", "changed"), ("queues/" + long[:252], "changed"), ("queues/default/schedules/s", "changed"),
+        ("queues/default/schedules/s", "deleted"), *[("nodes/n3", "changed")] * 2, ("roster", "changed")]
+    assert items[-1]["value"]["push"]["origin"] == "http://127.0.0.1:9" and "hunter2" not in str(items)
+    node.stop()
+    assert node.start().get("/v1/audit")["items"] == items

@@ -57,7 +57,7 @@ enum QueueHandlers {
         _ queue: String, _ rules: RulesChange, _ call: JobCall,
         _ edit: @escaping @Sendable (inout QueueChange, JobRetention?) -> Void
     ) {
-        let partition = call.jobs.partition(of: queue)
+        let (partition, author) = (call.jobs.partition(of: queue), call.exchange.authorName)
         call.perform {
             if let url = rules.values.target?.url, let reason = await call.jobs.objection(to: [url]) {
                 throw Problem(member: "/push/url", reason)
@@ -72,6 +72,16 @@ enum QueueHandlers {
             if change != QueueChange() { commands.append(.configure(queue: queue, change)) }
             var last = present
             for command in commands { last = try await call.run(command, in: partition) }
+            // The figures hide the path of a target, so a new one cannot be told from the old.
+            if case .queues(let queues) = last, let new = queues.first,
+                rules.values.target != nil || new.setup?.rules != former?.setup?.rules
+                    || new.isPaused != former?.isPaused
+            {
+                call.node.audit("queues/" + queue, by: author) { json in
+                    json.member("paused", new.isPaused)
+                    new.setup?.rules.write(to: &json)
+                }
+            }
             if call.exchange.isAnswerable { answer(call, last, isNew: former == nil) }
         }
     }

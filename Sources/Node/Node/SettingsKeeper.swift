@@ -5,6 +5,7 @@ import Host
 import Logging
 import Reactor
 import Settings
+import Web
 
 /// Keeps the settings that are in force, and reads them anew when it is told to, or when a file of theirs has changed.
 ///
@@ -134,6 +135,15 @@ extension SettingsKeeper {
         putInForce(change.applied, former: former)
         fresh.files?.adopt(node, tls, logger)
         if !change.applied.isEmpty { watch() }
+        if roster.generation > clusterGeneration,
+            former.roster != settings.roster || former.replicas != settings.replicas
+        {
+            node.audit("roster", by: "settings file") { [settings] json in
+                json.member("generation", settings.generation)
+                json.member("nodes", texts: settings.roster.map(\.id.text))
+                json.member("replicas", settings.replicas)
+            }
+        }
         if former.roster.count <= 1, settings.roster.count > 1 { grownGeneration = settings.generation }
         let warnings = grownGeneration == settings.generation ? node.services.growthWarnings : []
         let report = ReloadReport(change, generation: settings.generation, warnings: warnings)

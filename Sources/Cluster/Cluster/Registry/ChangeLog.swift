@@ -39,6 +39,17 @@ package struct ChangeLog: Sendable {
         if records.count > Self.countMax { records.removeFirst(records.count - Self.countMax) }
     }
 
+    /// Logs a change to something outside the registry. A key that is too long for a record is cut.
+    package mutating func note(_ key: String, _ value: [UInt8]?, by author: String, at node: NodeID, now: UInt64) {
+        var key = key
+        while key.utf8.count > RegistryLimits.keyBytes { key.unicodeScalars.removeLast() }
+        // Changes of one millisecond keep their order.
+        let time = records.last { $0.version.milliseconds == now }.map { $0.version.time + 1 } ?? now << 16
+        append([
+            RegistryRecord(key: key, value: value, version: RegistryVersion(time: time, node: node), author: author)
+        ])
+    }
+
     /// Changes of one node, the newest first.
     package struct Page: Hashable, Sendable {
         package var records: [RegistryRecord]

@@ -7,6 +7,19 @@ extension HTTPExchange {
     package var authorName: String { (caller as? Token)?.name ?? "anonymous" }
 }
 
+extension NodeContext {
+    /// `NodeRegistry.note` from any loop. Without `members`, the thing was deleted.
+    package func audit(_ key: String, by author: String, _ members: ((inout JSONWriter) -> Void)? = nil) {
+        let value = members.map { members in
+            var json = JSONWriter()
+            json.object(members)
+            return json.bytes
+        }
+        let first = group.loops[0]
+        first.executeHereOrThere { LoopParts.of(first).nodeCluster.registry.note(key, value, by: author) }
+    }
+}
+
 extension APIService {
     /// Changes the registry on behalf of whoever sent the request (see `NodeRegistry.change`). `completion` is called
     /// on this loop with the members that could not be told; any failure is answered here.

@@ -74,6 +74,13 @@ package final class NodeRegistry: @unchecked Sendable {
         }
     }
 
+    /// Adds a change to this node's part of the audit list, and sets no value. `value` is JSON, or nil for a deletion.
+    package func note(_ key: String, _ value: [UInt8]?, by author: String) {
+        loop.assertInLoop()
+        changes.note(key, value, by: author, at: node.identity.peer.id, now: loop.now)
+        save { _ in }
+    }
+
     /// Takes what another node has.
     func learn(_ records: [RegistryRecord]) {
         let news = registry.merge(records, now: loop.now)
@@ -84,6 +91,10 @@ package final class NodeRegistry: @unchecked Sendable {
     private func took(_ records: [RegistryRecord], completion: @escaping (_ failure: String?) -> Void) {
         changes.append(records)
         publish()
+        save(completion: completion)
+    }
+
+    private func save(completion: @escaping (_ failure: String?) -> Void) {
         guard let file else { return completion(nil) }
         file.save(on: loop) { [unowned self] in
             (registry, changes)

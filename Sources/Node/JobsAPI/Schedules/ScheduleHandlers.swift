@@ -210,9 +210,25 @@ extension JobCall {
 
     func change(_ name: ScheduleName, _ change: ScheduleRequest.Change) async throws -> JobAnswer {
         let command = JobCommand.schedule(ScheduleRequest(name, change))
-        let reply = await jobs.run([(command, jobs.partition(of: name.queue))], time: time)[0]
+        let (partition, author) = (jobs.partition(of: name.queue), exchange.authorName)
+        let former = try await ask(.schedules(ScheduleFilter(queue: name.queue, id: name.id)), in: partition)
+        let reply = await jobs.run([(command, partition)], time: time)[0]
         if case .answer(.refused(.notFound)) = reply { throw Problem.noSuchSchedule }
-        return try reply.answer
+        let (answer, key) = (try reply.answer, "queues/\(name.queue)/schedules/\(name.id)")
+        if change == .delete {
+            node.audit(key, by: author)
+        } else if case .schedules(let old) = former, case .schedules(let all) = answer, let new = all.first,
+            // Applications repeat their schedules at every start, which would crowd all else out of the list.
+            old.first?.schedule != new.schedule || old.first?.isPaused != new.isPaused
+        {
+            node.audit(key, by: author) { json in
+                json.member("cron", new.schedule.cron)
+                json.member("timeZone", new.schedule.zone)
+                json.member("type", new.schedule.job.type)
+                json.member("paused", new.isPaused)
+            }
+        }
+        return answer
     }
 
     func requireZone(_ name: String, member: String) async throws {

@@ -59,8 +59,10 @@ enum ClusterHandlers {
         guard let id = NodeID(name), LoopParts.of(home).cluster.view.snapshot.roster[id] != nil else {
             return exchange.respond(.notFound, "The roster has no such node.")
         }
+        let (node, author) = (service.node, exchange.authorName)
         first.executeHereOrThere {
             LoopParts.of(first).nodeCluster.drain(id, isLeaving) { answer in
+                if answer == .done { node.audit("nodes/\(id)", by: author) { $0.member("draining", isLeaving) } }
                 home.executeHereOrThere {
                     guard exchange.isAnswerable else { return }
                     tell(exchange, id, isLeaving, answer)
