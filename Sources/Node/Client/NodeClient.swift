@@ -108,7 +108,7 @@ package struct NodeClient {
         return "/v1/cache/" + percentEncoded(key)
     }
 
-    static func percentEncoded(_ text: String) -> String { PercentCoding.encode(text.utf8.span) }
+    package static func percentEncoded(_ text: String) -> String { PercentCoding.encode(text.utf8.span) }
 }
 
 extension HTTPTransfer.Response {

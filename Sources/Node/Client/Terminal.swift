@@ -21,7 +21,7 @@ package enum Terminal {
     }
 
     /// Text that users made, without what a terminal would take for a command.
-    static func plain(_ text: String) -> String {
+    package static func plain(_ text: String) -> String {
         String(
             text.map {
                 $0.unicodeScalars.allSatisfy { $0.value >= 0x20 && !(0x7F...0x9F).contains($0.value) } ? $0 : "?"

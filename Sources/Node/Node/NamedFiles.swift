@@ -1,6 +1,5 @@
 import Host
 import JobsAPI
-import Logging
 import MetricsAPI
 import Reactor
 import Settings
@@ -69,14 +68,10 @@ struct NamedFiles: Sendable {
     }
 
     /// Puts them in force on every loop. On the first loop.
-    func adopt(_ node: NodeContext, _ certificates: NodeTLS, _ logger: Logger) {
+    func adopt(_ node: NodeContext, _ certificates: NodeTLS) {
         certificates.adopt(tls)
         LoopParts.of(node.group.loops[0]).nodeCluster.adopt(secrets)
         JobService.of(node).assumeIsolated { $0.adopt(pushKeys) }
-        let count = tokens?.count
-        node.publish(tokens) { gone in
-            guard let count else { return }
-            logger.info("tokens reloaded", metadata: ["tokens": "\(count)", "gone": "\(gone.joined(separator: ","))"])
-        }
+        TokenService.of(node).assumeIsolated { $0.adopt(file: tokens) }
     }
 }

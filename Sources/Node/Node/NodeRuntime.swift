@@ -70,6 +70,7 @@ final class NodeRuntime: Sendable {
         group.loops[0].wait {
             services.enterEach { $0.start(context, nodeCluster) }
             JobService.of(context).assumeIsolated { $0.adopt(files?.pushKeys) }
+            TokenService.of(context).assumeIsolated { $0.begin(with: files?.tokens) }
             nodeCluster.registry.start(nodeCluster)
         }
         let join = { [dataDirectory] in

@@ -133,7 +133,7 @@ extension SettingsKeeper {
         let former = settings
         (settings, contents) = (change.settings, change.contents)
         putInForce(change.applied, former: former)
-        fresh.files?.adopt(node, tls, logger)
+        fresh.files?.adopt(node, tls)
         if !change.applied.isEmpty { watch() }
         if roster.generation > clusterGeneration,
             former.roster != settings.roster || former.replicas != settings.replicas

@@ -103,7 +103,7 @@ import Testing
 
     @Test func newTokensAreOfTheirFormAndNeverTheSame() {
         var random = SystemRandom()
-        let tokens = (0..<100).map { _ in TokenNewCommand.makeToken(using: &random) }
+        let tokens = (0..<100).map { _ in TokenOptions.makeToken(using: &random) }
         #expect(Set(tokens).count == 100)
         for token in tokens {
             #expect(token.wholeMatch(of: /tribe_[A-Za-z0-9_-]{43}/) != nil, "\(token)")
@@ -114,7 +114,7 @@ import Testing
         let entry = TokenEntry(
             name: "web", digest: SHA256Digest(of: "abc".utf8.span), roles: [.read, .jobs], keys: ["a:*", "\"\\"],
             queues: ["mail"], rate: RateLimit(perSecond: 3, burst: 4))
-        let line = TokenNewCommand.line(entry)
+        let line = entry.line
         #expect(!line.contains("\n"))
         #expect(try TokenTable.entries(in: "[\(line)]".utf8.span) == [entry])
     }

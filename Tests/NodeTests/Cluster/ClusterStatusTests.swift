@@ -27,6 +27,16 @@ private func text(_ status: ClusterStatus) -> [UInt8] {
 }
 
 @Suite struct ClusterStatusTests {
+    @Test func anOlderNodeIsNamedAndItsMissingHashesAreNoDifference() throws {
+        let status = status(try makeView()) { all in
+            for id in all.keys {
+                all[id]?.version = id.text == "n2" ? "0.9.0" : "0.10.0"
+                all[id]?.hashes[.tokens] = id.text == "n2" ? nil : "abc"
+            }
+        }
+        #expect(status.issues.isEmpty && status.warnings == ["versions differ: 0.9.0 still runs on n2"])
+    }
+
     @Test func nothingIsWrongWithAClusterThatIsWell() throws {
         let status = status(try makeView())
         #expect(status.issues.isEmpty && status.missing.isEmpty)

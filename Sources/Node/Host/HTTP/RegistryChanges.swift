@@ -1,6 +1,6 @@
 package import Cluster
 package import Reactor
-import Web
+package import Web
 
 extension HTTPExchange {
     /// Who made a change, for the registry and the audit: the name of the token.
@@ -33,28 +33,30 @@ extension APIService {
             registry.change(key, to: value, by: author, reason: reason, until: until) { outcome in
                 home.executeHereOrThere {
                     guard exchange.isAnswerable else { return }
-                    if case .done(let pending) = outcome { completion(pending) } else { exchange.respond(outcome) }
+                    do throws(Problem) { completion(try outcome.pending()) } catch { exchange.respond(error) }
                 }
             }
         }
     }
 }
 
-extension HTTPExchange {
-    fileprivate func respond(_ outcome: RegistryOutcome) {
-        switch outcome {
-        case .done: preconditionFailure("a change that was made is no problem")
-        case .refused(.keyLength(let max)): respond(.invalidKey, "The name is too long: at most \(max) bytes in total.")
+extension RegistryOutcome {
+    /// The members that could not be told. Throws if the change has failed.
+    package func pending() throws(Problem) -> [NodeID] {
+        switch self {
+        case .done(let pending): return pending
+        case .refused(.keyLength(let max)):
+            throw Problem(.invalidKey, "The name is too long: at most \(max) bytes in total.")
         case .refused(.valueLength(let max)):
-            respond(.payloadTooLarge, "A setting must not exceed \(ByteSize.render(max)).")
-        case .refused(.textLength(let max)): respond(.payloadTooLarge, "The reason must not exceed \(max) bytes.")
-        case .refused(.ended): respond(.invalidParameter, "The end time is in the past.")
+            throw Problem(.payloadTooLarge, "A setting must not exceed \(ByteSize.render(max)).")
+        case .refused(.textLength(let max)): throw Problem(.payloadTooLarge, "The reason must not exceed \(max) bytes.")
+        case .refused(.ended): throw Problem(.invalidParameter, "The end time is in the past.")
         case .refused(.full):
-            respond(.storageFull, "The maximum number of settings has been reached: delete some first.")
+            throw Problem(.storageFull, "The maximum number of settings has been reached: delete some first.")
         case .overtaken(let author):
-            respond(.conflict, "\(author) changed this at the same time, and their change won.")
+            throw Problem(.conflict, "\(author) changed this at the same time, and their change won.")
         case .notKept(let reason):
-            respond(.storageFull, "The change is in force, but a restart may lose it: \(reason).")
+            throw Problem(.storageFull, "The change is in force, but a restart may lose it: \(reason).")
         }
     }
 }

@@ -6,13 +6,14 @@ import Web
 /// `tribe token`: tokens for those who use a node.
 struct TokenCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "token", abstract: "Create access tokens.",
+        commandName: "token", abstract: "Add, list and revoke access tokens.",
         discussion: """
             EXAMPLES
-              tribe token new web --roles read,write
-              tribe token new mailer --roles jobs --queues 'mail*'
+              tribe token add web --roles read,write
+              tribe token list
+              tribe token revoke web
             """,
-        subcommands: [TokenNewCommand.self])
+        subcommands: [Add.self, List.self, Revoke.self, TokenNewCommand.self])
 }
 
 /// `tribe token new`: makes a token. It is shown once and stored nowhere; the tokens file holds only its digest.
@@ -32,6 +33,21 @@ struct TokenNewCommand: ParsableCommand {
               tribe token new worker --roles read,write,scripts --database 8
             """)
 
+    @OptionGroup var rights: TokenOptions
+
+    @Flag(help: "Print JSON, for programs.")
+    var json = false
+
+    func run() throws {
+        let (token, entry) = try rights.draw()
+        let text = json ? "{\"token\":\"\(token)\",\"entry\":\(entry)}" : "\(token)\n\(entry)"
+        HostProcess.writeToStandardOutput(text + "\n")
+    }
+
+}
+
+/// The name and the rights of a new token.
+struct TokenOptions: ParsableArguments {
     @Argument(help: "Name of the client: 1 to 64 of a-z, A-Z, 0-9, '.', '_' and '-'.")
     var name: String
 
@@ -53,21 +69,17 @@ struct TokenNewCommand: ParsableCommand {
     @Option(help: "The Redis database in which its connections and Upstash requests start. (default: 0)")
     var database: Int64?
 
-    @Flag(help: "Print JSON, for programs.")
-    var json = false
-
-    func run() throws {
+    /// `entry` is JSON, and checked as a node would.
+    func draw() throws -> (token: String, entry: String) {
         var random = SystemRandom()
         let token = Self.makeToken(using: &random)
-        let entry = Self.line(try entry(for: token))
-        // As the node would read it: one that it refuses is not printed.
+        let entry = try entry(for: token).line
         do throws(TokenFaults) {
             _ = try TokenTable.entries(in: "[\(entry)]".utf8.span)
         } catch {
             throw ValidationError(error.faults.map(\.message).joined(separator: "\n"))
         }
-        let text = json ? "{\"token\":\"\(token)\",\"entry\":\(entry)}" : "\(token)\n\(entry)"
-        HostProcess.writeToStandardOutput(text + "\n")
+        return (token, entry)
     }
 
     private func entry(for token: String) throws -> TokenEntry {
@@ -95,26 +107,4 @@ struct TokenNewCommand: ParsableCommand {
         return "tribe_" + text.filter { $0 != "=" }.map { $0 == "+" ? "-" : $0 == "/" ? "_" : String($0) }.joined()
     }
 
-    static func line(_ entry: TokenEntry) -> String {
-        var writer = JSONWriter()
-        writer.object { writer in
-            writer.member("name", entry.name)
-            writer.member("sha256", entry.digest.hex)
-            writer.array("roles") { writer in for role in entry.roles { writer.string(role.rawValue) } }
-            if let keys = entry.keys {
-                writer.array("keys") { writer in for key in keys { writer.string(key) } }
-            }
-            if let queues = entry.queues {
-                writer.array("queues") { writer in for queue in queues { writer.string(queue) } }
-            }
-            if let database = entry.database { writer.member("database", database.index) }
-            if let rate = entry.rate {
-                writer.object("rate") { writer in
-                    writer.member("perSecond", rate.perSecond)
-                    writer.member("burst", rate.burst)
-                }
-            }
-        }
-        return String(decoding: writer.bytes, as: UTF8.self)
-    }
 }

@@ -37,6 +37,8 @@ package final class Token: Sendable {
     /// Whether it may have every key: it is bound to none, or to `*`.
     package var hasAllKeys: Bool { keys?.meansAll ?? true }
     package var hasAllQueues: Bool { queues?.meansAll ?? true }
+    /// An admin that is bound to keys or queues could otherwise give itself the rest.
+    package var managesTokens: Bool { roles.satisfy(.admin) && hasAllKeys && hasAllQueues }
 
     package func permits(key: Span<UInt8>) -> Bool { keys?.contain(key) ?? true }
 

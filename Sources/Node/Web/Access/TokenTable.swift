@@ -6,7 +6,7 @@ package final class TokenTable: Sendable {
     package let tokens: [Token]
     private let byDigest: [[UInt8]: Token]
 
-    static let countMax = 1_000
+    package static let countMax = 1_000
 
     /// `former`: the table that this one takes the place of.
     package init(_ entries: [TokenEntry], former: TokenTable? = nil) {
@@ -68,6 +68,35 @@ package struct TokenFaults: Error {
     package let faults: [JSONFault]
 }
 
+extension TokenEntry {
+    package static func read(_ fields: inout JSONFields) -> TokenEntry? { TokenShapes.read(&fields) }
+
+    /// As it stands in a tokens file.
+    package var line: String {
+        var writer = JSONWriter()
+        writer.object { write(to: &$0, withDigest: true) }
+        return String(decoding: writer.bytes, as: UTF8.self)
+    }
+
+    /// Whether it may add and revoke tokens.
+    package var managesTokens: Bool { Token(self).managesTokens }
+
+    package func write(to writer: inout JSONWriter, withDigest: Bool) {
+        writer.member("name", name)
+        if withDigest { writer.member("sha256", digest.hex) }
+        writer.array("roles") { writer in for role in roles { writer.string(role.rawValue) } }
+        if let keys { writer.member("keys", texts: keys) }
+        if let queues { writer.member("queues", texts: queues) }
+        if let database { writer.member("database", database.index) }
+        if let rate {
+            writer.object("rate") { writer in
+                writer.member("perSecond", rate.perSecond)
+                writer.member("burst", rate.burst)
+            }
+        }
+    }
+}
+
 private enum TokenShapes {
     static let file = JSONShape<[TokenEntry]> { value, faults in
         let entries = JSONShape.array(of: entry, countMax: TokenTable.countMax).read(value, faults)
@@ -88,7 +117,9 @@ private enum TokenShapes {
         }
     }
 
-    private static let entry = JSONShape<TokenEntry>.object { fields in
+    private static let entry = JSONShape<TokenEntry>.object { read(&$0) }
+
+    static func read(_ fields: inout JSONFields) -> TokenEntry? {
         let name = fields.required("name", name)
         let digest = fields.required("sha256", digest)
         let roles = fields.required("roles", .array(of: .word, countMax: RoleName.allCases.count)) as [RoleName]?

@@ -1,0 +1,88 @@
+import ArgumentParser
+import Client
+import Reactor
+
+// The commands that change the tokens of a running cluster.
+extension TokenCommand {
+    struct Add: ParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Create a token that all nodes accept, and print it.",
+            discussion: """
+                The token is shown once. The nodes get only its digest.
+
+                EXAMPLES
+                  tribe token add mailer --roles jobs --queues 'mail*'
+                """)
+
+        @OptionGroup var rights: TokenOptions
+        @OptionGroup var options: ClientOptions
+
+        func run() throws {
+            try reportingFailures {
+                let (token, entry) = try rights.draw()
+                let answer = try options.client().request(
+                    "POST", "/v1/tokens", headers: [("Content-Type", "application/json")], body: Array(entry.utf8))
+                answer.warnOfPendingNodes()
+                guard options.json else { return HostProcess.writeToStandardOutput(token + "\n") }
+                let document = try JSONDocument(answer.body)
+                Terminal.print { json in
+                    json.member("token", token)
+                    json.key("pending")
+                    json.raw(Array((document.root.member("pending")?.sourceText ?? "[]").utf8).span)
+                }
+            }
+        }
+    }
+
+    struct List: ParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "List the valid tokens with their rights.",
+            discussion: """
+                EXAMPLES
+                  tribe token list
+                """)
+
+        @OptionGroup var options: ClientOptions
+
+        func run() throws {
+            try reportingFailures {
+                let answer = try options.client().request("GET", "/v1/tokens")
+                guard !options.json else { return HostProcess.writeToStandardOutput(answer.line) }
+                let document = try JSONDocument(answer.body)
+                var rows = [["NAME", "ROLES", "KEYS", "QUEUES", "SOURCE"]]
+                var items = document.root.member("items")?.elements
+                while let item = items?.next() { rows.append(rows[0].map { Self.cell(item.member($0.lowercased())) }) }
+                HostProcess.writeToStandardOutput(Terminal.table(rows))
+            }
+        }
+
+        private static func cell(_ value: JSONValue?) -> String {
+            guard var elements = value?.elements else { return value?.string ?? "*" }
+            var texts: [String] = []
+            while let element = elements.next() { texts.append(element.string ?? "") }
+            return texts.isEmpty ? "-" : Terminal.plain(texts.joined(separator: ","))
+        }
+    }
+
+    struct Revoke: ParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Revoke a token on all nodes, for good. It may be from the tokens file.",
+            discussion: """
+                EXAMPLES
+                  tribe token revoke mailer
+                """)
+
+        @Argument(help: "Name of the token.")
+        var name: String
+
+        @OptionGroup var options: ClientOptions
+
+        func run() throws {
+            try reportingFailures {
+                let answer = try options.client().request("DELETE", "/v1/tokens/" + NodeClient.percentEncoded(name))
+                answer.warnOfPendingNodes()
+                HostProcess.writeToStandardOutput(options.json ? answer.line : Array("revoked \(name)\n".utf8))
+            }
+        }
+    }
+}

@@ -1,0 +1,71 @@
+import Cluster
+import Reactor
+import Web
+
+/// The valid tokens: those of the file, plus the added ones, minus the revoked ones. A pure core.
+///
+/// Its keys are never deleted from the registry. Tombstones end after 30 days, and a restore gives old values new
+/// versions, so either could bring a token back.
+struct TokenBook {
+    /// Keys to set in the registry, all to one value.
+    struct Change: Sendable {
+        let name: String
+        /// Nil if the name is revoked.
+        let added: TokenEntry?
+        let keys: [String]
+
+        var value: [UInt8] { Array((added?.line ?? "true").utf8) }
+    }
+
+    /// Those of the file come first, so no number of added ones can push them out.
+    let valid: [TokenEntry]
+    private let inFile: Set<String>
+    private let revoked: Set<String>
+
+    private static let addedPrefix = "state/tokens/"
+    private static let revokedPrefix = "state/revoked/"
+
+    static func records(in view: RegistryView) -> [RegistryRecord] {
+        Array(view.entries(prefix: revokedPrefix) + view.entries(prefix: addedPrefix))
+    }
+
+    init(file: [TokenEntry], _ records: [RegistryRecord]) {
+        let view = RegistryView(records)
+        let added = view.entries(prefix: Self.addedPrefix).flatMap { record in
+            let list = Array("[".utf8) + (record.value ?? []) + "]".utf8
+            return (try? TokenTable.entries(in: list.span)) ?? []
+        }
+        inFile = Set(file.map(\.digest.hex))
+        revoked = Set(
+            view.entries(prefix: Self.revokedPrefix).map { String($0.key.dropFirst(Self.revokedPrefix.count)) })
+        var seen = revoked
+        valid = Array((file + added).filter { seen.insert($0.digest.hex).inserted }.prefix(TokenTable.countMax))
+    }
+
+    func isInFile(_ entry: TokenEntry) -> Bool { inFile.contains(entry.digest.hex) }
+
+    func adding(_ entry: TokenEntry) throws(Problem) -> Change {
+        let digest = entry.digest.hex
+        guard !valid.contains(where: { $0.name == entry.name }) else {
+            throw Problem(.conflict, "The name '\(entry.name)' is in use: choose another, or revoke that token first.")
+        }
+        guard !revoked.contains(digest), !valid.contains(where: { $0.digest.hex == digest }) else {
+            throw Problem(.conflict, "This token is in use or was revoked: draw a new one.")
+        }
+        guard valid.count < TokenTable.countMax else {
+            throw Problem(.conflict, "There are \(TokenTable.countMax) tokens: revoke one first.")
+        }
+        return Change(name: entry.name, added: entry, keys: [Self.addedPrefix + digest])
+    }
+
+    /// Two nodes may have given one name to two tokens.
+    func revoking(_ name: String) throws(Problem) -> Change {
+        let named = valid.filter { $0.name == name }
+        guard !named.isEmpty else { throw Problem(.notFound, "No valid token has this name: see `tribe token list`.") }
+        guard valid.contains(where: { $0.name != name && $0.managesTokens }) else {
+            throw Problem(
+                .conflict, "This is the last admin token: first run `tribe token add NAME --roles read,admin`.")
+        }
+        return Change(name: name, added: nil, keys: named.map { Self.revokedPrefix + $0.digest.hex })
+    }
+}

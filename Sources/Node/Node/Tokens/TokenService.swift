@@ -1,0 +1,143 @@
+import Cluster
+import Host
+import Logging
+import Reactor
+import Web
+
+/// Keeps the tokens of `TokenBook` in force on all loops, and answers `/v1/tokens`.
+actor TokenService: NodeService {
+    nonisolated let loop: EventLoop
+    private let logger: Logger
+    private var cluster: NodeCluster?
+    /// Nil: there is no tokens file, so everybody may do everything.
+    private var file: [TokenEntry]?
+    private var records: [RegistryRecord] = []
+    private var book: TokenBook?
+
+    static let routes: [APIRoute] = [
+        APIRoute(Route(.get, "/v1/tokens", .listTokens, .anywhere(list))),
+        APIRoute(Route(.post, "/v1/tokens", .addToken, .anywhere(add))),
+        APIRoute(Route(.delete, "/v1/tokens/{name}", .revokeToken, .anywhere(revoke))),
+    ]
+
+    init(_ start: ServiceStart) { (loop, logger) = (start.group.loops[0], start.logger) }
+
+    func start(_ node: NodeContext, _ cluster: NodeCluster) { self.cluster = cluster }
+
+    /// The loops have these already.
+    func begin(with file: [TokenEntry]?) { (self.file, book) = (file, file.map { TokenBook(file: $0, []) }) }
+
+    func adopt(file: [TokenEntry]?) {
+        self.file = file
+        publish()
+    }
+
+    func registryChanged(_ view: RegistryView) {
+        let latest = TokenBook.records(in: view)
+        guard latest != records else { return }
+        records = latest
+        publish()
+    }
+
+    var comparedTexts: [NodeFigures.Compared: String] { [.tokens: book?.valid.map(\.line).sorted().joined() ?? "none"] }
+
+    private func publish() {
+        book = file.map { TokenBook(file: $0, records) }
+        cluster?.node.publish(book?.valid) { [logger, count = book?.valid.count] gone in
+            guard let count else { return }
+            logger.info("tokens reloaded", metadata: ["tokens": "\(count)", "gone": "\(gone.joined(separator: ","))"])
+        }
+    }
+}
+
+// MARK: - Routes
+
+extension TokenService {
+    private static let list: APIRoute.Handler = { service, exchange, _ in
+        answer(service, exchange) { tokens, _ in try await tokens.listing() }
+    }
+
+    private static let add: APIRoute.Handler = { service, exchange, body in
+        guard let entry = exchange.readJSON(body, TokenEntry.read) else { return }
+        answer(service, exchange) { tokens, author in try await tokens.change(by: author) { try $0.adding(entry) } }
+    }
+
+    private static let revoke: APIRoute.Handler = { service, exchange, _ in
+        guard let match = exchange.match else { preconditionFailure("a token's route without a match") }
+        let head = exchange.head
+        let name = String(copying: head.path.extracting(match.parameters[0]))
+        answer(service, exchange) { tokens, author in try await tokens.change(by: author) { try $0.revoking(name) } }
+    }
+
+    private static func answer(
+        _ service: APIService, _ exchange: HTTPExchange,
+        _ work: @escaping @Sendable (TokenService, _ author: String) async throws -> [UInt8]
+    ) {
+        guard (exchange.caller as? Token)?.managesTokens ?? true else {
+            return exchange.respond(.forbidden, "Use an admin token that is bound to no keys or queues.")
+        }
+        let (tokens, author) = (of(service.node), exchange.authorName)
+        // Otherwise a token that revokes itself would have this request closed without an answer.
+        exchange.caller = nil
+        exchange.loop.run {
+            do {
+                let json = try await work(tokens, author)
+                if exchange.isAnswerable { ClusterHandlers.answer(exchange, json.span) }
+            } catch {
+                guard let problem = error as? Problem else { preconditionFailure("\(error) is no Problem") }
+                if exchange.isAnswerable { exchange.respond(problem) }
+            }
+        }
+    }
+
+    private func requireBook() throws -> TokenBook {
+        if let book { return book }
+        throw Problem(
+            .conflict, "This node asks for no tokens: first set tokensFile, with an entry of `tribe token new`.")
+    }
+
+    private func listing() throws -> [UInt8] {
+        let book = try requireBook()
+        var json = JSONWriter()
+        json.object { json in
+            json.array("items") { json in
+                for entry in book.valid.sorted(by: { $0.name < $1.name }) {
+                    json.object { json in
+                        entry.write(to: &json, withDigest: false)
+                        json.member("source", book.isInFile(entry) ? "file" : "added")
+                    }
+                }
+            }
+            json.member("next", orNull: nil)
+        }
+        return json.bytes
+    }
+
+    private func change(by author: String, _ plan: @Sendable (TokenBook) throws -> TokenBook.Change) async throws
+        -> [UInt8]
+    {
+        guard let cluster else { preconditionFailure("a request before the start") }
+        let figures = await withCheckedContinuation { waiter in
+            cluster.gatherFigures { waiter.resume(returning: $0.figures) }
+        }
+        if let old = figures.filter({ $0.value.version == "0.1.0" }).keys.min() {
+            throw Problem(
+                .upgradePending, "\(old) runs 0.1.0 and would ignore this: upgrade it, or edit the tokens files.")
+        }
+        // Nothing suspends between the plan and its first key, so two requests cannot revoke the last two admins.
+        let change = try plan(try requireBook())
+        var pending: Set<NodeID> = []
+        for key in change.keys {
+            let outcome = await withCheckedContinuation { waiter in
+                cluster.registry.change(key, to: change.value, by: author) { waiter.resume(returning: $0) }
+            }
+            pending.formUnion(try outcome.pending())
+        }
+        cluster.node.audit(
+            "tokens/" + change.name, by: author,
+            change.added.map { entry in { entry.write(to: &$0, withDigest: false) } })
+        var json = JSONWriter()
+        json.object { $0.member("pending", texts: pending.sorted().map(\.text)) }
+        return json.bytes
+    }
+}

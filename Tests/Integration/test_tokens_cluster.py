@@ -1,0 +1,103 @@
+"""`tribe token add`, `list` and `revoke`. Each node has a tokens file of its own, as on three servers."""
+import json
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+import tokens
+from cluster import tribe
+from job_clusters import planned
+from receiver import send
+from resp_client import OK, Error, RESPConnection
+from waiting import wait_until
+
+ENTRIES = [tokens.entry("root"), tokens.entry("app", ["read"]), tokens.entry("bound", queues=["mail"])]
+
+
+def run(node, *words: str, token: str = tokens.text("root")):
+    return tribe(*words, "--url", f"http://127.0.0.1:{node.port}", TRIBE_TOKEN=token)
+
+
+def status(node, token: str) -> int:
+    return send(node, "GET", "/v1/cluster", Authorization=f"Bearer {token}").status
+
+
+@pytest.fixture
+def cluster():
+    with planned(3, tokensFile="tokens.json", loops=2) as cluster:
+        for node in cluster.nodes:
+            tokens.write(node.folder / "tokens.json", ENTRIES)
+            node.start()
+        for node in cluster.nodes:
+            assert run(node, "status", "--wait", "all").returncode == 0
+        yield cluster
+
+
+@pytest.fixture
+def alone(start_node, tmp_path):
+    return start_node(tokens=tokens.write(tmp_path / "tokens.json", ENTRIES))
+
+
+def test_an_added_token_works_everywhere_until_it_is_revoked(cluster):
+    first, second, third = cluster.nodes
+    token = run(first, "token", "add", "web", "--roles", "read", "--keys", "web:*").stdout.strip()
+    assert run(third, "reload").returncode == 0
+    assert run(second, "token", "list").stdout.splitlines()[-1].split() == ["web", "read", "web:*", "*", "added"]
+    with RESPConnection(third.resp_port) as redis:
+        assert redis.pipeline([["AUTH", token], ["GET", "web:1"]]) == [OK, None]
+        assert json.loads(run(second, "token", "revoke", "web", "--json").stdout) == {"pending": []}
+        assert isinstance(redis.call("GET", "web:1"), Error)
+    assert run(first, "token", "add", "web", "--roles", "read").returncode == 0
+    assert [status(node, token) for node in cluster.nodes] == [401] * 3
+    audit = send(third, "GET", "/v1/audit", **tokens.bearer("root")).json()["items"]
+    assert [(item["key"], item["by"], item["action"]) for item in audit] == [
+        ("tokens/web", "root", action) for action in ("changed", "deleted", "changed")]
+
+
+def test_a_node_that_was_down_learns_of_a_revocation_and_a_restart_keeps_it(cluster):
+    first, _, away = cluster.nodes
+    away.kill()
+    revoked = run(first, "token", "revoke", "app")
+    assert revoked.returncode == 0 and "n3 is pending" in revoked.stderr
+    away.start()
+    wait_until(lambda: status(away, tokens.text("app")) == 401, "n3 refuses it")
+    for node in cluster.nodes:
+        node.kill()
+    assert status(first.start(), tokens.text("app")) == 401
+
+
+def test_status_warns_while_the_files_differ_in_a_valid_token(cluster):
+    first, second, _ = cluster.nodes
+    tokens.write(first.folder / "tokens.json", [ENTRIES[2], ENTRIES[0]])
+    wait_until(lambda: "different tokens: n1 against n2, n3" in run(second, "status").stdout, "the warning")
+    assert run(second, "token", "revoke", "app").returncode == 0
+    assert "different tokens" not in run(second, "status").stdout
+
+
+def test_bad_input_names_the_cure_and_changes_nothing(alone, start_node):
+    before = run(alone, "token", "list").stdout
+    for words, cure in [("add app --roles read", "choose another"), ("add new --roles raed", "read, write"),
+                        ("revoke root", "tribe token add"), ("revoke nobody", "tribe token list")]:
+        refused = run(alone, "token", *words.split())
+        assert refused.returncode != 0 and cure in refused.stderr and not refused.stdout
+    for words in ("list", "add new --roles admin", "revoke app"):
+        for name in ("bound", "app"):
+            assert run(alone, "token", *words.split(), token=tokens.text(name)).returncode == 4
+    assert send(alone, "POST", "/v1/tokens", ENTRIES[1] | {"name": "twin"}, **tokens.bearer("root")).status == 409
+    assert run(alone, "token", "list").stdout == before
+    assert "tokensFile" in run(start_node(), "token", "add", "new", "--roles", "read").stderr
+
+
+def test_one_of_the_last_two_admins_stays_when_both_revoke_themselves(alone):
+    assert send(alone, "POST", "/v1/tokens", tokens.entry("next"), **tokens.bearer("root")).status == 200
+    with ThreadPoolExecutor() as pool:
+        answers = pool.map(lambda name: send(alone, "DELETE", f"/v1/tokens/{name}", **tokens.bearer(name)).status,
+                           ["root", "next"])
+    assert sorted(answers) == [200, 409]
+
+
+def test_a_file_may_repeat_an_added_token_and_fill_the_table(alone, tmp_path):
+    for name in ("both", "extra"):
+        assert send(alone, "POST", "/v1/tokens", tokens.entry(name), **tokens.bearer("root")).status == 200
+    tokens.write(tmp_path / "tokens.json", [tokens.entry(name) for name in ["root", "both", *map(str, range(998))]])
+    wait_until(lambda: len(run(alone, "token", "list").stdout.splitlines()) == 1 + 1_000, "the full table")
+    assert "revoke one" in run(alone, "token", "add", "more", "--roles", "read").stderr
