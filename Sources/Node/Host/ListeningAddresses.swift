@@ -15,7 +15,7 @@ package struct ListeningAddresses {
     package let peer: SocketAddress?
     /// The roster's host, if it is a loopback address on this machine alone.
     package let ownName: (host: String, address: String)?
-    /// The roster's host, if it is a name.
+    /// The roster's host, if it is a name or the node listens elsewhere.
     private let name: String?
 
     /// What Debian's installer gives a machine's own name.
@@ -24,6 +24,13 @@ package struct ListeningAddresses {
 
     /// Asks the system's resolver, which may take seconds: not on a loop.
     package init(of settings: NodeSettings) throws {
+        if let listen = settings.listen, let own = settings.ownNode {
+            self.http = try SocketAddress(host: listen, port: UInt16(own.http))
+            self.resp = try SocketAddress(host: listen, port: UInt16(own.resp))
+            self.peer = try SocketAddress(host: listen, port: UInt16(own.peer))
+            (ownName, name) = (nil, own.host.contains(":") ? "[\(own.host)]" : own.host)
+            return
+        }
         let http = try SocketAddress(resolving: settings.http)
         let resp = try SocketAddress(resolving: settings.resp)
         let peer = try settings.ownNode.map { try SocketAddress(resolving: $0.peerAddress) }

@@ -54,6 +54,8 @@ package struct NodeSettings: Sendable {
     /// Between two snapshots on disk; nil: there are none.
     package var snapshotInterval: UInt64?
     package var wantsDurableGroups = false
+    /// An IP address for all three ports. Nil: that of the host in the roster.
+    package var listen: String?
 
     // MARK: Limits
 
@@ -148,4 +150,11 @@ package struct AlertSettings: Equatable, Sendable {
     package var heartbeatURL: String?
     /// After so long an alert that is still firing is sent again.
     package var repeatInterval: UInt64 = 4 * 3_600_000
+}
+
+extension NodeSettings {
+    /// `listen`, unless only this machine can reach it.
+    var openListenAddress: String? {
+        listen.flatMap { (try? SocketAddress(host: $0, port: 0))?.isLoopback == true ? nil : $0 }
+    }
 }

@@ -241,6 +241,10 @@ extension SettingForm where Value == String {
     }
 
     /// A URL of HTTP. Of `https` alone where a secret is in it and it leaves the machine's network.
+    static var address: SettingForm {
+        string("an IP address such as \"0.0.0.0\"") { SocketAddress.isNumeric(host: $0) }
+    }
+
     static var url: SettingForm {
         string("a URL such as \"https://example.com/hook\"") { Self.isURL($0) }
     }

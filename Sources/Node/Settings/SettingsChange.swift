@@ -102,7 +102,7 @@ package struct SettingsChange: Sendable {
         _ reading: SettingsReading, _ current: NodeSettings, _ sources: SettingsSources
     ) {
         let open = [current.http, current.resp].first { (try? SocketAddress(parsing: $0))?.isLoopback != true }
-        guard let open, !current.insecure else { return }
+        guard let open = current.openListenAddress ?? open, !current.insecure else { return }
         for (key, file) in [("tokensFile", \NodeSettings.tokensFile), ("secretFile", \NodeSettings.secretFile)]
         where current[keyPath: file] != nil && reading.settings[keyPath: file] == nil {
             faults.append(

@@ -85,6 +85,7 @@ struct SettingsRules {
     }
 
     private mutating func checkAddresses() {
+        if settings.listen != nil { add("listen", nil, "listen needs a settings file", hint: "Use --http and --resp") }
         for (flag, text) in [("--http", settings.http), ("--resp", settings.resp)] {
             do {
                 _ = try SocketAddress(parsing: text)
@@ -143,8 +144,9 @@ struct SettingsRules {
     private mutating func checkOpenness(_ root: JSONValue?) {
         guard !settings.insecure else { return }
         guard root != nil else { return checkOpenAddresses() }
-        guard let open = settings.roster.first(where: { !$0.isLoopback }) else { return }
-        let reason = "node \(open.id) listens on \(open.host), which is not loopback"
+        let inRoster = settings.roster.first { !$0.isLoopback }.map { "node \($0.id) listens on \($0.host)" }
+        guard let open = settings.openListenAddress.map({ "listen is \($0)" }) ?? inRoster else { return }
+        let reason = "\(open), which is not loopback"
         if settings.tokensFile == nil {
             add(
                 "tokensFile", root, "tokensFile is required: \(reason)",

@@ -51,6 +51,9 @@ package struct SettingsTable: Sendable {
 
     private static let node: [Setting] = [
         Setting(
+            "listen", \.listen, SettingForm<String>.address.optional, .restart, default: "the node's `host`",
+            "Address of all three ports, such as `0.0.0.0` in a container or behind NAT. Others still use `host`."),
+        Setting(
             "dataDir", \.dataDir, .optionalPath, .restart, default: "`data/{id}`; none with `tribe dev`",
             "Folder for the node's identity, its jobs and its cache on disk. Created with mode 0700."),
         Setting(

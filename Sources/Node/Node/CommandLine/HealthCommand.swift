@@ -64,7 +64,8 @@ struct RunningNode: Equatable {
         let settings = SettingsReader(sources: sources).read().settings
         guard let address = try? ListeningAddresses(of: settings) else { return nil }
         // A name that is loopback here stands for all addresses, this one among them.
-        let host = address.ownName.map { "\($0.address):\(address.http.port)" } ?? address.http.description
+        let loopback = address.ownName?.address ?? ["0.0.0.0": "127.0.0.1", "::": "[::1]"][address.http.host]
+        let host = loopback.map { "\($0):\(address.http.port)" } ?? address.http.description
         id = settings.nodeID
         url = "\(settings.tls.files == nil ? "http" : "https")://\(host)"
     }
