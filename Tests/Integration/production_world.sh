@@ -1,5 +1,6 @@
 # Sourced by test_production_page.py in namespaces of its own: the servers of docs/production.md on one machine, with
-# stand-ins for what it lacks: apt, ssh, an authority for certificates, and systemd. The servers share /etc.
+# stand-ins for what it lacks: apt, ssh, an authority for certificates, and systemd. The servers share /etc,
+# except for /etc/tribe. The package's files of /usr/lib are in $WORLD/package.
 #
 # WORLD: a folder for everything that is written. PROGRAM: the program under test. DEPLOY: scripts/deploy.
 mkdir "$WORLD/bin" "$WORLD/certificate" "$WORLD/local"
@@ -19,7 +20,9 @@ while [ "$folder" != /tmp ] && [ "$folder" != / ]; do
     chmod a+x "$folder"
     folder=$(dirname "$folder")
 done
-mkdir -p /etc/tribe /etc/cron.daily /etc/systemd/system
+mkdir -p /etc/tribe /etc/systemd/system "$WORLD/package/tribe"
+cp "$DEPLOY"/{backup,new-certificate} "$WORLD/package/tribe"
+cp "$DEPLOY"/tribe-backup.* /etc/systemd/system
 ip link set lo up
 for number in 1 2 3; do
     ip address add "203.0.113.$number/32" dev lo
@@ -31,6 +34,7 @@ openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=a
 cat "$WORLD/authority.pem" >> /etc/ssl/certs/ca-certificates.crt
 
 install -m 755 "$PROGRAM" "$WORLD/bin/tribe"
+install -m 755 "$(dirname "${BASH_SOURCE[0]}")/production_systemctl.sh" "$WORLD/bin/systemctl"
 export PATH=$WORLD/bin:$PATH
 
 # The application's handler for jobs.
@@ -40,16 +44,25 @@ chmod 755 /usr/local/bin/send-mail
 # As the package does: a first installation starts a single node, a later one restarts the node of the server.
 apt() {
     case "$*" in
-    *--reinstall*) stop_node "n$SERVER"; start_node "n$SERVER" ;;
+    *--reinstall*) systemctl restart "tribe@n$SERVER" ;;
     *.deb*)
         cp "$DEPLOY/debian/cluster.json" /etc/tribe/
-        start_node n1
+        systemctl enable --now tribe@n1
         tribe status --wait all --timeout 1m > /dev/null
         ;;
     esac
 }
 
-ssh() { getent hosts "$1" > /dev/null && SERVER=${1//[^0-9]/} "${@:2}"; }
+# on NUMBER COMMANDS: runs them with that server's own settings and data.
+on() {
+    install -d "$WORLD/server$1" "$WORLD/server$1/etc"
+    install -d -o tribe "$WORLD/server$1/data"
+    SERVER=$1 unshare --mount bash -ec "mount --bind $WORLD/server$1/etc /etc/tribe
+        mount --bind $WORLD/server$1/data /var/lib/tribe
+        $2"
+}
+
+ssh() { getent hosts "$1" > /dev/null && on "${1//[^0-9]/}" "${*:2}"; }
 
 # Only checks that there is something to copy, and a server to copy it to.
 rsync() {
@@ -59,43 +72,14 @@ rsync() {
     getent hosts "${word%%:*}" > /dev/null
 }
 
-# One certificate for all three names, since the servers share a folder.
 certbot() {
     local hook=${*: -1} folder=$WORLD/certificate
     openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=tribe -days 30 \
         -CA "$WORLD/authority.pem" -CAkey "$WORLD/authority.key" -addext basicConstraints=critical,CA:FALSE \
-        -addext 'subjectAltName=DNS:tribe1.example.com,DNS:tribe2.example.com,DNS:tribe3.example.com' \
+        -addext "subjectAltName=DNS:$4" \
         -keyout "$folder/privkey.pem" -out "$folder/fullchain.pem" 2>/dev/null
-    RENEWED_LINEAGE=$folder "$hook"
+    RENEWED_LINEAGE=$folder "$WORLD/package${hook#/usr/lib}"
 }
 
-renew() { certbot /etc/tribe/new-certificate; }
-export -f certbot renew
-
-start_node() {
-    TRIBE_DATADIR=/var/lib/tribe/$1 setpriv --reuid tribe --regid tribe --init-groups \
-        tribe start --config /etc/tribe/cluster.json --node "$1" >> "$WORLD/$1.log" 2>&1 &
-    echo $! > "$WORLD/$1.pid"
-}
-
-stop_node() {
-    kill "$(cat "$WORLD/$1.pid")"
-    wait "$(cat "$WORLD/$1.pid")"
-}
-
-start_service() {
-    local unit=/etc/systemd/system/$1.service
-    env -i PATH="$PATH" $(cat "$(sed -n 's/^EnvironmentFile=//p' "$unit")") \
-        $(sed -n 's|^ExecStart=/usr/bin/||p' "$unit") >> "$WORLD/$1.log" 2>&1 &
-}
-
-systemctl() {
-    case "$*" in
-    'enable nftables') ;;
-    'restart nftables') nft -f /etc/nftables.conf ;;
-    'enable --now tribe@'*) start_node "${3#tribe@}" ;;
-    'disable --now tribe@'*) stop_node "${3#tribe@}" ;;
-    'enable --now '*) start_service "$3" ;;
-    *) echo "no stand-in for systemctl $*" >&2; return 1 ;;
-    esac
-}
+renew() { ssh "$1" certbot certonly --standalone -d "$1" --deploy-hook /usr/lib/tribe/new-certificate; }
+export -f apt certbot on renew rsync ssh

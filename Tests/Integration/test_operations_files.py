@@ -80,3 +80,11 @@ def test_the_container_keeps_its_data_on_its_volume():
     shown = output_of("env", *variables, TRIBE, "config", "show", "--config", DEPLOY / "debian/cluster.json", "--node",
                       "n1")
     assert re.search(r'^dataDir\W+var/lib/tribe/n1"?$', shown, re.MULTILINE), shown
+
+
+def test_systemd_understands_the_backup_timer(tmp_path):
+    for file in DEPLOY.glob("tribe-backup.*"):
+        (tmp_path / file.name).write_text(file.read_text().replace("/usr/lib/tribe", str(DEPLOY)))
+    verified = subprocess.run(["systemd-analyze", "verify", *tmp_path.iterdir()], capture_output=True, text=True,
+                              timeout=60, check=False)
+    assert verified.returncode == 0 and "tribe-backup" not in verified.stderr, verified.stderr

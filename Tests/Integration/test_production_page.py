@@ -39,7 +39,7 @@ assert redis.get("greeting") == b"hello" and redis.incr("visits") == 1
 
 address = (next(one.host for one in nodes if node not in one.host), 8443)
 before = ssl.get_server_certificate(address)
-subprocess.run(["bash", "-c", "renew"], check=True)
+subprocess.run(["bash", "-c", f"renew {address[0]}"], check=True)
 wait_until(lambda: ssl.get_server_certificate(address) != before, "the new certificate is used")
 """
 
@@ -50,26 +50,39 @@ def has_namespaces() -> bool:
     return subprocess.run(firewall, check=False, capture_output=True).returncode == 0
 
 
+def on(server: int, text: str) -> str:
+    return f"on {server} {shlex.quote(text)}"
+
+
 def steps() -> list[str]:
-    """The page's blocks as commands: files are written where they belong, and each node is started as the first is.
-    The application comes last, because it kills a node."""
-    commands = [f"read -r SLACK_URL < <({sys.executable} -c {shlex.quote(SLACK)} 2>&1)"]
+    """The page's blocks as commands on their servers. Then the third is lost and replaced, and all are upgraded. The
+    application comes last, because it kills a node."""
+    commands = [f"read -r SLACK_URL < <({sys.executable} -c {shlex.quote(SLACK)} 2>&1); export SLACK_URL"]
     application = []
     for language, path, text in FENCE.findall(PAGE):
+        assert not path.startswith("/etc/tribe") and ("tribe init" not in text or len(text.splitlines()) == 4)
         if path:
             commands.append(f"cat > {path} <<'FILE'\n{text}FILE\n")
-        elif language == "sh" and "enable --now tribe@n1" in text:
-            commands += [text.replace("n1", node) for node in ("n1", "n2", "n3")]
+        elif "--join" in text:
+            third = on(3, text.replace("n2", "n3").replace("tribe2", "tribe3"))
+            commands += [on(2, text), third]
         elif language == "sh":
-            commands.append(text)
+            commands.append(on(1, text))
         elif language == "python":
-            application.append(f"env $(cat /etc/tribe/app.env) {sys.executable} -c {shlex.quote(text + CHECKS)}")
+            program = shlex.quote(text + CHECKS)
+            application.append(on(1, f"env $(cat /etc/tribe/app.env) {sys.executable} -c {program}"))
+    replacement = [
+        # A URL that is typed gets no token from admin.env.
+        on(1, "! tribe status --url https://tribe1.example.com:8443"),
+        on(1, "tribe cache set kept 'before the loss'"), "kill -9 $(cat $WORLD/n3.pid); mv $WORLD/server3 $WORLD/lost",
+        "rm $WORLD/n3.pid", third, on(3, "tribe status --wait all --timeout 2m; tribe cache get kept")]
     upgrade = FENCE.search(OPERATIONS.partition("### Restart and upgrade")[2])[3]
-    return [*commands, "cd $WORLD; touch tribe_0.1.1_amd64.deb; echo UPGRADE", upgrade, *application]
+    return [*commands, *replacement, "cd $WORLD; touch tribe_0.1.1_amd64.deb; echo UPGRADE", on(1, upgrade),
+            *application]
 
 
 @pytest.mark.skipif(not has_namespaces(), reason="needs namespaces")
-def test_the_page_sets_up_a_cluster_that_works_alerts_backs_up_upgrades_and_survives_a_node(tmp_path: Path):
+def test_the_page_sets_up_a_cluster_that_works_alerts_backs_up_upgrades_and_survives_a_server(tmp_path: Path):
     script = "\n".join([f". {WORLD}", *steps()])
     result = subprocess.run(
         ["unshare", "--mount", "--net", "--pid", "--fork", "--kill-child", "--mount-proc", "bash", "-ec", script],
@@ -79,8 +92,9 @@ def test_the_page_sets_up_a_cluster_that_works_alerts_backs_up_upgrades_and_surv
     output = result.stdout + result.stderr
     assert result.returncode == 0, output
     set_up, _, upgrade = result.stdout.partition("UPGRADE")
-    assert "all is well" in set_up and upgrade.count("all is well") == 3, output
+    assert set_up.count("all is well") == 2 and upgrade.count("all is well") == 3, output
+    assert "before the loss" in set_up
     assert (tmp_path / "sent").read_text() == "send_mail\n"
     assert "test" in (tmp_path / "slack").read_text().lower()
     [backup] = tmp_path.glob("backups/tribe/*.backup")
-    subprocess.run([TRIBE, "backup", "--check", backup], check=True, capture_output=True)
+    assert b"cacheEntries" in subprocess.check_output([TRIBE, "backup", "--check", "--json", backup])

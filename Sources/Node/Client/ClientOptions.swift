@@ -5,14 +5,15 @@ import Reactor
 package struct ClientOptions: ParsableArguments {
     @Option(
         help: ArgumentHelp(
-            "The node to ask, or several with commas between. (default: TRIBE_URL, else http://127.0.0.1:8080)",
+            "The node to ask, or several with commas between. (default: TRIBE_URL, else the URL and token in "
+                + "/etc/tribe/admin.env, else http://127.0.0.1:8080)",
             discussion: "The token comes from TRIBE_TOKEN, trusted certificates from the file named by TRIBE_CA_FILE.",
             valueName: "url"))
     var url: String?
 
     @Option(
         help: ArgumentHelp(
-            "How long to wait: 500ms, 5s. (default: 5s; drain: 5m; import, status --wait: 30s; "
+            "How long to wait: 500ms, 5s. (default: 5s; drain: 5m; import, export, status --wait: 30s; "
                 + "worker: no limit for a job)",
             valueName: "duration"))
     var timeout: String?
@@ -25,8 +26,11 @@ package struct ClientOptions: ParsableArguments {
     package init() {}
 
     package func client() throws -> NodeClient {
-        var client = NodeClient(base: url ?? Self.variable("TRIBE_URL") ?? Self.urlDefault)
-        client.token = Self.variable("TRIBE_TOKEN")
+        let named = url ?? Self.variable("TRIBE_URL")
+        // The admin token must not follow a URL that was typed for another cluster.
+        let file = named == nil ? AdminFile() : nil
+        var client = NodeClient(base: named ?? file?["TRIBE_URL"] ?? Self.urlDefault)
+        client.token = Self.variable("TRIBE_TOKEN") ?? file?["TRIBE_TOKEN"]
         client.certificatesFile = Self.variable("TRIBE_CA_FILE")
         if let timeout { client.timeout = try Self.milliseconds(timeout, of: "--timeout") }
         return client

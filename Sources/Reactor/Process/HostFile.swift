@@ -34,7 +34,18 @@ package enum HostFile {
     }
 
     /// The group `tribe`, if this machine has one.
-    package static let serviceGroup: UInt32? = unsafe getgrnam("tribe")?.pointee.gr_gid
+    private static let serviceGroup: UInt32? = unsafe getgrnam("tribe")?.pointee.gr_gid
+
+    package static func share(_ path: String, mode: UInt32) throws(Fault) {
+        guard unsafe chmod(path, mode) == 0 else { throw fault(path) }
+    }
+
+    /// Lets the group `tribe` read a private file of root. Another user's file stays private, for that user's own node.
+    package static func shareWithService(_ path: String) throws(Fault) {
+        guard geteuid() == 0, let serviceGroup else { return }
+        guard unsafe chown(path, 0, serviceGroup) == 0 else { throw fault(path) }
+        try share(path, mode: 0o440)
+    }
 
     /// The path at the end of a chain of symbolic links. No file needs to be there yet.
     package static func resolvingLinks(_ start: String) throws(Fault) -> String {

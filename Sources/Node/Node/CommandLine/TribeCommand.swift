@@ -12,6 +12,7 @@ struct TribeCommand: ParsableCommand {
             EXAMPLES
               tribe dev                          one node on 127.0.0.1:8080 and :6380, in memory only
               tribe demo                         a cluster of three nodes on this machine, to try things out
+              tribe init shop HOST1 HOST2 HOST3  settings and secrets for three servers
               tribe start --node n1              a node of the cluster described in cluster.json
               tribe config check cluster.json    find mistakes in the settings
               tribe status                       the state of the cluster
@@ -29,7 +30,7 @@ struct TribeCommand: ParsableCommand {
             """,
         version: TribeVersion.text,
         subcommands: [
-            DevCommand.self, DemoCommand.self, StartCommand.self, StatusCommand.self, TopCommand.self,
+            DevCommand.self, DemoCommand.self, InitCommand.self, StartCommand.self, StatusCommand.self, TopCommand.self,
             MetricsCommand.self, PartitionsCommand.self, CacheCommand.self, BreakersCommand.self, AlertsCommand.self,
             JobsCommand.self, QueuesCommand.self, SchedulesCommand.self, WorkerCommand.self,
             RedisCommand.self, ImportCommand.self, ExportCommand.self,

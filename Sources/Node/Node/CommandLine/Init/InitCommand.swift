@@ -1,0 +1,106 @@
+import ArgumentParser
+import Client
+import Cluster
+import Reactor
+import Settings
+
+/// `tribe init`: the settings and secrets of a production cluster, on its first server and on the others.
+struct InitCommand: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "init",
+        abstract: "Write the settings, secrets and tokens of a new cluster.",
+        discussion: """
+            Run it as root on the first host, and with --join on each other one. It checks everything before it \
+            writes. The only file that it replaces is the package's own cluster.json, whose node it stops first. See \
+            docs/production.md.
+
+            EXAMPLES
+              tribe init shop a.example.com b.example.com c.example.com
+              ssh a.example.com cat /etc/tribe/join.json | tribe init --join - --node n2
+            """)
+
+    @Argument(help: "Name of the cluster.")
+    var cluster: String?
+
+    @Argument(help: "DNS names of the servers, this one first. They become n1, n2 and so on.")
+    var hosts: [String] = []
+
+    @Option(help: ArgumentHelp("File with the URL of a Slack webhook for alerts.", valueName: "file"))
+    var slackWebhookFile: String?
+
+    @Option(help: ArgumentHelp("The setting listen: 0.0.0.0 for servers behind NAT.", valueName: "address"))
+    var listen: String?
+
+    @Option(help: ArgumentHelp("The join.json of the first server, or - for standard input.", valueName: "file"))
+    var join: String?
+
+    @Option(help: ArgumentHelp("With --join: the id of this server's node.", valueName: "id"))
+    var node: String?
+
+    @Option(help: ArgumentHelp("Where to write.", valueName: "folder"))
+    var dir = AdminFile.folder
+
+    private static let inputBytesMax = 1 << 20
+
+    func validate() throws {
+        let repeated = Dictionary(grouping: hosts) { $0.lowercased() }.first { $0.value.count > 1 }?.key
+        let faults = [
+            (join == nil && hosts.isEmpty, "Name the cluster and its hosts, or give --join."),
+            ((join == nil) != (node == nil), "Give --join and --node together."),
+            (join != nil && (cluster ?? slackWebhookFile ?? listen) != nil, "--join takes only --node and --dir."),
+            // Otherwise a forgotten name would make a cluster without its first server.
+            (cluster?.contains(".") == true, "Begin with a name for the cluster that has no dots, such as shop."),
+            (repeated != nil, "The host \(repeated ?? "") stands twice: name each server once."),
+            (dir.isEmpty, "--dir is empty: name a folder."),
+        ]
+        if let fault = faults.first(where: \.0) { throw ValidationError(fault.1) }
+    }
+
+    func run() throws {
+        try reportingFailures {
+            do {
+                let files = try join.map { try ServerFiles(join: Self.read($0)) } ?? draw()
+                let settings = try ServerFolder.check(files, node: node ?? "n1")
+                try ServerFolder(path: dir).fill(with: files)
+                HostProcess.writeToStandardOutput(nextSteps(settings) + (join == nil ? advice(files) : ""))
+            } catch let fault as HostFile.Fault {
+                throw CommandFailure(kind: .usage, message: "nothing was written: \(fault)")
+            }
+        }
+    }
+
+    private static func read(_ path: String) throws -> [UInt8] {
+        try HostFile.text(of: path == "-" ? "/dev/stdin" : path, bytesMax: inputBytesMax, [])
+    }
+
+    private func draw() throws -> ServerFiles {
+        let slack = try slackWebhookFile.map { path in
+            String(decoding: try Self.read(path), as: UTF8.self).split(whereSeparator: \.isWhitespace).joined(
+                separator: " ")
+        }
+        return ServerFiles(cluster: cluster ?? "", hosts: hosts, listen: listen, slackURL: slack)
+    }
+
+    private func nextSteps(_ settings: NodeSettings) -> String {
+        var text = "Wrote the settings and secrets of \(settings.cluster) to \(dir).\n"
+        for member in settings.roster where join == nil || member == settings.ownNode {
+            text += "\nOn \(member.host):\n"
+            if member != settings.ownNode {
+                text += "  ssh \(hosts[0]) cat \(dir)/join.json | tribe init --join - --node \(member.id)\n"
+            }
+            text += "  certbot certonly --standalone -d \(member.host) --deploy-hook /usr/lib/tribe/new-certificate\n"
+            text += "  systemctl enable --now tribe@\(member.id) tribe-backup.timer\n"
+        }
+        return text + "\nWhen all have started:\n  tribe status --wait all\n"
+    }
+
+    private func advice(_ files: ServerFiles) -> String {
+        """
+
+        The application's variables, also in \(dir)/app.env:
+        \(files[.app] ?? "")
+        The Upstash URL leads to database 8. It is durable and evicts nothing, so give cached values a time to live.
+        \(files[.slack] == nil ? "Alerts only reach the log until you give them a target: see docs/alerts.md.\n" : "")
+        """
+    }
+}

@@ -1,0 +1,101 @@
+import Client
+import JobsAPI
+import Reactor
+import Web
+
+/// The files that all servers of a new cluster share. Nothing here touches the disk.
+struct ServerFiles {
+    /// In the order of writing: a node acts on cluster.json, so that comes last.
+    enum Name: String, CaseIterable {
+        case secret, slack
+        case pushKeys = "push.keys"
+        case tokens = "tokens.json"
+        case app = "app.env"
+        case admin = "admin.env"
+        case join = "join.json"
+        case settings = "cluster.json"
+    }
+
+    private var texts: [Name: String] = [:]
+
+    private static let httpPort = 8_443
+
+    /// Draws new secrets.
+    init(cluster: String, hosts: [String], listen: String?, slackURL: String?) {
+        var random = SystemRandom()
+        let (app, admin) = (TokenOptions.makeToken(using: &random), TokenOptions.makeToken(using: &random))
+        let roles: [RoleName] = [.read, .write, .jobs, .scripts]
+        let entries = [("app", app, roles), ("admin", admin, roles + [.admin])].map { name, token, roles in
+            TokenEntry(name: name, digest: SHA256Digest(of: token.utf8.span), roles: roles).line
+        }
+        let secret: [UInt8] = (0..<32).map { _ in random.next() }
+        let key = PushKeys.random().texts[0]
+        let urls = hosts.map { "https://\($0.contains(":") ? "[\($0)]" : $0):\(Self.httpPort)" }
+        texts[.secret] = String(decoding: Hex.encode(secret.span), as: UTF8.self) + "\n"
+        texts[.slack] = slackURL.map { $0 + "\n" }
+        texts[.pushKeys] = key + "\n"
+        texts[.tokens] = "[\n\(entries.joined(separator: ",\n"))\n]\n"
+        texts[.admin] = "TRIBE_URL=\(urls.joined(separator: ","))\nTRIBE_TOKEN=\(admin)\n"
+        texts[.app] = """
+            TRIBE_URL=\(urls.joined(separator: ","))
+            TRIBE_TOKEN=\(app)
+            TRIBE_SIGNING_KEY=\(key)
+            UPSTASH_REDIS_REST_URL=\(urls[0])/db/8
+            UPSTASH_REDIS_REST_TOKEN=\(app)
+
+            """
+        texts[.settings] = Self.settings(cluster, hosts, listen: listen, hasSlack: slackURL != nil)
+    }
+
+    /// Takes only known names, so join.json cannot place a file anywhere else.
+    init(join bytes: [UInt8]) throws(CommandFailure) {
+        let fault = CommandFailure(
+            kind: .usage, message: "this is not a whole join.json: pass /etc/tribe/join.json of the first server")
+        guard let document = try? JSONDocument(bytes), var members = document.root.members else { throw fault }
+        while let member = members.next() {
+            guard let name = member.name.string.flatMap(Name.init), name != .join, let text = member.value.string else {
+                throw fault
+            }
+            texts[name] = text
+        }
+        guard Set(Name.allCases).subtracting(texts.keys).isSubset(of: [.slack, .join]) else { throw fault }
+    }
+
+    subscript(name: Name) -> String? {
+        guard name == .join else { return texts[name] }
+        var json = JSONWriter()
+        json.object { json in
+            for name in Name.allCases { if let text = texts[name] { json.member(name.rawValue, text) } }
+        }
+        return String(decoding: json.bytes, as: UTF8.self) + "\n"
+    }
+
+    /// Laid out for the person who will edit it.
+    private static func settings(_ cluster: String, _ hosts: [String], listen: String?, hasSlack: Bool) -> String {
+        let nodes = hosts.enumerated().map { place, host in
+            #"        {"id": "n\#(place + 1)", "host": \#(quoted(host)), "#
+                + #""peer": 7400, "http": \#(httpPort), "resp": 6380}"#
+        }
+        let members: [String?] = [
+            #""cluster": \#(quoted(cluster))"#,
+            // The package's single node has run with generation 1, and n1 may find its roster on the disk.
+            #""generation": 2"#,
+            "\"nodes\": [\n\(nodes.joined(separator: ",\n"))\n    ]",
+            listen.map { #""listen": \#(quoted($0))"# },
+            #""secretFile": "secret""#,
+            #""tokensFile": "tokens.json""#,
+            #""tls": {"cert": "cert.pem", "key": "key.pem"}"#,
+            #""jobs": {"push": {"keysFile": "push.keys"}}"#,
+            hasSlack ? #""alerts": {"slackWebhookFile": "slack"}"# : nil,
+            #""cache": {"memory": "50%", "snapshot": {"every": "15m"}}"#,
+            #""groups": {"durable": true}"#,
+        ]
+        return "{\n    " + members.compactMap(\.self).joined(separator: ",\n    ") + "\n}\n"
+    }
+
+    private static func quoted(_ text: String) -> String {
+        var json = JSONWriter()
+        json.string(text)
+        return String(decoding: json.bytes, as: UTF8.self)
+    }
+}

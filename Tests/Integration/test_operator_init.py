@@ -1,0 +1,68 @@
+"""`tribe init` with `--dir`. test_production_page.py starts the cluster that it makes."""
+import json
+import shutil
+import subprocess
+from pathlib import Path
+
+import pytest
+from certificates import Certificate
+from cluster import tribe
+from servers import REPOSITORY, TRIBE
+
+HOSTS = ["a.example.com", "b.example.com", "2001:db8::3"]
+
+
+def init(folder: Path, *words: str, text: str = "") -> subprocess.CompletedProcess:
+    return subprocess.run([TRIBE, "init", *words, "--dir", folder], input=text, capture_output=True, encoding="utf-8",
+                          timeout=60, check=False)
+
+
+def files(folder: Path) -> dict:
+    return {file.name: (file.read_text(), file.stat().st_mode & 0o777) for file in folder.iterdir()}
+
+
+def test_a_server_that_joins_gets_the_same_private_files(tmp_path):
+    first, second = tmp_path / "first", tmp_path / "second"
+    made = init(first, "shop", *HOSTS, "--listen", "::", "--slack-webhook-file", "-",
+                text="\ufeffhttps://hooks.example.com/x \r\n")
+    assert (first / "app.env").read_text() in made.stdout and "--node n3" in made.stdout, made
+    assert (first / "admin.env").read_text().split("=")[-1] not in made.stdout
+    joined = init(second, "--join", "-", "--node", "n2", text=(first / "join.json").read_text())
+    assert "-d b.example.com" in joined.stdout and "tribe@n1" not in joined.stdout and files(second) == files(first)
+    modes = {name: mode for name, (_, mode) in files(first).items()}
+    assert [modes.pop(name) for name in ("cluster.json", "admin.env", "app.env", "join.json")] == [0o644] + [0o600] * 3
+    assert len(modes) == 4 and set(modes.values()) <= {0o600, 0o440}
+    settings = json.loads((second / "cluster.json").read_text())
+    assert settings["groups"]["durable"] and settings["cache"]["snapshot"] and settings["listen"] == "::"
+    Certificate(second)
+    assert tribe("config", "check", str(second / "cluster.json"), "--node", "n2").returncode == 0
+
+
+@pytest.mark.parametrize("words, cure", [
+    ("shop a.example.com A.example.com", "name each server once"), ("shop", "its hosts"),
+    ("a.example.com b.example.com", "a name for the cluster"), ("shop https://a.example.com", "a name that others"),
+    ('sh"op a', "letters"), ("shop a --slack-webhook-file -", "URL of the webhook"),
+    ("shop a --listen a", "IP address"),
+    ("--join -", "--node"), ("--join - --node n2", "join.json of the first"), ("shop --join - --node n2", "only")])
+def test_bad_input_names_the_cure_and_writes_nothing(tmp_path, words, cure):
+    refused = init(tmp_path / "etc", *words.split())
+    assert refused.returncode == 2 and cure in refused.stderr and not files(tmp_path), refused
+
+
+def test_a_damaged_join_file_or_an_unknown_node_is_refused(tmp_path):
+    init(tmp_path / "first", "shop", *HOSTS)
+    whole = json.loads((tmp_path / "first/join.json").read_text())
+    for node, more, words in [("n4", {}, "n1, n2, n3"), ("n2", {"../other": "x"}, "not a whole"),
+                              ("n2", {"tokens.json": "["}, "tokens.json")]:
+        assert words in init(tmp_path / "second", "--join", "-", "--node", node, text=json.dumps(whole | more)).stderr
+    assert [file.name for file in tmp_path.iterdir()] == ["first"]
+
+
+def test_only_the_settings_of_the_package_are_replaced(tmp_path):
+    packaged = REPOSITORY / "scripts/deploy/debian/cluster.json"
+    (tmp_path / "cluster.json").write_text(packaged.read_text().replace("15m", "5m"))
+    assert "already has cluster.json" in init(tmp_path, "shop", *HOSTS).stderr and len(files(tmp_path)) == 1
+    shutil.copy(packaged, tmp_path)
+    assert init(tmp_path, "shop", *HOSTS).returncode == 0
+    before = files(tmp_path)
+    assert "move them away" in init(tmp_path, "shop", *HOSTS).stderr and files(tmp_path) == before
