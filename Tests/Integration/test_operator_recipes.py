@@ -1,0 +1,84 @@
+"""The files of scripts/deploy for Compose, Kubernetes and HAProxy."""
+import http.client
+import json
+import os
+import re
+import shutil
+import subprocess
+
+import pytest
+from certificates import Certificate
+from cluster import tribe
+from job_clusters import planned
+from resp_client import RESPConnection
+from servers import REPOSITORY, TRIBE, Server, free_port
+from waiting import wait_until
+
+pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="the recipes are for root")
+DEPLOY = REPOSITORY / "scripts/deploy"
+
+
+@pytest.mark.parametrize("name", ["compose", "kubernetes"])
+def test_the_settings_for_containers_pass_with_the_secrets_of_the_manual(tmp_path, name):
+    settings = shutil.copytree(DEPLOY / name, tmp_path / name) / "cluster.json"
+    recipe = re.search(r"```sh\n(.*?)```", (REPOSITORY / "docs/containers.md").read_text(), re.DOTALL)[1]
+    printed = subprocess.check_output(["bash", "-ec", f'tribe() {{ {TRIBE} "$@"; }}\n{recipe}'], cwd=settings.parent)
+    assert printed.count(b"TRIBE_TOKEN=") == 2
+    for node in json.loads(settings.read_text())["nodes"]:
+        checked = tribe("config", "check", str(settings), "--node", node["id"], TRIBE_LISTEN="0.0.0.0")
+        assert checked.returncode == 0, checked.stderr
+
+
+class HAProxy(Server):
+    """The shipped file, with this test's addresses and certificates."""
+
+    name = "haproxy"
+
+    def __init__(self, nodes, authority):
+        super().__init__()
+        self.resp_port, self.own = free_port(), Certificate(self.folder, names=("tribe.example.com",))
+        (self.folder / "tribe.pem").write_text(self.own.pem + self.own.key.read_text())
+        changes = {"bind :8443": f"bind 127.0.0.1:{self.port}", "bind :6380": f"bind 127.0.0.1:{self.resp_port}",
+                   "/etc/haproxy": str(self.folder), "/etc/ssl/certs/ca-certificates.crt": str(authority)}
+        for number, node in enumerate(nodes, 1):
+            changes[f"tribe{number}.example.com:8443"] = f"127.0.0.1:{node.port}"
+            changes[f"tribe{number}.example.com:6380"] = f"127.0.0.1:{node.resp_port}"
+        text = (DEPLOY / "haproxy.cfg").read_text()
+        for old, new in changes.items():
+            assert old in text
+            text = text.replace(old, new)
+        (self.folder / "haproxy.cfg").write_text(text)
+
+    def command(self) -> list[str]:
+        return ["/usr/sbin/haproxy", "-db", "-f", str(self.folder / "haproxy.cfg")]
+
+    def ask(self, *words: str) -> tuple[int, bytes]:
+        client = http.client.HTTPSConnection("127.0.0.1", self.port, context=self.own.client(), timeout=30)
+        try:
+            client.request("POST", "/db/8", json.dumps(words), {"Host": "tribe.example.com"})
+            answer = client.getresponse()
+            return answer.status, answer.read()
+        finally:
+            client.close()
+
+    def count_twice(self) -> list[int]:
+        with RESPConnection(self.resp_port, tls=self.own.client()) as redis:
+            return [json.loads(self.ask("INCR", "n")[1])["result"], redis.pipeline([["SELECT", 8], ["INCR", "n"]])[1]]
+
+
+def test_haproxy_serves_both_ports_when_a_node_is_killed_and_none_without_a_majority(tmp_path):
+    files = Certificate(tmp_path, names=tuple(f"tribe{number}.example.com" for number in (1, 2, 3)))
+    with planned(3, tls={"cert": str(files.certificate), "key": str(files.key)}, hostNames=["tribe.example.com"],
+                 groups={"durable": True}) as cluster:
+        for node in cluster.nodes:
+            node.start()
+        assert tribe("status", "--wait", "all", "--url", f"https://127.0.0.1:{node.port}",
+                     TRIBE_CA_FILE=str(files.authority)).returncode == 0
+        with HAProxy(cluster.nodes, files.authority) as proxy:
+            assert [count for _ in range(3) for count in proxy.count_twice()] == [*range(1, 7)]
+            cluster["n1"].kill()
+            assert [proxy.ask("PING")[0] for _ in range(6)] == [200] * 6
+            wait_until(lambda: proxy.ask("GET", "n")[0] == 200, "database 8 has failed over", 30)
+            assert [count for _ in range(3) for count in proxy.count_twice()] == [*range(7, 13)]
+            cluster["n2"].kill()
+            wait_until(lambda: b"No server is available" in proxy.ask("PING")[1], "the last node is left out", 30, 0.2)
