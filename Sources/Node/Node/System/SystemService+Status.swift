@@ -21,9 +21,8 @@ extension SystemService {
 
     var warnings: [String] {
         guard isCertificateEnding else { return [] }
-        return [
-            "has a certificate that ends in \(DurationText.approximate(milliseconds: UInt64(clamping: certificateTime))): renew it"
-        ]
+        let left = DurationText.approximate(milliseconds: UInt64(clamping: certificateTime))
+        return ["has a certificate that ends in \(left): renew it"]
     }
 
     var comparedTexts: [NodeFigures.Compared: String] { settingsKeeper?.contents.map { [.settings: $0] } ?? [:] }
