@@ -63,6 +63,7 @@ def test_only_the_settings_of_the_package_are_replaced(tmp_path):
     (tmp_path / "cluster.json").write_text(packaged.read_text().replace("15m", "5m"))
     assert "already has cluster.json" in init(tmp_path, "shop", *HOSTS).stderr and len(files(tmp_path)) == 1
     shutil.copy(packaged, tmp_path)
-    assert init(tmp_path, "shop", *HOSTS).returncode == 0
+    made = json.loads(init(tmp_path, "shop", *HOSTS, "--json").stdout)
+    assert made["variables"]["TRIBE_SIGNING_KEY"] == (tmp_path / "push.keys").read_text().strip()
     before = files(tmp_path)
     assert "move them away" in init(tmp_path, "shop", *HOSTS).stderr and files(tmp_path) == before

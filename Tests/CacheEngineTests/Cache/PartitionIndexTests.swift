@@ -79,7 +79,8 @@ import Testing
     }
 
     @Test(arguments: [false, true]) func aWalkThatDeletesCrowdsNoSlots(isBackwards: Bool) {
-        var (index, generator) = (PartitionIndex(), SeededRandom(seed: 7))
+        var index = PartitionIndex()
+        var generator = SeededRandom(seed: 7)
         let hashes = (0..<50_000).map { _ in UInt32.random(in: 0 ... .max, using: &generator) }
         for hash in hashes { index.insert(hash, 1) }
         for hash in isBackwards ? hashes.sorted(by: >) : hashes.sorted() {

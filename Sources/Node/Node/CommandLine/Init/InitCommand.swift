@@ -40,6 +40,9 @@ struct InitCommand: ParsableCommand {
     @Option(help: ArgumentHelp("Where to write.", valueName: "folder"))
     var dir = AdminFile.folder
 
+    @Flag(help: "Print the nodes and the application's variables as JSON.")
+    var json = false
+
     private static let inputBytesMax = 1 << 20
 
     func validate() throws {
@@ -62,6 +65,7 @@ struct InitCommand: ParsableCommand {
                 let files = try join.map { try ServerFiles(join: Self.read($0)) } ?? draw()
                 let settings = try ServerFolder.check(files, node: node ?? "n1")
                 try ServerFolder(path: dir).fill(with: files)
+                guard !json else { return printJSON(settings, files) }
                 HostProcess.writeToStandardOutput(nextSteps(settings) + (join == nil ? advice(files) : ""))
             } catch let fault as HostFile.Fault {
                 throw CommandFailure(kind: .usage, message: "nothing was written: \(fault)")
@@ -79,6 +83,17 @@ struct InitCommand: ParsableCommand {
                 separator: " ")
         }
         return ServerFiles(cluster: cluster ?? "", hosts: hosts, listen: listen, slackURL: slack)
+    }
+
+    private func printJSON(_ settings: NodeSettings, _ files: ServerFiles) {
+        Terminal.print { json in
+            json.object("nodes") { json in for member in settings.roster { json.member(member.id.text, member.host) } }
+            json.object("variables") { json in
+                for line in (files[.app] ?? "").split(separator: "\n") {
+                    json.member(String(line.prefix { $0 != "=" }), String(line.drop { $0 != "=" }.dropFirst()))
+                }
+            }
+        }
     }
 
     private func nextSteps(_ settings: NodeSettings) -> String {
