@@ -277,3 +277,12 @@ def test_a_message_lists_its_labels_and_no_parallelism_that_it_was_not_given(sdk
     shown = node.get(f"/v2/messages/{sent.message_id}")
     assert (shown["label"], shown["labels"], shown["rate"], shown.get("parallelism")) == ("b", ["b", "a"], 5, None)
     sdk.message.cancel(sent.message_id)
+
+
+def test_a_preview_in_the_list_of_jobs_is_short_and_keeps_a_redacted_body_hidden(sdk, node, target):
+    label = name()
+    sent = [sdk.message.publish(url=target.url, delay="1h", label=label, **options).message_id
+            for options in [{"body": "é" * 900}] * 11 + [{"body": "hunter2", "redact": {"body": True}}]]
+    jobs = node.get(f"/v1/jobs?tag=label:{label}&with=preview")["items"]
+    assert [job["payloadStart"] for job in jobs] == ['"REDACTED"'] + ['"' + "é" * 199] * 11
+    sdk.message.cancel_many(sent)

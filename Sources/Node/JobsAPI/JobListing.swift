@@ -14,8 +14,14 @@ struct JobListing: Sendable {
     private let search: JobSearch
     /// Whether items have `lastError`. Without it, no payload or error is read.
     private let showsErrors: Bool
+    private let showsPayloads: Bool
 
     private static let limitDefault = 100
+    /// Unicode scalars of `payloadStart`.
+    private static let previewLength = 200
+    /// Previews read whole jobs, so many at once, and end after so many bytes.
+    private static let previewBatch = 10
+    private static let previewBytesMax = 4 << 20
 
     static let handle: APIRoute.Handler = { service, exchange, _ in
         let call = JobCall(service, exchange)
@@ -23,7 +29,8 @@ struct JobListing: Sendable {
         var query = QueryFields(head.query)
         let filter = JobFilter(reading: &query)
         let text = query.text("search", max: JobLimits.nameBytesMax)
-        let showsErrors = query.word("with", of: [("lastError", true)]) ?? (text != nil)
+        let showsPayloads = query.word("with", of: [("lastError", false), ("preview", true)])
+        let showsErrors = showsPayloads != nil || text != nil
         let limit = query.integer("limit", in: 1...JobLimits.rowsPerPageMax) ?? limitDefault
         let cursor = query.bytes("cursor")
         guard query.finish(exchange) else { return }
@@ -37,7 +44,7 @@ struct JobListing: Sendable {
         guard cursor == nil || search.position != nil else {
             return exchange.respond(.badCursor, "This cursor belongs to another cluster or another search.")
         }
-        JobListing(call: call, search: search, showsErrors: showsErrors).gather()
+        JobListing(call: call, search: search, showsErrors: showsErrors, showsPayloads: showsPayloads == true).gather()
     }
 
     private struct Page: Sendable {
@@ -85,18 +92,38 @@ struct JobListing: Sendable {
         }
         if missing.count == pages.count { return missing.refuse(call) }
         let (jobs, next) = merging.page(limit: search.limit)
-        call.answer { json in
-            json.array("items") { json in
-                for job in jobs where call.permits(job.queue) {
-                    json.object { json in
-                        job.write(to: &json)
-                        searched[job.id]?.writeLastError(to: &json)
+        call.perform { [searched, missing] in
+            let permitted = jobs.filter { call.permits($0.queue) }
+            let previews = showsPayloads ? await previews(of: permitted.map(\.id)) : [:]
+            call.answer { json in
+                json.array("items") { json in
+                    for job in permitted {
+                        json.object { json in
+                            job.write(to: &json)
+                            searched[job.id]?.writeLastError(to: &json)
+                            if let text = previews[job.id] { json.member("payloadStart", text) }
+                        }
                     }
                 }
+                json.member("next", orNull: next?.text(of: search, call.node.sharedCursorSecret))
+                missing.write(to: &json)
             }
-            json.member("next", orNull: next?.text(of: search, call.node.sharedCursorSecret))
-            missing.write(to: &json)
         }
+    }
+
+    /// Asks job by job, which leaders of every release can answer.
+    private func previews(of ids: [JobID]) async -> [JobID: String] {
+        var (previews, rest, bytes): ([JobID: String], _, _) = ([:], ids[...], 0)
+        while !rest.isEmpty, bytes < Self.previewBytesMax, call.exchange.isAnswerable {
+            let queries = rest.prefix(Self.previewBatch).map { (JobQuery.job($0), $0.home) }
+            rest = rest.dropFirst(queries.count)
+            for case .answer(.job(let job)) in await call.jobs.ask(queries, time: call.time) {
+                bytes += job.payload.count + (job.result?.count ?? 0)
+                let text = String(decoding: job.plan.shown(job.payload).prefix(4 * Self.previewLength), as: UTF8.self)
+                previews[job.summary.id] = String(text.unicodeScalars.prefix(Self.previewLength))
+            }
+        }
+        return previews
     }
 }
 

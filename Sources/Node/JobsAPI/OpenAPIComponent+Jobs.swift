@@ -161,12 +161,13 @@ extension OpenAPIComponent {
 
     static let jobSummarySchema = Schema.object(
         summary + [
+            .optional("payloadStart", .string, "With preview: 200 characters of the payload, until 4 MiB are read."),
             .optional(
                 "lastError", .nullable(.object(Array(error.prefix(2)))),
                 """
                 In lists that ask for it: why a dead or retrying job last failed, shortened; null for other jobs. \
                 Absent while an older release leads the job's queue.
-                """)
+                """),
         ])
 
     static let jobSchema = Schema.object(

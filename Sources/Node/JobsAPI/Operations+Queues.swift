@@ -21,7 +21,9 @@ extension Operation {
             .query(
                 "search", .string,
                 "Only jobs with this text in their payload or in an error, ignoring the case of A to Z."),
-            .query("with", .words(["lastError"]), "Adds lastError to each job, as search does."),
+            .query(
+                "with", .words(["lastError", "preview"]),
+                "Adds lastError to each job, as search does. preview also adds payloadStart."),
         ] + page,
         answers: [
             Answer(200, "A page; with filters it may be short or empty before the end.", [.json(.component(.jobPage))])
