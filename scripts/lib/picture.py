@@ -95,7 +95,7 @@ def take(cluster: Cluster, seconds: int, file: Path) -> None:
 def main() -> None:
     parser = argparse.ArgumentParser(prog="scripts/picture", description=__doc__)
     parser.add_argument("--seconds", type=int, default=480, help="how long the shop runs first (default: 480)")
-    parser.add_argument("--output", type=Path, default=Path("scripts/lib/dashboard.png"), help="the PNG to write")
+    parser.add_argument("--output", type=Path, default=Path("docs/dashboard.png"), help="the PNG to write")
     options = parser.parse_args()
     cluster = Cluster(3, settings={"cluster": "shop"})
     try:

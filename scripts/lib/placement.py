@@ -1,10 +1,10 @@
 """Placement, written a second time: which nodes own which partition, by the plainest code that does it.
 
-It shares nothing with Sources/Cluster/Cluster but what docs/cluster.md says. The vectors of the Swift tests come from
-here, so the two check each other:
+It shares nothing with Sources/Cluster/Cluster but what docs/internals/cluster.md says. The vectors of the Swift tests
+come from here, so the two check each other:
 
     python3 scripts/lib/placement.py vectors > Tests/ClusterTests/Vectors/placement.json
-    python3 scripts/lib/placement.py example       the worked example of docs/cluster.md
+    python3 scripts/lib/placement.py example       the worked example of docs/internals/cluster.md
 
 Needs libxxhash, which Tribe needs too.
 """

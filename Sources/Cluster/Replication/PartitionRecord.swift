@@ -106,7 +106,7 @@ package struct PartitionRecord: Hashable, Sendable {
     /// Without `base` the comparison has cycles: a node that slept through a whole reign beats the partial one that
     /// followed it, which beats that dead reign, which beats the sleeper. With the number of the reign alone it still
     /// has: an edit that a dead primary's last one has struck copies from beats the partial reign that followed the
-    /// last one. See docs/replication.md.
+    /// last one. See docs/internals/replication.md.
     ///
     /// - Parameter isAlive: whether the node lives, in the same start.
     /// - Parameter order: all roster nodes by placement; a node that is not among them comes last.

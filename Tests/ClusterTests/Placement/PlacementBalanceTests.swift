@@ -3,7 +3,7 @@ import Foundation
 import TestSupport
 import Testing
 
-/// How full the fullest nodes are, and what moves. The tables of docs/cluster.md are printed by
+/// How full the fullest nodes are, and what moves. The tables of docs/internals/cluster.md are printed by
 /// `TRIBE_PLACEMENT_FIGURES=1 swift test -c release -Xswiftc -enable-testing --filter placementFigures`.
 struct PlacementBalanceTests {
     @Test(arguments: [2, 3, 4, 5, 10, 20, 50], [1, 2, 3])

@@ -20,8 +20,8 @@ package struct ClusterConfiguration: Sendable {
 ///
 /// It decides nothing. Inputs wait in `inbox` in order; each is given to the core that it is for, and what that core
 /// directs is done, or becomes the input of another. A further core (Raft) is one more property, one more case of
-/// `Input`, and its directives in `+Directives`; see docs/simulation.md. The replicas of the cache have a loop of their
-/// own, `CacheNode`.
+/// `Input`, and its directives in `+Directives`; see docs/internals/simulation.md. The replicas of the cache have a
+/// loop of their own, `CacheNode`.
 package struct ClusterProcess: SimulatedProcess {
     /// What waits to be handled, by the core it is for.
     enum Input {

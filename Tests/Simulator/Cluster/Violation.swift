@@ -7,7 +7,7 @@ package struct Violation: Hashable, Sendable, CustomStringConvertible {
     package var description: String { "\(time): \(invariant.rawValue): \(text)" }
 }
 
-/// What must hold in every run. The names are those of docs/simulation.md.
+/// What must hold in every run. The names are those of docs/internals/simulation.md.
 package enum Invariant: String, CaseIterable, Sendable {
     /// Nodes with the same roster and the same members present have the same placement.
     case equalTables = "equal tables for equal inputs"

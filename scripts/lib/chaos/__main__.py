@@ -1,7 +1,7 @@
 """scripts/chaos [NAME...] [--short]: plays scenarios on real nodes and judges what a recording client was answered.
 
-Without a name all of them. Results are printed and, without --short, noted in docs/chaos.md. Exits with 1 if a
-check failed; what this machine does not allow is reported as not shown.
+Without a name all of them. Results are printed and, without --short, noted in docs/internals/chaos.md. Exits with 1 if
+a check failed; what this machine does not allow is reported as not shown.
 """
 import argparse
 import importlib
@@ -40,7 +40,7 @@ SCENARIOS = {
 def parse_arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="scripts/chaos", description=__doc__.partition("\n")[0])
     parser.add_argument("names", nargs="*", metavar="NAME", help=f"scenarios, of {', '.join(SCENARIOS)} (all)")
-    parser.add_argument("--short", action="store_true", help="fewer rounds; docs/chaos.md stays as it is")
+    parser.add_argument("--short", action="store_true", help="fewer rounds; docs/internals/chaos.md stays as it is")
     arguments = parser.parse_args()
     if unknown := set(arguments.names) - SCENARIOS.keys():
         parser.error(f"no such scenario: {', '.join(sorted(unknown))} (there are {', '.join(SCENARIOS)})")
@@ -69,7 +69,7 @@ def main() -> int:
         verdict = "passed" if verdicts[name] else "FAILED"
         print(f"== {name}: {verdict} in {time.monotonic() - began:.0f} s\n\n{section}\n", flush=True)
         if not arguments.short:
-            report.write_result("chaos.md", name, verdicts[name], text)
+            report.write_result("internals/chaos.md", name, verdicts[name], text)
     return 0 if all(verdicts.values()) else 1
 
 

@@ -22,8 +22,8 @@ package struct ExchangeMessage: Hashable, Sendable {
     package let content: Range<Int>
 }
 
-/// Encodes forwarded requests and their answers; docs/peer-protocol.md has the layout. A frame holds any number of
-/// them.
+/// Encodes forwarded requests and their answers; docs/internals/peer-protocol.md has the layout. A frame holds any
+/// number of them.
 ///
 /// Any bytes decode to messages or to a fault.
 package enum ExchangeCodec {
