@@ -1,0 +1,52 @@
+# Builds the packages and the image for a tag such as v0.2.0, and keeps them as artifacts of the run.
+name: Release
+
+on:
+  push:
+    tags: ["v*"]
+
+permissions:
+  contents: read
+
+jobs:
+  packages:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 45
+    container: swift:6.3-bookworm
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - name: Install the build tools
+        run: |
+          apt-get update -qq
+          apt-get install -y -qq --no-install-recommends binutils dpkg-dev
+          scripts/install build
+      - run: scripts/package
+      - name: Check that the tag names the program's version
+        run: test "v$(.build/release/tribe --version)" = "$GITHUB_REF_NAME"
+      - uses: actions/upload-artifact@v4
+        with:
+          name: packages
+          path: .build/packages/*
+          include-hidden-files: true
+          if-no-files-found: error
+
+  image:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 45
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - name: Build the image and check its version
+        run: |
+          version=${GITHUB_REF_NAME#v}
+          docker build -f scripts/deploy/Containerfile -t "tribe:$version" .
+          test "$(docker run --rm "tribe:$version" --version)" = "$version"
+          docker save --output "tribe-$version-image.tar" "tribe:$version"
+      - uses: actions/upload-artifact@v4
+        with:
+          name: image
+          path: tribe-*-image.tar
+          if-no-files-found: error
