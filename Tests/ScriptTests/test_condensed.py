@@ -8,13 +8,18 @@ REPORT = "\n\n".join([
     report.verdicts([report.Target("GET", 0.85, 0.95), report.Target("PUT", 1, 1), report.Target("RSS", 3, 4, True)])])
 
 
-def test_figures_and_missed_goals_stay():
-    assert condensed(REPORT, "# Benchmarks\n\nFrom 2 cores of A,\nLinux 7.3.\n\n## HTTP\n").splitlines() == [
-        "2031-02-28, `scripts/bench http`, at `abc1234`.", "",
+def test_figures_stay_and_targets_go():
+    assert condensed(REPORT, "# Benchmarks\n\nFrom 2 cores of A,\nLinux 7.3.\n\n## HTTP\n", "1.2.3").splitlines() == [
+        "2031-02-28, `scripts/bench http`, Tribe 1.2.3.", "",
         "||requests/s|range|p99 ms|", "|-|-:|-:|-:|", "|GET|1,000|±10%|3|", "",
-        "- Met: PUT: 1.00 (≥ 1); RSS: 3.00 (≤ 4)", "- **Missed**: GET: 0.85 (≥ 0.95)"]
+        "|result|measured|", "|-|-:|", "|GET|0.85|", "|PUT|1.00|", "|RSS|3.00|"]
+
+
+def test_the_printed_report_names_a_missed_target():
+    assert "| GET | 0.85 | ≥ 0.95 | **missed** |" in REPORT
 
 
 def test_another_machine_is_named():
     page = "# Benchmarks\n\nFrom 4 cores of B.\n\n## HTTP\n\non 2 cores of A, Linux 7.3"
-    assert condensed(REPORT, page).splitlines()[0] == REPORT.splitlines()[0]
+    assert condensed(REPORT, page, "1.2.3").splitlines()[0] == (
+        "2031-02-28, `scripts/bench http`, on 2 cores of A, Linux 7.3, Tribe 1.2.3.")

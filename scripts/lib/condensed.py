@@ -5,19 +5,21 @@ TABLE = re.compile(r"(?:^\|.*\|$\n?)+", re.MULTILINE)
 GOALS = ["target", "measured", "limit", "verdict"]
 
 
-def condensed(text: str, page: str) -> str:
+def condensed(text: str, page: str, version: str) -> str:
     """`text` is a section from report.py. Its machine is named only if the introduction of `page` names another."""
     introduction = " ".join(page.partition("\n## ")[0].split())
-    origin = re.match(r".*?(, on (.*)\. Revision) `", text)
-    if origin and origin[2] in introduction:
-        text = text.replace(origin[1], ", at", 1)
+    origin = re.match(r".*?(, on (.*)\. Revision `.*?`)", text)
+    if origin:
+        machine = "" if origin[2] in introduction else f", on {origin[2]}"
+        text = text.replace(origin[1], f"{machine}, Tribe {version}", 1)
     return TABLE.sub(lambda table: shortened(table[0]) + "\n", text).rstrip("\n")
 
 
 def shortened(table: str) -> str:
     header, _, *rows = ([cell.strip() for cell in line.split("|")[1:-1]] for line in table.splitlines())
     if header == GOALS:
-        return goals(rows)
+        # Limits and verdicts are for developers, who see them in the printed report.
+        header, rows = ["result", "measured"], [row[:2] for row in rows]
     if "range" in header:
         column = header.index("range")
         for row in rows:
@@ -27,15 +29,6 @@ def shortened(table: str) -> str:
     kept = [column for column, title in enumerate(header) if title != "cores busy"]
     lines = [header, ["-"] + ["-:"] * (len(header) - 1), *rows]
     return "\n".join("|" + "|".join(line[column] for column in kept) + "|" for line in lines)
-
-
-def goals(rows: list[list[str]]) -> str:
-    lines = []
-    for title, verdict in (("Met", "met"), ("**Missed**", "**missed**")):
-        items = [f"{what}: {value} ({limit})" for what, value, limit, found in rows if found == verdict]
-        if items:
-            lines.append(f"- {title}: {'; '.join(items)}")
-    return "\n".join(lines)
 
 
 def number(text: str) -> float:

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from condensed import condensed
-from servers import REPOSITORY
+from servers import REPOSITORY, TRIBE
 
 
 @dataclass
@@ -67,6 +67,11 @@ def revision() -> str:
     return commit.stdout.strip() + ("+" if changes.stdout else "")
 
 
+def version() -> str:
+    """The version of the program that was measured."""
+    return subprocess.run([TRIBE, "--version"], capture_output=True, text=True, check=True).stdout.strip()
+
+
 def write_section(document: str, name: str, text: str):
     """Replaces what stands between the two markers of `name` in a file of docs/, in a shorter form."""
     file = REPOSITORY / "docs" / document
@@ -75,7 +80,7 @@ def write_section(document: str, name: str, text: str):
     _, found_end, after = rest.partition(end)
     if not found_begin or not found_end:
         raise RuntimeError(f"docs/{document} has no markers {begin} and {end}")
-    file.write_text(f"{before}{begin}\n{condensed(text, before)}\n{end}{after}")
+    file.write_text(f"{before}{begin}\n{condensed(text, before, version())}\n{end}{after}")
 
 
 def write_result(document: str, name: str, is_good: bool, text: str):
