@@ -1,0 +1,91 @@
+"""The README's commands and code, as they are written but for the ports, on the nodes that `scripts/run` starts."""
+import json
+import os
+import re
+import shlex
+import subprocess
+
+import pytest
+from expectations import is_served
+from servers import REPOSITORY, TRIBE, Server
+from test_demo import free_range
+from test_shop import ask
+from waiting import wait_until
+
+README = (REPOSITORY / "README.md").read_text()
+RUN, TEST = re.findall(r"(?m)^    (\S+) +#", README)
+# A new block fails here until it has a test.
+INSTALL, CODE, ANY_NODE, SHOP = re.findall(r"```\w*\n(.*?)```", README, re.DOTALL)
+
+STAND_INS = """
+const database = { findTours: async () => ['Bruges'] }
+const mailer = { send: async mail => console.log('mail to', mail.to) }
+const bank = { fetchRates: async () => { throw new Error('the bank is down') } }
+const lastRates = { USD: 1.1 }
+"""
+VISIT = "console.log('page', await (await GET(new Request('http://localhost/tours'))).text())\n"
+
+
+class Terminal(Server):
+    """Commands that keep running. They are ready once they have printed `sign`."""
+
+    name = "readme"
+    start_seconds = 60
+
+    def __init__(self, commands: str, sign: str, folder=REPOSITORY, **variables: str):
+        super().__init__()
+        self.script, self.sign, self.variables = f"cd {shlex.quote(str(folder))}\n{commands}", sign, variables
+
+    def command(self):
+        return ["bash", "-ec", self.script]
+
+    def environment(self):
+        inherited = {name: value for name, value in os.environ.items() if not name.startswith("TRIBE_")}
+        return inherited | {"TMPDIR": str(self.folder)} | self.variables
+
+    def is_ready(self):
+        return self.sign in self.output()
+
+
+@pytest.fixture(scope="module")
+def moved():
+    """Starts the nodes, and gives a function that puts their ports into a text."""
+    http, resp, peer = (free_range(3) for _ in range(3))
+    first = {"808": http, "638": resp}
+    # With TRIBE_BINARY the script builds nothing.
+    with Terminal(f"exec {RUN} --http {http} --resp {resp} --peer {peer}", "ready. Settings", TRIBE_BINARY=str(TRIBE)):
+        wait_until(lambda: all(is_served(http + index) for index in range(3)), "all nodes are ready", 30)
+        yield lambda text: re.sub(r"\b(808|638)([012])\b", lambda port: str(first[port[1]] + int(port[2])), text)
+
+
+def test_it_opens_with_the_two_commands():
+    assert (RUN, TEST) == ("scripts/run", "scripts/test")
+    assert TEST in README.partition("\n## ")[0]
+
+
+def test_the_application_caches_mails_schedules_falls_back_and_is_counted(moved, tmp_path):
+    (tmp_path / "package.json").write_text("{}")
+    (tmp_path / ".npmrc").write_text("audit=false\nupdate-notifier=false\nnoproxy=localhost\ncache=npm-cache\n")
+    (tmp_path / "app.mjs").write_text(STAND_INS + CODE + VISIT)
+    node = moved("http://localhost:8082")
+    with Terminal(moved(INSTALL) + "exec node app.mjs", "page {", tmp_path) as app:
+        assert json.loads(re.search(r"page (.*)", app.output())[1]) == {"tours": ["Bruges"], "rates": {"USD": 1.1}}
+        wait_until(lambda: "mail to ada@example.com" in app.output(), "the mail is sent", 30)
+        wait_until(lambda: ask(f"{node}/v1/cache/top-tours") == (200, ["Bruges"]), "the tours are cached")
+        assert ask(f"{node}/v1/queues/default/schedules/nightly")[1]["timeZone"] == "Europe/Brussels"
+        wait_until(lambda: "bank" in ask(f"{node}/api/admin/circuit-breakers")[1], "the breaker is shared", 30)
+        wait_until(lambda: ask(f"{node}/api/admin/metrics")[1]["metrics"]["requestsPerMinute"], "it is counted", 30)
+
+
+def test_any_node_answers_for_a_key(moved):
+    answers = [subprocess.run(["bash", "-c", line], capture_output=True, text=True, check=True, timeout=30).stdout
+               for line in moved(ANY_NODE).splitlines()]
+    assert answers[1:] == ["hello", "hello\n"]
+
+
+def test_the_shop_mails_a_booking(moved):
+    """Comes last, because the shop has the queue pushed to itself."""
+    with Terminal(f"exec {SHOP}", "circuit-breakers", PORT="0", TRIBE_URL=moved("http://localhost:8080")) as shop:
+        bookings, order, mails = re.search(r"curl (\S+/bookings) -d '(.*)'\n +curl (\S+)\n", shop.output()).groups()
+        assert ask(bookings, json.loads(order))[0] == 201
+        wait_until(lambda: ask(mails)[1], "the mail is sent", 30)
