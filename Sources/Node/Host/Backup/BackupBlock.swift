@@ -1,7 +1,7 @@
 package import Cluster
 import Reactor
 
-/// One block of a backup file. docs/backup.md describes the format, which every later release must read.
+/// One block of a backup file. docs/internals/formats.md describes the format, which every later release must read.
 package enum BackupBlock: Hashable, Sendable {
     case header(BackupHeader)
     case jobs(JobPiece)
