@@ -72,7 +72,7 @@ def test_the_container_has_every_library_that_the_program_loads():
 
 def test_what_the_container_copies_is_there():
     for source in re.findall(r"^COPY (?!--from)(\S+)", CONTAINERFILE, re.MULTILINE):
-        assert (REPOSITORY / source).exists(), source
+        assert any(REPOSITORY.glob(source)), source
 
 
 def test_the_container_keeps_its_data_on_its_volume():

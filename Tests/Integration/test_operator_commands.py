@@ -1,4 +1,5 @@
 """Advice, listings and small commands, as a tired operator reads them."""
+import json
 import os
 from datetime import UTC, datetime
 
@@ -56,3 +57,13 @@ def test_entries_are_invalidated_by_tag_and_prefix(run):
 
 def test_a_test_alert_fails_without_a_target(run):
     assert run("alerts", "test").returncode == 1
+
+
+def test_every_help_text_fits_80_columns_with_its_examples_whole():
+    commands = [json.loads(tribe("--experimental-dump-help").stdout)["command"]]
+    for command in commands:
+        commands += command.get("subcommands", [])
+        words = [*command.get("superCommands", []), command["commandName"]][1:]
+        lines = tribe(*words, "--help", COLUMNS="80").stdout.splitlines()
+        assert max(map(len, lines)) <= 80, words
+        assert {line for line in command.get("discussion", "").splitlines() if line.startswith("  ")} <= set(lines)

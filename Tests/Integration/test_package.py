@@ -108,6 +108,8 @@ def test_the_debian_package_installs_serves_and_goes_but_leaves_its_jobs(debian)
     assert "TribeNodeNotScraped" in (debian / "usr/share/tribe/prometheus/alerts.yml").read_text()
     assert all(os.access(debian / "usr/lib/tribe" / name, os.X_OK) for name in ("backup", "new-certificate"))
     assert len(list(debian.glob("lib/systemd/system/tribe-backup.*"))) == 2
+    pages = set(re.findall(rb"docs/[a-z/-]+\.md", (debian / "usr/bin/tribe").read_bytes()))
+    assert pages and all((debian / "usr/share/doc/tribe" / page.decode()).is_file() for page in pages)
     assert "BEGIN CERTIFICATE" in (debian / "etc/ssl/certs/ca-certificates.crt").read_text()
 
     with serving(debian) as client:

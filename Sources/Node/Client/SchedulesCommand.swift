@@ -104,7 +104,7 @@ extension SchedulesCommand {
             abstract: "Create or replace a schedule, and print its next five times.",
             discussion: """
                 EXAMPLES
-                  tribe schedules set nightly '0 3 * * *' report '{"days":1}' --zone Europe/Brussels
+                  tribe schedules set nightly @daily report '{"days":1}' --zone Europe/Paris
                 """)
 
         @OptionGroup var name: Name

@@ -41,7 +41,7 @@ package enum Terminal {
         HostProcess.writeToStandardOutput(answer.last == end ? answer : answer + [end])
     }
 
-    static let columns = 80
+    package static let columns = 80
 
     /// `label` and behind it the text, broken between words so that it fits.
     static func wrapped(_ text: String, label: String) -> String {

@@ -21,8 +21,8 @@ package struct WorkerCommand: ParsableCommand {
 
             EXAMPLES
               tribe worker --queue mail --exec './send-mail' --timeout 2m
-              tribe worker --queue urgent --queue default --concurrency 4 --exec 'node work.js'
-              tribe worker --queue import --exec 'jq -r .url | xargs curl -fsS' --discard-code 22
+              tribe worker --queue urgent --queue default --concurrency 4 --exec ./work
+              tribe worker --exec 'jq -r .url | xargs curl -fsS' --discard-code 22
               tribe worker --queue mail --exec './send-mail' --until-empty
             """)
 

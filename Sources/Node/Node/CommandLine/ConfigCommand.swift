@@ -70,7 +70,7 @@ struct ConfigCommand: ParsableCommand {
                 not shown.
 
                 EXAMPLES
-                  tribe config show                                   the settings of `tribe dev`
+                  tribe config show        the settings of `tribe dev`
                   tribe config show --config cluster.json --node n1 --origin
                 """)
 

@@ -29,7 +29,7 @@ struct TokenNewCommand: ParsableCommand {
             EXAMPLES
               tribe token new web --roles read,write
               tribe token new mailer --roles jobs --queues 'mail*'
-              tribe token new shop --roles read,write --keys 'shop:*' --rate 100 --burst 200
+              tribe token new web --roles read --keys 'web:*' --rate 100 --burst 200
               tribe token new worker --roles read,write,scripts --database 8
             """)
 
