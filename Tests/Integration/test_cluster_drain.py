@@ -66,7 +66,7 @@ def test_a_drained_node_owns_nothing_serves_on_and_can_be_taken_back(cluster):
     assert readiness(cluster["n2"]) == (503, "draining")
     assert missing(cluster["n2"]) == []
     result = tribe("status", "--url", cluster["n1"].url)
-    assert result.returncode == 1 and "n2 is not ready (serving draining" in result.stdout
+    assert result.returncode == 1 and "n2 is not ready (it is stopping or was drained" in result.stdout
     # Whoever is told to go has nothing to wait for.
     assert tribe("undrain", "n2", "--url", cluster["n3"].url).returncode == 0
     wait_until(lambda: readiness(cluster["n2"]) == (200, "ok"), "n2 is ready again", 30)

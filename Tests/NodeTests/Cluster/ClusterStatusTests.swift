@@ -67,7 +67,7 @@ private func text(_ status: ClusterStatus) -> [UInt8] {
             all[NodeID("n2")!]?.isReady = false
             all[NodeID("n2")!]?.reasons = ["serving draining"]
         }
-        #expect(status.issues == ["n2 is not ready (serving draining)"])
+        #expect(status.issues == ["n2 is not ready (it is stopping or was drained)"])
     }
 
     @Test func anotherRosterIsNamed() throws {

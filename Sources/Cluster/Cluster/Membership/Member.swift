@@ -86,6 +86,18 @@ package struct MemberEvent: Hashable, Sendable {
         case goodbye
         /// The roster has changed.
         case roster
+
+        /// For the log. Event streams have the raw value.
+        package var phrase: String {
+            switch self {
+            case .heard: "it answered"
+            case .silence: "it has not answered in time"
+            case .evidence: "the connection to it broke or was refused"
+            case .rumour: "another node said so"
+            case .goodbye: "it said that it stops"
+            case .roster: "the list of nodes changed"
+            }
+        }
     }
 
     package init(

@@ -38,6 +38,15 @@ package struct ClusterStatus {
 
     private var moving: Int { view.partitions.census?.moving ?? 0 }
 
+    /// The reasons themselves stay as they are, because programs read them.
+    private static func explain(_ reasons: [String]) -> String {
+        let phrases = [
+            "serving draining": "it is stopping or was drained", "joined joining": "it is still looking for the others",
+            "cache filling": "it is still copying the cache",
+        ]
+        return reasons.map { phrases[$0] ?? String($0.trimmingPrefix("joined ")) }.joined(separator: ", ")
+    }
+
     /// What keeps the cluster from being well, one thing each.
     var issues: [String] {
         let snapshot = view.snapshot
@@ -49,7 +58,7 @@ package struct ClusterStatus {
                 if member.state == .alive { issues.append("\(id) did not answer") }
                 continue
             }
-            if !figures.isReady { issues.append("\(id) is not ready (\(figures.reasons.joined(separator: ", ")))") }
+            if !figures.isReady { issues.append("\(id) is not ready (\(Self.explain(figures.reasons)))") }
             issues += figures.issues.map { "\(id) \($0)" }
             if figures.rosterHash != snapshot.roster.hashText {
                 issues.append("\(id) has another roster, of generation \(figures.generation)")

@@ -312,7 +312,7 @@ extension NodeCluster: ClusterObserver {
         let level: Logger.Level = event.state == .suspect || event.state == .unreachable ? .warning : .info
         logger.log(
             level: level, "member \(event.state.phrase)",
-            metadata: ["member": "\(event.id)", "before": "\(event.previous.word)", "cause": "\(event.cause.rawValue)"])
+            metadata: ["member": "\(event.id)", "before": "\(event.previous.word)", "cause": "\(event.cause.phrase)"])
     }
 
     package func condition(_ condition: ClusterCondition, text: String?) {

@@ -358,10 +358,10 @@ extension ProblemEntry {
             remedy: "Retry, or ask for fewer acks while nodes are down.", retryAfter: 2),
         ProblemEntry(
             .noQuorum, 503, "No quorum",
-            meaning: "The node that keeps this queue cannot be reached.",
+            meaning: "Too few nodes can be reached. A queue needs most of the nodes that keep its jobs.",
             remedy: """
-                Retry once that node is back. If it is lost for good, tribe jobs recover restarts its queues without \
-                their jobs.
+                Start the nodes that tribe status names, and retry. If they are lost for good, read about tribe jobs \
+                recover in docs/job-store.md: it can lose jobs.
                 """, retryAfter: 2),
         ProblemEntry(
             .upgradePending, 503, "Upgrade pending",
