@@ -148,3 +148,10 @@ def test_without_a_quorum_nothing_claims_that_there_are_no_jobs(browser, axe):
         text = page.evaluate("document.querySelector('main').textContent")
         assert [claim for claim in ("No jobs", "No completed", "Queues appear", "OK") if claim in text] == []
         judge(page, "jobs-without-quorum")
+
+
+def test_a_job_shows_its_payload_before_its_attempts(browser, node, client):
+    page = open_page(browser, node.port, f"jobs/{bury(client, 'mail', 'ann')}")
+    wait_for_text(page, "Attempts", ".details")
+    headings = "[...document.querySelectorAll('.details h3')].map((heading) => heading.firstChild.data)"
+    assert page.evaluate(headings) == ["Payload", "Attempts"]

@@ -62,9 +62,9 @@ export function jobDetails(job, back, changed) {
           found.tags.map((tag) => h.a({ class: 'tag', key: tag, href: `#/jobs${query({ tag })}` }, tag))
         )
     ),
-    attempts.length > 0 && [h.h3('Attempts'), h.ol({ class: 'attempts' }, attempts.map(attemptItem))],
     h.h3('Payload', h.small(bytes(JSON.stringify(found.payload)?.length ?? 0))),
     valueOf(found.payload),
+    attempts.length > 0 && [h.h3('Attempts'), h.ol({ class: 'attempts' }, attempts.map(attemptItem))],
     found.progress !== undefined && [h.h3('Progress'), valueOf(found.progress)],
     found.result !== undefined && [h.h3('Result'), valueOf(found.result)]
   )
