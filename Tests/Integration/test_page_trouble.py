@@ -52,6 +52,23 @@ def test_a_critical_alert_lowers_the_score_until_it_is_silenced(browser, start_n
     wait_for(page, ".verdict.idle", "Health is unknown")
 
 
+def test_critical_alerts_come_first(browser, start_node):
+    node = start_node()
+    with Connection(node.port) as client:
+        for name, severity in (("a", "warning"), ("b", "critical"), ("c", "warning")):
+            rule = {"summary": f"Trouble {name}", "severity": severity, "series": "tribe_members_missing",
+                    "comparison": "below", "threshold": 1}
+            busy_shop.ask(client, "PUT", f"/api/admin/alerts/rules/{name}", "application/json",
+                          json.dumps(rule).encode())
+    page = open_page(browser, node.port)
+    add_axe(page)
+    for view, items in (("overview", ".verdict li"), ("alerts", ".firing li")):
+        show(page, view)
+        wait_for(page, items, "Trouble c")
+        assert "Trouble b" in page.evaluate(f"document.querySelector('{items}').textContent")
+    judge(page, "alerts/critical")
+
+
 def test_dead_nodes_are_critical_in_every_view_and_their_jobs_are_unknown(browser, start_cluster):
     cluster = start_cluster(3)
     first = cluster["n1"]

@@ -46,6 +46,7 @@ const severities = { critical: ['bad', 'Critical'], warning: ['warn', 'Warning']
 
 function firing() {
   const rows = (list.data?.alerts ?? []).filter((alert) => alert.state === 'firing')
+  rows.sort((a, b) => (b.severity === 'critical') - (a.severity === 'critical'))
   const test = async () => {
     const results = await attempt(async () => (await request('POST', '/api/admin/alerts/test', {})).json())
     if (!results) return
