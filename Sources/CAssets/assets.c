@@ -78,6 +78,9 @@ static const uint8_t views_schedules_js[] = {
 static const uint8_t views_overview_js[] = {
 #embed "../Node/Web/Page/views/overview.js"
 };
+static const uint8_t views_errors_js[] = {
+#embed "../Node/Web/Page/views/errors.js"
+};
 static const uint8_t tribe_ts[] = {
 #embed "../../clients/typescript/dist/tribe.ts"
 };
@@ -112,6 +115,7 @@ static const tribe_asset assets[] = {
     ASSET("views/workers.js", views_workers_js),
     ASSET("views/schedules.js", views_schedules_js),
     ASSET("views/overview.js", views_overview_js),
+    ASSET("views/errors.js", views_errors_js),
     ASSET("tribe.ts", tribe_ts),
     ASSET("tribe-client.tgz", tribe_client_tgz),
 };

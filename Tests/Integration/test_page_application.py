@@ -59,7 +59,8 @@ def test_everybody_can_use_it_and_markup_stays_text(page, port):
            {"kind": "gauge", "name": "balance", "value": -0.25}, {"kind": "timing", "name": "pdf", "value": "800ms"})
     show(page, "application")
     page.wait("document.querySelectorAll('main table').length === 6", "every kind has its table", SECONDS)
-    assert page.evaluate("document.querySelector('main').textContent").count(MARKUP) == 3
+    # Three names in tables, and an error's class, its first line and its full text.
+    assert page.evaluate("document.querySelector('main').textContent").count(MARKUP) == 6
     judge(page, "application")
     assert page.evaluate("[...document.querySelectorAll('.scroll')].every((box) => box.scrollWidth <= box.clientWidth)")
     for series, name, plots in ((f"request:{MARKUP}", "route", 3), ("counter:orders", "counter", 1),
@@ -101,3 +102,23 @@ def test_a_long_list_shows_the_slowest_until_all_are_asked_for(page, port):
     wait_for_routes(page, *routes[:25])
     click(page, "Show all 30")
     wait_for_routes(page, *routes)
+
+
+@pytest.mark.parametrize("view", ["overview", "application"])
+def test_an_error_opens_to_its_full_text(page, port, view):
+    message = f"Cannot read {MARKUP}\n" + "    at render (app/catalogue/page.js:12:7)\n" * 8 + LONG
+    show(page, "jobs")
+    report(port, {"kind": "error", "class": "TypeError", "route": LONG, "message": message},
+           *({"kind": "error", "class": f"Error{number}", "message": "timed out"} for number in range(7)))
+    show(page, view)
+    click(page, "Show all 8 errors")
+    page.wait("document.querySelectorAll('.errors li').length === 8", "all are listed", SECONDS)
+    page.tab_to(lambda name: name.startswith("TypeError"))
+    page.press("Enter")
+    text = "document.querySelector('.errors [open] pre')"
+    page.wait(f"{text}.checkVisibility()", "it is open", SECONDS)
+    judge(page, f"{view}/error")
+    click(page, "Show fewer errors")
+    page.wait("document.querySelectorAll('.errors li').length < 8", "the list is short again", SECONDS)
+    assert page.evaluate(f"{text}.innerText") == message
+    assert page.evaluate("document.querySelectorAll('main img').length") == 0

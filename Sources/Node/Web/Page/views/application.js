@@ -6,6 +6,7 @@ import { ago, count, exact, milliseconds, percent } from '../format.js'
 import { live, page, Resource } from '../live.js'
 import { plot, tableSwitch } from '../plot.js'
 import { button, empty, problem, section, share, state, table } from '../parts.js'
+import { errorList, loadErrors } from './errors.js'
 
 const rowsMax = 25
 /** Milliseconds between two points of a plot, and the least number of points. */
@@ -13,6 +14,7 @@ const step = 10_000
 const pointsMin = 7
 
 let report = null
+let errors = null
 let history = null
 /** The series whose plots are shown, as `/v1/metrics/history` names it. */
 let shown = null
@@ -23,9 +25,11 @@ export const application = {
   title: 'Application',
   open(here) {
     report = new Resource((signal) => get('/v1/metrics/application', signal), 5_000)
+    errors = loadErrors()
     adopt(here)
     return () => {
       report.stop()
+      errors.stop()
       adopt({})
     }
   },
@@ -97,6 +101,7 @@ function tables({ routes, queries, operations, custom }) {
   const gauges = [named('Gauge'), figure('Value', (row) => row.value, amount), figure('Set', (row) => row.time, ago)]
   return [
     sorted('Routes', timed('Route'), of('request', routes), '95%', 'Wrap your handlers in withMetrics.'),
+    errorList(errors),
     sorted('Database', timed('Queries', 'Over 1 s'), database, '95%', 'Call track.query after each query.'),
     sorted('Other services', timed('Service'), of('operation', operations), '95%', 'Call track.operation.'),
     sorted('Timings', timed('Timing', null), of('timing'), '95%'),

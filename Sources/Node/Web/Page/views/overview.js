@@ -1,11 +1,12 @@
 // What needs attention, followed by the main metrics over time.
 
 import { h } from '../dom.js'
-import { get, query } from '../api.js'
-import { ago, bytes, count, exact, milliseconds, percent, plural, span } from '../format.js'
+import { query } from '../api.js'
+import { bytes, count, exact, milliseconds, percent, plural, span } from '../format.js'
 import { live, line, page, perMinute, Resource, timeline } from '../live.js'
 import { plot, tableSwitch } from '../plot.js'
-import { empty, meter, problem, section, shape, share, state, stateIn, table } from '../parts.js'
+import { empty, meter, section, shape, share, state, stateIn, table } from '../parts.js'
+import { errorList, loadErrors } from './errors.js'
 
 const places = {
   nodes: 'cluster',
@@ -42,7 +43,7 @@ const ranges = [
 export const overview = {
   title: 'Overview',
   open() {
-    errors = new Resource((signal) => get('/v1/metrics/errors', signal), 15_000)
+    errors = loadErrors()
     return () => {
       errors.stop()
       choose('1h')
@@ -61,7 +62,7 @@ export const overview = {
       h.div(
         { class: 'columns' },
         h.div({ class: 'stack' }, breakers(now), queues(now)),
-        failures(),
+        errorList(errors, without(now)),
         h.div({ class: 'stack' }, nodes(now), services(now))
       )
     ]
@@ -312,31 +313,6 @@ function queues({ queues, queuesComplete }) {
           ],
           busiest,
           (queue) => queue.name
-        )
-  )
-}
-
-function failures() {
-  const groups = (errors.data?.items ?? []).slice(0, 6)
-  return section(
-    'Application errors',
-    { note: without(live.now) },
-    problem(errors.problem),
-    groups.length === 0
-      ? !errors.problem && empty(errors.data ? 'No errors reported.' : 'Loading…')
-      : h.ul(
-          { class: 'errors' },
-          groups.map((group) =>
-            h.li(
-              { key: `${group.class} ${group.route}` },
-              h.p(
-                h.b(group.class),
-                group.route && h.code(group.route),
-                h.span(`${exact(group.count)} ×, ${ago(group.lastSeen)}`)
-              ),
-              h.p({ class: 'example', title: group.example }, group.example)
-            )
-          )
         )
   )
 }
