@@ -1,6 +1,7 @@
 """The dashboard when something is wrong: it never looks better than it is, and it says what to do."""
 import json
 import shutil
+import time
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -100,6 +101,26 @@ def test_dead_nodes_are_critical_in_every_view_and_their_jobs_are_unknown(browse
     wait_for(page, ".node[aria-label=n1]", " free of ")
     assert first.get("/v1/metrics/figures")["members"][0]["diskTotal"] == shutil.disk_usage(first.folder).total
     judge(page, "cluster/no-quorum")
+
+
+def test_a_dead_node_says_since_when_and_what_to_do(browser, start_cluster):
+    began = time.time()
+    cluster = start_cluster(3)
+    first = cluster["n1"]
+    wait_until(lambda: "memory:n3" in first.get("/v1/metrics/timeline?range=1h")["lines"], "n3 is seen", SECONDS)
+    cluster["n3"].kill()
+    wait_until(lambda: not first.get("/v1/metrics/figures")["members"][2]["answers"], "n3 is missed", SECONDS)
+    missed = time.time()
+    page = open_page(browser, first.port, "cluster")
+    add_axe(page)
+    for text in ("Not seen since about", "Start n3 again", "tribe reload"):
+        wait_for(page, "[aria-label=n3] .outage", text)
+    assert page.evaluate("document.querySelector('.node').ariaLabel") == "n3"
+    # History has steps of ten seconds.
+    assert began - 10 <= page.evaluate("Date.parse(document.querySelector('.outage time').dateTime)") / 1000 <= missed
+    judge(page, "cluster/dead-node")
+    cluster["n3"].start()
+    page.wait("!document.querySelector('.outage')", "the advice is gone", SECONDS)
 
 
 class Proxy(Nginx):

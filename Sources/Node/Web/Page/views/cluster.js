@@ -2,14 +2,16 @@
 
 import { h } from '../dom.js'
 import { get, post, segment } from '../api.js'
-import { bytes, count, exact, milliseconds, percent, plural, span } from '../format.js'
-import { live, line, Resource } from '../live.js'
+import { ago, bytes, count, exact, full, milliseconds, percent, plural, span } from '../format.js'
+import { live, line, Resource, timeline } from '../live.js'
 import { plot, tableSwitch } from '../plot.js'
 import { ask, attempt, button, empty, figure, meter, problem, section, shape, state, table } from '../parts.js'
 import { nodeState, toneOf } from './overview.js'
 
 let status = null
 let partitions = null
+/** @type {?Resource} When the nodes that are down were last seen. */
+let lastSeen = null
 
 export const cluster = {
   title: 'Cluster',
@@ -19,6 +21,7 @@ export const cluster = {
   ],
   open() {
     let placement = null
+    let formerDown = null
     partitions = new Resource((signal) => get('/v1/cluster/partitions', signal), 60_000)
     // The list of partitions is long, so it is reloaded early only when their numbers change.
     status = new Resource(async (signal) => {
@@ -26,11 +29,18 @@ export const cluster = {
       const latest = JSON.stringify([found.issues, found.nodes.map((node) => [node.state, node.partitions])])
       if (placement && placement !== latest) partitions.refresh()
       placement = latest
+      const down = found.nodes.filter((node) => isDown(node.state)).map((node) => node.id)
+      if (formerDown !== down.join()) {
+        formerDown = down.join()
+        lastSeen?.stop()
+        lastSeen = new Resource((signal) => loadLastSeen(down, signal), 60_000)
+      }
       return found
     }, 2_000)
     return () => {
       status.stop()
       partitions.stop()
+      lastSeen?.stop()
     }
   },
   draw() {
@@ -39,7 +49,7 @@ export const cluster = {
       h.h1({ class: 'unseen' }, 'Cluster'),
       problem(status.problem),
       found
-        ? [issues(found), h.div({ class: 'nodes' }, found.nodes.map(node)), map(found), jobs(found)]
+        ? [issues(found), h.div({ class: 'nodes' }, downFirst(found.nodes).map(node)), map(found), jobs(found)]
         : !status.problem && empty('Loading…')
     ]
   }
@@ -53,6 +63,52 @@ const issues = ({ issues: found }) =>
     state(toneOf('nodes', 'cluster', 'jobs'), 'The cluster needs attention'),
     h.ul(found.map((issue) => h.li({ key: issue }, issue)))
   )
+
+/** @type {(state: string) => boolean} */
+const isDown = (state) => state === 'unreachable' || state === 'left'
+
+/** @param {{ state: string }[]} nodes A phone has room for only one of them. */
+const downFirst = (nodes) => [...nodes].sort((a, b) => isDown(b.state) - isDown(a.state))
+
+/**
+ * A node was last seen where the plot of its memory ends. Longer ranges are coarser, so they are tried last.
+ * @param {string[]} ids
+ * @param {AbortSignal} signal
+ * @returns {Promise<Map<string, string>>} Times by id, without the nodes that have no history.
+ */
+async function loadLastSeen(ids, signal) {
+  const times = new Map()
+  for (const range of ['1h', '1d', '14d']) {
+    if (times.size === ids.length) break
+    const past = await timeline(range, signal)
+    for (const id of ids) {
+      const last = line(`memory:${id}`, past).findLastIndex((value) => value != null)
+      if (last >= 0 && !times.has(id)) times.set(id, new Date(past.times[last]).toISOString())
+    }
+  }
+  return times
+}
+
+/** @param {string} id A node that is down. */
+function outage(id) {
+  const time = lastSeen.data?.get(id)
+  return h.div(
+    { class: 'outage', key: 'outage' },
+    h.p(
+      time
+        ? h.b('Not seen since about ', h.time({ datetime: time }, full(time)), ` (${ago(time)}).`)
+        : lastSeen.data || lastSeen.problem
+          ? 'It is not known when it was last seen.'
+          : 'Loading…'
+    ),
+    h.p(`Start ${id} again, and it catches up by itself. If it is running, check its log and the network.`),
+    h.p(
+      ['If it is gone for good, remove it from ', h.code('nodes'), ' in the settings file, raise '],
+      [h.code('generation'), ' and run ', h.code('tribe reload'), ' on another node. '],
+      'If half of the nodes or more are gone, read the manual first.'
+    )
+  )
+}
 
 /** Nodes of older versions do not report their disk. */
 function disk({ diskFree, diskTotal } = {}) {
@@ -83,6 +139,7 @@ function node({ id, state: held, http, resp, figures, partitions: share }) {
       state(...word),
       figures && h.small(`${figures.version}, up ${span(figures.uptimeSeconds)}`)
     ),
+    isDown(held) && outage(id),
     figures && !figures.ready && figures.reasons.length > 0 && h.p({ class: 'reason' }, figures.reasons.join(', ')),
     isDraining &&
       figures?.needing != null &&
