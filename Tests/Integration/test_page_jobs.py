@@ -155,3 +155,24 @@ def test_a_job_shows_its_payload_before_its_attempts(browser, node, client):
     wait_for_text(page, "Attempts", ".details")
     headings = "[...document.querySelectorAll('.details h3')].map((heading) => heading.firstChild.data)"
     assert page.evaluate(headings) == ["Payload", "Attempts"]
+
+
+def test_on_a_phone_a_link_to_dead_jobs_lands_on_them(browser, node, client):
+    for number in range(25):
+        enqueue(client, f"queue-{number}", delay="1h")
+    dead = bury(client, "mail")
+    address = "#/jobs?queue=mail&state=dead"
+    page = browser.open(f"http://127.0.0.1:{node.port}/{address}", 390)
+    page.wait = partial(page.wait, seconds=60)
+    box, bar = f"{rows('Jobs')}[0].getBoundingClientRect()", "document.querySelector('nav ul').getBoundingClientRect()"
+    in_sight = f"{rows('Queues')}.length === 26 && {box}.top > 0 && {box}.bottom < {bar}.top"
+    page.wait(in_sight, "a shared address lands on the job")
+    link = f"document.querySelector('main a[href=\"{address}\"]')"
+    for view in (address[2:], "overview", "jobs"):
+        show(page, view)
+        page.wait(link, "there is a link")
+        page.evaluate(f"scrollTo(0, 0); {link}.click()")
+        wait_for_jobs(page, [dead])
+        page.wait(in_sight, f"the link in {view} lands on the job")
+        assert page.evaluate("document.activeElement.ariaLabel") == "Find jobs"
+    assert page.errors == []

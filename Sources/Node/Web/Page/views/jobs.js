@@ -35,6 +35,10 @@ let from = null
 /** The cursors that led to this page. */
 let trail = []
 let shownItem = null
+/** Whether a link has asked for jobs that are yet to be scrolled to. */
+let isLanding = false
+/** The address that the search form has set. Typing must not move the page. */
+let searched = null
 
 export const jobs = {
   title: 'Jobs',
@@ -49,7 +53,10 @@ export const jobs = {
     schedules = new Resource((signal) => get('/v1/schedules', signal), 5_000)
     workers = new Resource((signal) => get('/v1/workers', signal), 5_000)
     loadFiltered()
+    isLanding = true
+    addEventListener('click', landAgain)
     return () => {
+      removeEventListener('click', landAgain)
       for (const resource of [queues, schedules, workers, runTimes, list, job]) resource?.stop()
       job = null
       shownItem = null
@@ -58,7 +65,10 @@ export const jobs = {
   moved(here) {
     const former = JSON.stringify(filter)
     adopt(here)
-    if (former !== JSON.stringify(filter)) loadFiltered()
+    const isChanged = former !== JSON.stringify(filter)
+    if (isChanged) loadFiltered()
+    isLanding = isChanged && location.hash !== searched
+    searched = null
   },
   draw: () => [
     h.h1({ class: 'unseen' }, 'Jobs'),
@@ -83,6 +93,26 @@ function adopt({ item, queue, state, type, tag, since, search }) {
 }
 
 const address = (item, changes = {}) => `#/jobs${item ? `/${segment(item)}` : ''}${query({ ...filter, ...changes })}`
+
+/** Scrolls to the jobs that a link has asked for, once all that could push them down again is drawn. */
+function land() {
+  if (!isLanding || !live.now || ![queues, schedules, list].every(({ data, problem }) => data || problem)) return
+  isLanding = false
+  const card = document.getElementById('find').closest('section')
+  if (shownItem || !Object.values(filter).some(Boolean)) return
+  card.scrollIntoView()
+  if (!card.contains(document.activeElement)) card.focus({ preventScroll: true })
+}
+
+/**
+ * A link to the address that is already open causes no `hashchange`.
+ * @param {MouseEvent} event
+ */
+function landAgain({ target }) {
+  if (target.closest('a')?.href !== location.href) return
+  isLanding = true
+  page.draw()
+}
 
 function loadFiltered() {
   runTimes?.stop()
@@ -124,12 +154,13 @@ async function loadPage(asked, cursor, signal) {
 }
 
 function finder() {
+  queueMicrotask(land)
   const rows = list.problem ? [] : (list.data?.items ?? [])
   const trouble = gaps(list, 'jobs')
   const hasFilter = Object.values(filter).some(Boolean)
   return section(
     'Find jobs',
-    { id: 'find' },
+    { id: 'find', tabindex: -1 },
     form(),
     trouble,
     rows.length > 0
@@ -164,6 +195,7 @@ function form() {
     location.hash = idPattern.test(type)
       ? `#/jobs/${type}`
       : `#/jobs${query({ type, search: search.trim(), queue, state, tag: tag.trim(), since })}`
+    if (location.hash !== former) searched = location.hash
     if (event.type === 'submit' && location.hash === former) reload()
   }
   const input = (name, label, more) => field({ name, label, value: filter[name] ?? '', onchange: change, ...more })
