@@ -81,6 +81,9 @@ static const uint8_t views_overview_js[] = {
 static const uint8_t views_errors_js[] = {
 #embed "../Node/Web/Page/views/errors.js"
 };
+static const uint8_t views_queue_js[] = {
+#embed "../Node/Web/Page/views/queue.js"
+};
 static const uint8_t tribe_ts[] = {
 #embed "../../clients/typescript/dist/tribe.ts"
 };
@@ -116,6 +119,7 @@ static const tribe_asset assets[] = {
     ASSET("views/schedules.js", views_schedules_js),
     ASSET("views/overview.js", views_overview_js),
     ASSET("views/errors.js", views_errors_js),
+    ASSET("views/queue.js", views_queue_js),
     ASSET("tribe.ts", tribe_ts),
     ASSET("tribe-client.tgz", tribe_client_tgz),
 };

@@ -30,7 +30,7 @@ enum PageFiles {
     private static let views = scripts(
         [
             "overview", "application", "jobs", "job", "queues", "schedules", "sweeps", "workers", "cache", "breakers",
-            "alerts", "cluster", "errors",
+            "alerts", "cluster", "errors", "queue",
         ], in: "views/")
 
     private static func scripts(_ names: [String], in folder: String) -> [String: EmbeddedFile] {

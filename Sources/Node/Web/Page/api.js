@@ -17,6 +17,8 @@ export class Problem extends Error {
   constructor(status, title, detail, errors = []) {
     super([detail || title, ...errors.map((error) => error.detail)].filter(Boolean).join(' '))
     this.status = status
+    /** @type {string} What is wrong with the values that were sent; empty for other errors. */
+    this.faults = errors.map((error) => error.detail).join('; ')
   }
 
   static async of(response) {

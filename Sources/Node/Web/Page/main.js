@@ -3,6 +3,7 @@
 // A view is `{ title, open, moved, draw, trouble }`. `open(parameters)` starts loading data and returns a function that
 // stops it. `moved(parameters)` is called when the address changes within the view. `draw(parameters)` describes the
 // elements. `trouble()` returns how many things need attention, and how urgently.
+// A view with a `parent` has no entry in the navigation, and marks that of its parent.
 
 import { h, render } from './dom.js'
 import { session, signIn } from './api.js'
@@ -13,12 +14,13 @@ import { badge, newsLine, shape } from './parts.js'
 import { overview } from './views/overview.js'
 import { application } from './views/application.js'
 import { jobs } from './views/jobs.js'
+import { queue } from './views/queue.js'
 import { cache } from './views/cache.js'
 import { breakers } from './views/breakers.js'
 import { alerts } from './views/alerts.js'
 import { cluster } from './views/cluster.js'
 
-const views = { overview, application, jobs, cache, breakers, alerts, cluster }
+const views = { overview, application, jobs, queue, cache, breakers, alerts, cluster }
 
 const icons = {
   overview: 'M2 12h4l2.5-7 4 13 2.5-8 1.5 2H22',
@@ -134,6 +136,7 @@ const signInForm = () =>
 // MARK: Drawing
 
 function navigation() {
+  const current = views[here.name].parent ?? here.name
   return h.nav(
     { 'aria-label': 'Views', key: 'nav' },
     h.a(
@@ -143,11 +146,12 @@ function navigation() {
     ),
     h.ul(
       Object.entries(views).map(([name, view]) => {
+        if (view.parent) return null
         const [number, tone] = (live.now && view.trouble?.()) || [0, '']
         return h.li(
           { key: name },
           h.a(
-            { href: `#/${name}`, 'aria-current': here.name === name ? 'page' : null },
+            { href: `#/${name}`, 'aria-current': current === name ? 'page' : null },
             h.svg({ viewBox: '0 0 24 24', 'aria-hidden': 'true' }, h.path({ d: icons[name] })),
             h.span(view.title),
             badge(number, tone),

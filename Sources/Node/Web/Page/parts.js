@@ -132,9 +132,9 @@ export async function attempt(action, done) {
 
 /**
  * Opens a dialog. fields: [{ name, label, value, hint, options, required }]. Resolves to their values, or to null if
- * the user cancels.
+ * the user cancels. If `submit(values)` throws, the dialog shows the error and keeps what was typed.
  */
-export function ask({ title, text, fields = [], action, tone = '' }) {
+export function ask({ title, text, fields = [], action, tone = '', submit }) {
   return new Promise((resolve) => {
     const dialog = document.createElement('dialog')
     document.body.append(dialog)
@@ -150,31 +150,38 @@ export function ask({ title, text, fields = [], action, tone = '' }) {
       event.preventDefault()
       finish(null)
     }
-    render(
-      dialog,
-      h.form(
-        {
-          method: 'dialog',
-          onsubmit: (event) => {
-            event.preventDefault()
-            finish(Object.fromEntries(new FormData(event.target)))
-          }
-        },
-        h.h2({ id: 'question' }, title),
-        text && h.p(text),
-        fields.map(field),
-        h.div(
-          { class: 'actions' },
-          button('Cancel', () => finish(null)),
-          h.button({ class: `main ${tone}` }, action)
+    const onsubmit = async (event) => {
+      event.preventDefault()
+      const values = Object.fromEntries(new FormData(event.target))
+      try {
+        await submit?.(values)
+        finish(values)
+      } catch (error) {
+        dialog.open ? draw(error) : tell(error.message, 'bad')
+      }
+    }
+    const draw = (error) =>
+      render(
+        dialog,
+        h.form(
+          { method: 'dialog', onsubmit },
+          h.h2({ id: 'question' }, title),
+          text && h.p(text),
+          fields.map(field),
+          error && problem({ message: error.faults ? `Not saved: ${error.faults}.` : error.message }),
+          h.div(
+            { class: 'actions', key: 'actions' },
+            button('Cancel', () => finish(null)),
+            h.button({ class: `main ${tone}` }, action)
+          )
         )
       )
-    )
+    draw()
     dialog.showModal()
   })
 }
 
-/** A labelled form field. */
+/** A labelled form field. With `rows` it takes several lines. */
 export const field = ({
   name,
   label,
@@ -196,6 +203,8 @@ export const field = ({
             return h.option({ key: word, value: word }, text)
           })
         )
-      : h.input({ name, type, value, required, autocomplete: 'off', spellcheck: 'false', ...more }),
+      : more.rows
+        ? h.textarea({ name, value, required, autocomplete: 'off', spellcheck: 'false', ...more })
+        : h.input({ name, type, value, required, autocomplete: 'off', spellcheck: 'false', ...more }),
     hint && h.small(hint)
   )

@@ -1,7 +1,7 @@
 // The details of one job.
 
 import { h } from '../dom.js'
-import { post, query } from '../api.js'
+import { post, query, segment } from '../api.js'
 import { ago, bytes, full, milliseconds } from '../format.js'
 import { attempt, button, empty, problem, section, state, stateIn } from '../parts.js'
 import { valueOf } from '../value.js'
@@ -52,7 +52,7 @@ export function jobDetails(job, back, changed) {
     h.dl(
       { class: 'facts' },
       fact('Id', h.code(found.id)),
-      fact('Queue', found.queue),
+      fact('Queue', h.a({ href: `#/queue/${segment(found.queue)}` }, found.queue)),
       fact('Priority', found.priority),
       fact('Attempt', `${found.attempt} of ${found.maxAttempts}`),
       fact('Enqueued', `${full(found.enqueuedAt)}, ${ago(found.enqueuedAt)}`),
@@ -70,7 +70,7 @@ export function jobDetails(job, back, changed) {
   )
 }
 
-const fact = (name, ...value) => h.div({ key: name }, h.dt(name), h.dd(value))
+export const fact = (name, ...value) => h.div({ key: name }, h.dt(name), h.dd(value))
 
 function when({ state: now, runAt, expiresAt, readyAt, finishedAt }) {
   const time = runAt ?? expiresAt ?? readyAt ?? finishedAt

@@ -289,7 +289,7 @@ function queues({ queues, queuesComplete }) {
           [
             {
               name: 'Queue',
-              cell: (queue) => h.a({ href: `#/jobs?queue=${encodeURIComponent(queue.name)}` }, queue.name)
+              cell: (queue) => h.a({ href: `#/queue/${encodeURIComponent(queue.name)}` }, queue.name)
             },
             { name: 'Ready', number: true, cell: (queue) => count(queue.ready) },
             {

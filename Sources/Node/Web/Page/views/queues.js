@@ -37,7 +37,7 @@ export function queueTable(queues) {
             {
               name: 'Queue',
               cell: (queue) => [
-                h.a({ href: `#/jobs${query({ queue: queue.name })}`, class: 'name' }, queue.name),
+                h.a({ href: `#/queue/${segment(queue.name)}`, class: 'name' }, queue.name),
                 rulesOf(queue)
               ]
             },
@@ -62,7 +62,7 @@ export function queueTable(queues) {
 
 const rate = (name, member) => perMinute((document) => document.queues.find((queue) => queue.name === name)?.[member])
 
-function queueState(queue, figures) {
+export function queueState(queue, figures) {
   if (queue.paused) return state('idle', 'Paused')
   if (!figures) return state('idle', '–')
   const breaker = live.now.breakers.find(({ name }) => name === queue.breaker)
@@ -96,7 +96,7 @@ function spark(name) {
   )
 }
 
-function queueActions(queue, queues) {
+export function queueActions(queue, queues) {
   const path = `/v1/queues/${segment(queue.name)}`
   const act = async (word, text) => {
     await attempt(() => post(`${path}/${word}`), text)

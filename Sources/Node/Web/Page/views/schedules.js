@@ -5,16 +5,16 @@ import { post, query, segment } from '../api.js'
 import { ago, full, plural } from '../format.js'
 import { attempt, button, problem, section, state, table } from '../parts.js'
 
-/** A line under the name of a queue: where it is pushed, and its limits. */
+/** Under the name of a queue: a line for where it is pushed, and one for its limits. Its page has them in full. */
 export function rulesOf({ push, concurrency, rate, ordered, breaker }) {
-  const parts = [
-    push && `pushed${push.origin ? ` to ${push.origin}` : ''}`,
+  const target = push && `pushed${push.origin ? ` to ${push.origin}` : ''}`
+  const limits = [
     concurrency && `${concurrency} at once`,
     rate && `${rate.count} per ${rate.per}`,
     ordered && 'ordered',
     breaker && `breaker ${breaker}`
   ].filter(Boolean)
-  return parts.length > 0 && h.small({ class: 'rules' }, parts.join(', '))
+  return [target, limits.join(', ')].filter(Boolean).map((text) => h.small({ class: 'brief', title: text }, text))
 }
 
 const when = (time) => (time ? h.time({ datetime: time, title: full(time) }, ago(time)) : '–')

@@ -1,0 +1,210 @@
+// The page of one queue: its jobs over time, its limits and its push target.
+
+import { h } from '../dom.js'
+import { get, query, request, segment } from '../api.js'
+import { count, exact } from '../format.js'
+import { live, line, Resource } from '../live.js'
+import { plot, tableSwitch } from '../plot.js'
+import { ask, button, empty, figure, problem, section, tell } from '../parts.js'
+import { fact, jobStates } from './job.js'
+import { queueActions, queueState } from './queues.js'
+
+/**
+ * @typedef {object} Queue
+ * @property {string} name
+ * @property {Record<string, number>} counts
+ * @property {number} [concurrency]
+ * @property {{ count: number, per: string }} [rate]
+ * @property {boolean} [ordered]
+ * @property {string} [breaker]
+ * @property {{ origin: ?string, headers: string[] }} [push]
+ */
+
+/** @type {?Resource} */
+let shown = null
+
+export const queue = {
+  title: 'Queue',
+  parent: 'jobs',
+  open(here) {
+    adopt(here)
+    return () => shown.stop()
+  },
+  moved: adopt,
+  draw: ({ item }) => [
+    h.h1(h.a({ href: '#/jobs' }, 'Jobs'), ' / ', item),
+    // Counts from before an outage would pass for current ones.
+    problem(shown.problem) ??
+      (shown.data
+        ? [summary(shown.data), h.div({ class: 'columns' }, limits(shown.data), target(shown.data))]
+        : empty('Loading…'))
+  ]
+}
+
+/** @param {{ item: ?string }} here */
+function adopt({ item }) {
+  shown?.stop()
+  shown = new Resource((signal) => get(`/v1/queues/${segment(item ?? '')}`, signal), 3_000)
+}
+
+/** @param {Queue} found */
+function summary(found) {
+  const { name, counts } = found
+  const figures = live.now?.queues.find((candidate) => candidate.name === name)
+  const address = (state) => `#/jobs${query({ queue: name, state })}`
+  const amount = ([state, [, word]]) =>
+    figure(word, counts[state] > 0 ? h.a({ href: address(state) }, count(counts[state])) : '0')
+  return section(
+    'Jobs',
+    { actions: h.a({ href: address(null) }, 'Find jobs') },
+    h.p({ class: 'headline' }, queueState(found, figures), h.span({ class: 'actions' }, queueActions(found, shown))),
+    h.dl({ class: 'facts counts' }, Object.entries(jobStates).map(amount)),
+    h.div({ class: 'caption' }, h.small('Ready jobs, last hour'), tableSwitch()),
+    chart(name)
+  )
+}
+
+/** @param {string} name */
+function chart(name) {
+  if (!live.hour) return empty('Loading…')
+  const values = line(`queue:${name}`)
+  if (values.every((value) => value == null)) return empty('No history yet. It is kept for up to 25 queues.')
+  const lines = [{ name: 'ready', values }]
+  return plot({ title: 'Ready jobs', times: live.hour.times, lines, format: count, top: 10 })
+}
+
+/**
+ * @param {string} name
+ * @param {object} changes Settings that are left out keep their values.
+ */
+async function save(name, changes) {
+  if (Object.keys(changes).length === 0) return
+  await request('PUT', `/v1/queues/${segment(name)}`, changes)
+  await shown.refresh()
+  tell(`The settings of ${name} are saved.`)
+}
+
+// MARK: Limits
+
+/** @param {Queue} found */
+function limits(found) {
+  const { concurrency, rate, ordered, breaker } = found
+  return section(
+    'Limits',
+    { actions: button('Change limits…', () => changeLimits(found)) },
+    h.dl(
+      { class: 'facts' },
+      fact('Jobs at once', concurrency ? exact(concurrency) : 'No limit'),
+      fact('Rate', rate ? `${exact(rate.count)} per ${rate.per}` : 'No limit'),
+      fact('Ordered', ordered ? 'Yes' : 'No'),
+      fact('Breaker', breaker ? h.a({ href: '#/breakers' }, breaker) : 'None')
+    )
+  )
+}
+
+/** @param {Queue} found */
+function changeLimits({ name, concurrency, rate, ordered, breaker }) {
+  const number = { type: 'number', min: 1 }
+  const fields = [
+    {
+      name: 'concurrency',
+      label: 'Jobs at once',
+      value: concurrency,
+      ...number,
+      max: 10_000,
+      hint: 'Empty: 1 if the queue is ordered, 10 if it is pushed, otherwise no limit.'
+    },
+    { name: 'count', label: 'Jobs that may start', value: rate?.count, ...number, hint: 'Empty: no limit.' },
+    { name: 'per', label: 'Within', value: rate?.per ?? '1s', hint: 'Such as 1s or 5m.' },
+    {
+      name: 'ordered',
+      label: 'Ordered',
+      value: ordered ? 'Yes' : 'No',
+      options: ['No', 'Yes'],
+      hint: 'A job that fails keeps its place until its next attempt.'
+    },
+    { name: 'breaker', label: 'Breaker', value: breaker, hint: 'No jobs start while it is open.' }
+  ]
+  const before = limitsOf(Object.fromEntries(fields.map((field) => [field.name, String(field.value ?? '')])))
+  // The node reports a default concurrency like one that was set. Sending it back would make it permanent.
+  const isChanged = ([setting, value]) => JSON.stringify(value) !== JSON.stringify(before[setting])
+  const submit = (answer) => save(name, Object.fromEntries(Object.entries(limitsOf(answer)).filter(isChanged)))
+  ask({ title: `Limits of ${name}`, action: 'Save', fields, submit })
+}
+
+/** @param {Record<string, string>} answer */
+const limitsOf = (answer) => ({
+  concurrency: answer.concurrency ? Number(answer.concurrency) : null,
+  rate: answer.count ? { count: Number(answer.count), per: answer.per.trim() } : null,
+  ordered: answer.ordered === 'Yes',
+  breaker: answer.breaker.trim() || null
+})
+
+// MARK: Push target
+
+/** @param {Queue} found */
+function target({ name, push }) {
+  const actions = [
+    button(push?.origin ? 'Replace target…' : 'Set target…', () => changeTarget(name, push)),
+    push?.origin && button('Remove…', () => removeTarget(name), { class: 'danger' })
+  ]
+  return section(
+    'Push target',
+    { actions },
+    push?.origin
+      ? [
+          h.dl(
+            { class: 'facts target' },
+            fact('Jobs are sent to', h.code(push.origin)),
+            fact('Headers', push.headers.join(', ') || 'None')
+          ),
+          h.small('The path and the values of headers may hold secrets, so they are never shown.')
+        ]
+      : empty(push ? 'Each job is sent to its own URL.' : 'None. Workers fetch the jobs of this queue.')
+  )
+}
+
+/**
+ * The URL starts empty: saving the origin alone would silently drop the path.
+ * @param {string} name
+ * @param {Queue['push']} push
+ */
+function changeTarget(name, push) {
+  const names = (push?.headers ?? []).map((header) => `${header}: `).join('\n')
+  ask({
+    title: `Push target of ${name}`,
+    text: push?.origin
+      ? `This replaces the target at ${push.origin}. Enter the whole URL and every header again.`
+      : 'Tribe sends each job to this URL as a signed POST.',
+    action: 'Save',
+    fields: [
+      { name: 'url', label: 'URL', type: 'url', required: true, hint: 'Such as https://shop.example.com/api/jobs.' },
+      { name: 'headers', label: 'Headers', value: names, rows: 3, hint: 'One a line, as Name: value.' }
+    ],
+    submit: ({ url, headers }) => save(name, { push: { url, headers: parseHeaders(headers) } })
+  })
+}
+
+/**
+ * @param {string} text
+ * @returns {Record<string, string>}
+ */
+function parseHeaders(text) {
+  const pairs = text.split('\n').flatMap((row, index) => {
+    if (!row.trim()) return []
+    const match = row.trim().match(/^([^:\s]+)\s*:\s*(.+)$/)
+    if (!match) throw new Error(`Line ${index + 1} of the headers needs a name, a colon and a value.`)
+    return [match.slice(1)]
+  })
+  return Object.fromEntries(pairs)
+}
+
+/** @param {string} name */
+const removeTarget = (name) =>
+  ask({
+    title: `Stop pushing ${name}?`,
+    text: 'Its jobs then wait for a worker. The URL and its headers are forgotten.',
+    action: 'Remove',
+    tone: 'danger',
+    submit: () => save(name, { push: null })
+  })
