@@ -279,6 +279,21 @@ def test_with_tokens_it_asks_for_one_and_keeps_it_for_the_tab(browser, start_nod
     assert "admin" in page.evaluate("document.querySelector('.problem').textContent")
 
 
+def test_the_role_read_shows_every_view_but_alerts(browser, start_node, tmp_path):
+    entries = [tokens.entry("reader", ["read"]), tokens.entry("shop")]
+    node = start_node(tokens=tokens.write(tmp_path / "tokens", entries))
+    with Connection(node.port) as client:
+        job = client.request("POST", "/v1/jobs", tokens.bearer("shop"), b'{"type":"t","queue":"mail"}').json()["id"]
+        client.request("PUT", "/v1/cache/greeting", tokens.bearer("shop"), b"hello")
+    page = browser.open(f"http://127.0.0.1:{node.port}/")
+    page.wait("document.activeElement.name === 'token'", "it asks for a token", 60)
+    page.type(tokens.text("reader"))
+    page.press("Enter")
+    for view in [*VIEWS, "application", f"jobs/{job}", "cache/greeting", "queue/mail"]:
+        show(page, view)
+        assert page.evaluate("document.querySelector('.problem') !== null") == (view == "alerts"), view
+
+
 def test_a_plain_page_needs_no_script(shop):
     with Connection(shop.port) as client:
         answer = client.request("GET", "/?plain")

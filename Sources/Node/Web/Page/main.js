@@ -129,7 +129,7 @@ const signInForm = () =>
       ),
       wrong && h.p({ class: 'problem', role: 'alert' }, shape('bad'), wrong),
       h.button({ class: 'main' }, 'Sign in'),
-      h.small('A token with the role read, or admin to change things. It is kept until you close this tab.')
+      h.small('The role read shows all but Alerts, which needs admin. The token is kept until you close this tab.')
     )
   )
 
