@@ -176,3 +176,18 @@ def test_on_a_phone_a_link_to_dead_jobs_lands_on_them(browser, node, client):
         page.wait(in_sight, f"the link in {view} lands on the job")
         assert page.evaluate("document.activeElement.ariaLabel") == "Find jobs"
     assert page.errors == []
+
+
+def test_rows_show_the_start_of_their_payload_on_one_line(browser, node, client, axe):
+    dead = bury(client, "mail", {"to": "ann@example.com", "name": MARKUP, "text": "Dear Ann, " * 100})
+    bare = enqueue(client, "mail")
+    page = open_page(browser, node.port, "jobs")
+    page.evaluate(f"{axe}; 0")
+    wait_for_jobs(page, [dead, bare])
+    (text,) = page.evaluate("[...document.querySelectorAll('tbody .payload')].map((start) => start.textContent)")
+    assert text.startswith('{"to":') and "ann@example.com" in text and MARKUP in text
+    judge(page, "jobs-payloads")
+    assert page.evaluate("document.querySelector('.payload').offsetHeight") < 25
+    assert page.evaluate("document.querySelector('.payload').closest('table').offsetWidth") <= 390
+    assert page.evaluate("document.querySelectorAll('main img').length") == 0
+    assert page.errors == []

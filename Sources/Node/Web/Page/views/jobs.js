@@ -143,7 +143,7 @@ async function loadPage(asked, cursor, signal) {
   let requests = 0
   do {
     const limit = pageSize - found.items.length
-    const part = await get(`/v1/jobs${query({ ...asked, with: 'lastError', limit, cursor: found.next })}`, signal)
+    const part = await get(`/v1/jobs${query({ ...asked, with: 'preview', limit, cursor: found.next })}`, signal)
     found.items.push(...part.items)
     found.next = part.next
     found.missing ??= part.missing
@@ -222,6 +222,7 @@ const columns = [
     cell: (row) => [
       h.a({ class: 'name', href: address(row.id), 'aria-current': row.id === shownItem ? 'true' : null }, row.type),
       h.span({ class: 'phone zero' }, `${row.queue}, ${ago(row.enqueuedAt)}`),
+      row.payloadStart && row.payloadStart !== 'null' && h.small({ class: 'brief payload' }, row.payloadStart),
       row.lastError && h.small([row.lastError.class, row.lastError.message].filter(Boolean).join(': '))
     ]
   },
