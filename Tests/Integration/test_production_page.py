@@ -74,6 +74,7 @@ def steps() -> list[str]:
     replacement = [
         # A URL that is typed gets no token from admin.env.
         on(1, "! tribe status --url https://tribe1.example.com:8443"),
+        on(1, "tribe export redis://127.0.0.1:1 --from rediss://tribe1.example.com:6380/8 2>&1 | grep NOAUTH"),
         on(1, "tribe cache set kept 'before the loss'"), "kill -9 $(cat $WORLD/n3.pid); mv $WORLD/server3 $WORLD/lost",
         "rm $WORLD/n3.pid", third, on(3, "tribe status --wait all --timeout 2m; tribe cache get kept")]
     upgrade = FENCE.search(OPERATIONS.partition("### Restart and upgrade")[2])[3]

@@ -101,3 +101,16 @@ def test_a_file_may_repeat_an_added_token_and_fill_the_table(alone, tmp_path):
     tokens.write(tmp_path / "tokens.json", [tokens.entry(name) for name in ["root", "both", *map(str, range(998))]])
     wait_until(lambda: len(run(alone, "token", "list").stdout.splitlines()) == 1 + 1_000, "the full table")
     assert "revoke one" in run(alone, "token", "add", "more", "--roles", "read").stderr
+
+
+def test_a_restore_is_answered_although_it_revokes_its_own_token(cluster, tmp_path):
+    old, file = cluster["n1"], str(tmp_path / "backup")
+    token = run(old, "token", "add", "next", "--roles", "read,admin").stdout.strip()
+    assert "admin.env" in run(old, "token", "revoke", "root").stderr
+    assert run(old, "token", "revoke", "root", token=token).returncode == 0
+    assert run(old, "backup", file, token=token).returncode == 0
+    with planned(1, tokensFile=str(old.folder / "tokens.json")) as new:
+        node = new["n1"].start()
+        assert run(node, "status", "--wait", "all").returncode == 0
+        assert run(node, "restore", file).returncode == 0
+        assert [status(node, each) for each in (tokens.text("root"), token)] == [401, 200]

@@ -40,7 +40,8 @@ extension NodeClient {
     /// The cluster's end of a copy, with the token. `text` is the value of `option`, and `other` the foreign end.
     func redisURL(_ text: String?, option: String, database: Int?, other: RedisURL) throws -> RedisURL {
         var url = try text.map { try RedisURL($0, name: option) } ?? redisPort(orOption: option)
-        url.password = url.password ?? token?.word
+        // The token of admin.env does not follow a URL that was typed.
+        url.password = url.password ?? (text == nil ? token : ClientOptions.variable("TRIBE_TOKEN"))?.word
         if let database, let named = url.database, database != named {
             throw CommandFailure(kind: .usage, message: "\(option) and --database name different databases")
         }

@@ -6,7 +6,7 @@ package import Settings
 package struct ClusterView: Sendable {
     package var snapshot: ClusterSnapshot
     /// What members said that they run.
-    var versions: [NodeID: String] = [:]
+    package var versions: [NodeID: String] = [:]
     /// Every node of the roster has been upgraded to a release that knows structures.
     var allowsStructures = false
     package var partitions = PartitionSummary()

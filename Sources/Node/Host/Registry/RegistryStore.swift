@@ -26,7 +26,7 @@ final class RegistryStore {
         HostFile.rename(path, to: path + ".unreadable")
         logger.error(
             "the registry cannot be read and was set aside: settings of breakers and alerts come from other nodes",
-            metadata: ["file": "\(path).unreadable"])
+            metadata: ["file": "\(path).unreadable", "fix": "on a single node, add and revoke tokens again"])
         return nil
     }
 

@@ -44,6 +44,8 @@ actor BackupService: NodeService {
         let isPaused = query.word("paused", of: flags) ?? false
         guard query.finish(exchange), admits(exchange) else { return }
         exchange.expire(after: pieceTime)
+        // The backup may revoke this very token, which would close the request without an answer.
+        exchange.caller = nil
         let (node, bytes) = (service.node, [UInt8](span: body))
         of(node).tellLater { backups in
             backups.take(bytes, at: offset, isPaused: isPaused, node) { result in

@@ -81,6 +81,10 @@ extension TokenCommand {
             try reportingFailures {
                 let answer = try options.client().request("DELETE", "/v1/tokens/" + NodeClient.percentEncoded(name))
                 answer.warnOfPendingNodes()
+                if name == "admin" || (try? options.client().ask("GET", "/v1/tokens"))?.status == 401 {
+                    HostProcess.writeToStandardError(
+                        "tribe: if admin.env has this token, replace it on every server, or backups will fail\n")
+                }
                 HostProcess.writeToStandardOutput(options.json ? answer.line : Array("revoked \(name)\n".utf8))
             }
         }

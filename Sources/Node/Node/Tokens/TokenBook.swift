@@ -19,6 +19,8 @@ struct TokenBook {
 
     /// Those of the file come first, so no number of added ones can push them out.
     let valid: [TokenEntry]
+    /// Revoked ones too.
+    private let known: [TokenEntry]
     private let inFile: Set<String>
     private let revoked: Set<String>
 
@@ -38,8 +40,9 @@ struct TokenBook {
         inFile = Set(file.map(\.digest.hex))
         revoked = Set(
             view.entries(prefix: Self.revokedPrefix).map { String($0.key.dropFirst(Self.revokedPrefix.count)) })
+        known = file + added
         var seen = revoked
-        valid = Array((file + added).filter { seen.insert($0.digest.hex).inserted }.prefix(TokenTable.countMax))
+        valid = Array(known.filter { seen.insert($0.digest.hex).inserted }.prefix(TokenTable.countMax))
     }
 
     func isInFile(_ entry: TokenEntry) -> Bool { inFile.contains(entry.digest.hex) }
@@ -58,14 +61,15 @@ struct TokenBook {
         return Change(name: entry.name, added: entry, keys: [Self.addedPrefix + digest])
     }
 
-    /// Two nodes may have given one name to two tokens.
+    /// Two nodes may have given one name to two tokens. A revocation that a full disk has refused can be repeated.
     func revoking(_ name: String) throws(Problem) -> Change {
-        let named = valid.filter { $0.name == name }
-        guard !named.isEmpty else { throw Problem(.notFound, "No valid token has this name: see `tribe token list`.") }
+        let (named, live) = (known.filter { $0.name == name }, valid.filter { $0.name == name })
+        guard !named.isEmpty else { throw Problem(.notFound, "No token has this name: see `tribe token list`.") }
         guard valid.contains(where: { $0.name != name && $0.managesTokens }) else {
             throw Problem(
                 .conflict, "This is the last admin token: first run `tribe token add NAME --roles read,admin`.")
         }
-        return Change(name: name, added: nil, keys: named.map { Self.revokedPrefix + $0.digest.hex })
+        return Change(
+            name: name, added: nil, keys: (live.isEmpty ? named : live).map { Self.revokedPrefix + $0.digest.hex })
     }
 }

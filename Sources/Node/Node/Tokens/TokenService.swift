@@ -120,7 +120,9 @@ extension TokenService {
         let figures = await withCheckedContinuation { waiter in
             cluster.gatherFigures { waiter.resume(returning: $0.figures) }
         }
-        if let old = figures.filter({ $0.value.version == "0.1.0" }).keys.min() {
+        // A node that is silent now counts with the version that it last told.
+        let versions = cluster.view.versions.merging(figures.mapValues(\.version)) { $1 }
+        if let old = versions.filter({ $0.value == "0.1.0" }).keys.min() {
             throw Problem(
                 .upgradePending, "\(old) runs 0.1.0 and would ignore this: upgrade it, or edit the tokens files.")
         }
