@@ -28,7 +28,9 @@ def test_a_server_that_joins_gets_the_same_private_files(tmp_path):
     assert (first / "app.env").read_text() in made.stdout and "--node n3" in made.stdout, made
     assert (first / "admin.env").read_text().split("=")[-1] not in made.stdout
     joined = init(second, "--join", "-", "--node", "n2", text=(first / "join.json").read_text())
-    assert "-d b.example.com" in joined.stdout and "tribe@n1" not in joined.stdout and files(second) == files(first)
+    assert "-d b.example.com" in joined.stdout and "tribe@n1" not in joined.stdout
+    assert {name for name, _ in files(first).items() ^ files(second).items()} == {"admin.env", "join.json"}
+    assert (second / "admin.env").read_text().startswith("TRIBE_URL=https://b.example.com:8443,https://a.")
     modes = {name: mode for name, (_, mode) in files(first).items()}
     assert [modes.pop(name) for name in ("cluster.json", "admin.env", "app.env", "join.json")] == [0o644] + [0o600] * 3
     assert len(modes) == 4 and set(modes.values()) <= {0o600, 0o440}

@@ -62,8 +62,9 @@ struct InitCommand: ParsableCommand {
     func run() throws {
         try reportingFailures {
             do {
-                let files = try join.map { try ServerFiles(join: Self.read($0)) } ?? draw()
+                var files = try join.map { try ServerFiles(join: Self.read($0)) } ?? draw()
                 let settings = try ServerFolder.check(files, node: node ?? "n1")
+                files.putFirstInAdminFile("https://" + settings.http)
                 try ServerFolder(path: dir).fill(with: files)
                 guard !json else { return printJSON(settings, files) }
                 HostProcess.writeToStandardOutput(nextSteps(settings) + (join == nil ? advice(files) : ""))

@@ -61,6 +61,12 @@ struct ServerFiles {
         guard Set(Name.allCases).subtracting(texts.keys).isSubset(of: [.slack, .join]) else { throw fault }
     }
 
+    /// Commands ask the first node that is ready, and `tribe reload` is meant for the server where it is typed.
+    mutating func putFirstInAdminFile(_ url: String) {
+        guard let text = texts[.admin], text.contains("," + url) else { return }
+        texts[.admin] = text.replacing("," + url, with: "").replacing("TRIBE_URL=", with: "TRIBE_URL=\(url),")
+    }
+
     subscript(name: Name) -> String? {
         guard name == .join else { return texts[name] }
         var json = JSONWriter()
