@@ -6,6 +6,7 @@ import tokens
 from cluster import tribe, write_secret
 from job_clusters import planned
 from resp_client import RESPConnection
+from waiting import wait_until
 
 
 def test_a_node_listens_without_resolving_its_name_and_still_announces_it():
@@ -22,7 +23,7 @@ def test_a_node_listens_without_resolving_its_name_and_still_announces_it():
         with RESPConnection(node.resp_port) as redis:
             redis.call("AUTH", tokens.text("root"))
             assert redis.call("CLUSTER", "SLOTS")[0][2][:2] == [b"tribe.invalid", node.resp_port]
-        assert tribe("health", "--node", node.id).returncode == 0
+        wait_until(lambda: tribe("health", "--node", node.id).returncode == 0, "it is found and ready", 30)
 
 
 def test_tokens_stay_for_as_long_as_the_node_listens_beyond_loopback():

@@ -6,11 +6,16 @@ import sys
 
 from bullmq import FlowProducer, Job, Queue, QueueEvents, Worker
 from redis.asyncio import Sentinel
+from redis.asyncio.retry import Retry
+from redis.backoff import NoBackoff
 
 OPTIONS = {"connection": os.environ["REDIS_URL"]}
 if ports := os.environ.get("SENTINEL_PORTS"):
-    finder = Sentinel([("127.0.0.1", int(port)) for port in ports.split()])
-    OPTIONS = {"connection": finder.master_for(os.environ["SENTINEL_MASTER"], db=8, decode_responses=True)}
+    finder = Sentinel([("127.0.0.1", int(port)) for port in ports.split()],
+                      sentinel_kwargs={"retry": Retry(NoBackoff(), 0)})
+    # QueueEvents blocks for 10 s, and ends at its first timeout. The default is 5 s.
+    master = finder.master_for(os.environ["SENTINEL_MASTER"], db=8, decode_responses=True, socket_timeout=30)
+    OPTIONS = {"connection": master}
 
 
 async def process(job, _token):
@@ -33,6 +38,7 @@ async def produce():
     queue, flows, completed = Queue("sums", OPTIONS), FlowProducer(OPTIONS), asyncio.Queue()
     events = QueueEvents("sums", OPTIONS | {"lastEventId": "0-0"})
     events.on("completed", lambda event, *_: completed.put_nowait(event["jobId"]))
+    events.on("error", lambda *error: print(*error, file=sys.stderr))
     children = [{"name": "add", "queueName": "sums", "data": [number, number]} for number in range(10)]
     jobs = {
         "sum": await queue.add("add", [2, 3]),

@@ -3,11 +3,13 @@ import json
 import os
 
 from celery import Celery, chord
+from redis.backoff import NoBackoff
+from redis.retry import Retry
 
 app = Celery("with_celery", broker=os.environ["REDIS_URL"], backend=os.environ["REDIS_URL"])
 if ports := os.environ.get("SENTINEL_PORTS"):
     urls = ";".join(f"sentinel://127.0.0.1:{port}/8" for port in ports.split())
-    master = {"master_name": os.environ["SENTINEL_MASTER"]}
+    master = {"master_name": os.environ["SENTINEL_MASTER"], "sentinel_kwargs": {"retry": Retry(NoBackoff(), 0)}}
     app.conf.update(broker_url=urls, result_backend=urls, broker_transport_options=master,
                     result_backend_transport_options=master)
 

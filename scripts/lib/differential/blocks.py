@@ -154,6 +154,8 @@ class BlockWriter:
         # A spoilt call may spell a subcommand that is missing, and would abort the transaction only in Tribe.
         calls = [call for call in calls if [word.upper() for word in call[1:2]] != [b"LIST"]
                  or call[0].upper() not in (b"FUNCTION", b"ACL")]
+        # A fourth word of these would abort it only in Redis 7.0, which has no WITHSCORE.
+        calls = [call[:3] if call[0].upper() in (b"ZRANK", b"ZREVRANK") else call for call in calls]
         if self.random.random() < 0.1:
             calls.insert(self.random.randint(0, len(calls)), self.random.choice([[b"MULTI"], [b"WATCH", b"a"], [b"FOO"],
                                                                                 [b"UNWATCH"], [b"GET"]]))
