@@ -11,6 +11,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "scripts/lib"))
 import tokens  # noqa: E402
 from application import Application  # noqa: E402
 from cluster import Cluster  # noqa: E402
+from cluster_node import ClusterNode  # noqa: E402
 from http_client import Connection  # noqa: E402
 from job_groups import wait_until_settled  # noqa: E402
 from servers import Tribe, raise_descriptor_limit  # noqa: E402
@@ -98,14 +99,14 @@ class AsOneNode:
 
 @pytest.fixture(scope="module", params=[1, 4, THREE_NODES, *DURABLE], ids=["1-loop", "4-loops", THREE_NODES, *DURABLE])
 def node(request):
-    """A node with default settings, shared by the tests of a file: each takes keys of its own."""
+    """A node under `tribe start`, shared by the tests of a file: each takes keys of its own."""
     if request.param in (THREE_NODES, *DURABLE):
         count, loops = DURABLE.get(request.param, (3, 1))
         nodes = AsOneNode(count, loops=loops, groups={"durable": request.param in DURABLE})
         yield nodes
         nodes.end()
     else:
-        server = Tribe(loops=request.param).start()
+        server = ClusterNode({"loops": request.param, "cache": {"memory": "256MiB"}}).start()
         yield server
         finish(server)
 

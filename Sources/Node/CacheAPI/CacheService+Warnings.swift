@@ -48,7 +48,7 @@ extension CacheService {
         directory.account.kept > directory.account.keptMax / 100 * Self.keptWarningPercent
     }
 
-    private var orphanCount: Int { replication?.orphanCount ?? 0 }
+    private var orphanCount: Int { replication.orphanCount }
 
     private var recentLoss: String? {
         Int(LoopParts.of(loop).node.uptimeSeconds) < Self.lossNoticeTime ? kept.loss : nil

@@ -17,9 +17,12 @@ package actor CacheService: NodeService {
     /// Nil: the node has no peer port.
     private(set) var groupSwitch: GroupSwitchKeeper?
 
-    /// Set once, if the node has a peer port. Outside the isolation, so that forwarded requests don't enter the actor.
+    /// Set once. Outside the isolation, so that forwarded requests don't enter the actor.
     private let attachedReplication = AtomicLazyReference<NodeReplication>()
-    nonisolated var replication: NodeReplication? { attachedReplication.load() }
+    nonisolated var replication: NodeReplication {
+        guard let replication = attachedReplication.load() else { preconditionFailure("no loop is attached yet") }
+        return replication
+    }
     package nonisolated var loop: EventLoop { begin.group.loops[0] }
     /// The settings as they were last read, without what CONFIG SET has changed.
     private(set) var settings: NodeSettings
@@ -35,23 +38,23 @@ package actor CacheService: NodeService {
         directory = try CacheDirectory(
             group: start.group, memory: settings.memory, seed: settings.placementSeed, node: settings.clockNode,
             policy: CacheTable.Policy(settings.eviction), valueMax: settings.valueMax,
-            isReplicated: settings.ownNode != nil)
+            isReplicated: true)
         kept = SnapshotKeeper.load(settings, start.dataDirectory, into: directory, start.logger)
         begin = start
         self.settings = settings
     }
 
     package nonisolated func attach(to parts: LoopParts) -> (any LoopPart)? {
-        if parts.loop.index == 0, begin.settings.ownNode != nil {
+        if parts.loop.index == 0 {
             _ = attachedReplication.storeIfNil(NodeReplication(parts.node, parts.nodeCluster, kept))
         }
         return LoopCache(parts, replication: replication)
     }
 
     package func start(_ node: NodeContext, _ cluster: NodeCluster) {
-        if let replication {
-            replication.start()
-            cluster.watch(replication)
+        replication.start()
+        cluster.watch(replication)
+        if begin.settings.ownNode != nil {
             groupSwitch = GroupSwitchKeeper(begin, cluster, whenComplete: replication.serveGroups)
         }
         snapshots = begin.dataDirectory.map {
@@ -107,15 +110,15 @@ package actor CacheService: NodeService {
     }
 
     package nonisolated func received(_ type: FrameType, _ payload: [UInt8], from peer: PeerIdentity) {
-        replication?.received(type, payload, from: peer)
+        replication.received(type, payload, from: peer)
     }
 
     package func unsent(_ type: FrameType, _ payload: [UInt8], to peer: NodeID) {
-        replication?.unsent(payload, to: peer)
+        replication.unsent(payload, to: peer)
     }
 
     package func lost(_ peer: NodeID) {
-        replication?.lost(peer)
+        replication.lost(peer)
         groupSwitch?.lost(peer)
     }
 

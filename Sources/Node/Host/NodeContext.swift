@@ -18,8 +18,8 @@ package final class NodeContext: Sendable {
     package let clusterAtStart: ClusterView
     package let failedLogins: FailedLogins
     package let live: LiveSettings
-    /// Keys the check in the cursors of listings; see `cursorSecret(home:)`.
-    package let ownCursorSecret: HashSecret
+    /// Keys the check in the cursors of listings, so that other text is refused. It comes from the cluster's seed,
+    /// so a cursor works at every node and after a restart. It protects no data.
     package let sharedCursorSecret: HashSecret
     /// Monotonic milliseconds.
     let startedAt: UInt64
@@ -45,7 +45,6 @@ package final class NodeContext: Sendable {
         self.httpAddress = httpAddress
         self.respAddress = respAddress
         var random = SystemRandom()
-        ownCursorSecret = HashSecret(using: &random)
         sharedCursorSecret = HashSecret(seed: settings.placementSeed.rawValue)
         failedLogins = FailedLogins(secret: HashSecret(using: &random))
         self.identity = identity

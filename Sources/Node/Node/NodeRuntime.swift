@@ -78,7 +78,7 @@ final class NodeRuntime: Sendable {
             try Self.start(nodeCluster, peerClaim, kept: kept?.roster, kept?.company ?? [], files?.secrets)
         }
         // Until it knows that it is alone, a node refuses commands over several partitions, as a cluster does.
-        let isAlone = settings.roster.count == 1 && kept?.roster?.nodes.count ?? 1 == 1
+        let isAlone = settings.roster.count <= 1 && kept?.roster?.nodes.count ?? 1 == 1
         if isAlone {
             try join()
             Self.waitUntilAlone(context)
@@ -102,14 +102,14 @@ final class NodeRuntime: Sendable {
     private static func start(
         _ cluster: NodeCluster, _ claim: PortClaim?, kept: Roster?, _ company: [RosterNode], _ secrets: PeerSecrets?
     ) throws {
-        guard let claim else { return }
+        guard let claim else { return cluster.loop.wait { cluster.startAlone() } }
         try cluster.loop.wait { try cluster.start(kept: kept, formerCompany: company, claim: claim, secrets: secrets) }
     }
 
     private static func waitUntilAlone(_ node: NodeContext) {
         _ = Polling(for: aloneTime, every: 1).until { _ in
             node.group.loops.allSatisfy { loop in
-                loop.wait { LoopParts.of(loop)[LoopCache.self].coordinator?.replicas.isAlone ?? true }
+                loop.wait { LoopParts.of(loop)[LoopCache.self].coordinator.replicas.isAlone }
             }
         }
     }

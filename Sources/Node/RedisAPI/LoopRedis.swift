@@ -19,25 +19,17 @@ final class LoopRedis: LoopPart {
 
     init(_ parts: LoopParts) {
         access = parts.access
-        executor = CommandExecutor(node: parts.node, loop: parts.loop)
+        executor = CommandExecutor(parts[LoopCache.self].coordinator)
         upstash = UpstashFront(executor: executor, access: access)
         pubsub = PubSubHub(node: parts.node, loop: parts.loop)
         events = KeyEventPublisher(hub: pubsub, keyspace: executor.keyspace)
         resp = RESPLoopServer(executor: executor, access: access, connections: executor.redis.connections)
         waits = LoopWaits(executor)
         parts.api.fallback = upstash
-        if let coordinator = parts[LoopCache.self].coordinator { coordinate(by: coordinator) }
+        executor.coordinator.commands = PeerCommands(pool: executor.commandPool, waits: waits)
     }
 
     static func of(_ loop: EventLoop) -> LoopRedis { LoopParts.of(loop)[LoopRedis.self] }
-
-    /// From now on commands about keys go by way of `coordinator`. Before the first of them.
-    func coordinate(by coordinator: Coordinator) {
-        executor.coordinator = coordinator
-        let pool = CommandPool(coordinator)
-        executor.commandPool = pool
-        coordinator.commands = PeerCommands(pool: pool, waits: waits)
-    }
 
     func listen() throws { try resp.listen(on: executor.redis.claim) }
 

@@ -35,7 +35,9 @@ final class CoordinatedNodes: Sendable {
                 let replicas = BoardReplicas(board, own: index, loop: loop)
                 let coordinator = Coordinator(loop: loop, node: node.context, replicas: replicas, port: port)
                 LoopCache.of(loop).coordinator = coordinator
-                LoopRedis.of(loop).coordinate(by: coordinator)
+                let (redis, pool) = (LoopRedis.of(loop), CommandPool(coordinator))
+                (redis.executor.coordinator, redis.executor.commandPool) = (coordinator, pool)
+                coordinator.commands = PeerCommands(pool: pool, waits: redis.waits)
             }
         }
     }
@@ -70,7 +72,7 @@ final class CoordinatedNodes: Sendable {
         board.state.withLock { $0.primaries[Int(partition.rawValue)] = primary }
         for node in nodes {
             let loop = node.context.group.loops[node.context.cache.loopIndex(of: partition)]
-            loop.wait { LoopRedis.of(loop).executor.coordinator?.forwarder.routesChanged([partition]) }
+            loop.wait { LoopRedis.of(loop).executor.coordinator.forwarder.routesChanged([partition]) }
         }
     }
 

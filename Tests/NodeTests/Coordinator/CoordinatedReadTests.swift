@@ -196,7 +196,7 @@ import Testing
         let client = try RESPLineClient(cluster.nodes[0])
         #expect(try client.ask("GET", key) == "$-1")
         for loop in cluster.nodes[0].context.group.loops {
-            let isEmpty = loop.wait { LoopRedis.of(loop).executor.coordinator!.forwarder.isEmpty }
+            let isEmpty = loop.wait { LoopRedis.of(loop).executor.coordinator.forwarder.isEmpty }
             #expect(isEmpty)
         }
     }

@@ -41,7 +41,7 @@ import Testing
         let loop = Self.cluster.nodes[1].context.group.loops[Int(partition.rawValue) % 2]
         let ending = Monitor<Forwarder.Ending?>(nil)
         loop.wait { [partition] in
-            let coordinator = LoopRedis.of(loop).executor.coordinator!
+            let coordinator = LoopRedis.of(loop).executor.coordinator
             coordinator.submit(partition, isRead: false, time: 10_000, work(coordinator)) { end in
                 ending.withLock { $0 = end }
             }

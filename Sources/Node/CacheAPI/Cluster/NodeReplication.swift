@@ -5,7 +5,7 @@ import Reactor
 import Replication
 
 /// What makes a node one of several: on each loop the replicas of its partitions and the coordinator of requests for
-/// them, on the first loop what connects those of all loops with the links. A node without a peer port has none of it.
+/// them, on the first loop what connects those of all loops with the links.
 final class NodeReplication: ReplicatedPartitions, @unchecked Sendable {
     // Used on the first loop only, but for `connect`; other threads at most carry the reference back to it.
 

@@ -4,7 +4,7 @@ package import Host
 package import Reactor
 package import Replication
 
-/// The host of one loop's `Forwarder`: its clock, its shard, and its way to the links. `tribe dev` has none.
+/// The host of one loop's `Forwarder`: its clock, its shard, and its way to the links.
 ///
 /// Fronts bring a request to the loop of its partition. They run it themselves if `mayRun` allows that, and
 /// otherwise submit it to the forwarder as `Work`.
@@ -36,7 +36,7 @@ package final class Coordinator: @unchecked Sendable {
         forwarder.connect(host: self, replicas: replicas)
     }
 
-    /// Whether any request for this loop's cache partitions may run at once, as in `tribe dev`: there is no other node,
+    /// Whether any request for this loop's cache partitions may run at once: there is no other node,
     /// and no earlier request waits. The answer holds until the loop's next input.
     package var isSolo: Bool {
         guard replicas.isSolo, !forwarder.hasParked else { return false }

@@ -41,11 +41,11 @@ final class ExchangePort: @unchecked Sendable {
         for loop in group.loops {
             let own = count == 1 ? messages : messages.filter { $0.loop(of: count) == loop.index }
             guard !own.isEmpty else { continue }
-            loop.executeHereOrThere { Self.forwarder(of: loop)?.received(own, in: payload.span, from: peer) }
+            loop.executeHereOrThere { Self.forwarder(of: loop).received(own, in: payload.span, from: peer) }
         }
     }
 
-    private static func forwarder(of loop: EventLoop) -> Forwarder? { LoopCache.of(loop).coordinator?.forwarder }
+    private static func forwarder(of loop: EventLoop) -> Forwarder { LoopCache.of(loop).coordinator.forwarder }
 
     /// A frame was not sent, for want of a link or of room: its requests are routed again, its answers are sent again
     /// soon.
@@ -65,7 +65,7 @@ final class ExchangePort: @unchecked Sendable {
             sendAgainSoon()
         }
         for (loop, numbers) in zip(group.loops, byLoop) where !numbers.isEmpty {
-            loop.executeHereOrThere { Self.forwarder(of: loop)?.unsent(numbers, to: peer) }
+            loop.executeHereOrThere { Self.forwarder(of: loop).unsent(numbers, to: peer) }
         }
     }
 
@@ -91,7 +91,7 @@ final class ExchangePort: @unchecked Sendable {
         late.lost(peer)
         tellCrowded()
         for loop in group.loops {
-            loop.executeHereOrThere { Self.forwarder(of: loop)?.lost(peer) }
+            loop.executeHereOrThere { Self.forwarder(of: loop).lost(peer) }
         }
     }
 }

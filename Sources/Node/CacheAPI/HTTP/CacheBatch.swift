@@ -1,13 +1,14 @@
 import CacheEngine
+import Cluster
 import Host
 import Reactor
+import Replication
 import Web
 
 /// `POST /v1/cache/batch`: operations on keys of any loop, each with a result of its own, in order.
 ///
-/// The operations are dealt out to the loops that own their keys; operations on one key meet on one loop in their
-/// order. Each loop renders its results, and the last one to come home writes the answer. `BatchAllowance` bounds what
-/// the results may hold together.
+/// The operations are dealt out to the primaries of their partitions, so those on one key keep their order.
+/// `BatchAllowance` bounds what the results may hold together.
 enum CacheBatch {
     static let operationsMax = 1_000
 
@@ -18,36 +19,10 @@ enum CacheBatch {
         }
         guard let operations else { return }
         guard permits(operations, exchange, service) else { return }
-        let (node, home) = (service.node, service.loop)
-        let bound = service.boundToken(of: exchange)
-        guard let allowance = BatchAllowance(results: operations.count, account: node.cache.account) else {
+        guard let allowance = BatchAllowance(results: operations.count, account: service.node.cache.account) else {
             return exchange.respond(.overloaded, "Not enough memory for this many results right now.")
         }
-        guard LoopCache.of(home).coordinator == nil else {
-            return runAtPrimaries(operations, exchange, service, allowance)
-        }
-        var dealt = [[Numbered]](repeating: [], count: node.cache.shards.count)
-        for (number, operation) in operations.enumerated() {
-            dealt[node.cache.loopIndex(of: operation.key.span)].append(Numbered(number: number, operation: operation))
-        }
-        let requestID = exchange.requestID.text
-        let gathering = BatchResults(
-            count: operations.count, shares: dealt.count { !$0.isEmpty }, exchange: exchange, allowance: allowance)
-        guard !operations.isEmpty else { return gathering.answer() }
-        for (index, share) in dealt.enumerated() where !share.isEmpty {
-            let shard = node.cache.shards[index]
-            shard.tell { shard in
-                let partitions = Set(share.map { shard.partition(of: $0.operation.key.span) })
-                shard.whenFree(Array(partitions)) { shard in
-                    let results = share.map { numbered in
-                        let json = numbered.operation.run(
-                            on: shard, within: allowance, requestID: requestID, bound: bound)
-                        return Rendered(number: numbered.number, json: json)
-                    }
-                    home.executeHereOrThere { gathering.add(results) }
-                }
-            }
-        }
+        runAtPrimaries(operations, exchange, service, allowance)
     }
 
     /// Whether the caller has the role of every operation; false after having answered that not. Nothing of a batch is
@@ -72,46 +47,78 @@ enum CacheBatch {
     }
 }
 
-/// Collects the results of all loops, on the loop of the request.
-final class BatchResults: @unchecked Sendable {
-    // Only the home loop touches it.
-
-    private var results: [[UInt8]]
-    private var missing: Int
-    private let exchange: HTTPExchange
-    /// Charges the results for as long as they are here.
-    private let allowance: BatchAllowance
-
-    private static let opening: StaticString = "{\"results\":["
-    private static let closing: StaticString = "]}\n"
-
-    init(count: Int, shares: Int, exchange: HTTPExchange, allowance: BatchAllowance) {
-        results = Array(repeating: [], count: count)
-        missing = shares
-        self.exchange = exchange
-        self.allowance = allowance
+extension CacheBatch {
+    private static func runAtPrimaries(
+        _ operations: [BatchOperation], _ exchange: HTTPExchange, _ service: APIService, _ allowance: BatchAllowance
+    ) {
+        let requestID = exchange.requestID.text
+        let shard = LoopCache.of(service.loop).shard
+        let bound = service.boundToken(of: exchange)
+        var (refused, dealt): ([Rendered], [PartitionID: [Numbered]]) = ([], [:])
+        for (number, operation) in operations.enumerated() {
+            if let bound, !bound.permits(key: operation.key.span) {
+                let result = BatchOperation.result(Problem(.forbidden, APIService.isBound(bound)), requestID)
+                refused.append(Rendered(number: number, json: result))
+            } else {
+                let partition = shard.partition(of: operation.key.span)
+                dealt[partition, default: []].append(Numbered(number: number, operation: operation))
+            }
+        }
+        let gathering = Collected<Rendered>(from: dealt.count + 1) { results in
+            // The allowance charges the results until they are written.
+            withExtendedLifetime(allowance) { answer(exchange, results.sorted { $0.number < $1.number }.map(\.json)) }
+        }
+        gathering.add(refused)
+        for (partition, share) in dealt.sorted(by: { $0.key < $1.key }) {
+            submit(share, of: partition, requestID, service, allowance) { gathering.add($0) }
+        }
     }
 
-    func add(_ rendered: [CacheBatch.Rendered]) {
-        exchange.loop.assertInLoop()
-        for result in rendered { results[result.number] = result.json }
-        missing -= 1
-        if missing == 0 { answer() }
+    private static func submit(
+        _ share: [Numbered], of partition: PartitionID, _ requestID: String, _ service: APIService,
+        _ allowance: BatchAllowance, completion: @escaping @Sendable ([Rendered]) -> Void
+    ) {
+        let (node, home) = (service.node, service.loop)
+        let owner = node.group.loops[node.cache.loopIndex(of: partition)]
+        let time = node.live.requestTime
+        owner.executeHereOrThere {
+            let coordinator = LoopCache.of(owner).coordinator
+            let work = BatchWork(share.map(\.operation), requestID: requestID)
+            coordinator.submit(partition, isRead: !work.isChange, time: time, work) { ending in
+                let results = results(of: share.count, ending, requestID, allowance)
+                let rendered = zip(share, results).map { Rendered(number: $0.number, json: $1) }
+                home.executeHereOrThere { completion(rendered) }
+            }
+        }
     }
 
-    func answer() {
+    private static func results(
+        of count: Int, _ ending: Forwarder.Ending, _ requestID: String, _ allowance: BatchAllowance
+    ) -> [[UInt8]] {
+        guard case .answered(.done(let outcome)) = ending,
+            let results = try? BatchWork.results(outcome.bytes, count: count)
+        else { return Array(repeating: BatchOperation.result(Problem(ending), requestID), count: count) }
+        return results.map { result in
+            let more = result.count - BatchAllowance.resultMax
+            guard more > 0, let refusal = allowance.take(more) else { return result }
+            return BatchOperation.result(Problem(refusal), requestID)
+        }
+    }
+
+    private static func answer(_ exchange: HTTPExchange, _ results: [[UInt8]]) {
         guard exchange.isAnswerable else { return }
+        let (opening, closing): (StaticString, StaticString) = ("{\"results\":[", "]}\n")
         let response = exchange.respond(.ok)
         response.jsonHeaders()
-        let brackets = Self.opening.utf8CodeUnitCount + Self.closing.utf8CodeUnitCount
+        let brackets = opening.utf8CodeUnitCount + closing.utf8CodeUnitCount
         let count = results.reduce(brackets + max(results.count - 1, 0)) { $0 + $1.count }
         response.finish(count: count) { output in
-            output.append(Self.opening)
+            output.append(opening)
             for (index, result) in results.enumerated() {
                 if index > 0 { output.append(",") }
                 output.append(result)
             }
-            output.append(Self.closing)
+            output.append(closing)
         }
     }
 }

@@ -15,22 +15,14 @@ extension CacheHandlers {
             return exchange.respond(
                 .forbidden, "\(APIService.isBound(token)) It may delete by a prefix that lies within them.")
         }
-        let isReplicated = service.node.isReplicated(home: service.loop)
-        let work: @Sendable (isolated CacheShard, @escaping @Sendable () -> Void) -> Void
         switch (query.tag, query.prefix, query.all) {
-        case (let tag?, nil, false): return service.invalidate(tag, exchange)
-        case (nil, let prefix?, false) where !prefix.isEmpty && isReplicated:
-            return sweep(.prefix(prefix), service, exchange)
-        case (nil, nil, true) where isReplicated: return sweep(.database(.zero), service, exchange)
-        case (nil, let prefix?, false) where !prefix.isEmpty:
-            work = { shard, done in shard.removeAll(prefix: prefix, completion: done) }
-        case (nil, nil, true):
-            work = { shard, done in shard.removeAll(of: .zero, completion: done) }
+        case (let tag?, nil, false): service.invalidate(tag, exchange)
+        case (nil, let prefix?, false) where !prefix.isEmpty: sweep(.prefix(prefix), service, exchange)
+        case (nil, nil, true): sweep(.database(.zero), service, exchange)
         default:
-            return exchange.respond(
+            exchange.respond(
                 invalid: [Problem.Fault(parameter: "tag", "Exactly one of tag, prefix (not empty) and all=true.")])
         }
-        service.node.onEveryShard(from: service.loop, work) { exchange.respond(pending: []) }
     }
 
     /// At the primary of each partition.

@@ -48,9 +48,8 @@ extension CacheHandlers {
     /// Another node has the key now: whoever has the client asks there, for as long as is left to wait.
     private static func askElsewhere(_ shard: isolated CacheShard, _ exchange: HTTPExchange) {
         if exchange.isCaptured { return exchange.respond(.misdirected).finish() }
-        guard let coordinator = LoopCache.of(shard.loop).coordinator,
-            let partition = exchange.withKey({ shard.partition(of: $0) })
-        else { preconditionFailure("a key that has moved from a node that is alone") }
+        guard let partition = exchange.withKey({ shard.partition(of: $0) }) else { return }
+        let coordinator = LoopCache.of(shard.loop).coordinator
         let now = shard.loop.monotonicNow
         let time = coordinator.node.live.requestTime + exchange.waitsUntil - min(exchange.waitsUntil, now)
         PrimaryRequest(partition: partition, action: .get, isRead: false, time: time).ask(exchange, by: coordinator)

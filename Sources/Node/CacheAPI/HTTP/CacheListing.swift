@@ -26,11 +26,11 @@ final class CacheListing: @unchecked Sendable {
         guard query.faults.isEmpty else { return exchange.respond(invalid: query.faults) }
         var position = KeyspacePosition.start
         if let cursor = query.cursor {
-            guard let found = KeyspacePosition(cursor: cursor, secret: service.node.cursorSecret(home: service.loop)),
+            guard let found = KeyspacePosition(cursor: cursor, secret: service.node.sharedCursorSecret),
                 found.loop < service.node.cache.shards.count
             else {
                 return exchange.respond(
-                    .badCursor, "The cursor comes from another cluster, or from before this standalone node restarted.")
+                    .badCursor, "The cursor comes from another cluster.")
             }
             position = found
         }
@@ -67,7 +67,7 @@ final class CacheListing: @unchecked Sendable {
         items += rows
         if let position = walk.position {
             guard items.count >= limit || walk.stepCount == Self.stepsMax else { return step() }
-            answer(next: position.text(secret: node.cursorSecret(home: exchange.loop)))
+            answer(next: position.text(secret: node.sharedCursorSecret))
         } else {
             answer(next: nil)
         }

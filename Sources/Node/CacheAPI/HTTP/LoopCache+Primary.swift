@@ -5,7 +5,7 @@ import Reactor
 import Replication
 import Web
 
-// Requests about one key on a node that has replicas.
+// Requests about one key.
 
 extension LoopCache {
     private enum Place {
@@ -15,9 +15,7 @@ extension LoopCache {
 
     /// Handles a request whose first path parameter is a key: here if this loop may run it at once, else by
     /// way of the coordinator of the loop that the key belongs to.
-    func respond(
-        to exchange: HTTPExchange, body: Span<UInt8>, atPrimaryOfKey action: KeyedAction, _ coordinator: Coordinator
-    ) {
+    func respond(to exchange: HTTPExchange, body: Span<UInt8>, _ action: KeyedAction) {
         let (node, shard, head) = (node, shard, exchange.head)
         let query =
             action == .get && !head.query.isEmpty ? CacheQuery(head.query, allowed: CacheQuery.Name.allCases) : nil
@@ -57,14 +55,12 @@ extension LoopCache {
             partition: partition, action: action, isRead: isRead, isLocal: query?.isLocal ?? false, acks: acks,
             isPlainGet: action == .get && head.query.isEmpty, time: time)
         if let wait = query?.wait, wait > 0 { exchange.waitsUntil = loop.monotonicNow + wait }
-        if owner === loop, let coordinator {
+        if owner === loop {
             if exchange.keepBody(body) { request.submit(exchange, to: coordinator) }
             return
         }
         exchange.lend(to: owner, body: body) { exchange in
-            guard let coordinator = LoopCache.of(owner).coordinator else {
-                preconditionFailure("loop \(owner.index) has no replicas")
-            }
+            let coordinator = LoopCache.of(owner).coordinator
             request.ask(exchange, by: coordinator)
         }
     }

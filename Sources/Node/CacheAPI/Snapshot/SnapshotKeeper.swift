@@ -98,7 +98,7 @@ final class SnapshotKeeper: @unchecked Sendable {
         statistics.runningSince = header.time
         let group = node.group
         run = SnapshotRun(path, header, of: node.cache, on: loop) { partition in
-            LoopCache.of(group.loops[Int(partition.rawValue) % group.loops.count]).replicas?.standing(of: partition)
+            LoopCache.of(group.loops[Int(partition.rawValue) % group.loops.count]).replicas.standing(of: partition)
         } completion: { [self] outcome in
             (run, statistics.runningSince) = (nil, nil)
             note(outcome, header, nanoseconds: EventLoop.nanoseconds - began)

@@ -65,7 +65,7 @@ final class ClusterWalk: EntryWalk, @unchecked Sendable {
 
     private func take(_ answers: [WalkAnswer], _ limits: WalkLimits, wanted: Int) -> WalkFindings {
         home.assertInLoop()
-        var (answers, room) = (answers, limits.rows)
+        var (answers, room) = (answers, min(limits.rows, limits.entries))
         for index in answers.indices where plan.isOrdered {
             answers[index].cut(rowsMax: room)
             room = max(0, room - answers[index].rows.count)

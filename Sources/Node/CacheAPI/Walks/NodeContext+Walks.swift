@@ -6,13 +6,8 @@ import Replication
 
 /// How a question about all keys is asked, by the coordinator of the loop that asks: `home`, on which all is called.
 extension NodeContext {
-    /// Whether the partitions have copies on other nodes, or may come to have.
-    package func isReplicated(home: EventLoop) -> Bool { LoopCache.of(home).coordinator != nil }
-
     /// Whether other nodes hold a part of the keys.
-    package func hasOthers(home: EventLoop) -> Bool {
-        LoopCache.of(home).coordinator.map { !$0.replicas.isAlone } ?? false
-    }
+    package func hasOthers(home: EventLoop) -> Bool { !LoopCache.of(home).coordinator.replicas.isAlone }
 
     /// Whether requests about the database have to pass the forwarder. A durable one needs that on a single node too.
     package func isForwarded(_ database: DatabaseID, home: EventLoop) -> Bool {
@@ -22,13 +17,6 @@ extension NodeContext {
     /// Whether every linked node knows about databases other than 0. Older ones would misplace their keys.
     package func hasDatabases(home: EventLoop) -> Bool { LoopParts.of(home).cluster.protocolMin >= 3 }
 
-    /// Keys the check in the cursors of listings, so that a text that is none is refused. Those of a cluster are good
-    /// at each of its nodes, and after a restart: their secret is made from the cluster's seed. It protects nothing:
-    /// who makes up a cursor sees what he sees without one.
-    func cursorSecret(home: EventLoop) -> HashSecret {
-        isReplicated(home: home) ? sharedCursorSecret : ownCursorSecret
-    }
-
     /// - Parameters:
     ///   - isOrdered: it may end early, to be continued at any node from where it stopped.
     ///   - isReserved: for a transaction, which a node that has others refuses.
@@ -36,7 +24,7 @@ extension NodeContext {
         home: EventLoop, in database: DatabaseID = .zero, from position: KeyspacePosition = .start, isOrdered: Bool,
         isReserved: Bool = false, entriesMax: Int = 128
     ) -> any EntryWalk {
-        guard isForwarded(database, home: home) || isOrdered && isReplicated(home: home) else {
+        guard isForwarded(database, home: home) || isOrdered else {
             return KeyspaceWalk(self, home: home, in: database, from: position, entriesMax: entriesMax)
         }
         return ClusterWalk(self, home: home, in: database, from: position, isOrdered: isOrdered, isReserved: isReserved)

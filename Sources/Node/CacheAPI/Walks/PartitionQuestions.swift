@@ -37,9 +37,7 @@ package enum PartitionQuestions {
         _ work: WalkWork, on loop: EventLoop, _ isReserved: Bool, time: UInt64,
         completion: @escaping @Sendable (Result<WalkAnswer, WalkFault>) -> Void
     ) {
-        guard let coordinator = LoopCache.of(loop).coordinator else {
-            preconditionFailure("loop \(loop.index) has no replicas")
-        }
+        let coordinator = LoopCache.of(loop).coordinator
         let (shard, partition) = (coordinator.shard, work.partition)
         let isHere = !work.isChange && !coordinator.keyspace.isReserved(partition) && coordinator.mayRead(partition)
         guard !isReserved, !isHere else {

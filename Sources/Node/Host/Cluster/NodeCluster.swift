@@ -15,10 +15,10 @@ package final class NodeCluster: @unchecked Sendable {
     let logger: Logger
     package let registry: NodeRegistry
     private let dataDirectory: DataDirectory?
-    /// Nil: this node is alone.
+    /// Nil: this node has no peer port.
     private var shell: ClusterShell?
     private var links: PeerLinks?
-    /// Nil: this node is alone.
+    /// Nil until the services have started.
     package var replication: (any ReplicatedPartitions)?
     /// The same.
     var watch: PartitionWatch?
@@ -60,6 +60,12 @@ package final class NodeCluster: @unchecked Sendable {
         if dataDirectory?.allowsStructures == true { shell.protocolFloor = Hello.versionWithStructures }
         if dataDirectory?.groupMode ?? .off >= .switched { shell.protocolFloor = Hello.versionWithGroups }
         shell.start(links)
+    }
+
+    /// Starts a node that has no peer port, as in `tribe dev`. Its cluster of one never changes.
+    package func startAlone() {
+        view.allowsStructures = true
+        changed(view.snapshot, [], rosterChanged: false)
     }
 
     /// The oldest version of the peer protocol that this node accepts. It learns it from peers too. Nil before `start`.

@@ -19,7 +19,7 @@ final class PartitionWatch: @unchecked Sendable {
     private let services: NodeServices
     private let replication: any ReplicatedPartitions
     private let tell: (News) -> Void
-    private(set) var summary = PartitionSummary(isFilled: false)
+    private(set) var summary: PartitionSummary
     private var gate: FillingGate
     private var progress = MigrationProgress()
     private var revisionSeen: UInt64?
@@ -44,6 +44,7 @@ final class PartitionWatch: @unchecked Sendable {
         (group, services) = (node.group, node.services)
         self.replication = replication
         self.tell = tell
+        summary = node.clusterAtStart.partitions
         gate = FillingGate(now: group.loops[0].monotonicNow)
         let timer = LoopTimer(loop: group.loops[0]) { [unowned self] in look() }
         timer.start(after: Self.interval, every: Self.interval)
@@ -84,7 +85,7 @@ final class PartitionWatch: @unchecked Sendable {
         }
         let news = summary.census.flatMap { progress.look(moving: $0.moving, now: group.loops[0].monotonicNow) }
         if summary != before || news != nil { tell(News(summary: summary, progress: news, unfilled: nil)) }
-        if start >= nextCountAt, !gate.isOpen || summary.isLeaving { count() }
+        if start >= nextCountAt, !summary.isFilled || summary.isLeaving { count() }
     }
 
     private static var now: UInt64 { EventLoop.nanoseconds / 1_000_000 }
@@ -112,7 +113,7 @@ final class PartitionWatch: @unchecked Sendable {
         oneLoop.assertSame()
         let before = summary
         var unfilled: Int?
-        if !gate.isOpen {
+        if !summary.isFilled {
             let look = gate.look(lacking: holdings.lacking, now: group.loops[0].monotonicNow)
             if case .givesUp(let lacking) = look { unfilled = lacking }
             summary.isFilled = gate.isOpen

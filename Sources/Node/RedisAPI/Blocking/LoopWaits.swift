@@ -52,7 +52,8 @@ final class LoopWaits {
     private func submit(
         _ request: WaitRequest, _ partition: PartitionID, completion: @escaping (WaitRequest.Answer) -> Void
     ) {
-        guard let coordinator = executor.coordinator, partition.isDurable || !coordinator.isSolo else {
+        let coordinator = executor.coordinator
+        guard partition.isDurable || !coordinator.isSolo else {
             return run(request) { completion($0.map { .ready($0) } ?? .nothing) }
         }
         var request = request
@@ -120,7 +121,7 @@ private final class WaitWork: Work {
         isInRoom = true
         waits.run(request) { [self] target in
             isInRoom = false
-            waits.executor.coordinator?.forwarder.ran(number, ReplyCodec.encode(target.map { .integer($0) } ?? .null))
+            waits.executor.coordinator.forwarder.ran(number, ReplyCodec.encode(target.map { .integer($0) } ?? .null))
         }
     }
 

@@ -41,12 +41,12 @@ struct WriteConfirmation {
         }
         let executor = LoopRedis.of(context.loop).executor
         guard let client = context.client else { return completion(.integer(0)) }
-        guard executor.hasOthers, executor.coordinator?.replicas.copiesWanted ?? 1 > 1 else {
+        guard executor.hasOthers, executor.coordinator.replicas.copiesWanted > 1 else {
             client.confirmation = WriteConfirmation(hasOthers: false)
             return completion(.integer(0))
         }
         context.node.group.gather(on: context.loop) { loop in
-            LoopRedis.of(loop).executor.coordinator?.forwarder.lastUnconfirmedAt ?? 0
+            LoopRedis.of(loop).executor.coordinator.forwarder.lastUnconfirmedAt
         } completion: { (times: [UInt64]) in
             completion(.integer(client.confirmation.copies(lastUnconfirmedAt: times.max() ?? 0)))
         }

@@ -23,14 +23,15 @@ final class CommandExecutor: @unchecked Sendable {
     private(set) lazy var scripts = ScriptRunner(executor: self)
     /// One loop owns all keys.
     let isAlone: Bool
-    /// Nil: this node has no replicas. Set before the first command.
-    var coordinator: Coordinator?
-    var commandPool: CommandPool?
+    /// Only tests replace these two, before the first command.
+    var coordinator: Coordinator
+    var commandPool: CommandPool
 
-    init(node: NodeContext, loop: EventLoop) {
-        self.node = node
+    init(_ coordinator: Coordinator) {
+        (node, loop) = (coordinator.node, coordinator.loop)
+        self.coordinator = coordinator
+        commandPool = CommandPool(coordinator)
         (redis, cache) = (node.redis, node.cache)
-        self.loop = loop
         shard = cache.shards[loop.index]
         keyspace = shard.lendKeyspace()
         statistics = CommandStatistics(rows: table.rows.count)
@@ -110,7 +111,6 @@ final class CommandExecutor: @unchecked Sendable {
     }
 
     private func runAtKeys(_ command: Command, _ list: ArgumentList, completion: @escaping @Sendable (Reply) -> Void) {
-        guard coordinator != nil else { return runOverLoops(command, list, completion: completion) }
         let isRead = command.flags.contains(.readonly)
         runAtPrimaries(command, list, isRead: isRead, completion: completion)
     }

@@ -1,6 +1,7 @@
 import CacheAPI
 import CacheEngine
 import Cluster
+import Host
 import Reactor
 import RedisCommands
 import Web
@@ -60,7 +61,7 @@ enum KeyspaceCommands {
     static let scan: NodeHandler = { context, list, completion in
         do throws(CommandError) {
             // A cursor of the cluster names no loop.
-            let loops = context.node.isReplicated(home: context.loop) ? 1 : context.node.cache.shards.count
+            let loops = 1
             var request = try ScanRequest(list.arguments, loops: loops)
             request.filter.permitted = context.caller.patterns
             let limits = KeySearch.Limits(
@@ -105,7 +106,8 @@ enum KeyspaceCommands {
             return completion(.error(.syntax))
         }
         // A sweep would wait for the partitions that its own transaction has reserved.
-        guard context.node.isReplicated(home: context.loop), !context.isInTransaction else {
+        guard context.node.hasOthers(home: context.loop) || context.node.live.hasDurableGroups, !context.isInTransaction
+        else {
             return Flush(database, context) { completion(.ok) }.run()
         }
         PartitionSweep(database.map { .database($0) } ?? .all, context.node, home: context.loop) { fault in

@@ -172,7 +172,7 @@ extension Transaction {
 
     /// Has what was changed there replicated, though there is nobody now.
     private func noteChanges(on loop: EventLoop) {
-        if executor.coordinator != nil { LoopRedis.of(loop).executor.coordinator?.commitDropsAtEndOfTurn() }
+        LoopRedis.of(loop).executor.coordinator.commitDropsAtEndOfTurn()
     }
 
     private func lookForGoneKeys(on keys: ShardKeyspace, of loop: Int) {

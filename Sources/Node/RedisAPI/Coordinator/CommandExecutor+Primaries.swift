@@ -19,7 +19,7 @@ extension CommandExecutor {
 
     /// Whether a command over these keys, all of them on this loop, may be run here and now.
     func mayRunHere(_ command: Command, _ keys: KeyPlaces, _ arguments: Arguments) -> Bool {
-        guard let coordinator, !coordinator.isSolo else { return true }
+        guard !coordinator.isSolo else { return true }
         guard command.flags.contains(.readonly) else { return false }
         let partitions = keys.map { shard.partition(of: arguments[$0]) }
         let isWhole = CommandSplit.joining(of: command) != nil || partitions.allSatisfy { $0 == partitions.first }
@@ -40,7 +40,7 @@ extension CommandExecutor {
                 withText.sendsScriptText = true
                 submit(partition, isRead: isRead, withText) { completion(Reply($0)) }
             }
-        } else if partitions.isEmpty || coordinator?.replicas.isAlone ?? true {
+        } else if partitions.isEmpty || !hasOthers {
             runOverLoops(command, list, completion: completion)
         } else if command.spansPartitions {
             runSpanning(command, list, completion: completion)
@@ -75,9 +75,7 @@ extension CommandExecutor {
         let (owner, home) = (node.group.loops[cache.loopIndex(of: partition)], loop)
         let time = node.live.requestTime
         owner.executeHereOrThere {
-            guard let coordinator = LoopRedis.of(owner).executor.coordinator else {
-                preconditionFailure("loop \(owner.index) has no replicas")
-            }
+            let coordinator = LoopRedis.of(owner).executor.coordinator
             coordinator.submit(partition, isRead: isRead, time: time, work) { ending in
                 home.executeHereOrThere { completion(ending) }
             }
@@ -112,7 +110,7 @@ extension CommandExecutor {
         }
     }
 
-    var hasOthers: Bool { coordinator.map { !$0.replicas.isAlone } ?? false }
+    var hasOthers: Bool { !coordinator.replicas.isAlone }
 
     /// If so, a single node runs the transaction as a cluster does, since only the forwarder waits for the log.
     private func reachesDurableGroup(_ bound: [QueuedCommand], _ watched: [WatchedKey]) -> Bool {

@@ -104,7 +104,7 @@ final class TransferRun: @unchecked Sendable {
             let reply = CommandExecutor.reply { () throws(CommandError) in
                 try call.command.keyedHandler(executor.keyspace, list.arguments)
             }
-            executor.coordinator?.commitDropsAtEndOfTurn()
+            executor.coordinator.commitDropsAtEndOfTurn()
             home.executeHereOrThere { next(reply) }
         }
     }

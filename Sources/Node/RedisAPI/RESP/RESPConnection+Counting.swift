@@ -62,16 +62,3 @@ extension RESPConnection {
         }
     }
 }
-
-extension RemoteBatch {
-    /// Counts at home what came of the commands on the other loop.
-    func note(on connection: RESPConnection) {
-        for failure in failures {
-            connection.server.statistics.countFailure(failure.error, of: place(failure.index))
-        }
-        let arguments = arguments
-        for measured in times {
-            connection.noteTime(place(measured.index), nanoseconds: measured.nanoseconds, arguments[measured.index])
-        }
-    }
-}

@@ -6,14 +6,14 @@ import Reactor
 import RedisCommands
 import Web
 
-// Commands about one key on a node that has replicas: what this loop may not do at once goes to the coordinator of the
+// Commands about one key: what this loop may not do at once goes to the coordinator of the
 // loop that the key belongs to.
 
 extension RESPConnection {
     /// Whether a command may run at once. A read may not while a write is under way: that may be for the same key,
     /// which a copy would show as it stood before.
     @inline(never)
-    func mayRunHere(_ plan: CommandPlan, _ partition: PartitionID, _ coordinator: Coordinator) -> Bool {
+    func mayRunHere(_ plan: CommandPlan, _ partition: PartitionID) -> Bool {
         guard isAlone || executor.cache.loopIndex(of: partition) == executor.loop.index else { return false }
         return isSolo
             || plan.has(.readonly) && !hasWritesUnderWay && coordinator.mayRead(partition, isLocal: session.readsCopies)
@@ -33,7 +33,7 @@ extension RESPConnection {
         let number = order.appendWaiting()
         hasOrder = true
         let owner = executor.cache.loopIndex(of: partition)
-        guard owner == executor.loop.index, let commandPool else {
+        guard owner == executor.loop.index else {
             let batch = primaryBatches[owner] ?? PrimaryBatch(self, for: executor.node.group.loops[owner])
             primaryBatches[owner] = batch
             hasBatches = true
@@ -45,13 +45,27 @@ extension RESPConnection {
         return true
     }
 
-    func sendPrimaryBatches() {
+    func sendBatches() {
+        hasBatches = false
         for owner in primaryBatches.indices {
             guard let batch = primaryBatches[owner] else { continue }
             primaryBatches[owner] = nil
             let loop = executor.node.group.loops[owner]
             loop.executeHereOrThere { batch.run(by: LoopRedis.of(loop).executor) }
         }
+        if database.isDurable { sendScriptBatch() }
+    }
+
+    /// Some of the replies that were waited for are there.
+    func releaseReplies() {
+        order.release(into: connection.output)
+        hasOrder = !order.isEmpty
+        if !hasOrder {
+            held = nil
+            hasWritesUnderWay = false
+            if isEnded { return connection.finish() }
+        }
+        connection.resumeAtEndOfTurn()
     }
 
     /// Replies to commands of a batch.
@@ -145,9 +159,7 @@ final class PrimaryBatch: CommandAsker, @unchecked Sendable {
     /// Sees to all commands, on the loop of their keys.
     func run(by executor: CommandExecutor) {
         loop.assertInLoop()
-        guard let coordinator = executor.coordinator, let commandPool = executor.commandPool else {
-            preconditionFailure("loop \(loop.index) has no replicas")
-        }
+        let (coordinator, commandPool) = (executor.coordinator, executor.commandPool)
         let arguments = arguments
         for (index, item) in items.enumerated() {
             guard coordinator.mayRun(item.partition, isRead: item.isRead, isLocal: readsCopies) else {

@@ -34,13 +34,9 @@ final class RESPConnection: ConnectionHandler, @unchecked Sendable {
     /// Where replies go that have to wait for earlier ones. See `bufferForHeld`.
     var held: OutputBuffer?
     private static let heldBytesMax = 64 << 10
-    /// By loop.
-    var batches: [RemoteBatch?]
-    var isBatchUnderWay: [Bool]
     var hasBatches = false
-    /// Nil: this node has no replicas, and all that it does it does by itself.
-    let coordinator: Coordinator?
-    let commandPool: CommandPool?
+    let coordinator: Coordinator
+    let commandPool: CommandPool
     /// Commands about this loop's keys run at once, writes included. Set for each run of input.
     private(set) var isSolo = true
     /// By loop: what the coordinators there have to see to.
@@ -89,10 +85,8 @@ final class RESPConnection: ConnectionHandler, @unchecked Sendable {
         keyspace = executor.keyspace
         isAlone = executor.isAlone
         decoder = RESPDecoder(limits: Self.limits(of: session, server))
-        batches = Array(repeating: nil, count: isAlone ? 0 : server.executor.cache.shards.count)
-        isBatchUnderWay = batches.map { _ in false }
         (coordinator, commandPool) = (executor.coordinator, executor.commandPool)
-        primaryBatches = Array(repeating: nil, count: coordinator == nil ? 0 : server.executor.cache.shards.count)
+        primaryBatches = Array(repeating: nil, count: executor.cache.shards.count)
         isLimitedAsStranger = isStranger
         updateGrant()
     }
@@ -146,7 +140,7 @@ extension RESPConnection {
     /// Runs the commands in `bytes`; returns how many bytes are done with, and how many behind them are to be kept.
     private func decode(_ bytes: Span<UInt8>) -> (consumed: Int, kept: Int) {
         (isDecoding, decodingCount) = (true, bytes.count)
-        if let coordinator { isSolo = coordinator.isSolo }
+        isSolo = coordinator.isSolo
         // A local one is not checked for exclusive use at each of several calls a command.
         var decoder = RESPDecoder(limits: self.decoder.limits)
         swap(&decoder, &self.decoder)
@@ -335,19 +329,9 @@ extension RESPConnection {
     /// The way of nearly every command: about one key, on a connection about which nothing is special.
     @inline(__always)
     private func runOnKey(_ plan: CommandPlan, _ place: Int, _ key: Span<UInt8>, _ arguments: Arguments) -> Bool {
-        if !isSolo || !isAlone, let coordinator {
+        if !isSolo || !isAlone {
             let partition = executor.shard.partition(of: key)
-            guard mayRunHere(plan, partition, coordinator) else {
-                return runAtPrimary(plan, place, partition, arguments)
-            }
-        } else if !isAlone {
-            let owner = executor.cache.loopIndex(of: key)
-            guard owner == executor.loop.index else {
-                // Many that take long would keep the other loop from everybody else.
-                if plan.isMeasured { return runAlone(begin(table.commands[place], place), arguments) }
-                batch(arguments, place, for: owner)
-                return true
-            }
+            guard mayRunHere(plan, partition) else { return runAtPrimary(plan, place, partition, arguments) }
         }
         if executor.keyspace.isReserved(key) {
             return runAlone(begin(table.commands[place], place), arguments)

@@ -62,7 +62,7 @@ final class ScriptRun {
         (isInPlace, hasAllLoops) = (keyspace.isInPlace, type(of: keyspace) == NodeKeyspace.self)
         mayUseUndeclared = !scope.isConfined && !flags.contains(.declaresAllKeys)
         // An empty name does not count for routing, so its partition may be on another node.
-        for place in names where !arguments[place].isEmpty || executor.coordinator == nil {
+        for place in names where !arguments[place].isEmpty {
             declared.append(arguments[place])
         }
         guard declared.count > Self.searchedMax else { return }

@@ -71,7 +71,7 @@ extension UpstashFront {
             return false
         }
         guard executor.isAlone || executor.cache.loopIndex(of: key) == executor.loop.index else { return false }
-        return executor.coordinator?.mayRead(executor.shard.partition(of: key)) ?? true
+        return executor.coordinator.mayRead(executor.shard.partition(of: key))
     }
 
     /// The command that `arguments` call, if it can be had here and takes so many words.

@@ -4,7 +4,7 @@ import RedisCommands
 
 /// The commands of one pipeline request, in their order.
 ///
-/// On a node that has replicas, commands about one key each are under way at the same time, as those of a connection
+/// Commands about one key each are under way at the same time, as those of a connection
 /// of the Redis protocol are; for one key they keep their order. Every other command that is not answered at once waits
 /// for those before it, and those behind it wait for it.
 ///
@@ -68,7 +68,7 @@ final class UpstashPipeline: @unchecked Sendable {
     /// Whether a command may be under way with others.
     private func isAboutOneKey(_ arguments: Arguments) -> Bool {
         let executor = front.executor
-        guard executor.coordinator != nil, arguments.count > 1, CommandExecutor.isShort(arguments),
+        guard arguments.count > 1, CommandExecutor.isShort(arguments),
             let place = executor.table.place(of: arguments[0])
         else { return false }
         return executor.table.plans[place].hasOneKey && executor.table.commands[place].isKeyed
