@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "scripts/lib"))
+sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "scripts/lib/harness"))
 
 import tokens  # noqa: E402
 from application import Application  # noqa: E402

@@ -88,7 +88,7 @@ def test_the_page_sets_up_a_cluster_that_works_alerts_backs_up_upgrades_and_surv
     result = subprocess.run(
         ["unshare", "--mount", "--net", "--pid", "--fork", "--kill-child", "--mount-proc", "bash", "-ec", script],
         env=os.environ | {"WORLD": str(tmp_path), "PROGRAM": str(TRIBE), "DEPLOY": str(REPOSITORY / "scripts/deploy"),
-                          "PYTHONPATH": str(REPOSITORY / "scripts/lib")},
+                          "PYTHONPATH": str(REPOSITORY / "scripts/lib/harness")},
         check=False, capture_output=True, text=True, timeout=600)
     output = result.stdout + result.stderr
     assert result.returncode == 0, output

@@ -72,7 +72,7 @@ class Worker(Server):
 
     def environment(self) -> dict[str, str]:
         return os.environ | {"REDIS_URL": self.url, "RQ_REDIS_URL": self.url, "PYTHONDONTWRITEBYTECODE": "1",
-                             "PYTHONPATH": f"{PROGRAMS}:{REPOSITORY}/scripts/lib"}
+                             "PYTHONPATH": f"{PROGRAMS}:{REPOSITORY}/scripts/lib/harness"}
 
     def is_ready(self) -> bool:
         """Jobs wait in their queue until it is."""

@@ -1,4 +1,4 @@
-# Made by scripts/lib/prometheus_files.py.
+# Made by scripts/lib/harness/prometheus_files.py.
 groups:
   - name: tribe
     rules:

@@ -16,7 +16,7 @@ import procfs
 from certificates import Certificate
 from waiting import wait_until
 
-REPOSITORY = Path(__file__).resolve().parents[2]
+REPOSITORY = Path(__file__).resolve().parents[3]
 # Another build, to compare two revisions.
 TRIBE = Path(os.environ.get("TRIBE_BINARY", REPOSITORY / ".build/release/tribe"))
 

@@ -1,6 +1,6 @@
 """What Tribe offers to those who have Prometheus and Grafana: alert rules and a board, both made from the tables below.
 
-    python3 scripts/lib/prometheus_files.py        writes alerts.yml and board.json in scripts/deploy/prometheus
+    python3 scripts/lib/harness/prometheus_files.py        writes alerts.yml and board.json in scripts/deploy/prometheus
 
 Both packages ship the files. docs/prometheus links to their folder, for installations that read them from there.
 """
@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-FOLDER = Path(__file__).resolve().parents[2] / "scripts/deploy/prometheus"
+FOLDER = Path(__file__).resolve().parents[3] / "scripts/deploy/prometheus"
 
 
 @dataclass(frozen=True)
@@ -130,7 +130,7 @@ def metrics() -> set[str]:
 
 def rules() -> str:
     """JSON strings are YAML too, whatever stands in them."""
-    lines = ["# Made by scripts/lib/prometheus_files.py.", "groups:", "  - name: tribe", "    rules:"]
+    lines = ["# Made by scripts/lib/harness/prometheus_files.py.", "groups:", "  - name: tribe", "    rules:"]
     for alert in ALERTS:
         lines += [
             f"      - alert: {alert.name}", f"        expr: {json.dumps(alert.expression)}",

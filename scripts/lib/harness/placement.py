@@ -3,8 +3,8 @@
 It shares nothing with Sources/Cluster/Cluster but what docs/internals/cluster.md says. The vectors of the Swift tests
 come from here, so the two check each other:
 
-    python3 scripts/lib/placement.py vectors > Tests/ClusterTests/Vectors/placement.json
-    python3 scripts/lib/placement.py example       the worked example of docs/internals/cluster.md
+    python3 scripts/lib/harness/placement.py vectors > Tests/ClusterTests/Vectors/placement.json
+    python3 scripts/lib/harness/placement.py example       the worked example of docs/internals/cluster.md
 
 Needs libxxhash, which Tribe needs too.
 """
@@ -279,9 +279,10 @@ def vector(note, cluster, replicas, nodes, absent):
 
 
 NOTE = (
-    "Placement, made by scripts/lib/placement.py. home, present: the owners of each of the 1024 partitions, primary"
-    " first, as places of the nodes sorted by id, two hexadecimal digits each; present without the nodes in absent."
-    " orders: XXH3 of all places of all orders, two bytes each, little-endian. jobs: by job partition, three replicas."
+    "Placement, made by scripts/lib/harness/placement.py. home, present: the owners of each of the 1024 partitions,"
+    " primary first, as places of the nodes sorted by id, two hexadecimal digits each; present without the nodes in"
+    " absent. orders: XXH3 of all places of all orders, two bytes each, little-endian. jobs: by job partition, three"
+    " replicas."
 )
 
 
