@@ -25,6 +25,10 @@ THREE_NODES = "3-nodes"
 DURABLE = {"durable-alone": (1, 3), f"durable-{THREE_NODES}": (3, 1)}
 # `--quick` keeps the configuration with several loops, which has the ways within a loop and between loops.
 OTHER_CONFIGURATIONS = {"1-loop", THREE_NODES}
+# `--quick` starts with these files, so that no worker is left with one of them when the others have finished.
+LONG_FILES = {f"test_{name}.py" for name in (
+    "alerts", "cluster_drain", "groups", "jobs_clocks", "jobs_detours", "jobs_push", "jobs_splits", "shop", "shop_day",
+    "typescript_logic", "typescript_real_world", "typescript_services")}
 
 
 def pytest_addoption(parser):
@@ -47,6 +51,7 @@ def pytest_collection_modifyitems(config, items):
     if config.getoption("--quick"):
         config.hook.pytest_deselected(items=[item for item in items if not is_quick(item)])
         items[:] = [item for item in items if is_quick(item)]
+        items.sort(key=lambda item: item.path.name not in LONG_FILES)
 
 
 def is_quick(item) -> bool:
