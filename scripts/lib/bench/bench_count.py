@@ -65,7 +65,8 @@ def tell(nodes: CountedCluster, option: str) -> None:
 def count(nodes: CountedCluster, name: str, arguments: argparse.Namespace) -> tuple[float, float, float]:
     with nodes.load(name, CLIENTS) as run:
         run(arguments.rounds // 2)
-        tell(nodes, "--zero")
+        # A dump resets all counters. `--zero` would keep the system calls of the warm-up.
+        tell(nodes, "--dump")
         before = nodes.allocations
         requests = run(arguments.rounds)
         allocations = nodes.allocations - before
