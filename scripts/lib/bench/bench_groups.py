@@ -13,7 +13,7 @@ from contextlib import ExitStack, contextmanager
 import report
 from bench_memory import settled_memory
 from bench_resp import BenchmarkError
-from bench_types import GROUP, VALUE, Part, call
+from bench_types import GROUP, VALUE, Part, call, measure_parts
 from cluster import Cluster, ClusterMember
 from job_groups import wait_until_settled
 from replicated_queue import running
@@ -35,8 +35,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def measure(arguments: argparse.Namespace) -> Part:
-    parts = [part(arguments) for name, part in PARTS.items() if arguments.only in (None, name)]
-    return "\n\n".join(text for text, _ in parts), [target for _, targets in parts for target in targets]
+    return measure_parts(PARTS, arguments)
 
 
 @contextmanager
@@ -107,9 +106,9 @@ def writes(arguments: argparse.Namespace) -> Part:
                         for _ in range(arguments.runs)]
                 ours, theirs = (median(side) for side in zip(*runs, strict=True))
                 case = f"{name}, {'one node' if count == 1 else 'three nodes'}, {connections} at a time"
-                rows.append([case, f"{ours:,.0f}", f"{theirs:,.0f}", f"{ours / theirs:.2f}"])
+                rows.append([case, f"{ours:,.0f}", f"{theirs:,.0f}"])
                 targets.append(Target(f"{case} vs redis", ours / theirs, 0.5))
-    return report.table(["writes/s", "tribe", "redis", "ratio"], rows), targets
+    return report.table(["writes/s", "tribe", "redis"], rows), targets
 
 
 def failover(arguments: argparse.Namespace) -> Part:

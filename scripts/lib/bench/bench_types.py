@@ -6,7 +6,7 @@ redis-benchmark is often the limit. Rounds visit both servers in turn, so that a
 import argparse
 import subprocess
 import sys
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 
 import report
@@ -49,8 +49,12 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def measure(arguments: argparse.Namespace) -> Part:
-    parts = [part(arguments) for name, part in PARTS.items() if arguments.only in (None, name)]
-    return "\n\n".join(text for text, _ in parts), [target for _, targets in parts for target in targets]
+    return measure_parts(PARTS, arguments)
+
+
+def measure_parts(parts: Mapping[str, Callable[[argparse.Namespace], Part]], arguments: argparse.Namespace) -> Part:
+    results = [part(arguments) for name, part in parts.items() if arguments.only in (None, name)]
+    return "\n\n".join(text for text, _ in results), [target for _, targets in results for target in targets]
 
 
 def call(server: Contestant, *words: Word, database: int = 0) -> object:
