@@ -211,21 +211,13 @@ package struct NodeServices: Sendable {
 
     var needing: Int { enterEach { $0.needing }.reduce(0, +) }
 
-    /// Stops all services at once, and returns when the last has.
-    package func stop() async {
-        let tasks = all.map { service in Task(executorPreference: service.loop) { await service.stop() } }
-        for task in tasks { await task.value }
-    }
+    /// Stops all at once.
+    package func stop(on loop: EventLoop) async { _ = await loop.gather(all) { await $0.stop() } }
 
     /// Asks the services for their figures on `loop`, all at once. The result is in the order of the services.
     package func gather(on loop: EventLoop, except asker: (any NodeService)? = nil) async -> [MetricFamily] {
-        let tasks = all.filter { $0 !== asker }.map { service in
-            Task(executorPreference: loop) {
-                await withCheckedContinuation { waiter in service.gather(on: loop) { waiter.resume(returning: $0) } }
-            }
-        }
-        var families: [MetricFamily] = []
-        for task in tasks { families += await task.value }
-        return families
+        await loop.gather(all.filter { $0 !== asker }) { service in
+            await awaitCallback { service.gather(on: loop, completion: $0) }
+        }.flatMap(\.self)
     }
 }

@@ -83,14 +83,7 @@ struct JobCall: Sendable {
 
     // MARK: Answers
 
-    func answer(_ status: HTTPStatus = .ok, _ members: (inout JSONWriter) -> Void) {
-        guard exchange.isAnswerable else { return }
-        var json = JSONWriter(capacity: 256)
-        json.object(members)
-        let response = exchange.respond(status)
-        response.jsonHeaders()
-        response.finish(json: json.span)
-    }
+    func answer(_ status: HTTPStatus = .ok, _ members: (inout JSONWriter) -> Void) { exchange.answer(status, members) }
 }
 
 // MARK: - What a path names

@@ -13,7 +13,7 @@ enum JobHandlers {
         let wait = query.duration("wait", in: JobRanges.wait) ?? 0
         guard query.finish(exchange) else { return }
         exchange.expire(after: call.time + wait)
-        JobWatch(call, id, until: exchange.loop.monotonicNow + wait).look()
+        call.perform { try await call.watch(id, for: wait) }
     }
 
     static let cancel: APIRoute.Handler = { service, exchange, _ in change(service, exchange) { .cancel($0) } }
@@ -33,40 +33,22 @@ enum JobHandlers {
     }
 }
 
-/// Answers with a job once it has settled, or as it is when the time is over. It asks again and again, with growing
-/// pauses: a job that others wait for is rare, and most take longer than a pause.
-private final class JobWatch: @unchecked Sendable {
-    // Used on the loop of the exchange.
+extension JobCall {
+    /// Milliseconds.
+    private static let watchPauses: ClosedRange<UInt64> = 20...500
 
-    private let call: JobCall
-    private let id: JobID
-    /// Monotonic milliseconds.
-    private let end: UInt64
-    private var pause: UInt64 = 20
-    private var timer: LoopTimer?
-
-    private static let pauseMax: UInt64 = 500
-
-    init(_ call: JobCall, _ id: JobID, until end: UInt64) { (self.call, self.id, self.end) = (call, id, end) }
-
-    func look() {
-        call.ask(.job(id), in: call.home(of: id)) { [self] answer in
-            guard case .job(let details) = answer else { return call.unexpected(answer) }
-            guard call.admits([details.summary.queue]) else { return }
-            let now = call.exchange.loop.monotonicNow
-            guard !details.summary.state.isSettled, now < end else { return call.answer { details.write(to: &$0) } }
-            lookAgain(after: min(pause, end - now))
-            pause = min(pause * 2, Self.pauseMax)
+    /// Answers with a job once it has settled, or as it is after `wait` milliseconds. It polls with growing pauses: few
+    /// jobs are waited for, and most take longer than a pause.
+    fileprivate func watch(_ id: JobID, for wait: UInt64) async throws {
+        let end = exchange.loop.monotonicNow + wait
+        var pause = Self.watchPauses.lowerBound
+        while exchange.isAnswerable {
+            guard case .job(let job) = try await ask(.job(id), in: home(of: id)) else { throw Problem.unexpectedAnswer }
+            guard exchange.isAnswerable, admits([job.summary.queue]) else { return }
+            let now = exchange.loop.monotonicNow
+            guard !job.summary.state.isSettled, now < end else { return answer { job.write(to: &$0) } }
+            await exchange.loop.sleep(milliseconds: min(pause, end - now))
+            pause = min(pause * 2, Self.watchPauses.upperBound)
         }
-    }
-
-    private func lookAgain(after pause: UInt64) {
-        let timer = LoopTimer(loop: call.exchange.loop) { [self] in
-            self.timer?.close()
-            self.timer = nil
-            if call.exchange.isAnswerable { look() }
-        }
-        timer.start(after: pause)
-        self.timer = timer
     }
 }

@@ -44,35 +44,23 @@ struct JobListing: Sendable {
         guard cursor == nil || search.position != nil else {
             return exchange.respond(.badCursor, "This cursor belongs to another cluster or another search.")
         }
-        JobListing(call: call, search: search, showsErrors: showsErrors, showsPayloads: showsPayloads == true).gather()
-    }
-
-    private struct Page: Sendable {
-        let partition: JobPartitionID
-        let reply: JobReply
-    }
-
-    private func gather() {
-        let partitions = search.filter.queue.map { [call.jobs.partition(of: $0)] } ?? call.jobs.partitions
-        let pages = Collected<Page>(from: partitions.count) { answer($0) }
-        for partition in partitions {
-            ask(partition, forErrors: showsErrors) { pages.add([Page(partition: partition, reply: $0)]) }
-        }
+        let listing = JobListing(
+            call: call, search: search, showsErrors: showsErrors, showsPayloads: showsPayloads == true)
+        call.perform { await listing.answer() }
     }
 
     /// An older leader can still list its jobs, which then have no `lastError`. It cannot search them.
-    private func ask(
-        _ partition: JobPartitionID, forErrors: Bool, completion: @escaping @Sendable (JobReply) -> Void
-    ) {
-        let query: JobQuery =
-            forErrors ? .search(search) : .list(search.filter, after: search.position, limit: search.limit)
-        call.jobs.ask(query, in: partition, on: call.exchange.loop, time: call.time) { reply in
-            guard forErrors, search.text == nil, reply.isFromOlderLeader else { return completion(reply) }
-            ask(partition, forErrors: false, completion: completion)
+    private func ask(_ partition: JobPartitionID) async -> JobReply {
+        if showsErrors {
+            let reply = await call.askEach(.search(search), of: [partition])[0]
+            guard search.text == nil, reply.isFromOlderLeader else { return reply }
         }
+        return await call.askEach(.list(search.filter, after: search.position, limit: search.limit), of: [partition])[0]
     }
 
-    private func answer(_ pages: [Page]) {
+    private func answer() async {
+        let partitions = search.filter.queue.map { [call.jobs.partition(of: $0)] } ?? call.jobs.partitions
+        let pages = await call.exchange.loop.gather(partitions) { (partition: $0, reply: await ask($0)) }
         guard call.exchange.isAnswerable else { return }
         guard !pages.contains(where: \.reply.isFromOlderLeader) else {
             return call.exchange.respond(.upgradePending, "Searching jobs works once all nodes run this release.")
@@ -92,22 +80,20 @@ struct JobListing: Sendable {
         }
         if missing.count == pages.count { return missing.refuse(call) }
         let (jobs, next) = merging.page(limit: search.limit)
-        call.perform { [searched, missing] in
-            let permitted = jobs.filter { call.permits($0.queue) }
-            let previews = showsPayloads ? await previews(of: permitted.map(\.id)) : [:]
-            call.answer { json in
-                json.array("items") { json in
-                    for job in permitted {
-                        json.object { json in
-                            job.write(to: &json)
-                            searched[job.id]?.writeLastError(to: &json)
-                            if let text = previews[job.id] { json.member("payloadStart", text) }
-                        }
+        let permitted = jobs.filter { call.permits($0.queue) }
+        let previews = showsPayloads ? await previews(of: permitted.map(\.id)) : [:]
+        call.answer { json in
+            json.array("items") { json in
+                for job in permitted {
+                    json.object { json in
+                        job.write(to: &json)
+                        searched[job.id]?.writeLastError(to: &json)
+                        if let text = previews[job.id] { json.member("payloadStart", text) }
                     }
                 }
-                json.member("next", orNull: next?.text(of: search, call.node.sharedCursorSecret))
-                missing.write(to: &json)
             }
+            json.member("next", orNull: next?.text(of: search, call.node.sharedCursorSecret))
+            missing.write(to: &json)
         }
     }
 

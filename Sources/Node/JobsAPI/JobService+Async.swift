@@ -29,23 +29,12 @@ extension JobService {
 
     /// The rules of those zones that this machine knows.
     func zones(_ names: Set<String>) async -> [String: ZoneRules] {
-        await withCheckedContinuation { waiter in
-            loop.offload({ ZoneRules.read(names) }) { waiter.resume(returning: $0) }
-        }
+        await awaitCallback { done in loop.offload({ ZoneRules.read(names) }, completion: done) }
     }
 }
 
 extension JobCall {
-    /// Runs `body` on the connection's loop. The client gets the problem that it throws.
-    func perform(_ body: @escaping @Sendable () async throws -> Void) {
-        exchange.loop.run {
-            do {
-                try await body()
-            } catch {
-                if exchange.isAnswerable { exchange.respond(Problem(error)) }
-            }
-        }
-    }
+    func perform(_ body: @escaping @Sendable () async throws -> Void) { exchange.perform(body) }
 
     func run(_ command: JobCommand, in partition: JobPartitionID) async throws -> JobAnswer {
         try await jobs.run([(command, partition)], time: time)[0].answer
@@ -76,8 +65,6 @@ extension Problem {
     /// From a peer of another version.
     static let unexpectedAnswer = Problem(
         .internalError, "The node that keeps these jobs gave an unexpected answer.")
-
-    init(_ error: any Error) { self = error as? Problem ?? Problem(.internalError, "\(error)") }
 
     /// A member of the body is wrong in a way that took a lookup to find.
     init(member pointer: String, _ detail: String) {

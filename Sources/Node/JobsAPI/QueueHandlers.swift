@@ -110,7 +110,7 @@ enum QueueHandlers {
                 ?? [PurgedState.scheduled, .ready, .held, .retrying]
         }
         guard let states else { return }
-        QueueSweep(call, queue) { _ in .purge(queue: queue, states: states.map(\.state)) }.step()
+        call.sweep(queue) { _ in .purge(queue: queue, states: states.map(\.state)) }
     }
 
     /// Those that no worker has.
@@ -134,8 +134,8 @@ enum QueueHandlers {
         let call = JobCall(service, exchange)
         guard let queue = call.queueInPath() else { return }
         guard let asked = exchange.readJSON(body, isOptional: true, RedriveBody.read) else { return }
-        guard !asked.isDryRun else { return DeadCount(call, queue, asked).step(after: nil) }
-        QueueSweep(call, queue, max: asked.max) { .redrive(queue: queue, type: asked.type, max: $0) }.step()
+        guard !asked.isDryRun else { return call.countDead(in: queue, asked) }
+        call.sweep(queue, max: asked.max) { .redrive(queue: queue, type: asked.type, max: $0) }
     }
 }
 

@@ -18,36 +18,22 @@ enum QueueListing {
         guard cursor == nil || last != nil else {
             return exchange.respond(.badCursor, "This cursor belongs to another cluster or another list.")
         }
-        let partitions = call.jobs.partitions
-        let pages = Collected<Page>(from: partitions.count) { pages in
-            answer(call, pages, after: last, limit, secret)
-        }
-        for partition in partitions {
-            call.jobs.ask(.queues, in: partition, on: exchange.loop, time: call.time) { reply in
-                pages.add([Page(partition: partition, reply: reply)])
-            }
-        }
+        call.perform { await answer(call, after: last, limit, secret) }
     }
 
-    private struct Page: Sendable {
-        let partition: JobPartitionID
-        let reply: JobReply
-    }
-
-    private static func answer(
-        _ call: JobCall, _ pages: [Page], after last: String?, _ limit: Int, _ secret: HashSecret
-    ) {
+    private static func answer(_ call: JobCall, after last: String?, _ limit: Int, _ secret: HashSecret) async {
+        let replies = await call.askEach(.queues)
         guard call.exchange.isAnswerable else { return }
         var missing = MissingPartitions()
         var found: [QueueFigures] = []
-        for page in pages {
-            if case .answer(.queues(let queues)) = page.reply {
+        for (partition, reply) in zip(call.jobs.partitions, replies) {
+            if case .answer(.queues(let queues)) = reply {
                 found += queues.filter { queue in call.permits(queue.name) && last.map { queue.name > $0 } ?? true }
             } else {
-                missing.add(page.partition, page.reply)
+                missing.add(partition, reply)
             }
         }
-        if missing.count == pages.count { return missing.refuse(call) }
+        if missing.count == replies.count { return missing.refuse(call) }
         found.sort { $0.name < $1.name }
         let page = found.prefix(limit)
         call.answer { json in

@@ -1,73 +1,47 @@
 import JobEngine
 import Reactor
+import Web
 
-/// A command about all jobs of a queue, step by step: each touches at most a thousand, so that others get their turn.
-/// It ends with the request's time, and the answer says whether there is more to do.
-final class QueueSweep: @unchecked Sendable {
-    // Used on the loop of the exchange.
+// Work over all jobs of a queue, in steps of at most a thousand, so that others get their turn. It ends after half of
+// the request's time, and the answer says whether there is more to do.
 
-    private var oneLoop = OneLoop()
-    private let call: JobCall
-    private let queue: String
-    /// `max`: how many jobs the step may touch.
-    private let command: (_ max: Int) -> JobCommand
-    /// Monotonic milliseconds.
-    private let end: UInt64
-    private let max: Int
-    private var count = 0
-
-    init(_ call: JobCall, _ queue: String, max: Int = .max, command: @escaping (_ max: Int) -> JobCommand) {
-        (self.call, self.queue, self.max, self.command) = (call, queue, max, command)
-        end = call.exchange.loop.monotonicNow + call.time / 2
-    }
-
-    func step() {
-        oneLoop.assertSame()
-        let share = min(max - count, JobLimits.jobsPerEntryMax)
-        call.run(command(share), in: call.jobs.partition(of: queue)) { [self] answer in
-            guard case .changed(let changed, let hasMore) = answer else { return call.unexpected(answer) }
-            count += changed
-            let isDone = !hasMore || changed == 0 || count >= max
-            guard isDone || call.exchange.loop.monotonicNow >= end else { return step() }
-            call.answer { json in
-                json.member("jobs", count)
-                json.member("more", hasMore)
+extension JobCall {
+    /// `command` gets the number of jobs that a step may touch.
+    func sweep(_ queue: String, max: Int = .max, command: @escaping @Sendable (_ max: Int) -> JobCommand) {
+        perform {
+            let end = exchange.loop.monotonicNow + time / 2
+            var count = 0
+            while true {
+                let step = command(min(max - count, JobLimits.jobsPerEntryMax))
+                guard case .changed(let changed, let hasMore) = try await run(step, in: jobs.partition(of: queue))
+                else { throw Problem.unexpectedAnswer }
+                count += changed
+                if hasMore, changed > 0, count < max, exchange.isAnswerable, exchange.loop.monotonicNow < end {
+                    continue
+                }
+                return answer { json in
+                    json.member("jobs", count)
+                    json.member("more", hasMore)
+                }
             }
         }
     }
-}
 
-/// How many dead jobs a redrive would take, found page by page.
-final class DeadCount: @unchecked Sendable {
-    // Used on the loop of the exchange.
-
-    private var oneLoop = OneLoop()
-    private let call: JobCall
-    private let filter: JobFilter
-    private let max: Int
-    /// Monotonic milliseconds.
-    private let end: UInt64
-    private var count = 0
-
-    init(_ call: JobCall, _ queue: String, _ asked: RedriveBody) {
-        var filter = JobFilter()
-        (filter.queue, filter.state, filter.type) = (queue, .dead, asked.type)
-        (self.call, self.filter, max) = (call, filter, asked.max)
-        end = call.exchange.loop.monotonicNow + call.time / 2
-    }
-
-    func step(after position: JobPosition?) {
-        oneLoop.assertSame()
-        guard let queue = filter.queue else { preconditionFailure("dead jobs of no queue") }
-        call.ask(
-            .list(filter, after: position, limit: JobLimits.rowsPerPageMax), in: call.jobs.partition(of: queue)
-        ) { [self] answer in
-            guard case .jobs(let jobs, let next) = answer else { return call.unexpected(answer) }
-            count = min(count + jobs.count, max)
-            if let next, count < max, call.exchange.loop.monotonicNow < end { return step(after: next) }
-            call.answer { json in
+    /// Answers how many dead jobs a redrive would take.
+    func countDead(in queue: String, _ asked: RedriveBody) {
+        perform {
+            let end = exchange.loop.monotonicNow + time / 2
+            var (filter, count, position): (_, _, JobPosition?) = (JobFilter(), 0, nil)
+            (filter.queue, filter.state, filter.type) = (queue, .dead, asked.type)
+            repeat {
+                let page = JobQuery.list(filter, after: position, limit: JobLimits.rowsPerPageMax)
+                guard case .jobs(let found, let next) = try await ask(page, in: jobs.partition(of: queue))
+                else { throw Problem.unexpectedAnswer }
+                (count, position) = (min(count + found.count, asked.max), next)
+            } while position != nil && count < asked.max && exchange.isAnswerable && exchange.loop.monotonicNow < end
+            answer { json in
                 json.member("jobs", count)
-                json.member("more", next != nil)
+                json.member("more", position != nil)
                 json.member("dryRun", true)
             }
         }

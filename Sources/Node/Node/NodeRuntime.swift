@@ -200,7 +200,7 @@ final class NodeRuntime: Sendable {
             parts.nodeCluster.leave { [self] in
                 // From here on nothing changes any more.
                 parts.loop.run { [self] in
-                    await context.services.stop()
+                    await context.services.stop(on: context.group.loops[0])
                     end.signal(code: 0)
                 }
             }

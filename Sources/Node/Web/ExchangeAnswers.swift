@@ -77,3 +77,43 @@ extension HTTPResponse {
     /// Ends an answer with JSON that was made here and a line feed, so that a terminal's prompt gets a line of its own.
     package consuming func finish(json: Span<UInt8>) { finish(line: json) }
 }
+
+extension HTTPExchange {
+    /// Answers with a JSON object, unless the client has gone.
+    package func answer(_ status: HTTPStatus = .ok, _ members: (inout JSONWriter) -> Void) {
+        guard isAnswerable else { return }
+        var json = JSONWriter(capacity: 256)
+        json.object(members)
+        answer(status, json: json.span)
+    }
+
+    /// The same for a finished document.
+    package func answer(_ status: HTTPStatus = .ok, json: Span<UInt8>) {
+        guard isAnswerable else { return }
+        let response = respond(status)
+        response.jsonHeaders()
+        response.finish(json: json)
+    }
+
+    /// Runs a handler of several steps on the connection's loop. The client gets the problem that it throws.
+    package func perform(_ body: @escaping @Sendable () async throws -> Void) {
+        loop.run { [self] in
+            do {
+                try await body()
+            } catch {
+                if isAnswerable { respond(Problem(error)) }
+            }
+        }
+    }
+}
+
+/// An error that HTTP clients can be told.
+package protocol ProblemCause: Error {
+    var problem: Problem { get }
+}
+
+extension Problem {
+    package init(_ error: any Error) {
+        self = error as? Problem ?? (error as? any ProblemCause)?.problem ?? Problem(.internalError, "\(error)")
+    }
+}

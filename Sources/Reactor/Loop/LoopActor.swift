@@ -20,10 +20,3 @@ extension LoopActor {
         loop.execute { self.assumeIsolated(body) }
     }
 }
-
-extension EventLoop {
-    /// Starts a task that runs on this loop, and comes back to it after each `await`.
-    package func run(_ body: sending @escaping () async -> Void) {
-        Task(executorPreference: self) { await body() }
-    }
-}
