@@ -91,7 +91,7 @@ package actor CacheService: NodeService {
         completion: @escaping @Sendable ([UInt8]) -> Void
     ) {
         if question == .hotKeys {
-            HotKeyReport.answerPeer(directory, prefix: payload, completion: completion)
+            loop.run { [node = cluster.node] in completion(await HotKeyReport.answerPeer(node, prefix: payload)) }
         } else if question == .groups {
             completion(groupSwitch?.answer(payload, from: peer.id) ?? [])
         } else if question == .invalidate {

@@ -13,15 +13,12 @@ package actor WorkerService: NodeService {
     ]
 
     private let begin: ServiceStart
-    private var cluster: NodeCluster?
 
     package init(_ start: ServiceStart) { begin = start }
 
     package nonisolated var loop: EventLoop { begin.group.loops[0] }
 
     package nonisolated func attach(to parts: LoopParts) -> (any LoopPart)? { WorkerRegister() }
-
-    package func start(_ node: NodeContext, _ cluster: NodeCluster) { self.cluster = cluster }
 
     /// A worker asks for jobs on `loop`, or has got so many.
     nonisolated func note(_ request: LeaseRequest, from address: SocketAddress?, jobs: Int, on loop: EventLoop) {
@@ -35,65 +32,33 @@ package actor WorkerService: NodeService {
         guard !call.isBound else {
             return exchange.respond(.forbidden, "This lists workers of all queues; the token is limited to some.")
         }
-        workers.gatherOwn(on: exchange.loop) { own in
-            workers.askOthers(on: exchange.loop) { others, missing in
-                call.answer { json in
-                    json.array("items") { json in for worker in own + others { json.raw(worker.span) } }
-                    json.nullMember("next")
-                    if !missing.isEmpty { json.member("missing", texts: missing) }
+        call.perform {
+            let own = await workers.own()
+            let others = await call.node.askMembers(.workers) { objects(in: $0) }
+            call.answer { json in
+                json.array("items") { json in
+                    for worker in own + others.answers.flatMap(\.answer) { json.raw(worker.span) }
                 }
+                json.nullMember("next")
+                if !others.missing.isEmpty { json.member("missing", texts: others.missing.map(\.text)) }
             }
         }
     }
 
     /// The workers of this node, a JSON object each.
-    private nonisolated func gatherOwn(on home: EventLoop, completion: @escaping @Sendable ([[UInt8]]) -> Void) {
+    private nonisolated func own() async -> [[UInt8]] {
         let node = begin.identity.id
-        begin.group.gather(on: home) { loop in
-            WorkerRegister.of(loop).list(node: node, at: loop.now)
-        } completion: { lists in
-            completion(lists.flatMap { $0 })
-        }
-    }
-
-    /// The workers of the other nodes, and the nodes that did not answer.
-    private nonisolated func askOthers(
-        on home: EventLoop, completion: @escaping @Sendable ([[UInt8]], _ missing: [String]) -> Void
-    ) {
-        tell { service in
-            let cluster = service.cluster
-            let snapshot = cluster?.view.snapshot
-            let others = snapshot?.members.map(\.id).filter { $0 != snapshot?.own.id } ?? []
-            let answers = Collected<NodeWorkers>(from: others.count + 1) { answers in
-                let missing = answers.filter { $0.workers == nil }.map(\.node).sorted()
-                home.executeHereOrThere { completion(answers.flatMap { $0.workers ?? [] }, missing) }
-            }
-            for node in others {
-                cluster?.ask(node, .workers) { answers.add([NodeWorkers(node: node.text, $0)]) }
-            }
-            answers.add([])
-        }
+        return await begin.group.gather { WorkerRegister.of($0).list(node: node, at: $0.now) }.flatMap(\.self)
     }
 
     package func answer(
         _ question: PeerQuestion, _ payload: [UInt8], from peer: PeerIdentity,
         completion: @escaping @Sendable ([UInt8]) -> Void
     ) {
-        gatherOwn(on: loop) { completion(WorkerRegister.answer($0)) }
-    }
-}
-
-/// What another node says of its workers.
-private struct NodeWorkers: Sendable {
-    let node: String
-    /// A JSON object each; nil: it did not answer, or is of a version that does not know the question.
-    let workers: [[UInt8]]?
-
-    init(node: String, _ answer: [UInt8]?) {
-        self.node = node
-        workers = answer.flatMap { Self.objects(in: $0) }
+        loop.run { [self] in completion(WorkerRegister.answer(await own())) }
     }
 
+    /// Nil if the node does not know the question.
     private static func objects(in answer: [UInt8]) -> [[UInt8]]? {
         guard let document = try? JSONDocument(answer), var elements = document.root.elements else { return nil }
         var objects: [[UInt8]] = []

@@ -3,9 +3,8 @@ import Host
 import Reactor
 
 /// Fetches documents from other members. A message between nodes has at most 64 KiB, so a document comes in pages; the
-/// member that made it keeps it until the last page is fetched. On the first loop.
-struct MemberDocuments {
-    let cluster: NodeCluster
+/// member that made it keeps it until the last page is fetched.
+enum MemberDocuments {
 
     /// Bytes of a document. A node with the most series that it may have needs half of that at worst.
     private static let documentMax = 64 << 20
@@ -24,53 +23,20 @@ struct MemberDocuments {
         var argument: [UInt8] = []
     }
 
-    /// Asks all members at once. `completion` gets what has come within `time` milliseconds; a member that is not there
-    /// is not asked, and not waited for.
-    func fetch(_ request: Request, time: UInt64, completion: @escaping ([NodeID: [UInt8]]) -> Void) {
-        let snapshot = cluster.view.snapshot
-        let members = snapshot.members.filter { $0.isPresent && $0.id != snapshot.own.id }
-        let answers = Answers(from: members.count, completion: completion)
-        let deadline = EventLoop.nanoseconds / 1_000_000 + time
-        for member in members {
-            fetch(request, from: member.id, Position(), [], deadline) { answers.add(member.id, $0) }
-        }
-    }
-
-    /// Fetches the page at `position`, and those behind it.
-    private func fetch(
-        _ request: Request, from id: NodeID, _ position: Position, _ begun: [UInt8], _ deadline: UInt64,
-        completion: @escaping ([UInt8]?) -> Void
-    ) {
-        let now = EventLoop.nanoseconds / 1_000_000
-        guard now < deadline else { return completion(nil) }
-        cluster.ask(id, .metrics, position.bytes(request), time: deadline - now) { answer in
-            guard let page = answer.flatMap({ Page($0) }) else { return completion(nil) }
-            let document = begun + page.content
-            if document.count == page.total { return completion(document) }
-            guard !page.content.isEmpty, document.count < page.total, page.total <= Self.documentMax else {
-                return completion(nil)
+    /// Asks all members at once, and returns the documents that have come whole within `ClusterFigures.answerTime`.
+    static func fetch(_ request: Request, _ node: NodeContext) async -> MemberAnswers<[UInt8]> {
+        await node.askMembers { cluster, id in
+            let deadline = EventLoop.nanoseconds / 1_000_000 + ClusterFigures.answerTime
+            var (document, position) = ([UInt8](), Position())
+            while case let now = EventLoop.nanoseconds / 1_000_000, now < deadline {
+                let answer = await cluster.ask(id, .metrics, position.bytes(request), time: deadline - now)
+                guard let page = answer.flatMap({ Page($0) }) else { break }
+                document += page.content
+                if document.count == page.total { return document }
+                guard !page.content.isEmpty, document.count < page.total, page.total <= documentMax else { break }
+                position = Position(document: page.document, offset: UInt32(document.count))
             }
-            let next = Position(document: page.document, offset: UInt32(document.count))
-            fetch(request, from: id, next, document, deadline, completion: completion)
-        }
-    }
-
-    /// Waits until all have answered. Used on one loop.
-    private final class Answers {
-        private var documents: [NodeID: [UInt8]] = [:]
-        private var missing: Int
-        private let completion: ([NodeID: [UInt8]]) -> Void
-
-        init(from count: Int, completion: @escaping ([NodeID: [UInt8]]) -> Void) {
-            missing = count
-            self.completion = completion
-            if count == 0 { completion([:]) }
-        }
-
-        func add(_ id: NodeID, _ document: [UInt8]?) {
-            documents[id] = document
-            missing -= 1
-            if missing == 0 { completion(documents) }
+            return nil
         }
     }
 }

@@ -11,9 +11,11 @@ extension Metrics {
     /// is no number of active users.
     func figures(_ parts: NodeReport.Parts = .everything) async -> ClusterFigures {
         let reporting = Task(executorPreference: loop) { await self.report(parts) }
-        let documents = await fetch(.init(kind: .report, argument: [parts.rawValue]))
+        let documents = await MemberDocuments.fetch(.init(kind: .report, argument: [parts.rawValue]), cluster.node)
         let own = await reporting.value
-        let others = documents.compactMapValues { try? NodeReport(reading: $0) }
+        let others = Dictionary(uniqueKeysWithValues: documents.answers).compactMapValues {
+            try? NodeReport(reading: $0)
+        }
         var figures = ClusterFigures(of: cluster.view.snapshot, own: own, others: others)
         figures.alerts = AlertDocument.unsilenced(in: LoopParts.of(loop).registry.view)
         figures.jobPartitions = cluster.node.settings.jobPartitions
@@ -22,19 +24,8 @@ extension Metrics {
 
     /// Each member's answer to `request`, this node's first, and the members that did not answer in time.
     func documents(_ request: MemberDocuments.Request) async -> (documents: [[UInt8]], missing: [NodeID]) {
-        let others = await fetch(request)
-        let snapshot = cluster.view.snapshot
-        let missing = snapshot.members.map(\.id).filter { $0 != snapshot.own.id && others[$0] == nil }
-        let own = await make(request) ?? []
-        return ([own] + others.sorted { $0.key < $1.key }.map(\.value), missing)
-    }
-
-    private func fetch(_ request: MemberDocuments.Request) async -> [NodeID: [UInt8]] {
-        await withCheckedContinuation { waiter in
-            MemberDocuments(cluster: cluster).fetch(request, time: ClusterFigures.answerTime) {
-                waiter.resume(returning: $0)
-            }
-        }
+        let others = await MemberDocuments.fetch(request, cluster.node)
+        return ([await make(request) ?? []] + others.answers.map(\.answer), others.missing)
     }
 
     private var cluster: NodeCluster { LoopParts.of(loop).nodeCluster }

@@ -177,34 +177,16 @@ package final class NodeCluster: @unchecked Sendable {
 
     // MARK: Asking and answering
 
-    /// Asks every member how it is; `completion` is called on this loop with what has come in time.
-    package func gatherFigures(completion: @escaping @Sendable (ClusterStatus) -> Void) {
+    /// Asks every member how it is, and returns what has come in time. For a task of the first loop.
+    package func status() async -> ClusterStatus {
         loop.assertInLoop()
-        let members = view.snapshot.members
-        let answers = Collected<(NodeID, NodeFigures)>(from: members.count) { [self] answers in
-            let figures = Dictionary(uniqueKeysWithValues: answers)
-            completion(
-                ClusterStatus(
-                    view: view, figures: figures, serviceIssues: node.services.enterEach { $0.issues }.flatMap(\.self),
-                    growthWarnings: members.count == 1 ? node.services.growthWarnings : []))
-        }
-        for member in members {
-            if member.id == view.snapshot.own.id {
-                gatherOwnFigures { answers.add([(member.id, $0)]) }
-            } else {
-                askFigures(of: member) { answers.add($0.map { [(member.id, $0)] } ?? []) }
-            }
-        }
-    }
-
-    /// What a node says of itself, and so which version it runs. Nil: it does not answer.
-    private func askFigures(of member: Member, completion: @escaping (NodeFigures?) -> Void) {
-        guard member.isPresent else { return completion(nil) }
-        ask(member.id, .figures) { [self] answer in
-            let figures = answer.flatMap { NodeFigures(bytes: $0) }
-            if let figures { note(version: figures.version, of: member.id) }
-            completion(figures)
-        }
+        let others = await node.askMembers(.figures) { NodeFigures(bytes: $0) }
+        for (id, figures) in others.answers { note(version: figures.version, of: id) }
+        var figures = Dictionary(uniqueKeysWithValues: others.answers)
+        figures[view.snapshot.own.id] = await awaitCallback { NodeFigures.gather(node, on: loop, completion: $0) }
+        return ClusterStatus(
+            view: view, figures: figures, serviceIssues: node.services.enterEach { $0.issues }.flatMap(\.self),
+            growthWarnings: view.snapshot.members.count == 1 ? node.services.growthWarnings : [])
     }
 
     /// Asks another node, which gets `body` behind the question's byte: at most `RequestTable.payloadMax` bytes in all.
@@ -250,8 +232,10 @@ package final class NodeCluster: @unchecked Sendable {
     /// Learns which version a member runs that has come.
     func meet(_ id: NodeID) {
         loop.assertInLoop()
-        guard let member = view.snapshot[id], id != view.snapshot.own.id else { return }
-        askFigures(of: member) { _ in }
+        guard view.snapshot[id]?.isPresent == true, id != view.snapshot.own.id else { return }
+        ask(id, .figures) { [self] answer in
+            if let figures = answer.flatMap({ NodeFigures(bytes: $0) }) { note(version: figures.version, of: id) }
+        }
     }
 }
 

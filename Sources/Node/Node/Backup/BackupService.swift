@@ -32,7 +32,7 @@ actor BackupService: NodeService {
         let header = BackupHeader(
             cluster: settings.cluster, version: TribeVersion.text, time: exchange.loop.now,
             jobPartitions: settings.jobPartitions, hasCache: hasCache)
-        BackupStream(node, exchange).start(with: header) { () throws(Problem) in
+        BackupStream(node: node, exchange: exchange).start(with: header) { () throws(Problem) in
             [try JobBackup(node), RegistryBackup(node)] + (hasCache ? [CacheBackup(node)] : [])
         }
     }

@@ -4,69 +4,51 @@ import Web
 
 /// Sends a backup as the answer to a request, one block at a time and no faster than the client reads. The sources are
 /// used on the first loop, everything else on the loop of the request.
-final class BackupStream: @unchecked Sendable {
-    // The two loops take turns: each hands the work to the other.
-
-    private let node: NodeContext
-    private let exchange: HTTPExchange
-    private var sources: ArraySlice<any BackupSource> = []
-    private var writer = BackupWriter()
-    private var stream: HTTPResponseStream?
+struct BackupStream {
+    let node: NodeContext
+    let exchange: HTTPExchange
 
     /// Milliseconds between two looks at a client that has not read what it was sent. The connection ends one that has
     /// stopped reading.
     private static let pause: UInt64 = 2
 
-    init(_ node: NodeContext, _ exchange: HTTPExchange) { (self.node, self.exchange) = (node, exchange) }
+    private var first: EventLoop { node.group.loops[0] }
 
     /// `makeSources` is called on the first loop.
     func start(with header: BackupHeader, _ makeSources: @escaping @Sendable () throws(Problem) -> [any BackupSource]) {
-        node.group.loops[0].execute { [self] in
-            let made = Result { () throws(Problem) in sources = try makeSources()[...] }
-            exchange.loop.execute { [self] in
-                guard exchange.isAnswerable else { return }
-                if case .failure(let problem) = made { return exchange.respond(problem) }
-                let response = exchange.respond(.ok)
-                response.headers("Content-Type: application/octet-stream\r\nCache-Control: no-store\r\n")
-                stream = response.stream()
-                send(exchange.head.method == .head ? .end : .header(header))
+        exchange.perform {
+            var sources = try await first.call { Result { try makeSources().map { LoopBound($0, on: first) } } }.get()
+            guard exchange.isAnswerable else { return }
+            let response = exchange.respond(.ok)
+            response.headers("Content-Type: application/octet-stream\r\nCache-Control: no-store\r\n")
+            let stream = response.stream()
+            var writer = BackupWriter()
+            var block: BackupBlock = exchange.head.method == .head ? .end : .header(header)
+            while true {
+                let bytes = writer.bytes(of: block)
+                stream.pass(bytes.span)
+                switch block {
+                case .end, .failure: return stream.finish()
+                case .header, .jobs, .settings, .cache: break
+                }
+                while stream.isOpen, stream.connection?.isCongested == true {
+                    await exchange.loop.sleep(milliseconds: Self.pause)
+                }
+                guard stream.isOpen else { return }
+                block = await next(from: &sources)
             }
         }
     }
 
-    private func send(_ block: BackupBlock) {
-        exchange.loop.assertInLoop()
-        let bytes = writer.bytes(of: block)
-        stream?.pass(bytes.span)
-        switch block {
-        case .end, .failure: stream?.finish()
-        case .header, .jobs, .settings, .cache: goOnWhenRead()
-        }
-    }
-
-    private func goOnWhenRead() {
-        guard let stream, stream.isOpen else { return }
-        guard stream.connection?.isCongested == true else { return node.group.loops[0].execute { [self] in fetch() } }
-        var timer: LoopTimer?
-        timer = LoopTimer(loop: exchange.loop) { [self] in
-            timer.take()?.close()
-            goOnWhenRead()
-        }
-        timer?.start(after: Self.pause)
-    }
-
-    private func fetch() {
-        let deliver = { [self] (block: BackupBlock) in exchange.loop.execute { [self] in send(block) } }
-        guard !node.isDraining else { return deliver(.failure("The node is stopping.")) }
-        guard let source = sources.first else { return deliver(.end) }
-        source.next { [self] result in
-            switch result {
-            case .success(let block?): deliver(block)
-            case .success(nil):
-                sources.removeFirst()
-                fetch()
-            case .failure(let problem): deliver(.failure(problem.detail))
+    private func next(from sources: inout [LoopBound<any BackupSource>]) async -> BackupBlock {
+        while !node.isDraining {
+            guard let source = sources.first else { return .end }
+            switch await awaitCallback({ done in first.execute { source.value.next(completion: done) } }) {
+            case .success(let block?): return block
+            case .success(nil): sources.removeFirst()
+            case .failure(let problem): return .failure(problem.detail)
             }
         }
+        return .failure("The node is stopping.")
     }
 }

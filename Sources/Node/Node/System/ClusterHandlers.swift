@@ -29,16 +29,13 @@ enum ClusterHandlers {
 
     /// Asks all members on the first loop.
     static let status: APIRoute.Handler = { service, exchange, _ in
-        let (home, first) = (service.loop, service.node.group.loops[0])
-        first.executeHereOrThere {
-            LoopParts.of(first).nodeCluster.gatherFigures { status in
-                home.executeHereOrThere {
-                    guard exchange.isAnswerable else { return }
-                    var json = JSONWriter()
-                    status.write(to: &json)
-                    answer(exchange, json.span)
-                }
-            }
+        let first = service.node.group.loops[0]
+        exchange.perform {
+            let status = await first.call { await LoopParts.of(first).nodeCluster.status() }
+            guard exchange.isAnswerable else { return }
+            var json = JSONWriter()
+            status.write(to: &json)
+            answer(exchange, json.span)
         }
     }
 

@@ -117,9 +117,7 @@ extension TokenService {
         -> [UInt8]
     {
         guard let cluster else { preconditionFailure("a request before the start") }
-        let figures = await withCheckedContinuation { waiter in
-            cluster.gatherFigures { waiter.resume(returning: $0.figures) }
-        }
+        let figures = await cluster.status().figures
         // A node that is silent now counts with the version that it last told.
         let versions = cluster.view.versions.merging(figures.mapValues(\.version)) { $1 }
         if let old = versions.filter({ $0.value == "0.1.0" }).keys.min() {

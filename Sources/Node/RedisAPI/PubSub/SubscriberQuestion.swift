@@ -52,12 +52,8 @@ extension SubscriberQuestion {
 extension RedisService {
     /// The subscribers of this node and of all linked members. One that does not answer counts as none.
     func subscriberCounts(_ question: SubscriberQuestion) async -> [Int] {
-        let tasks = cluster.view.snapshot.links.keys.map { peer in
-            Task(executorPreference: loop) { await self.counts(question, at: peer) }
-        }
-        var sums = await ownCounts(question)
-        for task in tasks { sums = zip(sums, await task.value).map(+) }
-        return sums
+        let others = await loop.gather(cluster.view.snapshot.links.keys) { await self.counts(question, at: $0) }
+        return others.reduce(await ownCounts(question)) { zip($0, $1).map(+) }
     }
 
     func answerSubscribers(_ payload: [UInt8]) async -> [UInt8] {
@@ -69,21 +65,16 @@ extension RedisService {
     }
 
     private func ownCounts(_ question: SubscriberQuestion) async -> [Int] {
-        await withCheckedContinuation { waiter in
-            cluster.node.group.gather(on: loop) { loop in
-                question.channels.map { PubSubHub.of(loop).subscriberCount(of: $0, isSharded: question.isSharded) }
-            } completion: { counts in
-                waiter.resume(returning: question.channels.indices.map { place in counts.reduce(0) { $0 + $1[place] } })
-            }
+        let counts = await cluster.node.group.gather { loop in
+            question.channels.map { PubSubHub.of(loop).subscriberCount(of: $0, isSharded: question.isSharded) }
         }
+        return question.channels.indices.map { place in counts.reduce(0) { $0 + $1[place] } }
     }
 
     private func counts(_ question: SubscriberQuestion, at peer: NodeID) async -> [Int] {
         var counts = question.channels.map { _ in 0 }
         for page in question.pages {
-            let answer = await withCheckedContinuation { waiter in
-                cluster.ask(peer, .subscribers, question.bytes(of: page)) { waiter.resume(returning: $0) }
-            }
+            let answer = await cluster.ask(peer, .subscribers, question.bytes(of: page))
             guard let found = answer.flatMap(SubscriberQuestion.counts) else { break }
             for (place, count) in zip(page, found) { counts[place] = count }
         }
