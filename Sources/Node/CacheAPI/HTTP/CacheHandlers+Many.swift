@@ -25,12 +25,11 @@ extension CacheHandlers {
         }
     }
 
-    /// At the primary of each partition.
-    private static func sweep(_ aim: PartitionSweep.Aim, _ service: APIService, _ exchange: HTTPExchange) {
-        PartitionSweep(aim, service.node, home: service.loop) { fault in
-            guard let fault else { return exchange.respond(pending: []) }
-            if exchange.isAnswerable { exchange.respond(Problem(fault)) }
-        }.run()
+    private static func sweep(_ sweep: PartitionSweep, _ service: APIService, _ exchange: HTTPExchange) {
+        exchange.perform { [node = service.node] in
+            try await sweep.run(node, home: exchange.loop)
+            exchange.respond(pending: [])
+        }
     }
 
     /// Whether all that would go is the caller's own. Any key may have a tag.
@@ -60,9 +59,6 @@ extension APIService {
 extension HTTPExchange {
     /// `pending`: members that will do it when they are heard again.
     fileprivate func respond(pending: [NodeID]) {
-        guard isAnswerable else { return }
-        let response = respond(.ok)
-        response.jsonHeaders()
-        response.finish(body: "{\"pending\":[\(pending.map { "\"\($0.text)\"" }.joined(separator: ","))]}\n")
+        answer { $0.member("pending", texts: pending.map(\.text)) }
     }
 }

@@ -7,17 +7,8 @@ import Web
 /// `GET /v1/cache?prefix=&limit=&cursor=`: a page of keys, gathered in steps.
 ///
 /// A page may be short or empty before the end: a step looks at a bounded number of entries, so that a prefix which
-/// matches little stalls nobody. Used on the loop of the request.
-final class CacheListing: @unchecked Sendable {
-    // Only the home loop touches it; other loops carry the reference back.
-
-    private let node: NodeContext
-    private let exchange: HTTPExchange
-    private let filter: KeyFilter
-    private let limit: Int
-    private let walk: any EntryWalk
-    private var items: [WalkRow] = []
-
+/// matches little stalls nobody.
+enum CacheListing {
     private static let stepsMax = 64
 
     static let handle: @Sendable (APIService, HTTPExchange, Span<UInt8>) -> Void = { service, exchange, _ in
@@ -39,45 +30,18 @@ final class CacheListing: @unchecked Sendable {
         // Keys that the caller may not have are passed over.
         filter.permitted = service.boundToken(of: exchange)?.keys
         filter.wantsFacts = true
-        CacheListing(service.node, exchange, filter, limit: query.limit, from: position).step()
-    }
-
-    private init(
-        _ node: NodeContext, _ exchange: HTTPExchange, _ filter: KeyFilter, limit: Int, from position: KeyspacePosition
-    ) {
-        self.node = node
-        self.exchange = exchange
-        self.filter = filter
-        self.limit = limit
-        walk = node.walk(home: exchange.loop, from: position, isOrdered: true, entriesMax: limit)
-    }
-
-    /// Looks at the next entries.
-    private func step() {
-        walk.step(filter, WalkLimits(rows: limit - items.count)) { [self] result in
-            switch result {
-            case .success(let findings): take(findings.rows)
-            case .failure(let fault): if exchange.isAnswerable { exchange.respond(Problem(fault)) }
+        exchange.perform { [filter, position, node = service.node, limit = query.limit] in
+            var (walk, items) = (ClusterWalk(node, home: exchange.loop, from: position), [WalkRow]())
+            while walk.position != nil, items.count < limit, walk.stepCount < stepsMax, exchange.isAnswerable {
+                items += try await walk.step(filter, WalkLimits(rows: limit - items.count)).rows
             }
+            answer(exchange, items, next: walk.position?.text(secret: node.sharedCursorSecret))
         }
     }
 
-    private func take(_ rows: [WalkRow]) {
-        exchange.loop.assertInLoop()
-        items += rows
-        if let position = walk.position {
-            guard items.count >= limit || walk.stepCount == Self.stepsMax else { return step() }
-            answer(next: position.text(secret: node.sharedCursorSecret))
-        } else {
-            answer(next: nil)
-        }
-    }
-
-    private func answer(next: String?) {
-        guard exchange.isAnswerable else { return }
+    private static func answer(_ exchange: HTTPExchange, _ items: [WalkRow], next: String?) {
         let now = exchange.loop.now
-        var writer = JSONWriter(capacity: 64 + items.count * 128)
-        writer.object { writer in
+        exchange.answer { writer in
             writer.array("items") { writer in
                 for item in items {
                     guard let facts = item.facts else { continue }
@@ -91,16 +55,8 @@ final class CacheListing: @unchecked Sendable {
                     }
                 }
             }
-            if let next {
-                writer.member("next", next)
-            } else {
-                writer.key("next")
-                writer.null()
-            }
+            writer.member("next", orNull: next)
         }
-        let response = exchange.respond(.ok)
-        response.jsonHeaders()
-        response.finish(json: writer.span)
     }
 
     /// As text if it is text and survives in a URL, else in base64.

@@ -134,12 +134,13 @@ extension NodeContext {
     ) {
         let first = group.loops[0]
         let box = LoopBound(completion, on: first)
-        PartitionQuestions.ask(works, self, home: first) { [self] result in
-            first.execute { [self] in
-                if case .failure = result, attempts > 1 {
-                    return ask(works, attempts: attempts - 1, completion: box.value)
-                }
-                box.value(result.mapError { Problem($0.ending) })
+        first.run { [self] in
+            do throws(WalkFault) {
+                let answers = try await askPrimaries(works)
+                box.value(.success(answers))
+            } catch {
+                guard attempts > 1 else { return box.value(.failure(Problem(error.ending))) }
+                ask(works, attempts: attempts - 1, completion: box.value)
             }
         }
     }

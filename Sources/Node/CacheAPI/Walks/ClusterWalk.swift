@@ -1,19 +1,16 @@
 import CacheEngine
-import Cluster
-import Host
-import Reactor
+package import Cluster
+package import Host
+package import Reactor
 
 /// A walk over the entries of all nodes, partition by partition, each read at its primary.
 ///
 /// A position is a partition and a hash that all nodes share, so the walk can go on at any node, and after another node
-/// has taken a partition over. An entry that is there from the first step to the last is shown exactly once. Used on
-/// the home loop.
-final class ClusterWalk: EntryWalk, @unchecked Sendable {
-    // Only the home loop touches it; other loops carry the reference back.
+/// has taken a partition over. An entry that is there from the first step to the last is shown exactly once.
+package struct ClusterWalk: EntryWalk {
 
-    private(set) var stepCount = 0
+    package private(set) var stepCount = 0
     private let node: NodeContext
-    private let home: EventLoop
     private let isReserved: Bool
     private let database: DatabaseID
     private var plan: WalkPlan
@@ -25,27 +22,22 @@ final class ClusterWalk: EntryWalk, @unchecked Sendable {
 
     /// - Parameters:
     ///   - isOrdered: it may end before all was looked at, to go on later.
-    ///   - isReserved: see `PartitionQuestions.ask`.
-    init(
-        _ node: NodeContext, home: EventLoop, in database: DatabaseID, from position: KeyspacePosition = .start,
-        isOrdered: Bool,
-        isReserved: Bool = false
+    ///   - isReserved: see `NodeContext.askPrimaries`.
+    package init(
+        _ node: NodeContext, home: EventLoop, in database: DatabaseID = .zero, from position: KeyspacePosition = .start,
+        isOrdered: Bool = true, isReserved: Bool = false
     ) {
         self.node = node
-        self.home = home
         self.isReserved = isReserved
         self.database = database
         plan = WalkPlan(
             from: position.cursor, in: database, isOrdered: isOrdered, entries: node.entriesAbout(asSeenFrom: home))
     }
 
-    var position: KeyspacePosition? { plan.position.map { KeyspacePosition(loop: 0, cursor: $0) } }
+    package var position: KeyspacePosition? { plan.position.map { KeyspacePosition(loop: 0, cursor: $0) } }
 
-    func step(
-        _ filter: KeyFilter, _ limits: WalkLimits,
-        received: @escaping @Sendable (Result<WalkFindings, WalkFault>) -> Void
-    ) {
-        home.assertInLoop()
+    package mutating func step(_ filter: KeyFilter, _ limits: WalkLimits) async throws(WalkFault) -> WalkFindings {
+        if stepCount > 0 { await Task.yield() }
         stepCount += 1
         let forRows = Double(min(limits.rows, Self.stepEntries)) / max(yield, 1e-3)
         let wanted = min(limits.entries, Int(min(forRows, Double(Self.stepEntries))))
@@ -54,17 +46,10 @@ final class ClusterWalk: EntryWalk, @unchecked Sendable {
                 partition: PartitionID(rawValue: UInt16(place.partition)),
                 task: .show(filter, from: place.hash, entriesMax: wanted), database: database)
         }
-        let ask: @Sendable () -> Void = { [self] in
-            PartitionQuestions.ask(works, node, home: home, isReserved: isReserved) { [self] result in
-                received(result.map { take($0, limits, wanted: wanted) })
-            }
-        }
-        // The first at once; the others in turn with whatever else the loop has to do: all of it may be here.
-        if stepCount == 1 { ask() } else { home.execute(ask) }
+        return take(try await node.askPrimaries(works, isReserved: isReserved), limits, wanted: wanted)
     }
 
-    private func take(_ answers: [WalkAnswer], _ limits: WalkLimits, wanted: Int) -> WalkFindings {
-        home.assertInLoop()
+    private mutating func take(_ answers: [WalkAnswer], _ limits: WalkLimits, wanted: Int) -> WalkFindings {
         var (answers, room) = (answers, min(limits.rows, limits.entries))
         for index in answers.indices where plan.isOrdered {
             answers[index].cut(rowsMax: room)

@@ -1,21 +1,18 @@
 import CacheEngine
 import Cluster
 package import Replication
-import Web
+package import Web
 
 /// A walk over all entries, in steps: over those of this node's loops (`KeyspaceWalk`), or of the whole cluster
 /// (`ClusterWalk`). Used on the home loop.
-package protocol EntryWalk: AnyObject, Sendable {
+package protocol EntryWalk: Sendable {
     /// Nil: all was shown.
     var position: KeyspacePosition? { get }
 
     var stepCount: Int { get }
 
-    /// Looks at the next entries and brings what was found to `received`, at home, now or later, once. There must be a
-    /// position.
-    func step(
-        _ filter: KeyFilter, _ limits: WalkLimits,
-        received: @escaping @Sendable (Result<WalkFindings, WalkFault>) -> Void)
+    /// Looks at the next entries, after other work of the loop has had its turn. There must be a position.
+    mutating func step(_ filter: KeyFilter, _ limits: WalkLimits) async throws(WalkFault) -> WalkFindings
 }
 
 /// What one step is to bring at most, or a little more, as keys of one hash stay together.
@@ -65,14 +62,14 @@ package struct WalkFault: Error, Equatable {
     package let ending: Forwarder.Ending
 }
 
-extension Problem {
-    init(_ fault: WalkFault) {
-        switch fault.ending {
+extension WalkFault: ProblemCause {
+    package var problem: Problem {
+        switch ending {
         case .unanswered, .answered(.reroute), .answered(.refused(.late)), .full, .stale:
-            self.init(
+            Problem(
                 .deadline,
                 "Some keys could not be reached in time. If the request deletes keys, others may already be gone.")
-        case .answered, .outside: self.init(fault.ending)
+        case .answered, .outside: Problem(ending)
         }
     }
 }

@@ -22,52 +22,31 @@ package struct KeyspacePosition: Equatable, Sendable {
 /// A step is one visit to the loop that has the next entries, bounded in what it looks at; its caller decides from what
 /// it brought whether there is another. Between two steps the loops do what else waits for them, so that a walk over
 /// millions of entries stalls nobody. An entry that is there from the first step to the last is shown exactly once
-/// (`CacheTable.scan`). Used on the home loop.
-package final class KeyspaceWalk: EntryWalk, @unchecked Sendable {
-    // Only the home loop touches it; other loops carry the reference back.
+/// (`CacheTable.scan`).
+package struct KeyspaceWalk: EntryWalk {
 
-    package private(set) var position: KeyspacePosition?
+    package private(set) var position: KeyspacePosition? = .start
     package private(set) var stepCount = 0
     private let shards: [CacheShard]
-    private let home: EventLoop
-    private let entriesMax: Int
     private let database: DatabaseID
 
     /// Slots of indexes and empty partitions that a step looks at: some ten microseconds.
     private static let stepVisits = 4_096
     /// Bytes compared with a pattern in one step: a few hundred microseconds.
     package static let compareMax = 100_000
+    /// Entries shown in one step: 128 keys at their longest are 4 MiB to copy.
+    private static let entriesMax = 128
 
-    /// `entriesMax`: shown in one step; 128 keys at their longest are 4 MiB to copy.
-    init(
-        _ node: NodeContext, home: EventLoop, in database: DatabaseID, from position: KeyspacePosition = .start,
-        entriesMax: Int = 128
-    ) {
-        shards = node.cache.shards
-        self.home = home
-        self.database = database
-        self.position = position
-        self.entriesMax = entriesMax
-    }
+    init(_ node: NodeContext, in database: DatabaseID) { (shards, self.database) = (node.cache.shards, database) }
 
-    package func step(
-        _ filter: KeyFilter, _ limits: WalkLimits,
-        received: @escaping @Sendable (Result<WalkFindings, WalkFault>) -> Void
-    ) {
-        home.assertInLoop()
+    package mutating func step(_ filter: KeyFilter, _ limits: WalkLimits) async throws(WalkFault) -> WalkFindings {
+        if stepCount > 0 { await Task.yield() }
         guard let position else { preconditionFailure("a step behind the end") }
-        let shard = shards[position.loop]
-        let limits = ScanLimits(entries: min(limits.rows, limits.entries, entriesMax), visits: Self.stepVisits)
-        let call: @Sendable () -> Void = { [self] in
-            let (found, next) = shard.assumeIsolated { Self.scan($0, database, filter, from: position.cursor, limits) }
-            home.executeHereOrThere { [self] in
-                advance(to: next)
-                received(.success(found))
-            }
-        }
         stepCount += 1
-        // The first at once; the others in turn with whatever else the loop has to do.
-        if stepCount == 1 { shard.loop.executeHereOrThere(call) } else { shard.loop.execute(call) }
+        let limits = ScanLimits(entries: min(limits.rows, limits.entries, Self.entriesMax), visits: Self.stepVisits)
+        let (found, next) = await Self.scan(shards[position.loop], database, filter, from: position.cursor, limits)
+        advance(to: next)
+        return found
     }
 
     /// The part of a step that runs on the loop of the entries.
@@ -83,7 +62,7 @@ package final class KeyspaceWalk: EntryWalk, @unchecked Sendable {
         return (findings, next)
     }
 
-    private func advance(to next: ScanCursor?) {
+    private mutating func advance(to next: ScanCursor?) {
         guard let loop = position?.loop else { preconditionFailure("a step behind the end") }
         if let next {
             position?.cursor = next

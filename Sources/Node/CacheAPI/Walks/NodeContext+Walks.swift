@@ -17,37 +17,23 @@ extension NodeContext {
     /// Whether every linked node knows about databases other than 0. Older ones would misplace their keys.
     package func hasDatabases(home: EventLoop) -> Bool { LoopParts.of(home).cluster.protocolMin >= 3 }
 
-    /// - Parameters:
-    ///   - isOrdered: it may end early, to be continued at any node from where it stopped.
-    ///   - isReserved: for a transaction, which a node that has others refuses.
-    package func walk(
-        home: EventLoop, in database: DatabaseID = .zero, from position: KeyspacePosition = .start, isOrdered: Bool,
-        isReserved: Bool = false, entriesMax: Int = 128
-    ) -> any EntryWalk {
-        guard isForwarded(database, home: home) || isOrdered else {
-            return KeyspaceWalk(self, home: home, in: database, from: position, entriesMax: entriesMax)
-        }
-        return ClusterWalk(self, home: home, in: database, from: position, isOrdered: isOrdered, isReserved: isReserved)
+    /// A walk that cannot be continued by a later request. A `ClusterWalk` in order can.
+    ///
+    /// - Parameter isReserved: for a transaction, which a node that has others refuses.
+    package func walk(home: EventLoop, in database: DatabaseID, isReserved: Bool = false) -> any EntryWalk {
+        guard isForwarded(database, home: home) else { return KeyspaceWalk(self, in: database) }
+        return ClusterWalk(self, home: home, in: database, isOrdered: false, isReserved: isReserved)
     }
 
-    /// Brings the number of entries in each part: by partition of the database if there are other nodes, else by loop.
-    /// Those that have expired and are not removed yet are among them.
-    package func countEntries(
-        of database: DatabaseID, home: EventLoop, completion: @escaping @Sendable (Result<[Int], WalkFault>) -> Void
-    ) {
+    /// The number of entries in each part: by partition of the database if there are other nodes, else by loop. Those
+    /// that have expired and are not removed yet are among them.
+    package func countEntries(of database: DatabaseID, home: EventLoop) async throws(WalkFault) -> [Int] {
         guard isForwarded(database, home: home) else {
-            let shards = cache.shards
-            return group.gather(on: home) { loop in
-                shards[loop.index].assumeIsolated { $0.entries(of: database) }
-            } completion: { counts in
-                completion(.success(counts))
-            }
+            return await group.gather { [self] in await cache.shards[$0.index].entries(of: database) }
         }
         let works = database.partitions.map {
             WalkWork(partition: PartitionID(rawValue: UInt16($0)), task: .count, database: database)
         }
-        PartitionQuestions.ask(works, self, home: home) { result in
-            completion(result.map { $0.map(\.count) })
-        }
+        return try await askPrimaries(works).map(\.count)
     }
 }

@@ -1,43 +1,37 @@
 import CacheEngine
 package import Host
-package import Reactor
+import Reactor
 import Replication
 
-/// Asks the primaries of many partitions at once, each by the coordinator of its loop. What goes to one node in one
-/// turn goes in few frames.
-package enum PartitionQuestions {
-    package typealias Completion = @Sendable (Result<[WalkAnswer], WalkFault>) -> Void
-
-    /// Calls `completion` at `home`, now or later, once: with the answers in the order of `works`, or with a fault if
-    /// any of them was not answered.
+extension NodeContext {
+    /// Asks the primaries of many partitions at once, each through the coordinator of its loop. The answers are in the
+    /// order of `works`. Throws if any is missing.
     ///
     /// - Parameter isReserved: for a transaction on a node that is alone: everything is reserved for it, and here.
-    package static func ask(
-        _ works: [WalkWork], _ node: NodeContext, home: EventLoop, isReserved: Bool = false,
-        completion: @escaping Completion
-    ) {
-        let numbered = Array(works.enumerated())
-        let byLoop = Dictionary(grouping: numbered) { node.cache.loopIndex(of: $0.element.partition) }
-        let gathering = Gathering(count: works.count, loops: byLoop.count, completion: completion)
-        for (index, share) in byLoop.sorted(by: { $0.key < $1.key }) {
-            let loop = node.group.loops[index]
-            loop.executeHereOrThere {
-                let replies = LoopReplies(count: share.count) { replies in
-                    home.executeHereOrThere { gathering.add(replies) }
-                }
-                for (number, work) in share {
-                    submit(work, on: loop, isReserved, time: node.live.requestTime) { replies.add(number, $0) }
+    package func askPrimaries(_ works: [WalkWork], isReserved: Bool = false) async throws(WalkFault) -> [WalkAnswer] {
+        let (cache, time) = (cache, live.requestTime)
+        let byLoop = Dictionary(grouping: works.indices) { cache.loopIndex(of: works[$0].partition) }
+        let results = await group.gather { loop in
+            // Not a task for each: there may be a thousand, and those of one turn travel in few frames.
+            await awaitCallback { done in
+                let share = byLoop[loop.index] ?? []
+                let results = Collected<(Int, Result<WalkAnswer, WalkFault>)>(from: share.count, completion: done)
+                let coordinator = LoopCache.of(loop).coordinator
+                for place in share {
+                    Self.submit(works[place], to: coordinator, isReserved, time: time) { results.add([(place, $0)]) }
                 }
             }
         }
+        var answers = works.map { _ in WalkAnswer() }
+        for (place, result) in results.joined() { answers[place] = try result.get() }
+        return answers
     }
 
     /// What this loop may answer itself takes no other way.
     private static func submit(
-        _ work: WalkWork, on loop: EventLoop, _ isReserved: Bool, time: UInt64,
+        _ work: WalkWork, to coordinator: Coordinator, _ isReserved: Bool, time: UInt64,
         completion: @escaping @Sendable (Result<WalkAnswer, WalkFault>) -> Void
     ) {
-        let coordinator = LoopCache.of(loop).coordinator
         let (shard, partition) = (coordinator.shard, work.partition)
         let isHere = !work.isChange && !coordinator.keyspace.isReserved(partition) && coordinator.mayRead(partition)
         guard !isReserved, !isHere else {
@@ -60,57 +54,4 @@ package enum PartitionQuestions {
         answer.isCut ? .failure(WalkFault(ending: .answered(.refused(.tooLong)))) : .success(answer)
     }
 
-    private typealias Answered = (number: Int, result: Result<WalkAnswer, WalkFault>)
-
-    /// What is asked on one loop. Used there.
-    private final class LoopReplies: @unchecked Sendable {
-        // Only its loop touches it.
-
-        private var oneLoop = OneLoop()
-        private var replies: [Answered] = []
-        private let count: Int
-        private let completion: @Sendable ([Answered]) -> Void
-
-        init(count: Int, completion: @escaping @Sendable ([Answered]) -> Void) {
-            self.count = count
-            self.completion = completion
-        }
-
-        func add(_ number: Int, _ result: Result<WalkAnswer, WalkFault>) {
-            oneLoop.assertSame()
-            replies.append((number, result))
-            if replies.count == count { completion(replies) }
-        }
-    }
-
-    /// What all loops have answered. Used at home.
-    private final class Gathering: @unchecked Sendable {
-        // Only the home loop touches it.
-
-        private var oneLoop = OneLoop()
-        private var answers: [WalkAnswer]
-        private var fault: WalkFault?
-        private var missing: Int
-        private let completion: Completion
-
-        init(count: Int, loops: Int, completion: @escaping Completion) {
-            answers = Array(repeating: WalkAnswer(), count: count)
-            missing = loops
-            self.completion = completion
-            if loops == 0 { completion(.success([])) }
-        }
-
-        func add(_ replies: [Answered]) {
-            oneLoop.assertSame()
-            for (number, result) in replies {
-                switch result {
-                case .success(let answer): answers[number] = answer
-                case .failure(let fault): self.fault = self.fault ?? fault
-                }
-            }
-            missing -= 1
-            guard missing == 0 else { return }
-            completion(fault.map { .failure($0) } ?? .success(answers))
-        }
-    }
 }

@@ -1,3 +1,4 @@
+import CacheAPI
 import CacheEngine
 import Cluster
 import Host
@@ -150,6 +151,29 @@ enum CommandHandler: Sendable {
     case control(ControlCommand)
     /// Has subcommands, of which the second word names one.
     case container
+}
+
+extension CommandHandler {
+    /// A `node` handler that is written as an async function.
+    static func steps(_ body: @escaping @Sendable (CommandContext, ArgumentList) async throws -> Reply) -> Self {
+        .node { context, list, completion in context.loop.reply(to: completion) { try await body(context, list) } }
+    }
+}
+
+extension EventLoop {
+    /// Runs a command of several steps as a task of this loop. An error that it throws becomes the reply.
+    func reply(to completion: @escaping @Sendable (Reply) -> Void, _ body: @escaping @Sendable () async throws -> Reply)
+    {
+        run {
+            do {
+                completion(try await body())
+            } catch let fault as WalkFault {
+                completion(.error(CommandError(fault)))
+            } catch {
+                completion(.error(error as? CommandError ?? CommandError("ERR \(error)")))
+            }
+        }
+    }
 }
 
 /// Commands about the connection they come on.

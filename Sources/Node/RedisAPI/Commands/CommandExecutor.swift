@@ -110,6 +110,11 @@ final class CommandExecutor: @unchecked Sendable {
         }
     }
 
+    /// `runKeyed` for a task of this loop.
+    func reply(to bound: QueuedCommand) async throws(CommandError) -> Reply {
+        try await awaitCallback { runKeyed(bound.command, bound.list, completion: $0) }.checked
+    }
+
     private func runAtKeys(_ command: Command, _ list: ArgumentList, completion: @escaping @Sendable (Reply) -> Void) {
         let isRead = command.flags.contains(.readonly)
         runAtPrimaries(command, list, isRead: isRead, completion: completion)

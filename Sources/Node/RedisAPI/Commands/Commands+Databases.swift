@@ -38,7 +38,9 @@ enum DatabaseCommands {
                 // On a single node this comes back as a transaction with all keys reserved, which makes it atomic.
                 return executor.runOverLoops(try executor.table.resolve(list.arguments), list, completion: completion)
             }
-            DatabaseSwap(first, second, context, completion: completion).run()
+            context.loop.reply(to: completion) {
+                try await DatabaseSwap(first: first, second: second, context: context).run()
+            }
         } catch {
             completion(.error(error))
         }

@@ -13,24 +13,24 @@ extension CommandTable {
     static let keyspaceCommands: [Command] = [
         Command(
             "keys", arity: 2, [.readonly, .keyspace], reach: .permitted, .generic, since: "1.0.0", complexity: "O(N)",
-            "Lists matching keys without blocking.", .node(KeyspaceCommands.keys)),
+            "Lists matching keys without blocking.", .steps(KeyspaceCommands.keys)),
         Command(
             "scan", arity: -2, [.readonly, .keyspace], reach: .permitted, .generic, since: "2.8.0",
             complexity: "O(1) for every call. O(N) for a complete iteration.",
-            "Returns some keys and the next cursor, which is 0 at the end.", .node(KeyspaceCommands.scan)),
+            "Returns some keys and the next cursor, which is 0 at the end.", .steps(KeyspaceCommands.scan)),
         Command(
             "randomkey", arity: 1, [.readonly, .keyspace], .generic, since: "1.0.0",
-            "Picks a random key.", .node(KeyspaceCommands.randomKey)),
+            "Picks a random key.", .steps(KeyspaceCommands.randomKey)),
         Command(
             "dbsize", arity: 1, [.readonly, .fast, .keyspace], reach: .keys, .server, since: "1.0.0",
-            "Counts the keys.", .node(KeyspaceCommands.size)),
+            "Counts the keys.", .steps(KeyspaceCommands.size)),
         Command(
             "flushall", arity: -1, [.write, .keyspace], roles: .admin, .server, since: "1.0.0", complexity: "O(N)",
-            "Removes every key.", .node { KeyspaceCommands.flush(nil, $0, $1, completion: $2) }),
+            "Removes every key.", .steps { try await Flush.run(nil, $0, $1) }),
         Command(
             "flushdb", arity: -1, [.write, .keyspace], roles: .admin, .server, since: "1.0.0", complexity: "O(N)",
             "Removes every key of the database.",
-            .node { KeyspaceCommands.flush($0.database, $0, $1, completion: $2) }),
+            .steps { try await Flush.run($0.database, $0, $1) }),
     ]
 }
 
@@ -40,89 +40,38 @@ enum KeyspaceCommands {
     /// What one SCAN answers at most, whatever its COUNT; the next goes on from there.
     static let scanBytesMax = 4 << 20
 
-    static let keys: NodeHandler = { context, list, completion in
+    static func keys(_ context: CommandContext, _ list: ArgumentList) async throws -> Reply {
         var filter = KeyFilter()
         filter.permitted = context.caller.patterns
         filter.setPattern(list.arguments[1])
+        let walk = context.node.walk(home: context.loop, in: context.database, isReserved: context.isInTransaction)
         // One byte more tells what fits from what does not.
-        let limits = KeySearch.Limits(bytes: keysBytesMax + 1)
-        let walk = context.node.walk(
-            home: context.loop, in: context.database, isOrdered: false, isReserved: context.isInTransaction)
-        let search = KeySearch(context, walk, filter, limits) { result in
-            completion(
-                Reply(result) { $0.byteCount > keysBytesMax ? .error(tooManyKeys) : .array($0.keys) })
-        }
-        search.run()
+        let search = try await KeySearch(walk, filter, KeySearch.Limits(bytes: keysBytesMax + 1))
+        guard search.byteCount <= keysBytesMax else { throw tooManyKeys }
+        return .array(search.keys)
     }
 
-    static let tooManyKeys = CommandError(
-        "ERR the matching keys take more than \(keysBytesMax) bytes: use SCAN")
+    static let tooManyKeys = CommandError("ERR the matching keys take more than \(keysBytesMax) bytes: use SCAN")
 
-    static let scan: NodeHandler = { context, list, completion in
-        do throws(CommandError) {
-            // A cursor of the cluster names no loop.
-            let loops = 1
-            var request = try ScanRequest(list.arguments, loops: loops)
-            request.filter.permitted = context.caller.patterns
-            let limits = KeySearch.Limits(
-                entries: request.count, steps: request.stepsMax(loops: loops), bytes: scanBytesMax)
-            let walk = context.node.walk(
-                home: context.loop, in: context.database, from: request.position, isOrdered: true,
-                isReserved: context.isInTransaction)
-            let search = KeySearch(context, walk, request.filter, limits) { result in
-                completion(
-                    Reply(result) { search in
-                        .array([.text(String(search.position?.scanCursor ?? 0)), .array(search.keys)])
-                    })
-            }
-            search.run()
-        } catch {
-            completion(.error(error))
-        }
+    static func scan(_ context: CommandContext, _ list: ArgumentList) async throws -> Reply {
+        // A cursor of the cluster names no loop.
+        var request = try ScanRequest(list.arguments, loops: 1)
+        request.filter.permitted = context.caller.patterns
+        let limits = KeySearch.Limits(entries: request.count, steps: request.stepsMax(loops: 1), bytes: scanBytesMax)
+        let walk = ClusterWalk(
+            context.node, home: context.loop, in: context.database, from: request.position,
+            isReserved: context.isInTransaction)
+        let search = try await KeySearch(walk, request.filter, limits)
+        return .array([.text(String(search.position?.scanCursor ?? 0)), .array(search.keys)])
     }
 
-    static let randomKey: NodeHandler = { context, _, completion in
-        RandomKey(context) { result in completion(Reply(result) { $0.map { .bytes($0) } ?? .null }) }.run()
+    static func randomKey(_ context: CommandContext, _: ArgumentList) async throws -> Reply {
+        try await RandomKey(context).find().map { .bytes($0) } ?? .null
     }
 
     /// Entries that have expired and are not removed yet count, as in Redis.
-    static let size: NodeHandler = { context, _, completion in
-        context.node.countEntries(of: context.database, home: context.loop) { result in
-            completion(Reply(result) { .integer(Int64($0.reduce(0, +))) })
-        }
-    }
-
-    /// ASYNC and SYNC come to the same: memory is given back in steps, and the answer comes when all is. Of several
-    /// nodes each partition is cleared at a moment of its own.
-    ///
-    /// - Parameter database: nil for all of them.
-    static func flush(
-        _ database: DatabaseID?, _ context: CommandContext, _ list: ArgumentList,
-        completion: @escaping @Sendable (Reply) -> Void
-    ) {
-        let arguments = list.arguments
-        let isPlain = arguments.count == 1
-        guard isPlain || arguments.count == 2 && (arguments.has("async", at: 1) || arguments.has("sync", at: 1)) else {
-            return completion(.error(.syntax))
-        }
-        // A sweep would wait for the partitions that its own transaction has reserved.
-        guard context.node.hasOthers(home: context.loop) || context.node.live.hasDurableGroups, !context.isInTransaction
-        else {
-            return Flush(database, context) { completion(.ok) }.run()
-        }
-        PartitionSweep(database.map { .database($0) } ?? .all, context.node, home: context.loop) { fault in
-            completion(fault.map { .error(CommandError($0)) } ?? .ok)
-        }.run()
-    }
-}
-
-extension Reply {
-    /// `body`: what a walk that came to its end answers.
-    init<Value>(_ result: Result<Value, WalkFault>, _ body: (Value) -> Reply) {
-        switch result {
-        case .success(let value): self = body(value)
-        case .failure(let fault): self = .error(CommandError(fault))
-        }
+    static func size(_ context: CommandContext, _: ArgumentList) async throws -> Reply {
+        .integer(Int64(try await context.node.countEntries(of: context.database, home: context.loop).reduce(0, +)))
     }
 }
 

@@ -1,59 +1,54 @@
 import CacheAPI
 import CacheEngine
 import Cluster
+import Host
 import Reactor
+import RedisCommands
 
-/// FLUSHALL and FLUSHDB: removes all that is there at one moment.
-///
-/// All partitions are reserved, loop by loop in ascending order as a transaction does it; then every loop voids what it
-/// has and lets its partitions go. So each command over several keys is done wholly before or wholly after. That takes
-/// a message or two; the memory is given back afterwards in steps, while commands go on, and then the flush is done.
-/// Within a transaction everything is reserved already. Used on the home loop.
-final class Flush: @unchecked Sendable {
-    // Handed from loop to loop through their inboxes, whose mutex orders the accesses.
-
-    /// Nil: all of them.
-    private let database: DatabaseID?
-    private let context: CommandContext
-    private let completion: @Sendable () -> Void
-    /// By loop.
-    private var tickets: [PartitionReservations.Ticket?]
-
-    init(_ database: DatabaseID?, _ context: CommandContext, completion: @escaping @Sendable () -> Void) {
-        self.database = database
-        self.context = context
-        self.completion = completion
-        tickets = Array(repeating: nil, count: context.node.cache.shards.count)
-    }
-
-    private var shards: [CacheShard] { context.node.cache.shards }
-
-    /// Calls the completion at home, now or later, once.
-    func run() {
-        if context.isInTransaction { removeAll() } else { reserve(0) }
-    }
-
-    private func reserve(_ loop: Int) {
-        guard loop < shards.count else { return context.loop.executeHereOrThere { [self] in removeAll() } }
-        let shard = shards[loop]
-        let partitions = stride(from: loop, to: PartitionID.count, by: shards.count).map {
-            PartitionID(rawValue: UInt16($0))
+/// FLUSHALL and FLUSHDB. ASYNC and SYNC come to the same: memory is given back in steps, and the answer comes when all
+/// is. A single node empties its cache at one moment; a cluster clears each partition at a moment of its own.
+enum Flush {
+    /// - Parameter database: nil for all of them.
+    static func run(_ database: DatabaseID?, _ context: CommandContext, _ list: ArgumentList) async throws -> Reply {
+        try check(list.arguments)
+        let node = context.node
+        let isSolo = database?.isDurable != true && LoopRedis.of(context.loop).executor.coordinator.isSolo
+        // A sweep would wait for the partitions that its own transaction has reserved.
+        if isSolo || context.isInTransaction {
+            await removeAtOnce(database, context)
+        } else {
+            try await (database.map(PartitionSweep.database) ?? .cache).run(node, home: context.loop)
         }
-        shard.tell { [self] shard in
-            shard.reserve(partitions) { [self] _, ticket in
-                tickets[loop] = ticket
-                reserve(loop + 1)
+        if database == nil, node.live.hasDurableGroups, !context.isInTransaction {
+            let partitions = DatabaseID.allDurable.compactMap(\.partition)
+            _ = try await node.askPrimaries(partitions.map { WalkWork(partition: $0, task: .clear) })
+        }
+        return .ok
+    }
+
+    private static func check(_ arguments: Arguments) throws(CommandError) {
+        guard arguments.count > 1 else { return }
+        guard arguments.count == 2, arguments.has("async", at: 1) || arguments.has("sync", at: 1) else { throw .syntax }
+    }
+
+    /// Reserves all partitions, loop by loop in ascending order as a transaction does. Then every loop voids its
+    /// entries and lets its partitions go. So each command over several keys runs wholly before or wholly after.
+    private static func removeAtOnce(_ database: DatabaseID?, _ context: CommandContext) async {
+        let shards = context.node.cache.shards
+        var tickets: [Int: PartitionReservations.Ticket] = [:]
+        for (index, shard) in shards.enumerated() where !context.isInTransaction {
+            let partitions = stride(from: index, to: PartitionID.count, by: shards.count).map {
+                PartitionID(rawValue: UInt16($0))
             }
+            tickets[index] = await awaitCallback { done in shard.tell { $0.reserve(partitions) { done($1) } } }
         }
-    }
-
-    private func removeAll() {
-        let (tickets, database) = (tickets, database)
-        context.node.onEveryShard(from: context.loop) { shard, done in
-            shard.removeAll(of: database, completion: done)
-            if let ticket = tickets[shard.loop.index] { shard.release(ticket) }
-        } completion: { [self] in
-            completion()
+        _ = await context.loop.gather(shards) { [tickets] shard in
+            await awaitCallback { done in
+                shard.tell { shard in
+                    shard.removeAll(of: database) { done(()) }
+                    if let ticket = tickets[shard.loop.index] { shard.release(ticket) }
+                }
+            }
         }
     }
 }

@@ -5,9 +5,8 @@ import RedisCommands
 /// Looks for keys: what SCAN and KEYS have in common.
 ///
 /// Keys are compared where they are, up to so much work a step; those that are not decided by then, which takes long
-/// keys and a hostile pattern, are compared at home, in pieces. Used on the home loop.
-final class KeySearch: @unchecked Sendable {
-    // Only the home loop touches it; other loops carry the reference back.
+/// keys and a hostile pattern, are compared at home, in pieces.
+struct KeySearch {
 
     /// When a search ends before all is looked at.
     struct Limits {
@@ -18,64 +17,33 @@ final class KeySearch: @unchecked Sendable {
         let bytes: Int
     }
 
-    private let walk: any EntryWalk
-    private let home: EventLoop
-    private let filter: KeyFilter
-    private let limits: Limits
-    private var shown = 0
     private(set) var keys: [Reply] = []
     private(set) var byteCount = 0
-    private let completion: @Sendable (Result<KeySearch, WalkFault>) -> Void
-
-    init(
-        _ context: CommandContext, _ walk: any EntryWalk, _ filter: KeyFilter, _ limits: Limits,
-        completion: @escaping @Sendable (Result<KeySearch, WalkFault>) -> Void
-    ) {
-        home = context.loop
-        self.walk = walk
-        self.filter = filter
-        self.limits = limits
-        self.completion = completion
-    }
-
     /// Where to go on; nil: all was looked at.
-    var position: KeyspacePosition? { walk.position }
+    let position: KeyspacePosition?
 
-    /// Calls the completion at home, now or later, once.
-    func run() {
-        guard position != nil, shown < limits.entries, walk.stepCount < limits.steps, byteCount < limits.bytes else {
-            return completion(.success(self))
-        }
-        walk.step(filter, WalkLimits(entries: limits.entries - shown)) { [self] result in
-            switch result {
-            case .success(let findings):
-                shown += findings.shown
-                take(findings.rows[...], GlobPattern.Attempt())
-            case .failure(let fault): completion(.failure(fault))
+    init(_ walk: any EntryWalk, _ filter: KeyFilter, _ limits: Limits) async throws(WalkFault) {
+        var (walk, shown) = (walk, 0)
+        while walk.position != nil, shown < limits.entries, walk.stepCount < limits.steps, byteCount < limits.bytes {
+            let findings = try await walk.step(filter, WalkLimits(entries: limits.entries - shown))
+            shown += findings.shown
+            var work = KeyspaceWalk.compareMax
+            for row in findings.rows {
+                if !row.isDecided, await !Self.matches(row.key, filter, work: &work) { continue }
+                row.append(to: &keys)
+                byteCount += row.key.count + WalkRow.overhead
             }
         }
+        position = walk.position
     }
 
-    /// `attempt`: how far the first of them was compared.
-    private func take(_ rows: ArraySlice<WalkRow>, _ attempt: GlobPattern.Attempt) {
-        home.assertInLoop()
-        var (rows, attempt, work) = (rows, attempt, KeyspaceWalk.compareMax)
-        while let row = rows.first {
-            let isMatch = row.isDecided ? true : filter.matches(row.key.span, &attempt, work: &work)
-            guard let isMatch else {
-                let (rest, attempt) = (rows, attempt)
-                return home.execute { [self] in take(rest, attempt) }
-            }
-            if isMatch { add(row) }
-            rows.removeFirst()
-            attempt = GlobPattern.Attempt()
+    private static func matches(_ name: [UInt8], _ filter: KeyFilter, work: inout Int) async -> Bool {
+        var attempt = GlobPattern.Attempt()
+        while true {
+            if let isMatch = filter.matches(name.span, &attempt, work: &work) { return isMatch }
+            await Task.yield()
+            work = KeyspaceWalk.compareMax
         }
-        run()
-    }
-
-    private func add(_ row: WalkRow) {
-        row.append(to: &keys)
-        byteCount += row.key.count + WalkRow.overhead
     }
 }
 

@@ -59,10 +59,12 @@ extension CommandExecutor {
             return completion(.error(error))
         }
         guard let split else { return completion(.error(command.crossSlot)) }
-        let replies = SplitReplies(split, completion: completion)
+        let replies = Collected<(Int, Reply)>(from: split.shares.count) { replies in
+            completion(split.join(replies.sorted { $0.0 < $1.0 }.map(\.1)))
+        }
         for (index, share) in split.shares.enumerated() {
             submit(share.partition, isRead: isRead, CommandWork(command, share.words)) {
-                replies.add(Reply($0), of: index)
+                replies.add([(index, Reply($0))])
             }
         }
     }

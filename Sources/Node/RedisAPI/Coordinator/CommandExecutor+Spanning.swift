@@ -22,7 +22,7 @@ extension CommandExecutor {
         // Nodes that do not know databases cannot transfer entries either.
         guard node.hasDatabases(home: loop) else { return completion(.error(command.crossSlot)) }
         if BorrowingRun.handles(command) {
-            return BorrowingRun(command, list, executor: self, completion: completion).run()
+            return loop.reply(to: completion) { [self] in try await BorrowingRun.run(command, list, by: self) }
         }
         do throws(CommandError) {
             if let call = try BlockingCall(command.name, list.arguments) {
@@ -47,8 +47,10 @@ extension CommandExecutor {
             }
         let transfer = Transfer(kind: kind, source: arguments.bytes(1), target: arguments.bytes(2))
         let context = context(Requester(caller: .anybody))
-        TransferRun(transfer, context, needsSource: command.name != "copy") { reply in
-            if kind == .moveOver, case .integer = reply { completion(.ok) } else { completion(reply) }
-        }.run()
+        loop.reply(to: completion) {
+            let reply = try await TransferRun(transfer: transfer, context: context, needsSource: command.name != "copy")
+                .run()
+            return kind == .moveOver ? .ok : reply
+        }
     }
 }

@@ -98,28 +98,3 @@ struct CommandSplit {
         }
     }
 }
-
-/// Collects the replies to the parts of a command. Used on one loop.
-final class SplitReplies: @unchecked Sendable {
-    // Only the loop that waits touches it.
-
-    private var oneLoop = OneLoop()
-    private let split: CommandSplit
-    private var replies: [Reply]
-    private var missing: Int
-    private let completion: @Sendable (Reply) -> Void
-
-    init(_ split: CommandSplit, completion: @escaping @Sendable (Reply) -> Void) {
-        self.split = split
-        replies = Array(repeating: .null, count: split.shares.count)
-        missing = split.shares.count
-        self.completion = completion
-    }
-
-    func add(_ reply: Reply, of share: Int) {
-        oneLoop.assertSame()
-        replies[share] = reply
-        missing -= 1
-        if missing == 0 { completion(split.join(replies)) }
-    }
-}

@@ -8,19 +8,7 @@ import RedisCommands
 ///
 /// It reads copies of the other keys, then sends them along with the command to the primary of the first key. The reads
 /// are no more atomic than those of MGET. They go one after the other, so each knows how much of the limit is left.
-final class BorrowingRun: @unchecked Sendable {
-    // Only the home loop touches it; other loops carry the reference back.
-
-    private let list: ArgumentList
-    private let isRead: Bool
-    private let executor: CommandExecutor
-    private let completion: @Sendable (Reply) -> Void
-    private let home: [UInt8]
-    private var unread: [[UInt8]]
-    /// Keys and their encoded entries in turn. Absent keys are left out.
-    private var copies: [[UInt8]] = []
-    private var bytesLeft = BorrowingRun.bytesMax
-
+enum BorrowingRun {
     /// Bytes that one command may copy between nodes. Decoding more would hold up a loop for too long.
     static let bytesMax = 8 << 20
     static let keysMax = 1_024
@@ -33,43 +21,26 @@ final class BorrowingRun: @unchecked Sendable {
 
     static func handles(_ command: Command) -> Bool { names.contains(command.name) }
 
-    init(
-        _ command: Command, _ list: ArgumentList, executor: CommandExecutor,
-        completion: @escaping @Sendable (Reply) -> Void
-    ) {
-        self.list = list
-        self.executor = executor
-        self.completion = completion
-        isRead = command.flags.contains(.readonly)
-        let keys = Self.distinctKeys(of: command, list.arguments)
-        (home, unread) = (keys[0], keys.dropFirst().reversed())
-    }
-
-    /// Calls the completion at home, now or later, once.
-    func run() {
-        executor.loop.assertInLoop()
-        guard unread.count <= Self.keysMax else { return completion(.error(.tooMuchToCopy)) }
-        guard let key = unread.popLast() else { return send() }
-        let call = Self.lend.call([key, Array(String(bytesLeft).utf8)])
-        executor.runKeyed(call.command, call.list) { [self] reply in
-            if case .bytes(let encoded) = reply {
-                copies += [key, encoded]
-                bytesLeft -= encoded.count
-            } else if !reply.isNull {
-                if case .error = reply { return completion(reply) }
-                return completion(.error(.peerUnreadable))
+    /// For a task of the executor's loop.
+    static func run(_ command: Command, _ list: ArgumentList, by executor: CommandExecutor) async throws(CommandError)
+        -> Reply
+    {
+        let keys = distinctKeys(of: command, list.arguments)
+        guard keys.count - 1 <= keysMax else { throw .tooMuchToCopy }
+        // Keys and their encoded entries in turn. Absent keys are left out.
+        var (copies, bytesLeft) = ([[UInt8]](), bytesMax)
+        for key in keys.dropFirst() {
+            if let entry = try await executor.reply(to: lend.call([key, Array(String(bytesLeft).utf8)])).bytesOrNil {
+                copies += [key, entry]
+                bytesLeft -= entry.count
             }
-            // Not at once: replies that come at once would pile up calls.
-            executor.loop.execute { [self] in run() }
+            await Task.yield()
         }
-    }
-
-    private func send() {
-        let (command, list) = (isRead ? Self.readWithCopies : Self.writeWithCopies, list)
-        var words = command.call([home, Array(String(copies.count).utf8)] + copies).list
+        let carrier = command.flags.contains(.readonly) ? readWithCopies : writeWithCopies
+        var words = carrier.call([keys[0], Array(String(copies.count).utf8)] + copies).list
         copies = []
         for index in 0..<list.count { words.append(word: index, of: list.arguments) }
-        executor.runKeyed(command, words, completion: completion)
+        return try await executor.reply(to: QueuedCommand(command: carrier, list: words))
     }
 
     private static func distinctKeys(of command: Command, _ arguments: Arguments) -> [[UInt8]] {

@@ -8,74 +8,52 @@ import RedisCommands
 ///
 /// Redis only swaps two pointers. Here the database number decides where a key lives and whether it can be evicted, so
 /// the entries have to move. If one cannot, those that were swapped are swapped back.
-final class DatabaseSwap: @unchecked Sendable {
-    // Only the home loop touches it; other loops carry the reference back.
-
-    private var oneLoop = OneLoop()
-    private let databases: [DatabaseID]
-    private let context: CommandContext
-    private let completion: @Sendable (Reply) -> Void
-    private var pending: [[UInt8]] = []
-    private var swapped: [[UInt8]] = []
-    private var faults: [CommandError] = []
-    /// Why the swap is being undone; nil while it is not.
-    private var failure: CommandError?
+struct DatabaseSwap {
+    let first: DatabaseID
+    let second: DatabaseID
+    let context: CommandContext
 
     /// Names that are swapped at the same time. Each can hold two values in memory.
     private static let batchMax = 16
     private static let tooLarge = CommandError(
         "ERR SWAPDB is limited to \(KeyspaceCommands.keysBytesMax >> 20) MiB of key names in each database")
 
-    init(
-        _ first: DatabaseID, _ second: DatabaseID, _ context: CommandContext,
-        completion: @escaping @Sendable (Reply) -> Void
-    ) {
-        databases = [first, second]
-        self.context = context
-        self.completion = completion
-    }
-
-    /// Calls the completion at home, now or later, once.
-    func run() {
-        list(databases[0]) { [self] first in
-            list(databases[1]) { [self] second in
-                pending = Array(Set(first).union(second))
-                swapBatch()
+    func run() async throws -> Reply {
+        var pending = Array(Set(try await names(in: first) + names(in: second)))[...]
+        var swapped: [[UInt8]] = []
+        while !pending.isEmpty {
+            let batch = pending.prefix(Self.batchMax)
+            pending = pending.dropFirst(batch.count)
+            let outcomes = await context.loop.gather(batch) { await swap($0) }
+            swapped += zip(batch, outcomes).filter { $1 == nil }.map(\.0)
+            let faults = outcomes.compactMap(\.self)
+            guard let fault = faults.first else { continue }
+            guard !faults.contains(where: \.leavesOutcomeOpen) else { throw CommandError.doneInPart(fault) }
+            // One by one, last first, so that each name finds the room it had before.
+            for name in swapped.reversed() {
+                if let fault = await swap(name) { throw CommandError.doneInPart(fault) }
+                await Task.yield()
             }
+            throw fault
         }
+        return .ok
     }
 
-    private func list(_ database: DatabaseID, next: @escaping @Sendable ([[UInt8]]) -> Void) {
-        let walk = context.node.walk(home: context.loop, in: database, isOrdered: false)
-        KeySearch(context, walk, KeyFilter(), KeySearch.Limits(bytes: KeyspaceCommands.keysBytesMax)) { [self] result in
-            switch result {
-            case .failure(let fault): completion(.error(CommandError(fault)))
-            case .success(let search):
-                guard search.position == nil else { return completion(.error(Self.tooLarge)) }
-                next(search.keys.compactMap { if case .bytes(let name) = $0 { name } else { nil } })
-            }
-        }.run()
+    private func names(in database: DatabaseID) async throws -> [[UInt8]] {
+        let walk = context.node.walk(home: context.loop, in: database)
+        let search = try await KeySearch(walk, KeyFilter(), KeySearch.Limits(bytes: KeyspaceCommands.keysBytesMax))
+        guard search.position == nil else { throw Self.tooLarge }
+        return search.keys.compactMap { if case .bytes(let name) = $0 { name } else { nil } }
     }
 
-    private func swapBatch() {
-        oneLoop.assertSame()
-        if let fault = faults.first {
-            guard failure == nil, !faults.contains(where: \.leavesOutcomeOpen) else {
-                return completion(.error(.doneInPart(fault)))
-            }
-            (failure, pending, faults) = (fault, swapped, [])
-        }
-        guard !pending.isEmpty else { return completion(failure.map { .error($0) } ?? .ok) }
-        // Undoing goes one by one, last first, so that each name finds the room it had before.
-        let batch = Array(pending.suffix(failure == nil ? Self.batchMax : 1))
-        pending.removeLast(batch.count)
-        let countdown = Countdown(from: batch.count) { [self] in context.loop.execute { [self] in swapBatch() } }
-        for name in batch {
-            let keys = databases.map { $0.key(for: name.span) }
-            TransferRun(Transfer(kind: .swap, source: keys[0], target: keys[1]), context) { [self] reply in
-                if case .error(let error) = reply { faults.append(error) } else { swapped.append(name) }
-                countdown.arrive()
-            }.run()
+    /// Nil if it succeeded.
+    private func swap(_ name: [UInt8]) async -> CommandError? {
+        let transfer = Transfer(kind: .swap, source: first.key(for: name.span), target: second.key(for: name.span))
+        do {
+            _ = try await TransferRun(transfer: transfer, context: context).run()
+            return nil
+        } catch {
+            return error
         }
     }
 }

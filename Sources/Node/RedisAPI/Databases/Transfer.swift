@@ -84,10 +84,7 @@ enum TransferCommands {
     /// The same for keys that may be on different nodes. In a transaction it takes its turn like FLUSHALL.
     static let inSteps = Command.hidden(
         "transfer-in-steps", arity: 4, [.write, .keyspace], keys: .none,
-        .node { context, list, completion in
-            guard let transfer = try? Transfer(list.arguments) else { preconditionFailure("not a transfer") }
-            TransferRun(transfer, context, completion: completion).run()
-        })
+        .steps { context, list in try await TransferRun(transfer: Transfer(list.arguments), context: context).run() })
 
     /// `key`: returns its version and its encoded entry, or null.
     static let read = Command.hidden(
