@@ -52,11 +52,7 @@ package actor BreakerRegistry: NodeService {
 
     package func clusterChanged(_ view: ClusterView) {
         let snapshot = view.snapshot
-        // The first version of the peer protocol was spoken before there were breakers.
-        let members = snapshot.members.filter { member in
-            member.isPresent && member.id != snapshot.own.id && snapshot.protocols[member.id] != 1
-        }.compactMap(\.identity)
-        core?.olderMembers = Set(members.map(\.id).filter { snapshot.protocols[$0] ?? 0 < 4 })
+        let members = snapshot.members.filter { $0.isPresent && $0.id != snapshot.own.id }.compactMap(\.identity)
         perform { core, moment, random in
             core.adopt(
                 members: members + [snapshot.own], order: snapshot.placement.order, at: moment, using: &random)

@@ -147,18 +147,6 @@ package final class DataDirectory: Sendable {
     /// Blocking.
     func forgetDepartures() { HostFile.remove(departuresFile) }
 
-    /// Its presence says that every node of the roster has been upgraded to a release that knows structures.
-    private var upgradedFile: String { "\(folder)/upgraded" }
-
-    var allowsStructures: Bool { HostFile.status(of: upgradedFile) != nil }
-
-    /// Blocking.
-    func allowStructures() throws(HostFile.Fault) {
-        if !allowsStructures {
-            try HostFile.replace(upgradedFile, with: Array("\(Hello.versionWithStructures)\n".utf8))
-        }
-    }
-
     private var groupsFile: String { "\(folder)/groups" }
 
     /// A file that cannot be read counts as `switched`: the node then serves no old group, and asks its peers.

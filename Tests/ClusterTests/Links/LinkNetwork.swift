@@ -193,7 +193,7 @@ struct LinkNetwork {
 
     private static let opening = FrameCodec.encode(
         Hello(
-            versions: 1...1, cluster: "", identity: identity(NodeID("a")!), kind: .bulk, round: 1,
+            versions: 1...4, cluster: "", identity: identity(NodeID("a")!), kind: .bulk, round: 1,
             roster: RosterMark(generation: 0, hash: 0)
         ).frame)
 

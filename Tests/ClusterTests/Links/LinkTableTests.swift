@@ -39,39 +39,20 @@ struct LinkTableTests {
         #expect(network.nodes[a]!.dials.count + network.nodes[b]!.dials.count >= 3)
     }
 
-    /// An older peer closes its link on a frame of an unknown type.
-    @Test(arguments: [1...1, 1...2, 1...9] as [ClosedRange<UInt16>])
-    func framesOfLaterVersionsGoOnlyToPeersThatKnowThem(versions: ClosedRange<UInt16>) {
-        var random = SeededRandom(seed: 1)
-        let roster = LinkNetwork.roster(["a", "b"])
-        let moment = Moment(monotonic: 1_000, wall: 1_000)
-        var table = LinkTable(own: LinkNetwork.identity(a), roster: roster)
-        let connection = ConnectionID(rawValue: 2)
-        let hello = Hello(
-            versions: versions, cluster: "test", identity: LinkNetwork.identity(b, uid: 2), kind: .control, round: 1,
-            roster: roster.mark)
-        _ = table.step(.accepted(connection, claimed: nil), at: moment, using: &random)
-        _ = table.step(.received(connection, hello.frame), at: moment, using: &random)
-        #expect(table.version(of: b) == min(versions.upperBound, 5))
-        #expect(table.write(Frame(type: .exchange), to: b, .control, .request, at: moment) != nil)
-        let jobs = table.write(Frame(type: .jobs), to: b, .control, .request, at: moment)
-        #expect((jobs != nil) == (versions.upperBound >= 3))
-    }
-
     /// Cache rule 33.
     @Test func olderNodesAreRefusedOnceAPeerOffersNoOlderVersion() {
         var random = SeededRandom(seed: 1)
         let roster = LinkNetwork.roster(["a", "b", "c"])
         let moment = Moment(monotonic: 1_000, wall: 1_000)
         var table = LinkTable(own: LinkNetwork.identity(a), roster: roster)
-        for (id, number, versions) in [(b, 2, 4...4), (c, 4, 1...3)] as [(NodeID, UInt64, ClosedRange<UInt16>)] {
+        for (id, number, versions) in [(b, 2, 5...5), (c, 4, 1...4)] as [(NodeID, UInt64, ClosedRange<UInt16>)] {
             let hello = Hello(
                 versions: versions, cluster: "test", identity: LinkNetwork.identity(id), kind: .control, round: 1,
                 roster: roster.mark)
             _ = table.step(.accepted(ConnectionID(rawValue: number), claimed: nil), at: moment, using: &random)
             _ = table.step(.received(ConnectionID(rawValue: number), hello.frame), at: moment, using: &random)
         }
-        #expect(table.version(of: b) == 4 && table.version(of: c) == nil && table.versions == 4...5)
+        #expect(table.version(of: b) == 5 && table.version(of: c) == nil && table.versions == 5...5)
     }
 
     /// The secret of a link goes, at one end or at both at once.
@@ -176,7 +157,7 @@ struct LinkTableTests {
     }
 
     private func makeHello(
-        _ identity: PeerIdentity, cluster: String = "test", versions: ClosedRange<UInt16> = 1...1,
+        _ identity: PeerIdentity, cluster: String = "test", versions: ClosedRange<UInt16> = 1...4,
         kind: LinkKind = .control, round: UInt32 = 1, generation: Int = 1
     ) -> Hello {
         Hello(
@@ -204,12 +185,13 @@ struct LinkTableTests {
 
     @Test(
         arguments: [
-            ("x", "test", 1...1, LinkKind.control, nil, GoodbyeReason.notInRoster),
-            ("a", "other", 1...1, .control, nil, .wrongCluster),
+            ("x", "test", 1...4, LinkKind.control, nil, GoodbyeReason.notInRoster),
+            ("a", "other", 1...4, .control, nil, .wrongCluster),
+            ("a", "test", 1...3, .control, nil, .version),
             ("a", "test", 6...7, .control, nil, .version),
-            ("a", "test", 1...1, .bulk, nil, .noControl),
-            ("a", "test", 1...1, .control, "c", .wrongIdentity),
-            ("b", "test", 1...1, .control, nil, .wrongIdentity),
+            ("a", "test", 1...4, .bulk, nil, .noControl),
+            ("a", "test", 1...4, .control, "c", .wrongIdentity),
+            ("b", "test", 1...4, .control, nil, .wrongIdentity),
         ] as [(String, String, ClosedRange<UInt16>, LinkKind, String?, GoodbyeReason)])
     func whoDoesNotBelongHereIsToldWhy(
         id: String, cluster: String, versions: ClosedRange<UInt16>, kind: LinkKind, claimed: String?,
@@ -221,6 +203,7 @@ struct LinkTableTests {
         network.give(.accepted(ConnectionID(rawValue: 2), claimed: claimed.flatMap { NodeID($0) }), to: b)
         network.give(.received(ConnectionID(rawValue: 2), hello.frame), to: b)
         #expect(network.nodes[b]!.rejections.map(\.reason) == [reason])
+        #expect(network.nodes[b]!.rejections[0].detail.contains("3039966") == (versions == 1...3))
         #expect(network.nodes[b]!.written.map(\.frame) == [reason.frame])
         #expect(network.nodes[b]!.ups(kind).isEmpty)
         #expect(network.nodes[b]!.table.connections.isEmpty)

@@ -51,7 +51,7 @@ final class ForwarderBench: ForwarderHost, ReplicaService {
     var (isStale, isOutside, isAlone, isSolo) = (false, false, false, false)
     var (isReserved, isCongested, isTooLong, isHeavy) = (false, false, false, false)
     var (certainty, access) = (ReignCertainty.sure, StructureAccess.open)
-    var (allowsStructures, needsContents, isLeaseWanted) = (true, false, false)
+    var (needsContents, isLeaseWanted) = (false, false)
     var remembered = RecentWrites.Answer.unknown
     var whenFinished: (() -> Void)?
     weak var observer: (any ReplicaObserver)?

@@ -49,10 +49,4 @@ struct ForwarderFaultTests {
         #expect(bench.lose(a) == [.finish(1, .unanswered(mayStand: !isRead))])
         #expect(bench.tick(after: 20) == [.send(2, to: b)], "the second cannot have stalled that node")
     }
-
-    @Test func besideNodesThatGrantNoLeasesNoneIsNeeded() {
-        let bench = unsure(.soon)
-        bench.allowsStructures = false
-        #expect(bench.begin(isChange: true) == [.execute(1)] && !bench.isLeaseWanted)
-    }
 }

@@ -68,8 +68,6 @@ extension CacheNode {
         place(of: partition).map { place in ask(place) { $0.structureGrant.access(at: moment.wall) } } ?? .soon
     }
 
-    var allowsStructures: Bool { true }
-
     func certainty(of partition: PartitionID) -> ReignCertainty {
         place(of: partition).map { place in ask(place) { $0.structureGrant.certainty } } ?? .sure
     }

@@ -11,9 +11,6 @@ package struct ClusterSnapshot: Sendable {
     /// The number of the control link to each member that has one, another after each break; see
     /// `ClusterCore.linkNumber`.
     package let links: [NodeID: UInt64]
-    /// The version of the peer protocol that this node and each linked member speak with each other; of this node
-    /// itself the highest. What is newer than the lowest of them must not be sent to all yet.
-    package let protocols: [NodeID: UInt16]
     /// What somebody should look at, with a text for people.
     package let conditions: [(ClusterCondition, String)]
     /// Members whose clocks are not those of most.
@@ -25,7 +22,7 @@ package struct ClusterSnapshot: Sendable {
 
     package init(
         own: PeerIdentity, roster: Roster, members: [Member], departing: [Member] = [], placement: Placement,
-        links: [NodeID: UInt64] = [:], protocols: [NodeID: UInt16] = [:], conditions: [(ClusterCondition, String)],
+        links: [NodeID: UInt64] = [:], conditions: [(ClusterCondition, String)],
         clocksAstray: [NodeID] = [], clockOrigins: [NodeID: Int64] = [:],
         isJoined: Bool
     ) {
@@ -35,7 +32,6 @@ package struct ClusterSnapshot: Sendable {
         self.departing = departing
         self.placement = placement
         self.links = links
-        self.protocols = protocols.merging([own.id: Hello.versionsSpoken.upperBound]) { $1 }
         self.conditions = conditions
         self.clocksAstray = clocksAstray
         self.clockOrigins = clockOrigins
@@ -54,7 +50,7 @@ package struct ClusterSnapshot: Sendable {
     package func with(_ roster: Roster) -> ClusterSnapshot {
         ClusterSnapshot(
             own: own, roster: roster, members: members, departing: departing, placement: placement, links: links,
-            protocols: protocols, conditions: conditions, clocksAstray: clocksAstray, clockOrigins: clockOrigins,
+            conditions: conditions, clocksAstray: clocksAstray, clockOrigins: clockOrigins,
             isJoined: isJoined)
     }
 }
@@ -62,11 +58,9 @@ package struct ClusterSnapshot: Sendable {
 extension ClusterCore {
     package var snapshot: ClusterSnapshot {
         let links = (members + departing).compactMap { member in linkNumber(of: member).map { (member.id, $0) } }
-        let protocols = links.compactMap { id, _ in self.links.version(of: id).map { (id, $0) } }
         return ClusterSnapshot(
             own: own, roster: roster, members: members, departing: departing, placement: placement,
             links: Dictionary(uniqueKeysWithValues: links),
-            protocols: Dictionary(uniqueKeysWithValues: protocols),
             conditions: conditions.map { ($0.condition, $0.text) }, clocksAstray: clocksAstray,
             clockOrigins: clockOrigins, isJoined: isJoined)
     }

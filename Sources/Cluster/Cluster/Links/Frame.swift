@@ -68,9 +68,6 @@ package enum FrameType: UInt8, CaseIterable, Sendable {
     /// See `JobMessage`.
     case jobs = 15
 
-    /// The first version of the protocol that has it. A peer that speaks an older one would close the link.
-    package var versionMin: UInt16 { self == .jobs ? 3 : 1 }
-
     /// Whether the cluster passes the frame on without reading it.
     var isForService: Bool {
         switch self {

@@ -26,10 +26,8 @@ package struct Hello: Hashable, Sendable {
         self.roster = roster
     }
 
-    /// Those that this program speaks. Version 3 has frames of the type `jobs`, and databases; 2 was never released.
-    /// Version 4 adds messages about jobs, backups, and structures. Version 5 adds durable groups.
-    package static let versionsSpoken: ClosedRange<UInt16> = 1...5
-    package static let versionWithStructures: UInt16 = 4
+    /// Those that this program speaks. Version 4 is that of release 3039966; version 5 adds durable groups.
+    package static let versionsSpoken: ClosedRange<UInt16> = 4...5
     package static let versionWithGroups: UInt16 = 5
 
     /// Nobody could dial for long beyond this.

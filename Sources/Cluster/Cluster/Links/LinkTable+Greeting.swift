@@ -50,7 +50,9 @@ extension LinkTable {
         }
         guard hello.cluster == roster.cluster else { return (.wrongCluster, "it belongs to '\(hello.cluster)'") }
         guard hello.version(with: versions) != nil else {
-            return (.version, "it speaks versions \(hello.versions)")
+            let isTooOld = hello.versions.upperBound < Hello.versionsSpoken.lowerBound
+            let advice = isTooOld ? ": upgrade all nodes to 0.1.0 (3039966) before any to this release" : ""
+            return (.version, "it speaks versions \(hello.versions)" + advice)
         }
         guard peer.id != own.id else { return (.wrongIdentity, "\(peer.id) is this node's own id") }
         guard let place = place(of: peer.id) else {

@@ -206,8 +206,7 @@ extension LinkTable {
         precondition(frame.payload.count <= payloadMax, "\(frame.payload.count) bytes in a frame of \(kind)")
         guard let place = place(of: id), let connection = peers[place][kind].current,
             let index = connections.index(forKey: connection),
-            case .open(let session) = connections.values[index].phase,
-            session.version >= frame.type.versionMin
+            case .open = connections.values[index].phase
         else { return nil }
         peers[place][kind].statistics.countSent(frame)
         if connections.values[index].unansweredSince == nil {

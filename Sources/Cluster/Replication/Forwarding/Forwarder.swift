@@ -347,7 +347,7 @@ extension Forwarder {
     /// In an unsure reign, work that builds on old contents needs the lease (Cache rule 37).
     private func contentsAccess(for request: Request) -> StructureAccess {
         let partition = request.head.partition
-        guard case .unsure(let hasBase) = replicas.certainty(of: partition), host.allowsStructures,
+        guard case .unsure(let hasBase) = replicas.certainty(of: partition),
             request.work.needsContents(hasBase: hasBase)
         else { return .open }
         replicas.wantStructures(in: partition)

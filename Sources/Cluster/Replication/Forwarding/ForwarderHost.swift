@@ -4,9 +4,6 @@ package import Cluster
 package protocol ForwarderHost: AnyObject {
     var moment: Moment { get }
 
-    /// Whether every node has run a release that grants leases (Cache rule 33).
-    var allowsStructures: Bool { get }
-
     /// Decodes a peer's request. Throws if any of its keys lies outside `head.partition`.
     func work(_ kind: ForwardedWork.Kind, _ bytes: Span<UInt8>, _ head: RequestHead) throws(WireFault) -> any Work
 

@@ -14,9 +14,6 @@ extension NodeContext {
         database.isDurable || hasOthers(home: home)
     }
 
-    /// Whether every linked node knows about databases other than 0. Older ones would misplace their keys.
-    package func hasDatabases(home: EventLoop) -> Bool { LoopParts.of(home).cluster.protocolMin >= 3 }
-
     /// A walk that cannot be continued by a later request. A `ClusterWalk` in order can.
     ///
     /// - Parameter isReserved: for a transaction, which a node that has others refuses.

@@ -7,8 +7,6 @@ package struct ClusterView: Sendable {
     package var snapshot: ClusterSnapshot
     /// What members said that they run.
     package var versions: [NodeID: String] = [:]
-    /// Every node of the roster has been upgraded to a release that knows structures.
-    var allowsStructures = false
     package var partitions = PartitionSummary()
     /// Where this node listens, whatever the roster says of it.
     let http: String
@@ -19,12 +17,6 @@ package struct ClusterView: Sendable {
         guard id != snapshot.own.id, let node = snapshot.roster[id] else { return (http, resp) }
         return (node.address(port: node.http), node.address(port: node.resp))
     }
-}
-
-extension ClusterSnapshot {
-    /// Whether a member takes part in the registry and in alerts: those that speak version 1 of the peer protocol do
-    /// not. One that is not linked counts as if it did.
-    package func takesPart(_ id: NodeID) -> Bool { protocols[id] ?? 2 >= 2 }
 }
 
 extension ClusterView {

@@ -29,8 +29,6 @@ package final class NodeCluster: @unchecked Sendable {
     private var conditionsChanged: [(condition: ClusterCondition, text: String?)] = []
 
     private var refusals = RefusalLog()
-    /// Nodes that knew structures when they were last linked.
-    private var upgraded: Set<NodeID> = []
 
     /// How long (ms) a member may take to say how it is.
     static let answerTime: UInt64 = 1_000
@@ -57,14 +55,12 @@ package final class NodeCluster: @unchecked Sendable {
             loop: loop, claim: claim, secrets: secrets?.texts, own: node.identity.peer.id
         ) { [unowned shell] in shell.linkInput($0) }
         (self.shell, self.links) = (shell, links)
-        if dataDirectory?.allowsStructures == true { shell.protocolFloor = Hello.versionWithStructures }
         if dataDirectory?.groupMode ?? .off >= .switched { shell.protocolFloor = Hello.versionWithGroups }
         shell.start(links)
     }
 
     /// Starts a node that has no peer port, as in `tribe dev`. Its cluster of one never changes.
     package func startAlone() {
-        view.allowsStructures = true
         changed(view.snapshot, [], rosterChanged: false)
     }
 
@@ -260,7 +256,6 @@ extension NodeCluster: ClusterObserver {
 
     package func changed(_ snapshot: ClusterSnapshot, _ events: [MemberEvent], rosterChanged: Bool) {
         replication?.adopt(snapshot)
-        if !view.allowsStructures { allowStructuresIfUpgraded(snapshot) }
         if rosterChanged { departIfRemoved(by: snapshot.roster) }
         publish(snapshot, members: events, rosterChanged: rosterChanged)
         for event in events {
@@ -277,25 +272,6 @@ extension NodeCluster: ClusterObserver {
                 "generation": "\(snapshot.roster.generation)",
                 "nodes": "\(snapshot.roster.nodes.map(\.id.text).joined(separator: ","))",
             ])
-    }
-
-    /// Cache rule 33. An older node would acknowledge entries that it cannot read, so from then on it is refused.
-    private func allowStructuresIfUpgraded(_ snapshot: ClusterSnapshot) {
-        let needed = Hello.versionWithStructures
-        for (id, version) in snapshot.protocols {
-            if version >= needed { upgraded.insert(id) } else { upgraded.remove(id) }
-        }
-        let isEveryNode = (snapshot.members + snapshot.departing).allSatisfy { upgraded.contains($0.id) }
-        guard let shell, isEveryNode || shell.protocolFloor >= needed else { return }
-        shell.protocolFloor = needed
-        view.allowsStructures = true
-        // If this fails, the peers' greetings say the same at the next start.
-        if let dataDirectory {
-            loop.offload {
-                try? dataDirectory.allowStructures()
-            } completion: { _ in
-            }
-        }
     }
 
     private func log(_ event: MemberEvent) {

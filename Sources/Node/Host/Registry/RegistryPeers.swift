@@ -78,8 +78,7 @@ package final class RegistryPeers {
 
     /// Nil: there is no answer, or none that this node understands.
     private func ask(_ id: NodeID, _ question: RegistryMessage, completion: @escaping ([UInt8]?) -> Void) {
-        let snapshot = cluster.view.snapshot
-        guard snapshot.links[id] != nil, snapshot.takesPart(id) else { return completion(nil) }
+        guard cluster.view.snapshot.links[id] != nil else { return completion(nil) }
         cluster.ask(id, .registry, question.bytes) { answer in
             completion(answer.flatMap { $0.isEmpty ? nil : $0 })
         }

@@ -160,9 +160,6 @@ extension JobCalls {
     private func dispatch(_ number: UInt64, to node: NodeID) {
         guard let call = calls[number] else { return }
         if node == own { return runHere(number, call) }
-        guard !call.work.needsRaise || held.peers.isCurrent(node) else {
-            return answered(number, .refused(.upgradePending), by: node)
-        }
         let bytes: [UInt8]
         switch call.work {
         case .command(let command, let id):

@@ -8,20 +8,18 @@ import Reactor
 /// `JobPaths` decides.
 final class JobPeers {
     private(set) var view: ClusterView
-    /// Nodes with a link that knows jobs.
+    /// Nodes with a link.
     private(set) var linked: [NodeID: NodeUID] = [:]
     /// Messages to and from this node may have been lost, because they take another way now.
     var onDetour: (NodeID) -> Void = { _ in }
 
     private var paths = JobPaths()
     private var reports: [NodeID: (from: PeerIdentity, report: JobReport)] = [:]
-    /// Nodes whose last link spoke version 4 of the peer protocol, or a later one.
+    /// Nodes that were heard since the start. One that was not may still hold files of an older schema.
     private var current: Set<NodeID> = []
     /// What the others were told last, but for the figures that change with every entry. Nil: they are to be told.
     private var told: JobReport?
     private let transmit: ([PeerMessage]) -> Void
-
-    private static let currentVersion: UInt16 = 4
 
     init(_ view: ClusterView, transmit: @escaping ([PeerMessage]) -> Void) {
         (self.view, self.transmit) = (view, transmit)
@@ -56,9 +54,8 @@ final class JobPeers {
         if self.view.snapshot.links != snapshot.links { told = nil }
         (self.view, linked) = (view, [:])
         for member in others where snapshot.links[member.id] != nil {
-            let version = snapshot.protocols[member.id] ?? 0
-            if version >= FrameType.jobs.versionMin { linked[member.id] = member.identity?.uid }
-            if version >= Self.currentVersion { current.insert(member.id) } else { current.remove(member.id) }
+            linked[member.id] = member.identity?.uid
+            current.insert(member.id)
         }
         choosePaths()
     }
@@ -100,7 +97,7 @@ extension JobPeers {
     /// Passes on the body of a `relay` message.
     func pass(_ body: Span<UInt8>, from sender: PeerIdentity) {
         var reader = WireReader(body)
-        guard let node = try? reader.nodeID(), linked[node] != nil, isCurrent(node) else { return }
+        guard let node = try? reader.nodeID(), linked[node] != nil else { return }
         let message = body.extracting(last: reader.remaining)
         let bytes = JobMessage(.relayed).bytes(capacity: 100 + message.count) {
             $0.append(sender)
@@ -139,7 +136,7 @@ extension JobPeers {
     }
 
     /// For this node's report.
-    var unheard: [NodeID] { others.map(\.id).filter { !paths.hears($0) || !isCurrent($0) } }
+    var unheard: [NodeID] { others.map(\.id).filter { !paths.hears($0) } }
 
     func tell(_ report: JobReport) {
         var outline = report
@@ -149,13 +146,9 @@ extension JobPeers {
         }
         guard outline != told, !linked.isEmpty else { return }
         told = outline
-        var bare = report
-        bare.notes = nil
+
         let full = JobMessage(.reportWithNotes).bytes { $0.append(raw: report.bytes) }
-        let direct = linked.keys.map { node in
-            PeerMessage(
-                .jobs, isCurrent(node) ? full : JobMessage(.report).bytes { $0.append(raw: bare.bytes) }, to: node)
-        }
+        let direct = linked.keys.map { PeerMessage(.jobs, full, to: $0) }
         // A silent link gets them too, so that its other end notices when it works again.
         transmit(
             direct + paths.paths.filter { $0.value != .direct }.map { routed(PeerMessage(.jobs, full, to: $0.key)) })

@@ -96,7 +96,7 @@ package actor AlertService: NodeService {
     /// Nil: this node does not know the others yet.
     static func evaluator(in view: ClusterView) -> NodeID? {
         guard view.snapshot.isJoined else { return nil }
-        return view.snapshot.members.filter { $0.isPresent && view.snapshot.takesPart($0.id) }.map(\.id).min()
+        return view.snapshot.members.filter(\.isPresent).map(\.id).min()
     }
 
     private var isEvaluator: Bool {

@@ -33,7 +33,6 @@ enum DatabaseCommands {
                 throw .noSuchDatabase
             }
             guard first != second else { return completion(.ok) }
-            try executor.checkAvailable(first == .zero ? second : first)
             guard context.isInTransaction || executor.hasOthers || first.isDurable || second.isDurable else {
                 // On a single node this comes back as a transaction with all keys reserved, which makes it atomic.
                 return executor.runOverLoops(try executor.table.resolve(list.arguments), list, completion: completion)

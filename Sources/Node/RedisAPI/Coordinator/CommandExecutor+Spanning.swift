@@ -19,8 +19,6 @@ extension Command {
 extension CommandExecutor {
     /// Runs a command that `spansPartitions`, without blocking. Calls `completion` here, now or later, once.
     func runSpanning(_ command: Command, _ list: ArgumentList, completion: @escaping @Sendable (Reply) -> Void) {
-        // Nodes that do not know databases cannot transfer entries either.
-        guard node.hasDatabases(home: loop) else { return completion(.error(command.crossSlot)) }
         if BorrowingRun.handles(command) {
             return loop.reply(to: completion) { [self] in try await BorrowingRun.run(command, list, by: self) }
         }

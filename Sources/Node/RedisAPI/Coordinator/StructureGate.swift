@@ -7,7 +7,7 @@ import RedisCommands
 import Replication
 import Settings
 
-/// Runs a change at its primary, unless it would touch a structure while that is not allowed (Cache rules 30, 33).
+/// Runs a change at its primary, unless it would touch a structure while that is not allowed (Cache rule 30).
 ///
 /// Usually the gate is open. While it is not, strings are served as always. Scripts then run on copies of their keys,
 /// which are stored only if no structure was touched: undoing a write in place would give the old value a new version,
@@ -15,7 +15,6 @@ import Settings
 final class StructureGate {
     private let coordinator: Coordinator
     private let replicas: any ReplicaService
-    private let cluster: LoopCluster
     private let account: MemoryAccount
     private let keyspace: ShardKeyspace
 
@@ -27,7 +26,6 @@ final class StructureGate {
     init(_ coordinator: Coordinator) {
         self.coordinator = coordinator
         replicas = coordinator.replicas
-        cluster = LoopParts.of(coordinator.loop).cluster
         account = coordinator.node.cache.account
         keyspace = coordinator.keyspace
     }
@@ -39,7 +37,7 @@ final class StructureGate {
         _ body: (any Keyspace) -> Reply
     ) {
         let access = replicas.structureAccess(of: partition)
-        let involvement = access == .open && cluster.allowsStructures ? .none : involvement()
+        let involvement = access == .open ? .none : involvement()
         guard involvement == .none else { return runClosed(as: number, in: partition, access, involvement, body) }
         keyspace.hasTouchedStructure = false
         let outcome = CommandWork.bounded(body(keyspace))
@@ -50,8 +48,7 @@ final class StructureGate {
         as number: ForwardNumber, in partition: PartitionID, _ access: StructureAccess, _ involvement: Involvement,
         _ body: (any Keyspace) -> Reply
     ) {
-        if cluster.allowsStructures { replicas.wantStructures(in: partition) }
-        var reply = Reply.error(.structuresNeedUpgrade)
+        replicas.wantStructures(in: partition)
         if involvement == .possible {
             let trial = GatheredKeyspace(over: keyspace, in: coordinator.node.cache)
             let events = KeyEventMark()
@@ -63,8 +60,8 @@ final class StructureGate {
             }
             events.takeBack()
         }
+        let reply: Reply
         switch access {
-        case _ where !cluster.allowsStructures: break
         case .open, .soon: return coordinator.forwarder.postpone(number)
         case .noMajority: reply = .error(.noMajority)
         case .copiesMissing: reply = .error(.copiesMissing)
@@ -93,8 +90,6 @@ final class StructureGate {
 }
 
 extension CommandError {
-    static let structuresNeedUpgrade = CommandError(
-        "ERR hashes, lists, sets and streams are available once every node in cluster.json has run this release")
     static let noMajority = CommandError(
         "CLUSTERDOWN Structures change only while most nodes are reachable: start the others, or remove them from "
             + "cluster.json. Nothing was done")

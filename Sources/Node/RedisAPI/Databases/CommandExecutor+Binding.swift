@@ -16,14 +16,8 @@ extension CommandExecutor {
         for place in command.keys.places(in: arguments) where DatabaseID.isReserved(arguments[place]) {
             return .reservedKey
         }
-        guard database != .zero || command.target(of: arguments) ?? .zero != .zero else { return nil }
-        guard !command.keys.isNone || command.flags.contains(.keyspace) else { return nil }
-        guard !node.live.isOutdated(database) else { return .groupsSwitched }
-        return node.hasDatabases(home: loop) ? nil : .databasesNeedUpgrade
-    }
-
-    func checkAvailable(_ database: DatabaseID) throws(CommandError) {
-        guard database == .zero || node.hasDatabases(home: loop) else { throw .databasesNeedUpgrade }
+        guard database != .zero, !command.keys.isNone || command.flags.contains(.keyspace) else { return nil }
+        return node.live.isOutdated(database) ? .groupsSwitched : nil
     }
 
     func bind(_ queued: QueuedCommand, _ caller: Caller) -> QueuedCommand {
@@ -90,7 +84,6 @@ extension Command {
 extension CommandError {
     static let sameObjects = CommandError("ERR source and destination objects are the same")
     static let reservedKey = CommandError("ERR the first 8 bytes of this key are reserved for databases")
-    static let databasesNeedUpgrade = CommandError("ERR only database 0 is available until all nodes are upgraded")
     static let groupsSwitched = CommandError("TRYAGAIN This database is becoming durable. Nothing was done")
     static let selectRateLimited = CommandError("ERR SELECT exceeded the rate limit of this token: send it again")
 }

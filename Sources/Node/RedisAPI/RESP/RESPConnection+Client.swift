@@ -71,7 +71,6 @@ extension RESPConnection {
         defer { updatePlainness() }
         do throws(CommandError) {
             let database = executor.node.live.database(try arguments.database(1))
-            try executor.checkAvailable(database)
             if session.transaction == nil {
                 session.database = database
             } else {
