@@ -287,7 +287,7 @@ extension BlockedCommand {
 extension CommandError {
     /// Nothing was done, and the same node may succeed soon, for instance after a takeover.
     fileprivate var isTransient: Bool {
-        self != .outside && (text.hasPrefix("CLUSTERDOWN") || text.hasPrefix("TRYAGAIN"))
+        self != .outside && kind == .unavailable
     }
 }
 

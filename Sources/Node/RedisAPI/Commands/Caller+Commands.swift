@@ -79,5 +79,5 @@ extension CommandError {
         CommandError("ERR too many failed logins from this address, retry in \(seconds) s")
     }
 
-    var isRefusalOfAccess: Bool { text.hasPrefix("NOPERM ") }
+    var isRefusalOfAccess: Bool { kind == .forbidden }
 }

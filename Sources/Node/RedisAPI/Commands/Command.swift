@@ -15,6 +15,8 @@ final class Command: Sendable {
     /// The words behind the name, for people; only subcommands say them.
     let usage: String
     let flags: CommandFlags
+    let spread: Spread
+    let inScripts: ScriptUse
     let keys: KeyPositions
     /// Roles of which the caller needs one.
     let roles: Roles
@@ -29,7 +31,8 @@ final class Command: Sendable {
 
     /// `roles`: those that the flags say, if none are given; `reach` likewise.
     init(
-        _ name: String, arity: Int, usage: String = "", _ flags: CommandFlags = [], keys: KeyPositions = .none,
+        _ name: String, arity: Int, usage: String = "", _ flags: CommandFlags = [], spread: Spread = .refuse,
+        inScripts: ScriptUse = .ifKeyed, keys: KeyPositions = .none,
         roles: Roles? = nil, reach: NameReach? = nil, _ group: CommandGroup,
         since: String, complexity: String = "O(1)", _ summary: String, subcommands: [Command] = [],
         _ handler: CommandHandler
@@ -38,6 +41,8 @@ final class Command: Sendable {
         self.arity = arity
         self.usage = usage
         self.flags = flags
+        self.spread = spread
+        self.inScripts = inScripts
         self.keys = keys
         guard let roles = roles ?? flags.roles else { preconditionFailure("'\(name)' does not say who may") }
         self.roles = roles
@@ -67,6 +72,11 @@ final class Command: Sendable {
     /// Whether it takes so many words.
     func takes(_ count: Int) -> Bool { arity >= 0 ? count == arity : count >= -arity }
 
+    /// Runs a command about keys on a keyspace that reaches all of them.
+    func reply(on keys: any Keyspace, _ arguments: Arguments) -> Reply {
+        CommandExecutor.reply { () throws(CommandError) in try keyedHandler(keys, arguments) }
+    }
+
     /// What runs it on a keyspace; traps for a command that is not about keys.
     var keyedHandler: KeyedHandler {
         switch handler {
@@ -74,6 +84,37 @@ final class Command: Sendable {
         case .get: { keys, arguments throws(CommandError) in try StringCommands.get(keys, arguments[1]) }
         case .local, .node, .control, .container: { _, _ in preconditionFailure("not about keys") }
         }
+    }
+}
+
+extension Command {
+    /// How a cluster runs a command whose keys are in several partitions.
+    enum Spread: Sendable, Equatable {
+        /// With a CROSSSLOT error.
+        case refuse
+        /// In one part for each partition (`CommandSplit`).
+        case split(CommandSplit.Joining)
+        /// At its first key, on copies of the others (`BorrowingRun`).
+        case borrow
+        /// By moving or copying an entry (`TransferRun`).
+        case transfer(Transfer.Kind)
+        /// On the first key that has something to take (`BlockedCommand`).
+        case survey
+
+        var joining: CommandSplit.Joining? { if case .split(let joining) = self { joining } else { nil } }
+    }
+
+    /// How a script's call of the command is served, unless the command is `noScript`.
+    enum ScriptUse: Sendable {
+        /// Commands about keys run, and others are refused.
+        case ifKeyed
+        /// It has no keys, but reveals and changes nothing.
+        case run
+        /// Only the script's own database can be selected.
+        case select
+        /// The message is sent when the script has ended.
+        case publish
+        case search(ScriptSearch.Kind)
     }
 }
 
@@ -114,6 +155,18 @@ struct CommandFlags: OptionSet, Sendable {
     static let crossesDatabases = CommandFlags(rawValue: 1 << 20)
     /// It runs a script: EVAL and its variants.
     static let script = CommandFlags(rawValue: 1 << 21)
+    /// It can hold up a loop for long; see `Work.isHeavy`.
+    static let heavy = CommandFlags(rawValue: 1 << 22)
+    /// It writes a string whose new value does not depend on the old one.
+    static let overwrites = CommandFlags(rawValue: 1 << 23)
+    /// It reads structures, though its group is not theirs.
+    static let readsStructures = CommandFlags(rawValue: 1 << 24)
+    /// It may store a structure, though its group is not theirs.
+    static let storesStructure = CommandFlags(rawValue: 1 << 25)
+    /// The Upstash front does not offer it.
+    static let noREST = CommandFlags(rawValue: 1 << 26)
+    /// In Redis' ACL category of that name.
+    static let dangerous = CommandFlags(rawValue: 1 << 27)
 }
 
 extension CommandFlags {

@@ -41,15 +41,12 @@ extension Command {
         add("@fast", if: flags.contains(.fast))
         add("@slow", if: !flags.contains(.fast))
         add("@blocking", if: flags.contains(.blocking))
-        add("@dangerous", if: flags.contains(.admin) || Self.dangerous.contains(name))
+        add("@dangerous", if: flags.contains(.admin) || flags.contains(.dangerous))
         add("@connection", if: group == .connection && !isContainer)
         add("@transaction", if: group == .transactions)
         add("@scripting", if: group == .scripting && !isContainer)
         return categories
     }
-
-    /// Besides what administrators do.
-    private static let dangerous: Set<String> = ["flushall", "flushdb", "info", "keys", "sort", "sort_ro", "swapdb"]
 }
 
 /// Some keys of a command, and what it does with them.

@@ -4,9 +4,23 @@ import Cluster
 import Host
 import Reactor
 import RedisCommands
+import Replication
 import Web
 
-/// Runs commands for the fronts of one loop: here, on the loop that owns the key, or over several. Used on its loop.
+/// Runs commands for the fronts of one loop. Used on its loop.
+///
+/// A front checks access, tries `replyAtOnce`, and otherwise copies the words and calls `run`. A command's row and keys
+/// decide its way:
+///
+///     keys                                   way
+///     all on this loop, which may answer     `replyAtOnce`: the handler runs on the shard
+///     in one partition                       `runAtPrimaries`: through the forwarder of that partition's loop
+///     in several, on a single node           `runOverLoops`: reserved, as a transaction of one command
+///     in several, in a cluster               `runSpread`: as the row's `spread` says
+///     none                                   its `local` or `node` handler
+///
+/// Scripts and transactions take one of these ways as a whole, and call their commands' handlers on the keyspace that
+/// it gives them. For speed, `RESPConnection.runOnKey` takes the first two ways itself for a command with one key.
 final class CommandExecutor: @unchecked Sendable {
     // Used on its loop only; other threads at most carry the reference back to it.
 
@@ -62,6 +76,35 @@ final class CommandExecutor: @unchecked Sendable {
         return isSpread ? .several : .loop(owner ?? loop.index)
     }
 
+    /// The reply, if this loop can give it without waiting. Nil: nothing was done.
+    ///
+    /// - Parameter mayUseKeys: false while earlier writes of the same client are under way.
+    func replyAtOnce(_ command: Command, _ arguments: Arguments, _ requester: Requester, mayUseKeys: Bool = true)
+        -> Reply?
+    {
+        do throws(CommandError) {
+            if case .local(let handler) = command.handler { return try handler(context(requester), arguments) }
+            let keys = command.keys.places(in: arguments)
+            guard try place(of: keys, in: arguments) == .loop(loop.index), mayUseKeys, command.isKeyed,
+                !command.needsBinding(in: requester.database, requester.caller), mayRunHere(command, keys, arguments)
+            else { return nil }
+        } catch {
+            return .error(error)
+        }
+        let reply = command.reply(on: keyspace, arguments)
+        return reply.needsAllLoops ? nil : reply
+    }
+
+    /// Whether a command over these keys, all of them on this loop, may be run here and now.
+    private func mayRunHere(_ command: Command, _ keys: KeyPlaces, _ arguments: Arguments) -> Bool {
+        if keyspace.hasReservations, keys.contains(where: { keyspace.isReserved(arguments[$0]) }) { return false }
+        guard !coordinator.isSolo else { return true }
+        guard command.flags.contains(.readonly) else { return false }
+        let partitions = keys.map { shard.partition(of: arguments[$0]) }
+        let isWhole = command.spread.joining != nil || partitions.allSatisfy { $0 == partitions.first }
+        return (isWhole || coordinator.replicas.isAlone) && partitions.allSatisfy { coordinator.mayRead($0) }
+    }
+
     /// Runs a command of the kinds that need no connection and calls `completion` here, now or later, once.
     func run(
         _ command: Command, _ list: ArgumentList, _ requester: Requester,
@@ -98,13 +141,14 @@ final class CommandExecutor: @unchecked Sendable {
 
     /// Runs a command that is bound to its database already.
     func runKeyed(_ command: Command, _ list: ArgumentList, completion: @escaping @Sendable (Reply) -> Void) {
+        let isRead = command.flags.contains(.readonly)
         guard command.isScript || command.readsUnnamedKeys(list.arguments), !hasOthers else {
-            return runAtKeys(command, list, completion: completion)
+            return runAtPrimaries(command, list, isRead: isRead, completion: completion)
         }
         guard !command.isScript || !scripts.startsOnAllLoops(command, list.arguments) else {
             return runOverLoops(command, list, scriptsReachAll: true, completion: completion)
         }
-        runAtKeys(command, list) { [self] reply in
+        runAtPrimaries(command, list, isRead: isRead) { [self] reply in
             guard reply.needsAllLoops else { return completion(reply) }
             runOverLoops(command, list, scriptsReachAll: true, completion: completion)
         }
@@ -113,11 +157,6 @@ final class CommandExecutor: @unchecked Sendable {
     /// `runKeyed` for a task of this loop.
     func reply(to bound: QueuedCommand) async throws(CommandError) -> Reply {
         try await awaitCallback { runKeyed(bound.command, bound.list, completion: $0) }.checked
-    }
-
-    private func runAtKeys(_ command: Command, _ list: ArgumentList, completion: @escaping @Sendable (Reply) -> Void) {
-        let isRead = command.flags.contains(.readonly)
-        runAtPrimaries(command, list, isRead: isRead, completion: completion)
     }
 
     /// Runs a command on the loops of this node.

@@ -5,7 +5,7 @@ import Web
 extension CommandTable {
     static let clientCommands: [Command] = [
         Command(
-            "client", arity: -2, [], roles: .authenticated, .connection, since: "2.4.0",
+            "client", arity: -2, [.noREST], roles: .authenticated, .connection, since: "2.4.0",
             complexity: "Depends on subcommand.",
             "Manages client connections.",
             subcommands: clientReadingSubcommands + clientSettingSubcommands + clientAdminSubcommands, .container)

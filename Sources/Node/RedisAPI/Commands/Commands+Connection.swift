@@ -5,10 +5,12 @@ import Web
 extension CommandTable {
     static let connectionCommands: [Command] = [
         Command(
-            "ping", arity: -1, [.fast, .whileSubscribed], roles: .authenticated, .connection, since: "1.0.0",
+            "ping", arity: -1, [.fast, .whileSubscribed], inScripts: .run, roles: .authenticated, .connection,
+            since: "1.0.0",
             "Returns PONG, or its argument.", .local(ConnectionCommands.ping)),
         Command(
-            "echo", arity: 2, [.loading, .stale, .fast], roles: .authenticated, .connection, since: "1.0.0",
+            "echo", arity: 2, [.loading, .stale, .fast], inScripts: .run, roles: .authenticated, .connection,
+            since: "1.0.0",
             "Returns its argument.",
             .local { _, arguments throws(CommandError) in .bytes(arguments[1]) }),
         Command(
@@ -20,7 +22,8 @@ extension CommandTable {
             "hello", arity: -1, [.noScript, .loading, .stale, .fast, .noAuth, .allowBusy, .connection], .connection,
             since: "6.0.0", "Selects RESP2 or RESP3 and describes the server.", .control(.hello)),
         Command(
-            "select", arity: 2, [.loading, .stale, .fast, .connection], roles: .authenticated, .connection,
+            "select", arity: 2, [.loading, .stale, .fast, .connection], inScripts: .select, roles: .authenticated,
+            .connection,
             since: "1.0.0",
             "Chooses a database, 0 to 15.", .local(ConnectionCommands.select)),
         Command(

@@ -8,10 +8,11 @@ import Web
 extension CommandTable {
     static let databaseCommands: [Command] = [
         Command(
-            "move", arity: 3, [.write, .fast, .crossesDatabases], keys: .one, .generic, since: "1.0.0",
+            "move", arity: 3, [.write, .fast, .crossesDatabases, .noREST], keys: .one, .generic, since: "1.0.0",
             "Moves a key to another database.", .keyed(DatabaseCommands.move)),
         Command(
-            "swapdb", arity: 3, [.write, .keyspace], roles: .admin, .server, since: "4.0.0", complexity: "O(N)",
+            "swapdb", arity: 3, [.write, .keyspace, .noREST, .dangerous], roles: .admin, .server, since: "4.0.0",
+            complexity: "O(N)",
             "Swaps two databases.", .node(DatabaseCommands.swap)),
     ]
 }

@@ -18,7 +18,7 @@ extension CommandTable {
             "geosearch", arity: -7, [.readonly], keys: .one, .geo, since: "6.2.0", complexity: "O(log N + M)",
             "Returns the members in a circle or a box.", .keyed(GeoCommands.search(.search, mayStore: false))),
         Command(
-            "geosearchstore", arity: -8, [.write, .denyOOM], keys: .two, .geo, since: "6.2.0",
+            "geosearchstore", arity: -8, [.write, .denyOOM], spread: .borrow, keys: .two, .geo, since: "6.2.0",
             complexity: "O(M log N)", "Stores the members in a circle or a box.",
             .keyed(GeoCommands.search(.search, mayStore: true))),
         Command(

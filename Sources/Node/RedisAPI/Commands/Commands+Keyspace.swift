@@ -12,23 +12,28 @@ import Web
 extension CommandTable {
     static let keyspaceCommands: [Command] = [
         Command(
-            "keys", arity: 2, [.readonly, .keyspace], reach: .permitted, .generic, since: "1.0.0", complexity: "O(N)",
+            "keys", arity: 2, [.readonly, .keyspace, .dangerous], inScripts: .search(.keys), reach: .permitted,
+            .generic, since: "1.0.0", complexity: "O(N)",
             "Lists matching keys without blocking.", .steps(KeyspaceCommands.keys)),
         Command(
-            "scan", arity: -2, [.readonly, .keyspace], reach: .permitted, .generic, since: "2.8.0",
+            "scan", arity: -2, [.readonly, .keyspace], inScripts: .search(.scan), reach: .permitted, .generic,
+            since: "2.8.0",
             complexity: "O(1) for every call. O(N) for a complete iteration.",
             "Returns some keys and the next cursor, which is 0 at the end.", .steps(KeyspaceCommands.scan)),
         Command(
             "randomkey", arity: 1, [.readonly, .keyspace], .generic, since: "1.0.0",
             "Picks a random key.", .steps(KeyspaceCommands.randomKey)),
         Command(
-            "dbsize", arity: 1, [.readonly, .fast, .keyspace], reach: .keys, .server, since: "1.0.0",
+            "dbsize", arity: 1, [.readonly, .fast, .keyspace], inScripts: .search(.size), reach: .keys, .server,
+            since: "1.0.0",
             "Counts the keys.", .steps(KeyspaceCommands.size)),
         Command(
-            "flushall", arity: -1, [.write, .keyspace], roles: .admin, .server, since: "1.0.0", complexity: "O(N)",
+            "flushall", arity: -1, [.write, .keyspace, .dangerous], roles: .admin, .server, since: "1.0.0",
+            complexity: "O(N)",
             "Removes every key.", .steps { try await Flush.run(nil, $0, $1) }),
         Command(
-            "flushdb", arity: -1, [.write, .keyspace], roles: .admin, .server, since: "1.0.0", complexity: "O(N)",
+            "flushdb", arity: -1, [.write, .keyspace, .dangerous], roles: .admin, .server, since: "1.0.0",
+            complexity: "O(N)",
             "Removes every key of the database.",
             .steps { try await Flush.run($0.database, $0, $1) }),
     ]

@@ -21,7 +21,8 @@ extension CommandTable {
             "rpop", arity: -2, [.write, .fast], keys: .one, .list, since: "1.0.0", complexity: "O(log N + M)",
             "Removes and returns the last items.", .keyed(ListCommands.pop(fromEnd: true))),
         Command(
-            "lmpop", arity: -4, [.write], keys: .counted(at: 1), .list, since: "7.0.0", complexity: "O(K + M)",
+            "lmpop", arity: -4, [.write], spread: .survey, keys: .counted(at: 1), .list, since: "7.0.0",
+            complexity: "O(K + M)",
             "Pops items from the first list that has any.", .keyed(ListCommands.popFirstOfMany)),
         Command(
             "lmove", arity: 5, [.write, .denyOOM], keys: .two, .list, since: "6.2.0", complexity: "O(log N)",

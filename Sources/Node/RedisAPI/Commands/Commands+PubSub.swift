@@ -7,7 +7,7 @@ import Web
 extension CommandTable {
     static let pubsubCommands: [Command] = [
         Command(
-            "publish", arity: 3, [.pubsub, .loading, .stale, .fast, .mayReplicate], roles: .write,
+            "publish", arity: 3, [.pubsub, .loading, .stale, .fast, .mayReplicate], inScripts: .publish, roles: .write,
             reach: .channels(.one), .pubsub, since: "2.0.0",
             complexity: "O(N+M), N subscribers of the channel and M patterns",
             "Sends a message and returns the number of receivers.",
@@ -33,7 +33,7 @@ extension CommandTable {
             since: "2.0.0", complexity: "O(N), N patterns",
             "Unsubscribes from some or all patterns.", .control(.punsubscribe)),
         Command(
-            "spublish", arity: 3, [.pubsub, .loading, .stale, .fast, .mayReplicate], roles: .write,
+            "spublish", arity: 3, [.pubsub, .loading, .stale, .fast, .mayReplicate], inScripts: .publish, roles: .write,
             reach: .channels(.one), .pubsub, since: "7.0.0", complexity: "O(N), N subscribers of the channel",
             "Sends a message to a sharded channel.", .node(PubSubCommands.publish)),
         Command(

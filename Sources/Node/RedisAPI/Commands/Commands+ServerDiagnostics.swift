@@ -7,10 +7,11 @@ import Web
 extension CommandTable {
     static let diagnosticCommands: [Command] = [
         Command(
-            "info", arity: -1, [.loading, .stale], roles: .read, .server, since: "1.0.0",
+            "info", arity: -1, [.loading, .stale, .dangerous], roles: .read, .server, since: "1.0.0",
             "Reports the node's state and statistics.", .node(ServerCommands.information)),
         Command(
-            "time", arity: 1, [.loading, .stale, .fast], roles: .authenticated, .server, since: "2.6.0",
+            "time", arity: 1, [.loading, .stale, .fast], inScripts: .run, roles: .authenticated, .server,
+            since: "2.6.0",
             "The node's time: seconds since 1970 and microseconds.", .local(ServerCommands.time)),
         Command(
             "debug", arity: -2, [.admin, .noScript, .loading, .stale, .devOnly], .server, since: "1.0.0",

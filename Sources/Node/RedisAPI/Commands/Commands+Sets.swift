@@ -33,25 +33,30 @@ extension CommandTable {
             "sscan", arity: -3, [.readonly], keys: .one, .set, since: "2.8.0", complexity: "O(log N + M)",
             "Iterates over the members.", .keyed(SetCommands.scan)),
         Command(
-            "sunion", arity: -2, [.readonly], keys: .all, .set, since: "1.0.0", complexity: "O(N log N)",
+            "sunion", arity: -2, [.readonly, .heavy], spread: .borrow, keys: .all, .set, since: "1.0.0",
+            complexity: "O(N log N)",
             "Returns the union of sets.", .keyed(SetCommands.combine(.union))),
         Command(
-            "sinter", arity: -2, [.readonly], keys: .all, .set, since: "1.0.0", complexity: "O(K N log N)",
+            "sinter", arity: -2, [.readonly, .heavy], spread: .borrow, keys: .all, .set, since: "1.0.0",
+            complexity: "O(K N log N)",
             "Returns the intersection of sets.", .keyed(SetCommands.combine(.intersection))),
         Command(
-            "sdiff", arity: -2, [.readonly], keys: .all, .set, since: "1.0.0", complexity: "O(K N log N)",
+            "sdiff", arity: -2, [.readonly, .heavy], spread: .borrow, keys: .all, .set, since: "1.0.0",
+            complexity: "O(K N log N)",
             "Returns the members of a set that the others lack.", .keyed(SetCommands.combine(.difference))),
         Command(
-            "sunionstore", arity: -3, [.write, .denyOOM], keys: .all, .set, since: "1.0.0", complexity: "O(N log N)",
+            "sunionstore", arity: -3, [.write, .denyOOM, .heavy], spread: .borrow, keys: .all, .set, since: "1.0.0",
+            complexity: "O(N log N)",
             "Stores the union of sets.", .keyed(SetCommands.store(.union))),
         Command(
-            "sinterstore", arity: -3, [.write, .denyOOM], keys: .all, .set, since: "1.0.0",
+            "sinterstore", arity: -3, [.write, .denyOOM, .heavy], spread: .borrow, keys: .all, .set, since: "1.0.0",
             complexity: "O(K N log N)", "Stores the intersection of sets.", .keyed(SetCommands.store(.intersection))),
         Command(
-            "sdiffstore", arity: -3, [.write, .denyOOM], keys: .all, .set, since: "1.0.0", complexity: "O(K N log N)",
+            "sdiffstore", arity: -3, [.write, .denyOOM, .heavy], spread: .borrow, keys: .all, .set, since: "1.0.0",
+            complexity: "O(K N log N)",
             "Stores the members of a set that the others lack.", .keyed(SetCommands.store(.difference))),
         Command(
-            "sintercard", arity: -3, [.readonly], keys: .counted(at: 1), .set, since: "7.0.0",
+            "sintercard", arity: -3, [.readonly, .heavy], spread: .borrow, keys: .counted(at: 1), .set, since: "7.0.0",
             complexity: "O(K N log N)", "Counts the members that sets share.", .keyed(SetCommands.countIntersection)),
     ]
 }

@@ -28,7 +28,7 @@ extension CommandTable {
             "zpopmax", arity: -2, [.write, .fast], keys: .one, .sortedSet, since: "5.0.0", complexity: "O(M log N)",
             "Removes and returns the members with the highest scores.", .keyed(SortedSetCommands.pop(highest: true))),
         Command(
-            "zmpop", arity: -4, [.write], keys: .counted(at: 1), .sortedSet, since: "7.0.0",
+            "zmpop", arity: -4, [.write], spread: .survey, keys: .counted(at: 1), .sortedSet, since: "7.0.0",
             complexity: "O(K + M log N)", "Pops members from the first sorted set that has any.",
             .keyed(SortedSetCommands.popFirstOfMany)),
         Command(
@@ -75,7 +75,7 @@ extension CommandTable {
             complexity: "O(log N + M)", "Returns a range of names in reverse.",
             .keyed(SortedSetCommands.range(by: .name, reversed: true))),
         Command(
-            "zrangestore", arity: -5, [.write, .denyOOM], keys: .two, .sortedSet, since: "6.2.0",
+            "zrangestore", arity: -5, [.write, .denyOOM], spread: .borrow, keys: .two, .sortedSet, since: "6.2.0",
             complexity: "O(M log N)", "Stores a range of members under another key.",
             .keyed(SortedSetCommands.storeRange)),
         Command(
@@ -85,29 +85,35 @@ extension CommandTable {
             "zscan", arity: -3, [.readonly], keys: .one, .sortedSet, since: "2.8.0", complexity: "O(log N + M)",
             "Iterates over members and scores.", .keyed(SortedSetCommands.scan)),
         Command(
-            "zunion", arity: -3, [.readonly], keys: .counted(at: 1), .sortedSet, since: "6.2.0",
+            "zunion", arity: -3, [.readonly, .heavy], spread: .borrow, keys: .counted(at: 1), .sortedSet,
+            since: "6.2.0",
             complexity: "O(N log N)", "Returns the union of sorted sets.", .keyed(SortedSetCommands.combine(.union))),
         Command(
-            "zinter", arity: -3, [.readonly], keys: .counted(at: 1), .sortedSet, since: "6.2.0",
+            "zinter", arity: -3, [.readonly, .heavy], spread: .borrow, keys: .counted(at: 1), .sortedSet,
+            since: "6.2.0",
             complexity: "O(K N log N)", "Returns the intersection of sorted sets.",
             .keyed(SortedSetCommands.combine(.intersection))),
         Command(
-            "zdiff", arity: -3, [.readonly], keys: .counted(at: 1), .sortedSet, since: "6.2.0",
+            "zdiff", arity: -3, [.readonly, .heavy], spread: .borrow, keys: .counted(at: 1), .sortedSet, since: "6.2.0",
             complexity: "O(K N log N)", "Returns the members of a sorted set that the others lack.",
             .keyed(SortedSetCommands.combine(.difference))),
         Command(
-            "zunionstore", arity: -4, [.write, .denyOOM], keys: .destinationAndCounted, .sortedSet, since: "2.0.0",
+            "zunionstore", arity: -4, [.write, .denyOOM, .heavy], spread: .borrow, keys: .destinationAndCounted,
+            .sortedSet, since: "2.0.0",
             complexity: "O(N log N)", "Stores the union of sorted sets.", .keyed(SortedSetCommands.store(.union))),
         Command(
-            "zinterstore", arity: -4, [.write, .denyOOM], keys: .destinationAndCounted, .sortedSet, since: "2.0.0",
+            "zinterstore", arity: -4, [.write, .denyOOM, .heavy], spread: .borrow, keys: .destinationAndCounted,
+            .sortedSet, since: "2.0.0",
             complexity: "O(K N log N)", "Stores the intersection of sorted sets.",
             .keyed(SortedSetCommands.store(.intersection))),
         Command(
-            "zdiffstore", arity: -4, [.write, .denyOOM], keys: .destinationAndCounted, .sortedSet, since: "6.2.0",
+            "zdiffstore", arity: -4, [.write, .denyOOM, .heavy], spread: .borrow, keys: .destinationAndCounted,
+            .sortedSet, since: "6.2.0",
             complexity: "O(K N log N)", "Stores the members of a sorted set that the others lack.",
             .keyed(SortedSetCommands.store(.difference))),
         Command(
-            "zintercard", arity: -3, [.readonly], keys: .counted(at: 1), .sortedSet, since: "7.0.0",
+            "zintercard", arity: -3, [.readonly, .heavy], spread: .borrow, keys: .counted(at: 1), .sortedSet,
+            since: "7.0.0",
             complexity: "O(K N log N)", "Counts the members that sorted sets share.",
             .keyed(SortedSetCommands.countIntersection)),
     ]

@@ -6,7 +6,7 @@ extension CommandTable {
 
     /// Resolves `$` for a blocking XREAD.
     static let lastStreamID = Command.hidden(
-        "stream-last-id", arity: 2, [.readonly], keys: .one, .keyed(StreamCommands.lastID))
+        "stream-last-id", arity: 2, [.readonly, .readsStructures], keys: .one, .keyed(StreamCommands.lastID))
 
     private static let streamEntryCommands: [Command] = [
         Command(
@@ -24,7 +24,7 @@ extension CommandTable {
             complexity: "O(log N + M), M entries returned",
             "Returns the entries between two ids, newest first.", .keyed(StreamCommands.range(reversed: true))),
         Command(
-            "xread", arity: -4, [.readonly, .blocking], keys: .streams, .stream, since: "5.0.0",
+            "xread", arity: -4, [.readonly, .blocking], spread: .survey, keys: .streams, .stream, since: "5.0.0",
             complexity: "O(log N + M), M entries returned",
             "Returns the entries of streams after given ids, and can wait for them.", .keyed(StreamCommands.read)),
         Command(
@@ -41,7 +41,7 @@ extension CommandTable {
 
     private static let streamGroupCommands: [Command] = [
         Command(
-            "xreadgroup", arity: -7, [.write, .blocking], keys: .streams, .stream, since: "5.0.0",
+            "xreadgroup", arity: -7, [.write, .blocking], spread: .survey, keys: .streams, .stream, since: "5.0.0",
             complexity: "O(log N) per entry",
             "Delivers entries to a consumer of a group, and can wait for them.", .keyed(StreamCommands.readAsGroup)),
         Command(

@@ -8,7 +8,8 @@ extension CommandTable {
             "get", arity: 2, [.readonly, .fast], keys: .one, .string, since: "1.0.0",
             "Returns a value, or null.", .get),
         Command(
-            "mget", arity: -2, [.readonly, .fast], keys: .all, .string, since: "1.0.0", complexity: "O(N)",
+            "mget", arity: -2, [.readonly, .fast], spread: .split(.list), keys: .all, .string, since: "1.0.0",
+            complexity: "O(N)",
             "Returns several values.", .keyed(StringCommands.getMany)),
         Command(
             "strlen", arity: 2, [.readonly, .fast], keys: .one, .string, since: "2.2.0",
@@ -28,10 +29,10 @@ extension CommandTable {
             "delex", arity: -2, [.write, .fast], keys: .one, .string, since: "8.4.0",
             "Deletes a key, with an optional condition on its value.", .keyed(StringCommands.deleteIf)),
         Command(
-            "getdel", arity: 2, [.write, .fast], keys: .one, .string, since: "6.2.0",
+            "getdel", arity: 2, [.write, .fast, .overwrites], keys: .one, .string, since: "6.2.0",
             "Returns a value and deletes it.", .keyed(StringCommands.getAndDelete)),
         Command(
-            "getex", arity: -2, [.write, .fast], keys: .one, .string, since: "6.2.0",
+            "getex", arity: -2, [.write, .fast, .overwrites], keys: .one, .string, since: "6.2.0",
             "Returns a value and changes its expiry.",
             .keyed(StringCommands.getAndExpire)),
     ]
@@ -45,19 +46,20 @@ extension CommandTable {
             "setnx", arity: 3, [.write, .denyOOM, .fast], keys: .one, .string, since: "1.0.0",
             "Stores a value unless the key exists.", .keyed(StringCommands.setIfAbsent)),
         Command(
-            "setex", arity: 4, [.write, .denyOOM], keys: .one, .string, since: "2.0.0",
+            "setex", arity: 4, [.write, .denyOOM, .overwrites], keys: .one, .string, since: "2.0.0",
             "Stores a value with a TTL in seconds.",
             .keyed(StringCommands.setExpiring(.seconds, "setex"))),
         Command(
-            "psetex", arity: 4, [.write, .denyOOM], keys: .one, .string, since: "2.6.0",
+            "psetex", arity: 4, [.write, .denyOOM, .overwrites], keys: .one, .string, since: "2.6.0",
             "Stores a value with a TTL in milliseconds.",
             .keyed(StringCommands.setExpiring(.milliseconds, "psetex"))),
         Command(
-            "getset", arity: 3, [.write, .denyOOM, .fast], keys: .one, .string, since: "1.0.0",
+            "getset", arity: 3, [.write, .denyOOM, .fast, .overwrites], keys: .one, .string, since: "1.0.0",
             "Stores a value and returns the old one.",
             .keyed(StringCommands.getAndSet)),
         Command(
-            "mset", arity: -3, [.write, .denyOOM], keys: .everySecond, .string, since: "1.0.1", complexity: "O(N)",
+            "mset", arity: -3, [.write, .denyOOM, .overwrites], spread: .split(.allDone), keys: .everySecond, .string,
+            since: "1.0.1", complexity: "O(N)",
             "Stores several values.", .keyed(StringCommands.setMany)),
         Command(
             "msetnx", arity: -3, [.write, .denyOOM], keys: .everySecond, .string, since: "1.0.1", complexity: "O(N)",

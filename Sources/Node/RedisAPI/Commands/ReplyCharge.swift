@@ -22,7 +22,7 @@ final class ReplyCharge: @unchecked Sendable {
 
     /// `reply`, or the error in its place if there is no room for it. Its command was done all the same.
     func keep(_ reply: Reply) -> Reply {
-        if case .error(let error) = reply, error.text.hasPrefix("OOM ") { isOutOfMemory = true }
+        if case .error(let error) = reply, error.kind == .outOfMemory { isOutOfMemory = true }
         let bytes = reply.copiedBytes
         guard bytes > 0 else { return reply }
         guard copied + bytes <= Reply.copiedMax else { return .error(.replyTooLarge) }

@@ -70,7 +70,7 @@ final class Transaction: @unchecked Sendable {
         self.requester = requester
         self.executor = executor
         charge = ReplyCharge(executor.cache.account)
-        needsValues = commands.contains { CommandSplit.joining(of: $0.command) != .sum }
+        needsValues = commands.contains { $0.command.spread.joining != .sum }
     }
 
     private var shards: [CacheShard] { executor.cache.shards }

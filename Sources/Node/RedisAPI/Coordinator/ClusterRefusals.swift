@@ -40,7 +40,7 @@ extension CommandExecutor {
         _ command: Command, _ arguments: Arguments, in database: DatabaseID, isQueued: Bool = false
     ) {
         guard command.keys.first != command.keys.last, !database.isGroup, command.isKeyed, !command.isScript,
-            !hasOthers, command.needsOnePartition, isQueued || !command.spansPartitions,
+            !hasOthers, command.spread.joining == nil, isQueued || command.spread == .refuse,
             command.hasSeveralTags(arguments)
         else { return }
         redis.clusterRefusals.count(command)
@@ -61,8 +61,6 @@ extension CommandExecutor {
 }
 
 extension Command {
-    fileprivate var needsOnePartition: Bool { CommandSplit.joining(of: self) == nil }
-
     fileprivate func hasSeveralTags(_ arguments: Arguments) -> Bool {
         var places = keys.places(in: arguments)
         guard let first = places.next() else { return false }

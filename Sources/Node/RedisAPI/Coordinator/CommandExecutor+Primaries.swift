@@ -6,24 +6,13 @@ import Reactor
 import RedisCommands
 import Replication
 
-// Commands on a node that has replicas: each goes to the primary of its keys' partition. Those that do with every key
-// the same go in parts to the primaries of several; all others have their keys in one partition once there is more than
-// one node.
+// Commands that go to the primary of their keys' partition.
 
 extension CommandExecutor {
     /// Whether a command may be under way with others of its client. Long ones are done by themselves: between nodes
     /// they take another way than short ones, which would overtake them.
     static func isShort(_ arguments: Arguments) -> Bool {
         arguments.byteCount + 4 * arguments.count <= PeerOutbox.sharedMax / 2 - 16
-    }
-
-    /// Whether a command over these keys, all of them on this loop, may be run here and now.
-    func mayRunHere(_ command: Command, _ keys: KeyPlaces, _ arguments: Arguments) -> Bool {
-        guard !coordinator.isSolo else { return true }
-        guard command.flags.contains(.readonly) else { return false }
-        let partitions = keys.map { shard.partition(of: arguments[$0]) }
-        let isWhole = CommandSplit.joining(of: command) != nil || partitions.allSatisfy { $0 == partitions.first }
-        return (isWhole || coordinator.replicas.isAlone) && partitions.allSatisfy { coordinator.mayRead($0) }
     }
 
     /// `isRead`: a copy may answer while the primary is suspect.
@@ -42,30 +31,8 @@ extension CommandExecutor {
             }
         } else if partitions.isEmpty || !hasOthers {
             runOverLoops(command, list, completion: completion)
-        } else if command.spansPartitions {
-            runSpanning(command, list, completion: completion)
         } else {
-            runInParts(command, list, isRead: isRead, completion: completion)
-        }
-    }
-
-    private func runInParts(
-        _ command: Command, _ list: ArgumentList, isRead: Bool, completion: @escaping @Sendable (Reply) -> Void
-    ) {
-        let split: CommandSplit?
-        do throws(CommandError) {
-            split = try CommandSplit(command, list) { shard.partition(of: $0) }
-        } catch {
-            return completion(.error(error))
-        }
-        guard let split else { return completion(.error(command.crossSlot)) }
-        let replies = Collected<(Int, Reply)>(from: split.shares.count) { replies in
-            completion(split.join(replies.sorted { $0.0 < $1.0 }.map(\.1)))
-        }
-        for (index, share) in split.shares.enumerated() {
-            submit(share.partition, isRead: isRead, CommandWork(command, share.words)) {
-                replies.add([(index, Reply($0))])
-            }
+            runSpread(command, list, isRead: isRead, completion: completion)
         }
     }
 
@@ -137,7 +104,7 @@ extension CommandExecutor {
         let (command, list) = (bound.command, bound.list)
         let arguments = list.arguments
         let partitions = command.partitions(of: arguments) { shard.partition(of: $0) }
-        guard partitions.count <= 1 || CommandSplit.joining(of: command) != nil else { throw command.crossSlot }
+        guard partitions.count <= 1 || command.spread.joining != nil else { throw command.crossSlot }
         guard let watched else { return }
         let partition = shard.partition(of: watched.key.span)
         guard !command.asksEveryNode, partitions.allSatisfy({ $0 == partition }) else { throw .watchedApart }

@@ -1,54 +1,56 @@
 import CacheAPI
+import CacheEngine
 import Host
 import Reactor
 import RedisCommands
 import Web
 
-// Commands that a cluster runs in several steps if their keys are in different partitions. Transactions and scripts
-// cannot use them that way, since other clients get in between the steps.
-
-extension Command {
-    var spansPartitions: Bool { Self.spanningNames.contains(name) || BorrowingRun.handles(self) }
-
-    private static let spanningNames: Set<String> = [
-        "rename", "renamenx", "copy", "blpop", "brpop", "bzpopmin", "bzpopmax", "lmpop", "zmpop", "blmpop", "bzmpop",
-        "xread", "xreadgroup",
-    ]
-}
+// Commands whose keys are in several partitions of a cluster. Other clients get in between their parts or steps.
 
 extension CommandExecutor {
-    /// Runs a command that `spansPartitions`, without blocking. Calls `completion` here, now or later, once.
-    func runSpanning(_ command: Command, _ list: ArgumentList, completion: @escaping @Sendable (Reply) -> Void) {
-        if BorrowingRun.handles(command) {
-            return loop.reply(to: completion) { [self] in try await BorrowingRun.run(command, list, by: self) }
-        }
+    /// Runs a command as its row's `spread` says, without blocking. Calls `completion` here, now or later, once.
+    func runSpread(
+        _ command: Command, _ list: ArgumentList, isRead: Bool, completion: @escaping @Sendable (Reply) -> Void
+    ) {
         do throws(CommandError) {
-            if let call = try BlockingCall(command.name, list.arguments) {
+            switch command.spread {
+            case .refuse: throw command.crossSlot
+            case .split: try runInParts(command, list, isRead: isRead, completion: completion)
+            case .borrow: loop.reply(to: completion) { [self] in try await BorrowingRun.run(command, list, by: self) }
+            case .transfer(let kind): loop.reply(to: completion) { [self] in try await transfer(kind, list) }
+            case .survey:
+                guard let call = try BlockingCall(command.name, list.arguments) else { throw command.crossSlot }
                 let bound = QueuedCommand(command: command, list: list)
-                return BlockedCommand(bound, call, client: nil, executor: self, completion: completion).start()
+                BlockedCommand(bound, call, client: nil, executor: self, completion: completion).start()
             }
-            try transfer(command, list.arguments, completion: completion)
         } catch {
             completion(.error(error))
         }
     }
 
-    /// RENAME, RENAMENX and COPY within one database.
-    private func transfer(
-        _ command: Command, _ arguments: Arguments, completion: @escaping @Sendable (Reply) -> Void
+    private func runInParts(
+        _ command: Command, _ list: ArgumentList, isRead: Bool, completion: @escaping @Sendable (Reply) -> Void
     ) throws(CommandError) {
-        let kind: Transfer.Kind =
-            switch command.name {
-            case "rename": .moveOver
-            case "renamenx": .move
-            default: try KeyCommands.copyOptions(arguments).overwrites ? .copyOver : .copy
-            }
-        let transfer = Transfer(kind: kind, source: arguments.bytes(1), target: arguments.bytes(2))
-        let context = context(Requester(caller: .anybody))
-        loop.reply(to: completion) {
-            let reply = try await TransferRun(transfer: transfer, context: context, needsSource: command.name != "copy")
-                .run()
-            return kind == .moveOver ? .ok : reply
+        guard let split = try CommandSplit(command, list, partitionOf: { shard.partition(of: $0) }) else {
+            throw command.crossSlot
         }
+        let replies = Collected<(Int, Reply)>(from: split.shares.count) { replies in
+            completion(split.join(replies.sorted { $0.0 < $1.0 }.map(\.1)))
+        }
+        for (index, share) in split.shares.enumerated() {
+            submit(share.partition, isRead: isRead, CommandWork(command, share.words)) {
+                replies.add([(index, Reply($0))])
+            }
+        }
+    }
+
+    /// RENAME, RENAMENX and COPY within one database.
+    private func transfer(_ kind: Transfer.Kind, _ list: ArgumentList) async throws(CommandError) -> Reply {
+        let replaces = kind == .copy ? try KeyCommands.copyOptions(list.arguments).overwrites : false
+        let transfer = Transfer(
+            kind: replaces ? .copyOver : kind, source: list.arguments.bytes(1), target: list.arguments.bytes(2))
+        let context = context(Requester(caller: .anybody))
+        let reply = try await TransferRun(transfer: transfer, context: context, needsSource: kind != .copy).run()
+        return kind == .moveOver ? .ok : reply
     }
 }

@@ -29,22 +29,12 @@ struct CommandSplit {
     private(set) var shares: [Share] = []
     private(set) var keyCount = 0
 
-    /// Nil: the command does not work on each key alone.
-    static func joining(of command: Command) -> Joining? {
-        switch command.name {
-        case "mget": .list
-        case "del", "unlink", "exists", "touch": .sum
-        case "mset": .allDone
-        default: nil
-        }
-    }
-
     /// Nil: the command does not work on each key alone. Throws what the whole command would have been refused for, of
     /// which no part is to be done.
     init?(
         _ command: Command, _ list: ArgumentList, partitionOf: (Span<UInt8>) -> PartitionID
     ) throws(CommandError) {
-        guard let joining = Self.joining(of: command) else { return nil }
+        guard let joining = command.spread.joining else { return nil }
         self.joining = joining
         isChange = !command.flags.contains(.readonly)
         let arguments = list.arguments

@@ -116,9 +116,7 @@ struct CommandWork: CoordinatedWork {
     }
 
     private func reply(to queued: QueuedCommand, _ keys: any Keyspace) -> Reply {
-        CommandExecutor.reply { () throws(CommandError) in
-            try queued.command.keyedHandler(keys, queued.list.arguments)
-        }
+        queued.command.reply(on: keys, queued.list.arguments)
     }
 
     static func bounded(_ reply: Reply) -> [UInt8] {

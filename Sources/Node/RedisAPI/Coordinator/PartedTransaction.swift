@@ -102,7 +102,7 @@ final class PartedTransaction: @unchecked Sendable {
         hasBegun = true
         handler(executor.context(requester, in: queued.database), queued.list) { [self] reply in
             replies[number] = charge.keep(reply)
-            if case .error(let error) = reply, error.mayBeTriedAgain { faults.append(error) }
+            if case .error(let error) = reply, error.kind == .unavailable { faults.append(error) }
             // Not at once: replies that come at once would pile up calls.
             executor.loop.execute(next)
         }
@@ -165,13 +165,10 @@ extension CommandError {
         errors.first { $0 == .outcomeUnknown || $0 == .outcomeForgotten } ?? errors.first
     }
 
-    /// There was no node to do it.
-    fileprivate var mayBeTriedAgain: Bool { text.hasPrefix("CLUSTERDOWN ") || text.hasPrefix("TRYAGAIN ") }
-
     /// The same, as it may stand among the replies of commands that were done. Clients take some codes for a sign that
     /// all may be sent again.
     fileprivate var amongOthersDone: CommandError {
-        guard mayBeTriedAgain else { return self }
+        guard kind == .unavailable else { return self }
         return CommandError("ERR this command failed, but others in its transaction ran: \(text)")
     }
 }

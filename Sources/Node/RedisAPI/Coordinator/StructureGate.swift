@@ -79,7 +79,9 @@ final class StructureGate {
             if let entry = try? StoredEntry(decoding: arguments[3]), entry.kind != .bytes { return .certain }
         case .generic, .connection, .server, .pubsub, .transactions, .scripting, .cluster:
             // Commands that nodes send each other have no version of Redis, and may carry a structure.
-            if command.isScript || command.since.isEmpty || command.name == "sort" { return .possible }
+            if command.isScript || command.since.isEmpty || command.flags.contains(.storesStructure) {
+                return .possible
+            }
         }
         guard account.hasHeldStructures else { return .none }
         for place in command.keys.places(in: arguments) {

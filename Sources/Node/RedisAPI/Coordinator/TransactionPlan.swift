@@ -87,7 +87,7 @@ struct TransactionPlan: Sendable {
             let partition = partitions.first ?? parts.last?.partition ?? PartitionID(rawValue: 0)
             return add([(queued, Place(command: number, share: nil))], to: partition)
         }
-        guard CommandSplit.joining(of: queued.command) != nil else { throw queued.command.crossSlot }
+        guard queued.command.spread.joining != nil else { throw queued.command.crossSlot }
         do throws(CommandError) {
             guard let split = try CommandSplit(queued.command, queued.list, partitionOf: partitionOf) else { return }
             splits[number] = split

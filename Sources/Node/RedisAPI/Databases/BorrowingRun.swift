@@ -13,14 +13,6 @@ enum BorrowingRun {
     static let bytesMax = 8 << 20
     static let keysMax = 1_024
 
-    private static let names: Set<String> = [
-        "sinter", "sunion", "sdiff", "sintercard", "sinterstore", "sunionstore", "sdiffstore", "zunion", "zinter",
-        "zdiff", "zintercard", "zunionstore", "zinterstore", "zdiffstore", "zrangestore", "pfcount", "pfmerge",
-        "geosearchstore",
-    ]
-
-    static func handles(_ command: Command) -> Bool { names.contains(command.name) }
-
     /// For a task of the executor's loop.
     static func run(_ command: Command, _ list: ArgumentList, by executor: CommandExecutor) async throws(CommandError)
         -> Reply
@@ -56,7 +48,7 @@ extension BorrowingRun {
 
     /// `key limit`: returns the encoded entry, or null.
     private static let lend = Command.hidden(
-        "borrow", arity: 3, [.readonly], keys: .one,
+        "borrow", arity: 3, [.readonly, .readsStructures], keys: .one,
         .keyed { keys, arguments throws(CommandError) in
             guard let length = keys.facts(of: arguments[1], isCounted: true)?.length else { return .null }
             guard try length <= min(Int64(bytesMax), arguments.integer(2)) else { throw .tooMuchToCopy }
@@ -65,11 +57,11 @@ extension BorrowingRun {
 
     /// `key count [key entry]… command…`, where `count` is the number of words before the command.
     private static let readWithCopies = Command.hidden(
-        "borrowing-read", arity: -5, [.readonly], keys: .one,
+        "borrowing-read", arity: -5, [.readonly, .heavy, .readsStructures], keys: .one,
         .keyed { keys, arguments throws(CommandError) in try runWithCopies(keys, arguments, isRead: true) })
 
     private static let writeWithCopies = Command.hidden(
-        "borrowing-write", arity: -5, [.write], keys: .one,
+        "borrowing-write", arity: -5, [.write, .heavy, .readsStructures], keys: .one,
         .keyed { keys, arguments throws(CommandError) in try runWithCopies(keys, arguments, isRead: false) })
 
     private static func runWithCopies(
@@ -86,7 +78,7 @@ extension BorrowingRun {
         for index in 3 + Int(count)..<arguments.count { words.append(word: index, of: arguments) }
         let list = words
         let command = try CommandTable.shared.resolve(list.arguments)
-        guard handles(command), command.flags.contains(.readonly) == isRead else { throw .peerUnreadable }
+        guard command.spread == .borrow, command.flags.contains(.readonly) == isRead else { throw .peerUnreadable }
         let entries = distinctKeys(of: command, list.arguments).map { (key: $0, entry: copies[$0] ?? nil) }
         guard let home = entries.first?.key, home == arguments.bytes(1) else { throw .peerUnreadable }
         guard let loop = EventLoop.current else { preconditionFailure("commands run on loops") }

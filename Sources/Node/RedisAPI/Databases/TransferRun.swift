@@ -82,9 +82,7 @@ struct TransferRun {
         return try await owner.call {
             let executor = LoopRedis.of(owner).executor
             executor.coordinator.commitDropsAtEndOfTurn()
-            return CommandExecutor.reply { () throws(CommandError) in
-                try call.command.keyedHandler(executor.keyspace, list.arguments)
-            }
+            return call.command.reply(on: executor.keyspace, list.arguments)
         }.checked
     }
 }

@@ -75,24 +75,10 @@ extension RESPConnection {
     func runAlone(_ call: CommandCall, _ arguments: Arguments) -> Bool {
         guard !hasOrder else { return false }
         let command = call.command
-        do throws(CommandError) {
-            let keys = command.keys.places(in: arguments)
-            let place = try executor.place(of: keys, in: arguments)
-            if isSolo, command.isKeyed, place == .loop(executor.loop.index), !isReserved(keys, arguments),
-                !command.needsBinding(in: database, session.caller)
-            {
-                let (handler, keyspace) = (command.keyedHandler, executor.keyspace)
-                let found = CommandExecutor.reply { () throws(CommandError) in try handler(keyspace, arguments) }
-                if !found.needsAllLoops {
-                    let reply = charged(found)
-                    note(call, reply, arguments)
-                    replyInTurn { $0.write(reply) }
-                    return true
-                }
-            }
-        } catch {
-            server.statistics.countFailure(error, of: call.row)
-            replyInTurn { $0.error(error.text) }
+        if let found = executor.replyAtOnce(command, arguments, Requester(session)) {
+            let reply = charged(found)
+            note(call, reply, arguments)
+            replyInTurn { $0.write(reply) }
             return true
         }
         wait { connection in
@@ -104,10 +90,5 @@ extension RESPConnection {
             }
         }
         return true
-    }
-
-    private func isReserved(_ keys: KeyPlaces, _ arguments: Arguments) -> Bool {
-        guard executor.keyspace.hasReservations else { return false }
-        return keys.contains { executor.keyspace.isReserved(arguments[$0]) }
     }
 }

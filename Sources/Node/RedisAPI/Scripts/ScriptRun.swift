@@ -45,8 +45,6 @@ final class ScriptRun {
     private static let reusedMax = 16
     /// Declared keys that are searched one by one.
     private static let searchedMax = 16
-    /// Commands without keys that reveal and change nothing.
-    private static let localNames: Set<String> = ["time", "echo", "ping"]
 
     init(executor: CommandExecutor) { self.executor = executor }
 
@@ -136,19 +134,27 @@ final class ScriptRun {
             guard scope.database != .zero else { return try run(command, words) }
             let bound = command.words(words, in: scope.database)
             return try run(command, bound.arguments)
-        case .local(let handler) where Self.localNames.contains(command.name): return try handler(context, words)
-        case .local where command.name == "select":
+        case .local, .node, .control, .container: return try reply(toUnkeyed: command, words)
+        }
+    }
+
+    private func reply(toUnkeyed command: Command, _ words: Arguments) throws(CommandError) -> Reply {
+        switch command.inScripts {
+        case .ifKeyed: throw .notInScripts
+        case .run:
+            guard case .local(let handler) = command.handler else { throw .notInScripts }
+            return try handler(context, words)
+        case .select:
             guard try words.database(1) == scope.database.shown else { throw .selectInScript }
             return .ok
-        case .node where command.name == "publish" || command.name == "spublish":
+        case .publish:
             guard !scope.isConfined else { throw .noPermissionForChannel }
             try hold(words.byteCount)
             messages.append(ArgumentList(words))
             return .integer(0)
-        case .node where ScriptSearch.names.contains(command.name):
+        case .search(let kind):
             let search = ScriptSearch(shards: try shardsOfDatabase(), database: scope.database, host: executor.scripts)
-            return try search.reply(to: command, words)
-        case .local, .node, .control, .container: throw .notInScripts
+            return try search.reply(to: kind, words)
         }
     }
 

@@ -12,18 +12,18 @@ struct ScriptSearch {
     /// Says when the script's time is up. The runner then replaces whatever error the search has thrown.
     let host: any LuaHost
 
-    static let names: Set<String> = ["keys", "scan", "dbsize"]
+    enum Kind { case keys, scan, size }
+
     private static let stepVisits = 4_096
 
-    func reply(to command: Command, _ words: Arguments) throws(CommandError) -> Reply {
-        switch command.name {
-        case "keys": try keys(words)
-        case "scan": try scan(words)
-        case "dbsize":
+    func reply(to kind: Kind, _ words: Arguments) throws(CommandError) -> Reply {
+        switch kind {
+        case .keys: try keys(words)
+        case .scan: try scan(words)
+        case .size:
             .integer(
                 shards.reduce(0) { sum, shard in sum + shard.assumeIsolated { [database] in $0.entries(of: database) } }
             )
-        default: preconditionFailure("'\(command.name)' is not a search")
         }
     }
 

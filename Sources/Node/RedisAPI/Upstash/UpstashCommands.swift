@@ -25,29 +25,12 @@ extension UpstashFront {
             let caller = caller(of: exchange)
             if let refusal = caller.refusal(of: command, arguments) { return .reply(.error(refusal)) }
             show(command, arguments, exchange, in: database)
-            switch command.handler {
-            case .local(let handler):
-                let reply = try handler(executor.context(Requester(caller: caller, database: database)), arguments)
-                noteDone(command)
-                return .reply(reply)
-            case .keyed, .get, .set:
-                let keys = command.keys.places(in: arguments)
-                let place = try executor.place(of: keys, in: arguments)
-                guard !command.needsBinding(in: database, caller) else { return .later(command) }
-                guard !isBehindWrites, place == .loop(executor.loop.index), !isReserved(keys, arguments),
-                    executor.mayRunHere(command, keys, arguments)
-                else { return .later(command) }
-                let reply = CommandExecutor.reply { () throws(CommandError) in
-                    try command.keyedHandler(executor.keyspace, arguments)
-                }
-                guard !reply.needsAllLoops else { return .later(command) }
-                noteDone(command)
-                return .reply(reply)
-            case .node:
+            let requester = Requester(caller: caller, database: database)
+            guard let reply = executor.replyAtOnce(command, arguments, requester, mayUseKeys: !isBehindWrites) else {
                 return .later(command)
-            case .control, .container:
-                preconditionFailure("'\(command.name)' is not offered")
             }
+            noteDone(command)
+            return .reply(reply)
         } catch {
             return .reply(.error(error))
         }
@@ -58,11 +41,6 @@ extension UpstashFront {
         guard executor.redis.pubsub.hasMonitors else { return }
         let address = exchange.peerAddress?.description ?? ""
         PubSubHub.of(executor.loop).showToMonitors(command, arguments, from: address, in: database)
-    }
-
-    private func isReserved(_ keys: KeyPlaces, _ arguments: Arguments) -> Bool {
-        guard executor.keyspace.hasReservations else { return false }
-        return keys.contains { executor.keyspace.isReserved(arguments[$0]) }
     }
 
     /// Whether this loop may read `key` now.
@@ -94,19 +72,9 @@ extension UpstashFront {
 
     /// Commands about a connection are not, since none outlives the request. A blocking command gets one try.
     static func isOffered(_ command: Command) -> Bool {
-        guard !command.flags.contains(.connection) else { return false }
-        switch command.handler {
-        case .control: return false
-        case .keyed, .get, .set, .local, .node, .container: return !refusedNames.contains(command.name)
-        }
+        if case .control = command.handler { return false }
+        return command.flags.isDisjoint(with: [.connection, .noREST])
     }
-
-    /// Whatever their rows say.
-    private static let refusedNames: Set<String> = [
-        "auth", "client", "discard", "exec", "hello", "monitor", "move", "multi", "psubscribe", "punsubscribe", "quit",
-        "reset",
-        "select", "subscribe", "swapdb", "unsubscribe", "unwatch", "watch",
-    ]
 
     /// A write makes the sync tokens from now on new ones.
     @inline(__always)

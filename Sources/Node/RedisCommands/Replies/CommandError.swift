@@ -3,11 +3,27 @@ package import Reactor
 
 /// Why a command was not done, in the words of Redis 7: clients look at them. The first word is a code.
 package struct CommandError: Error, Equatable, Sendable {
+    /// The errors that the node itself reacts to.
+    package enum Kind: Sendable {
+        case other
+        /// No node could run the command just now, so it may be sent again.
+        case unavailable
+        case outOfMemory
+        case forbidden
+    }
+
     package let text: String
 
-    package init(_ text: String) {
-        self.text = text
+    package init(_ text: String) { self.text = text }
+
+    /// The kind follows from the text, because only the text travels between nodes and through scripts.
+    package var kind: Kind {
+        Self.kinds.first { text.utf8.starts(with: $0.code.utf8) }?.kind ?? .other
     }
+
+    private static let kinds: [(code: String, kind: Kind)] = [
+        ("CLUSTERDOWN ", .unavailable), ("TRYAGAIN ", .unavailable), ("OOM ", .outOfMemory), ("NOPERM ", .forbidden),
+    ]
 
     package static let syntax = CommandError("ERR syntax error")
     package static let wrongType = CommandError("WRONGTYPE Operation against a key holding the wrong kind of value")
