@@ -1,7 +1,6 @@
-import RedisCommands
 import Testing
 
-@testable import RedisAPI
+@testable import RedisCommands
 
 @Suite struct BitFieldStepTests {
     private func type(_ text: String) throws -> BitFieldType {

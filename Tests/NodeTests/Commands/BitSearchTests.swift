@@ -1,7 +1,7 @@
 import TestSupport
 import Testing
 
-@testable import RedisAPI
+@testable import RedisCommands
 
 @Suite struct BitSearchTests {
     /// A string as its bits, the highest of each byte first.

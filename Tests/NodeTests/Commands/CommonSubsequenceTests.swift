@@ -1,7 +1,7 @@
 import TestSupport
 import Testing
 
-@testable import RedisAPI
+@testable import RedisCommands
 
 @Suite struct CommonSubsequenceTests {
     /// By trying everything, from the ends.

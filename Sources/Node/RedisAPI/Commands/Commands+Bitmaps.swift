@@ -1,5 +1,3 @@
-import CacheEngine
-import Reactor
 import RedisCommands
 
 extension CommandTable {
@@ -29,19 +27,4 @@ extension CommandTable {
             complexity: "O(1) for each subcommand",
             "Reads integers of 1 to 64 bits inside a value.", .keyed(BitmapCommands.readOnlyField)),
     ]
-}
-
-/// The handlers of bitmaps stand in `Commands+Bitmaps…`, by what they do.
-enum BitmapCommands {
-    static let offsetError = CommandError("ERR bit offset is not an integer or out of range")
-
-    /// The offset of a bit, within what a value may have.
-    static func offset(_ arguments: Arguments, _ index: Int, _ keys: any Keyspace) throws(CommandError) -> Int {
-        try checked(arguments.integer(index, offsetError), keys)
-    }
-
-    static func checked(_ offset: Int64, _ keys: any Keyspace) throws(CommandError) -> Int {
-        guard offset >= 0, offset >> 3 < keys.valueMax else { throw offsetError }
-        return Int(offset)
-    }
 }

@@ -98,6 +98,3 @@ extension CommandTable {
             .keyed(StringCommands.incrementByFloat)),
     ]
 }
-
-/// The handlers of strings stand in `Commands+Strings…`, by what they do.
-enum StringCommands {}

@@ -12,10 +12,7 @@ extension Command {
         guard !isScript, !flags.contains([.write, .readsStructures]) else { return true }
         switch group {
         case .string, .bitmap, .hyperloglog:
-            if case .set = handler {
-                let options = try? StringOptions(set: arguments)
-                return options?.presence == .absent || options?.comparison != nil
-            }
+            if case .set = handler { return (try? StringOptions(set: arguments))?.guardsOldValue == true }
             return flags.contains(.write) && !flags.contains(.overwrites)
         case .list, .hash, .set, .sortedSet, .stream, .geo:
             guard flags.contains(.readonly) else { return false }

@@ -82,7 +82,6 @@ extension Command {
 }
 
 extension CommandError {
-    static let sameObjects = CommandError("ERR source and destination objects are the same")
     static let reservedKey = CommandError("ERR the first 8 bytes of this key are reserved for databases")
     static let groupsSwitched = CommandError("TRYAGAIN This database is becoming durable. Nothing was done")
     static let selectRateLimited = CommandError("ERR SELECT exceeded the rate limit of this token: send it again")

@@ -39,6 +39,7 @@ package struct CommandError: Error, Equatable, Sendable {
 
     /// Short: there may be one for each command of a transaction.
     package static let noRoomForReply = CommandError("ERR no room for this reply")
+    package static let sameObjects = CommandError("ERR source and destination objects are the same")
     package static let noSuchKey = CommandError("ERR no such key")
     package static let stringTooLong = CommandError("ERR string exceeds maximum allowed size (proto-max-bulk-len)")
     package static let execAborted = CommandError("EXECABORT Transaction discarded because of previous errors.")

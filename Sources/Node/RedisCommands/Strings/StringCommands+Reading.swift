@@ -1,21 +1,23 @@
-import CacheEngine
+package import CacheEngine
 import Reactor
-import RedisCommands
+
+/// The handlers of strings stand in `StringCommands+…`, by what they do.
+package enum StringCommands {}
 
 /// Commands that read strings, and some that do something to the key then.
 extension StringCommands {
     /// The string under `key`, or null.
-    static func get(_ keys: any Keyspace, _ key: Span<UInt8>) throws(CommandError) -> Reply {
+    package static func get(_ keys: any Keyspace, _ key: Span<UInt8>) throws(CommandError) -> Reply {
         try keys.string(key).map { Reply($0) } ?? .null
     }
 
-    static let getAndDelete: KeyedHandler = { keys, arguments throws(CommandError) in
+    package static let getAndDelete: KeyedHandler = { keys, arguments throws(CommandError) in
         guard let value = try keys.string(arguments[1]) else { return .null }
         keys.remove(arguments[1])
         return Reply(value)
     }
 
-    static let deleteIf: KeyedHandler = { keys, arguments throws(CommandError) in
+    package static let deleteIf: KeyedHandler = { keys, arguments throws(CommandError) in
         if arguments.count > 2 {
             guard arguments.count == 4 else { throw .arity("delex") }
             guard let comparison = try ValueComparison(arguments, at: 2) else { throw .syntax }
@@ -24,7 +26,7 @@ extension StringCommands {
         return .flag(keys.remove(arguments[1]))
     }
 
-    static let getAndExpire: KeyedHandler = { keys, arguments throws(CommandError) in
+    package static let getAndExpire: KeyedHandler = { keys, arguments throws(CommandError) in
         let (key, options) = (arguments[1], try StringOptions(getex: arguments))
         guard let value = try keys.string(key) else { return .null }
         if let expiresAt = try options.expiresAt(arguments, now: keys.now, "getex") {
@@ -36,7 +38,7 @@ extension StringCommands {
     }
 
     /// What is no string counts as absent.
-    static let getMany: KeyedHandler = { keys, arguments throws(CommandError) in
+    package static let getMany: KeyedHandler = { keys, arguments throws(CommandError) in
         var items: [Reply] = []
         items.reserveCapacity(arguments.count - 1)
         let bytesMax = keys.repeatedBytesMax
@@ -51,13 +53,13 @@ extension StringCommands {
         return .array(items)
     }
 
-    static let length: KeyedHandler = { keys, arguments throws(CommandError) in
+    package static let length: KeyedHandler = { keys, arguments throws(CommandError) in
         var length = 0
         try keys.readString(arguments[1]) { length = $0.count }
         return .integer(length)
     }
 
-    static let range: KeyedHandler = { keys, arguments throws(CommandError) in
+    package static let range: KeyedHandler = { keys, arguments throws(CommandError) in
         let (start, end) = (try arguments.integer(2), try arguments.integer(3))
         var reply = Reply.bytes([])
         guard !PlaceRange.isCrossed(start, end) else {

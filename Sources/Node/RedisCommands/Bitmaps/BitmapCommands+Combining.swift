@@ -1,6 +1,5 @@
 import CacheEngine
 import Reactor
-import RedisCommands
 
 /// BITOP: strings combined bit by bit. Shorter ones have zeros behind their end.
 extension BitmapCommands {
@@ -25,7 +24,7 @@ extension BitmapCommands {
     /// Bytes of all sources: one that is named often would else hold the loop for as long as its client likes.
     private static let combinedMax = 1 << 30
 
-    static let combine: KeyedHandler = { keys, arguments throws(CommandError) in
+    package static let combine: KeyedHandler = { keys, arguments throws(CommandError) in
         let operation = try Operation(arguments)
         guard operation != .not || arguments.count == 4 else {
             throw CommandError("ERR BITOP NOT must be called with a single source key.")

@@ -1,6 +1,5 @@
 import CacheEngine
 import Reactor
-import RedisCommands
 
 /// One GET, SET or INCRBY of a BITFIELD.
 struct BitFieldStep {

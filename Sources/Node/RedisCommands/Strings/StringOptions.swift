@@ -1,9 +1,8 @@
 import CacheEngine
-import Reactor
-import RedisCommands
+package import Reactor
 
 /// What SET and GETEX say behind their key and value, parsed without an allocation.
-struct StringOptions {
+package struct StringOptions {
     enum Presence {
         case any, absent, present
     }
@@ -15,6 +14,9 @@ struct StringOptions {
     private(set) var persists = false
     private(set) var expiry: Expiry?
     private(set) var comparison: ValueComparison?
+
+    /// The command writes only if the key is absent, or has a certain value.
+    package var guardsOldValue: Bool { presence == .absent || comparison != nil }
 
     /// When a key is to expire, and which word says so.
     struct Expiry {
@@ -32,7 +34,7 @@ struct StringOptions {
     private init() {}
 
     /// Of SET.
-    init(set arguments: Arguments) throws(CommandError) {
+    package init(set arguments: Arguments) throws(CommandError) {
         var index = 3
         while index < arguments.count {
             if arguments.has("nx", at: index), presence != .present {
@@ -113,7 +115,7 @@ struct ValueComparison {
 }
 
 /// How a word gives the time at which a key expires.
-enum ExpiryUnit: Equatable {
+package enum ExpiryUnit: Equatable {
     case seconds, milliseconds
     /// Since 1970.
     case atSecond, atMillisecond

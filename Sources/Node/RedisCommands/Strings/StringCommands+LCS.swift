@@ -1,6 +1,5 @@
 import CacheEngine
 import Reactor
-import RedisCommands
 
 /// LCS: what two strings have in common.
 extension StringCommands {
@@ -30,7 +29,7 @@ extension StringCommands {
         }
     }
 
-    static let commonSubsequence: KeyedHandler = { keys, arguments throws(CommandError) in
+    package static let commonSubsequence: KeyedHandler = { keys, arguments throws(CommandError) in
         let first = try operand(keys, arguments[1])
         let second = try operand(keys, arguments[2])
         let options = try Options(arguments)

@@ -1,9 +1,8 @@
 import Reactor
-import RedisCommands
 
 /// SETBIT, GETBIT, BITCOUNT and BITPOS.
 extension BitmapCommands {
-    static let setBit: KeyedHandler = { keys, arguments throws(CommandError) in
+    package static let setBit: KeyedHandler = { keys, arguments throws(CommandError) in
         let key = arguments[1]
         let offset = try offset(arguments, 2, keys)
         let bitError = CommandError("ERR bit is not an integer or out of range")
@@ -23,7 +22,7 @@ extension BitmapCommands {
         return .integer(Int64(old))
     }
 
-    static let getBit: KeyedHandler = { keys, arguments throws(CommandError) in
+    package static let getBit: KeyedHandler = { keys, arguments throws(CommandError) in
         let offset = try offset(arguments, 2, keys)
         var bit: UInt64 = 0
         try keys.readString(arguments[1]) { bit = BitWindow(of: $0, from: offset, count: 1).bits }
@@ -31,7 +30,7 @@ extension BitmapCommands {
     }
 
     /// As in Redis 7.0, a key that is absent answers before the range is looked at.
-    static let count: KeyedHandler = { keys, arguments throws(CommandError) in
+    package static let count: KeyedHandler = { keys, arguments throws(CommandError) in
         let key = arguments[1]
         guard let length = try keys.stringLength(key, isCounted: true) else { return .integer(0) }
         var range = length > 0 ? 0...length * 8 - 1 : nil
@@ -48,7 +47,7 @@ extension BitmapCommands {
         return .integer(count)
     }
 
-    static let position: KeyedHandler = { keys, arguments throws(CommandError) in
+    package static let position: KeyedHandler = { keys, arguments throws(CommandError) in
         let key = arguments[1]
         let bit = try arguments.integer(2)
         guard bit == 0 || bit == 1 else { throw CommandError("ERR The bit argument must be 1 or 0.") }

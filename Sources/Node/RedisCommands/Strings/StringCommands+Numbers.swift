@@ -1,18 +1,17 @@
 import CacheEngine
 import Reactor
-import RedisCommands
 
 /// Commands that take strings for numbers.
 extension StringCommands {
-    static func increment(by amount: Int64) -> KeyedHandler {
+    package static func increment(by amount: Int64) -> KeyedHandler {
         { keys, arguments throws(CommandError) in try add(amount, keys, arguments[1]) }
     }
 
-    static let incrementBy: KeyedHandler = { keys, arguments throws(CommandError) in
+    package static let incrementBy: KeyedHandler = { keys, arguments throws(CommandError) in
         try add(arguments.integer(2), keys, arguments[1])
     }
 
-    static let decrementBy: KeyedHandler = { keys, arguments throws(CommandError) in
+    package static let decrementBy: KeyedHandler = { keys, arguments throws(CommandError) in
         let amount = try arguments.integer(2)
         // It has no negative.
         guard amount != .min else { throw CommandError("ERR decrement would overflow") }
@@ -30,7 +29,7 @@ extension StringCommands {
     }
 
     /// The value keeps its deadlines and all else that it has.
-    static let incrementByFloat: KeyedHandler = { keys, arguments throws(CommandError) in
+    package static let incrementByFloat: KeyedHandler = { keys, arguments throws(CommandError) in
         let key = arguments[1]
         var old: LongDecimal? = LongDecimal(0)
         try keys.readString(key, isCounted: false) { old = LongDecimal(parsing: $0) }

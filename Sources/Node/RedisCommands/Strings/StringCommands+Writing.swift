@@ -1,10 +1,9 @@
 import CacheEngine
 import Reactor
-import RedisCommands
 
 /// Commands that store whole strings.
 extension StringCommands {
-    static let set: KeyedHandler = { keys, arguments throws(CommandError) in
+    package static let set: KeyedHandler = { keys, arguments throws(CommandError) in
         guard arguments.count > 3 else {
             try keys.putPlain(arguments[1], arguments.value(2))
             return .ok
@@ -17,11 +16,11 @@ extension StringCommands {
         return isStored ? .ok : .null
     }
 
-    static let setIfAbsent: KeyedHandler = { keys, arguments throws(CommandError) in
+    package static let setIfAbsent: KeyedHandler = { keys, arguments throws(CommandError) in
         .flag(try store(keys, arguments, value: 2, .plain(presence: .absent), expiresAt: nil))
     }
 
-    static func setExpiring(_ unit: ExpiryUnit, _ name: String) -> KeyedHandler {
+    package static func setExpiring(_ unit: ExpiryUnit, _ name: String) -> KeyedHandler {
         { keys, arguments throws(CommandError) in
             let options = StringOptions.plain(expiry: StringOptions.Expiry(unit: unit, place: 2))
             let expiresAt = try options.expiresAt(arguments, now: keys.now, name)
@@ -57,19 +56,19 @@ extension StringCommands {
         }
     }
 
-    static let getAndSet: KeyedHandler = { keys, arguments throws(CommandError) in
+    package static let getAndSet: KeyedHandler = { keys, arguments throws(CommandError) in
         let old = try get(keys, arguments[1])
         try keys.putPlain(arguments[1], arguments.value(2))
         return old
     }
 
-    static let setMany: KeyedHandler = { keys, arguments throws(CommandError) in
+    package static let setMany: KeyedHandler = { keys, arguments throws(CommandError) in
         guard arguments.count % 2 == 1 else { throw .arity("mset") }
         try putPairs(keys, arguments)
         return .ok
     }
 
-    static let setManyIfAbsent: KeyedHandler = { keys, arguments throws(CommandError) in
+    package static let setManyIfAbsent: KeyedHandler = { keys, arguments throws(CommandError) in
         guard arguments.count % 2 == 1 else { throw .arity("msetnx") }
         for index in stride(from: 1, to: arguments.count, by: 2) {
             guard keys.facts(of: arguments[index]) == nil else { return .integer(0) }
@@ -89,7 +88,7 @@ extension StringCommands {
 
 /// Commands that change a part of a string.
 extension StringCommands {
-    static let append: KeyedHandler = { keys, arguments throws(CommandError) in
+    package static let append: KeyedHandler = { keys, arguments throws(CommandError) in
         let (key, suffix) = (arguments[1], arguments[2])
         guard let length = try keys.stringLength(key) else {
             try keys.putPlain(key, arguments.value(2))
@@ -99,7 +98,7 @@ extension StringCommands {
         return .integer(try keys.write(suffix, into: key, at: length))
     }
 
-    static let setRange: KeyedHandler = { keys, arguments throws(CommandError) in
+    package static let setRange: KeyedHandler = { keys, arguments throws(CommandError) in
         let (key, bytes) = (arguments[1], arguments[3])
         let offset = try arguments.integer(2)
         guard offset >= 0 else { throw CommandError("ERR offset is out of range") }

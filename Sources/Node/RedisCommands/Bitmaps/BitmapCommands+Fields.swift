@@ -1,10 +1,9 @@
 import CacheEngine
 import Reactor
-import RedisCommands
 
 /// BITFIELD: integers of any width up to 64 bits within a string.
 extension BitmapCommands {
-    static let field: KeyedHandler = { keys, arguments throws(CommandError) in
+    package static let field: KeyedHandler = { keys, arguments throws(CommandError) in
         let steps = try BitFieldStep.parse(arguments, keys)
         if let end = steps.lazy.filter(\.isWrite).map({ $0.offset + $0.type.width }).max() {
             try grow(keys, arguments[1], to: (end + 7) / 8)
@@ -14,7 +13,7 @@ extension BitmapCommands {
         return try perform(steps, keys, arguments[1])
     }
 
-    static let readOnlyField: KeyedHandler = { keys, arguments throws(CommandError) in
+    package static let readOnlyField: KeyedHandler = { keys, arguments throws(CommandError) in
         let steps = try BitFieldStep.parse(arguments, keys)
         guard !steps.contains(where: \.isWrite) else {
             throw CommandError("ERR BITFIELD_RO only supports the GET subcommand")

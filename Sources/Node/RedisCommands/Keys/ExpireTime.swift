@@ -1,9 +1,8 @@
 import CacheEngine
-import RedisCommands
 
 /// A moment from which on a key is gone, as commands name it.
-struct ExpireTime: Equatable {
-    enum Unit {
+package struct ExpireTime: Equatable {
+    package enum Unit {
         case seconds, milliseconds
     }
 
