@@ -68,9 +68,7 @@ enum BreakerHandlers {
     }
 
     static func answer(_ exchange: HTTPExchange, _ json: Span<UInt8>) {
-        let response = exchange.respond(.ok)
-        response.jsonHeaders()
-        response.finish(body: json)
+        exchange.answer(json: json)
     }
 }
 

@@ -28,38 +28,18 @@ struct HistoryQuery {
         """
 
     init(_ query: Span<UInt8>) {
-        var pairs = QueryPairs(query)
-        var (seen, to) = ([Name](), UInt64.max)
-        while let pair = pairs.nextPair() {
-            var (nameBytes, value) = ([UInt8](), [UInt8]())
-            do throws(PercentFault) {
-                try PercentCoding.decode(query: query.extracting(pair.name), appendingTo: &nameBytes)
-                if let range = pair.value {
-                    try PercentCoding.decode(query: query.extracting(range), appendingTo: &value)
-                }
-            } catch {
-                faults.append(Problem.Fault(parameter: "?", "A '%' must be followed by two hexadecimal digits."))
-                continue
-            }
-            let text = String(decoding: nameBytes, as: UTF8.self)
-            guard let name = Name(rawValue: text) else {
-                faults.append(Problem.Fault(parameter: text, "Known: series, step, from, to."))
-                continue
-            }
-            guard !seen.contains(name) else {
-                fault(name, "Given twice.")
-                continue
-            }
-            seen.append(name)
-            switch name {
-            case .series: readSeries(value)
-            case .step: readStep(value)
-            case .from: from = time(name, value)
-            case .to: to = time(name, value) ?? to
-            }
+        var fields = QueryFields(query)
+        if let series = fields.bytes("series") {
+            readSeries(series)
+        } else {
+            fault(.series, "Missing: \(Self.expectedSeries)")
         }
-        if !seen.contains(.series) { fault(.series, "Missing: \(Self.expectedSeries)") }
-        if line != nil, seen.contains(.step), !step.isMultiple(of: 60_000) {
+        let stepText = fields.bytes("step")
+        if let stepText { readStep(stepText) }
+        from = fields.bytes("from").flatMap { time(.from, $0) }
+        let to = fields.bytes("to").flatMap { time(.to, $0) } ?? .max
+        faults += fields.allFaults
+        if line != nil, stepText != nil, !step.isMultiple(of: 60_000) {
             fault(.step, "A multiple of 1m: dashboard series have one value a minute.")
         }
         let first = from ?? 0

@@ -33,9 +33,7 @@ enum MetricsHandlers {
     }
 
     static func answer(_ exchange: HTTPExchange, _ json: Span<UInt8>, status: HTTPStatus = .ok) {
-        let response = exchange.respond(status)
-        response.jsonHeaders()
-        response.finish(body: json)
+        exchange.answer(status, json: json)
     }
 
     // MARK: Prometheus

@@ -6,7 +6,7 @@ package import Reactor
 ///     let limit = query.integer("limit", in: 1...1_000) ?? 100
 ///     guard query.finish(exchange) else { return }
 package struct QueryFields {
-    private var values: [(name: String, value: [UInt8])] = []
+    private var values: [(name: String, value: [UInt8], place: Range<Int>)] = []
     private var known: [String] = []
     private(set) var faults: [Problem.Fault] = []
 
@@ -28,7 +28,7 @@ package struct QueryFields {
             if values.contains(where: { $0.name == text }) {
                 fault(text, "Given twice.")
             } else {
-                values.append((text, value))
+                values.append((text, value, pair.value ?? 0..<0))
             }
         }
     }
@@ -38,6 +38,9 @@ package struct QueryFields {
         known.append(name)
         return values.first { $0.name == name }?.value
     }
+
+    /// Where a parameter's value stands in the raw query.
+    package func place(of name: String) -> Range<Int>? { values.first { $0.name == name }?.place }
 
     package mutating func text(_ name: String, max: Int = 512) -> String? {
         guard let bytes = bytes(name) else { return nil }
@@ -88,14 +91,20 @@ package struct QueryFields {
         faults.append(Problem.Fault(parameter: name, detail))
     }
 
-    /// Notes the parameters that nobody has asked for. False after having answered what is wrong.
+    /// All faults, including the parameters that nobody has asked for.
+    package var allFaults: [Problem.Fault] {
+        faults
+            + values.filter { !known.contains($0.name) }.map { value in
+                let list = known.joined(separator: ", ")
+                return Problem.Fault(
+                    parameter: value.name, known.isEmpty ? "This route has no parameters." : "Known: \(list).")
+            }
+    }
+
+    /// False after having answered what is wrong.
     package mutating func finish(_ exchange: HTTPExchange) -> Bool {
-        let list = known.joined(separator: ", ")
-        for value in values where !known.contains(value.name) {
-            fault(value.name, known.isEmpty ? "This route has no parameters." : "Known: \(list).")
-        }
-        guard !faults.isEmpty else { return true }
-        exchange.respond(invalid: faults)
-        return false
+        let faults = allFaults
+        if !faults.isEmpty { exchange.respond(invalid: faults) }
+        return faults.isEmpty
     }
 }

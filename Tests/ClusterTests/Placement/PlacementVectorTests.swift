@@ -4,7 +4,7 @@ import Testing
 
 @testable import Cluster
 
-/// The vectors come from another implementation, scripts/lib/placement.py.
+/// The vectors come from another implementation, scripts/lib/harness/placement.py.
 struct PlacementVectorTests {
     struct Vectors: Decodable {
         struct Node: Decodable {

@@ -33,39 +33,15 @@ struct CacheQuery {
     /// Reads `query`, the raw text after the `?`. A parameter that the route does not know is a fault: a misspelt `ttl`
     /// would else store for ever.
     init(_ query: Span<UInt8>, allowed: [Name]) {
-        var pairs = QueryPairs(query)
-        var seen: [Name] = []
-        while let pair = pairs.nextPair() {
-            var nameBytes: [UInt8] = []
-            var value: [UInt8] = []
-            var raw = query.extracting(0..<0)
-            do throws(PercentFault) {
-                try PercentCoding.decode(query: query.extracting(pair.name), appendingTo: &nameBytes)
-                if let range = pair.value {
-                    raw = query.extracting(range)
-                    try PercentCoding.decode(query: raw, appendingTo: &value)
-                }
-            } catch {
-                faults.append(Problem.Fault(parameter: "?", "A '%' must be followed by two hexadecimal digits."))
-                continue
-            }
-            let text = String(decoding: nameBytes, as: UTF8.self)
-            guard let name = Name(rawValue: text), allowed.contains(name) else {
-                let known = allowed.map(\.rawValue).joined(separator: ", ")
-                faults.append(
-                    Problem.Fault(parameter: text, known.isEmpty ? "This route has no parameters." : "Known: \(known).")
-                )
-                continue
-            }
-            guard !seen.contains(name) else {
-                fault(name, "Given twice.")
-                continue
-            }
-            seen.append(name)
-            read(name, value, raw: raw)
+        guard !query.isEmpty else { return }
+        var fields = QueryFields(query)
+        for name in allowed {
+            guard let value = fields.bytes(name.rawValue), let place = fields.place(of: name.rawValue) else { continue }
+            read(name, value, raw: query.extracting(place))
         }
+        faults += fields.allFaults
         if stale != nil, ttl == nil { fault(.stale, "Without a ttl an entry never becomes stale: add ttl=.") }
-        if seen.contains(.wait), !seen.contains(.refresh) {
+        if allowed.contains(.wait), fields.place(of: "wait") != nil, fields.place(of: "refresh") == nil {
             fault(.wait, "Without refresh= there is nothing to wait for: add refresh=.")
         }
     }

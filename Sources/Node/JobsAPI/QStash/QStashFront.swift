@@ -86,8 +86,6 @@ extension HTTPExchange {
 
     fileprivate func respond(_ status: HTTPStatus, json: [UInt8]) {
         guard isAnswerable else { return }
-        let response = respond(status)
-        response.jsonHeaders()
-        response.finish(json: json.span)
+        answer(status, json: json.span)
     }
 }

@@ -165,8 +165,6 @@ enum AlertHandlers {
     }
 
     private static func answer(_ exchange: HTTPExchange, _ json: Span<UInt8>) {
-        let response = exchange.respond(.ok)
-        response.jsonHeaders()
-        response.finish(body: json)
+        exchange.answer(json: json)
     }
 }

@@ -24,9 +24,7 @@ enum AuditHandlers {
                     guard exchange.isAnswerable else { return }
                     var json = JSONWriter()
                     write(page, missing, secret, to: &json)
-                    let response = exchange.respond(.ok)
-                    response.jsonHeaders()
-                    response.finish(body: json.span)
+                    exchange.answer(json: json.span)
                 }
             }
         }

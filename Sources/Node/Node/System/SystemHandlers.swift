@@ -78,9 +78,7 @@ enum SystemHandlers {
             guard !report.warnings.isEmpty else { return }
             writer.array("warnings") { writer in for warning in report.warnings { writer.string(warning) } }
         }
-        let response = exchange.respond(.ok)
-        response.jsonHeaders()
-        response.finish(json: writer.span)
+        exchange.answer(json: writer.span)
     }
 
     static let errorPage: APIRoute.Handler = { _, exchange, _ in
