@@ -37,8 +37,7 @@ package actor CacheService: NodeService {
         let settings = start.settings
         directory = try CacheDirectory(
             group: start.group, memory: settings.memory, seed: settings.placementSeed, node: settings.clockNode,
-            policy: CacheTable.Policy(settings.eviction), valueMax: settings.valueMax,
-            isReplicated: true)
+            policy: CacheTable.Policy(settings.eviction), valueMax: settings.valueMax)
         kept = SnapshotKeeper.load(settings, start.dataDirectory, into: directory, start.logger)
         begin = start
         self.settings = settings

@@ -32,7 +32,7 @@ import Testing
         #expect(harness.account.used <= harness.account.limit)
     }
 
-    @Test func entryCostsAtMostSixtyFourBytesMoreThanItsKeyAndValue() throws {
+    @Test func entryCostsAtMostSixtyFourBytesMoreThanItsKeyValueAndSharedIndex() throws {
         var harness = try TableHarness()
         let count = 100_000
         for number in 0..<count {
@@ -42,8 +42,11 @@ import Testing
         // Digests are the same for one entry and for a million.
         let grown = harness.table.use.total - harness.table.use.fixed - harness.table.use.digests
         let payload = (0..<count).reduce(0) { $0 + 16 + 64 + $1 % 16 }
+        // The index by the hash that all nodes share comes on top.
+        let shared = (0..<harness.table.copies.count).reduce(0) { $0 + harness.table.copies[$1].indexBytes }
+        #expect(shared < 20 * count)
         // The ghosts that come with eviction take 5.4 bytes.
-        #expect(Double(grown - payload) / Double(count) < 64 - 5.4)
+        #expect(Double(grown - shared - payload) / Double(count) < 64 - 5.4)
     }
 
     @Test func ghostsCostAtMostSixBytesPerEntry() throws {

@@ -52,7 +52,7 @@ import Testing
 
     /// What it asks next is asked of the replica that applies the entry.
     @Test func whoWaitsForWhatAnotherNodeSendsIsToldWhenThatIsApplied() throws {
-        let (source, cache) = (try TestCache(loops: 1, isReplicated: true), try TestCache(loops: 1, isReplicated: true))
+        let (source, cache) = (try TestCache(loops: 1), try TestCache(loops: 1))
         let callers = LeaseCallers()
         source.put("key", "copied")
         let partition = cache.on("key") { $0.partition(of: "key".utf8.span) }
@@ -144,12 +144,11 @@ import Testing
         let pending = Monitor(cache.directory.shards.count)
         switch way {
         case "key": cache.remove("key")
-        case "prefix":
-            _ = cache.each { $0.removeAll(prefix: Array("ke".utf8)) { pending.withLock { $0 -= 1 } } }
+        case "prefix": cache.remove(prefix: "ke")
         default:
             _ = cache.each { $0.removeAll { pending.withLock { $0 -= 1 } } }
         }
-        #expect(way == "key" || pending.wait { $0 == 0 })
+        #expect(way != "all" || pending.wait { $0 == 0 })
         #expect(cache.on("key") { $0.settle(token, "key", "stale") } == false)
         #expect(cache.get("key") == nil)
         // The next who waits loads anew, and the rest get that.
@@ -180,7 +179,7 @@ import Testing
 
     /// On the other side of a split, or at a former primary: the mark of it comes later.
     @Test func whatWasDeletedElsewhereDuringItsLoadIsNotStored() throws {
-        let cache = try TestCache(loops: 4, isReplicated: true)
+        let cache = try TestCache(loops: 4)
         let callers = LeaseCallers()
         let keyHash = XXH3.hash("key".utf8.span, seed: cache.directory.seed.rawValue)
         func deleteElsewhere() {
@@ -205,7 +204,7 @@ import Testing
     }
 
     @Test func whoWaitsForALoadIsToldWhenAnotherNodeHasTheKey() throws {
-        let cache = try TestCache(loops: 1, isReplicated: true)
+        let cache = try TestCache(loops: 1)
         let callers = LeaseCallers()
         for key in ["key", "other"] {
             cache.on(key) { shard in for caller in 0..<3 { callers.ask(caller, key, on: shard) } }

@@ -288,23 +288,16 @@ import Testing
         #expect(differing == [Int(XXH3.hash(bytes("{p}8").span, seed: TableHarness.seed) >> 56)])
     }
 
-    @Test func clearingRemovesWhatIsOlderThanItInBoundedSteps() throws {
+    @Test func clearingRemovesWhatIsOlderThanIt() throws {
         var harness = try TableHarness()
         for number in 0..<1_000 {
             try harness.put(bytes("{p}\(number)"), bytes("x"))
         }
         let version = harness.stamp()
         let partition = harness.table.key(bytes("{p}").span).partition
-        var cursor: ScanCursor? = .start
-        var steps = 0
-        while let from = cursor {
-            try harness.put(bytes("{p}new\(steps)"), bytes("y"))
-            let before = harness.table.entries
-            cursor = harness.table.clear(partition, before: version, from: from, visits: 100)
-            #expect(before - harness.table.entries <= 101)
-            steps += 1
-        }
-        #expect(harness.table.entries == steps)
+        try harness.put(bytes("{p}new"), bytes("y"))
+        harness.table.clear(partition, before: version)
+        #expect(harness.table.entries == 1)
         harness.table.audit()
     }
 }

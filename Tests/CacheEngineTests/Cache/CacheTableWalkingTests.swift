@@ -9,7 +9,7 @@ import Testing
     /// Its tables have one partition; their secrets differ.
     private static func table(seed: UInt64) throws -> TableHarness {
         try TableHarness(
-            loop: Int(partition.rawValue), loopCount: PartitionID.count, isReplicated: true, secretSeed: seed)
+            loop: Int(partition.rawValue), loopCount: PartitionID.count, secretSeed: seed)
     }
 
     /// A walk that is begun at one node goes on at another that has the same entries.

@@ -21,13 +21,13 @@ struct TableHarness: ~Copyable {
 
     init(
         budget: Int = 1 << 40, shards: Int = 1, loop: Int = 0, loopCount: Int = 1,
-        policy: CacheTable.Policy = .evict, isReplicated: Bool = false,
+        policy: CacheTable.Policy = .evict,
         account: MemoryAccount? = nil, secretSeed: UInt64 = 42
     ) throws {
         var generator = SeededRandom(seed: secretSeed)
         let settings = CacheTable.Settings(
             loop: loop, loopCount: loopCount, seed: Self.seed, secret: HashSecret(using: &generator),
-            reservation: 8 << 30, policy: policy, isReplicated: isReplicated)
+            reservation: 8 << 30, policy: policy)
         self.account = account ?? MemoryAccount(budget: budget, shards: shards)
         table = try CacheTable(settings, account: self.account)
     }
@@ -159,11 +159,9 @@ extension CacheTable {
             expected.indexes += partitions[place].index.bytes
             expected.digests += partitions[place].digest.bytes
             indexed += partitions[place].index.count
-            if isReplicated {
-                expected.indexes += copies[place].byKeyHash.bytes
-                expected.marks += copies[place].marks.bytes
-                foreign += copies[place].isPrimary ? 0 : partitions[place].index.count
-            }
+            expected.indexes += copies[place].byKeyHash.bytes
+            expected.marks += copies[place].marks.bytes
+            foreign += copies[place].isPrimary ? 0 : partitions[place].index.count
             auditPartition(place)
         }
         var records = 0
@@ -215,7 +213,7 @@ extension CacheTable {
             latest = key.indexHash
         }
         #expect(deadlines == partitions[place].deadlines)
-        if isReplicated { auditCopy(place, &buckets) }
+        auditCopy(place, &buckets)
         for bucket in 0..<PartitionDigest.bucketCount where buckets[bucket] != partitions[place].digest[bucket] {
             Issue.record("bucket \(bucket) of partition \(place)")
         }

@@ -22,16 +22,32 @@ struct TestCache: Sendable {
         return group
     }
 
-    init(loops: Int, memory: Int = 256 << 20, isReplicated: Bool = false) throws {
+    init(loops: Int, memory: Int = 256 << 20) throws {
         let directory = try CacheDirectory(
             group: loops == 1 ? Self.ofOneLoop : Self.ofFourLoops, memory: memory, seed: PlacementSeed(rawValue: 7),
-            node: 0, isReplicated: isReplicated)
+            node: 0)
         Self.directories.withLock { $0.append(directory) }
         self.directory = directory
         emptyUse = directory.account.used
     }
 
     var account: MemoryAccount { directory.account }
+
+    /// As `PartitionSweep` does, in short steps.
+    func remove(prefix: String) {
+        _ = each { [directory] shard in
+            for partition in PartitionID.all where directory.loopIndex(of: partition) == shard.loop.index {
+                var next: UInt32? = 0
+                while let hash = next {
+                    next =
+                        shard.remove(
+                            prefix: Array(prefix.utf8), of: partition, from: hash,
+                            limits: ScanLimits(entries: 4, visits: 64)
+                        ).next
+                }
+            }
+        }
+    }
 
     func shard(of key: String) -> CacheShard {
         directory.shards[directory.loopIndex(of: key.utf8.span)]

@@ -36,7 +36,7 @@ private struct Replicas: ~Copyable {
     static func valueHash(_ content: [UInt8]) -> UInt64 { XXH3.hash(content.span, seed: TableHarness.seed) }
 
     static func table() throws -> TableHarness {
-        try TableHarness(loop: Int(partition.rawValue), loopCount: PartitionID.count, isReplicated: true)
+        try TableHarness(loop: Int(partition.rawValue), loopCount: PartitionID.count)
     }
 
     init(seed: UInt64) throws {
@@ -149,7 +149,7 @@ private struct Replicas: ~Copyable {
         }
         first.touchClock(above: time)
         time += 1
-        _ = first.table.clear(Self.partition, before: Version(time: time, node: 9), visits: 1)
+        first.table.clear(Self.partition, before: Version(time: time, node: 9))
         #expect(first.table.entries == 0)
     }
 

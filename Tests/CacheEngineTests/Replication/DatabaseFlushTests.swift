@@ -15,7 +15,7 @@ struct DatabaseFlushTests {
 
     private func makeTable() throws -> CacheTable {
         try CacheTable(
-            CacheTable.Settings(seed: 1, secret: HashSecret(seed: 2), reservation: 1 << 30, isReplicated: true),
+            CacheTable.Settings(seed: 1, secret: HashSecret(seed: 2), reservation: 1 << 30),
             account: MemoryAccount(budget: 16 << 20, shards: 1))
     }
 

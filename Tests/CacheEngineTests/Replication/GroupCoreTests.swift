@@ -47,7 +47,7 @@ private final class Primary {
     var time: UInt64 = 0
 
     init(loops: Int = 1, chunkBytes: Int = 4_000) throws {
-        harness = try TableHarness(loop: 8 % loops, loopCount: loops, isReplicated: true)
+        harness = try TableHarness(loop: 8 % loops, loopCount: loops)
         core = GroupCore(group, GroupLimits(chunkBytes: chunkBytes, tailBytesMin: 500, outcomeTime: 50, restTime: 5))
         core.home = .here(isWhole: true)
     }
@@ -93,7 +93,7 @@ private final class Primary {
         case 92..<99: harness.remove(database.key(for: name.span))
         default:
             let version = harness.stamp()
-            _ = harness.table.clear(database.partition!, of: database, before: version, visits: .max)
+            harness.table.clear(database.partition!, of: database, before: version)
         }
     }
 

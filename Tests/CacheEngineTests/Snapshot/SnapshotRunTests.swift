@@ -47,7 +47,7 @@ import Testing
     @Test(arguments: [(1, 4), (4, 1), (4, 4)]) func theCacheIsTheSameWhateverTheNumberOfLoops(from: Int, to: Int) throws
     {
         defer { try? FileManager.default.removeItem(at: folder) }
-        let cache = try TestCache(loops: from, isReplicated: true)
+        let cache = try TestCache(loops: from)
         for number in 0..<5_000 { cache.put("key \(number)", Self.text(number)) }
         cache.put("tagged", "value", tags: ["a", "b"], ttl: 500_000, stale: 400_000)
         cache.put("large", String(repeating: "x", count: 3 << 20))
@@ -58,7 +58,7 @@ import Testing
         #expect(try Data(contentsOf: URL(fileURLWithPath: path)).count == bytes)
         #expect(try FileManager.default.contentsOfDirectory(atPath: folder.path) == ["snapshot"])
 
-        let copy = try TestCache(loops: to, isReplicated: true)
+        let copy = try TestCache(loops: to)
         let loading = try read(into: copy)
         #expect(loading.isWhole && loading.tally.entries == 5_002 && copy.entryCount == 5_002)
         #expect(loading.standings.count > 1_000 && Set(loading.standings.values) == [Self.standing])
@@ -78,7 +78,7 @@ import Testing
     /// Another node may have slept through it, and have a snapshot from before.
     @Test func thatAPartitionWasClearedIsKept() throws {
         defer { try? FileManager.default.removeItem(at: folder) }
-        let cache = try TestCache(loops: 1, isReplicated: true)
+        let cache = try TestCache(loops: 1)
         cache.put("key", "old")
         let partition = PartitionID(of: "key".utf8.span, seed: cache.directory.seed)
         let shard = cache.directory.shards[0]
@@ -92,7 +92,7 @@ import Testing
         #expect(old.count == 1)
         #expect(cache.each { $0.clear(partition) } == [1])
         _ = write(cache)
-        let copy = try TestCache(loops: 1, isReplicated: true)
+        let copy = try TestCache(loops: 1)
         _ = try read(into: copy)
         let target = copy.directory.shards[0]
         let isTaken = target.loop.wait {
@@ -105,11 +105,11 @@ import Testing
     /// The clock was ahead of the wall, as it is after many stamps in one millisecond.
     @Test func whatIsWrittenAfterwardsIsNewer() throws {
         defer { try? FileManager.default.removeItem(at: folder) }
-        let cache = try TestCache(loops: 1, isReplicated: true)
+        let cache = try TestCache(loops: 1)
         _ = cache.each { $0.keyspace.merge(time: ($0.now + 400) << 16) }
         cache.put("key", "old")
         _ = write(cache)
-        let copy = try TestCache(loops: 1, isReplicated: true)
+        let copy = try TestCache(loops: 1)
         _ = try read(into: copy)
         let before = cache.each { $0.keyspace.clockReading }[0]
         let after = copy.on("key") { $0.stamp() }
@@ -118,11 +118,11 @@ import Testing
 
     @Test func whatHasExpiredOrComesFromTheFutureStaysOut() throws {
         defer { try? FileManager.default.removeItem(at: folder) }
-        let cache = try TestCache(loops: 1, isReplicated: true)
+        let cache = try TestCache(loops: 1)
         cache.put("short", "value", ttl: 30)
         cache.put("long", "value", ttl: 600_000)
         _ = write(cache)
-        let copy = try TestCache(loops: 1, isReplicated: true)
+        let copy = try TestCache(loops: 1)
         #expect(Deadline.waitUntil { cache.get("short") == nil })
         let loading = try read(into: copy)
         #expect(loading.tally.entries == 1 && loading.tally.expired == 1 && copy.get("long") == "value")
@@ -147,10 +147,10 @@ import Testing
 
     @Test func aSmallerBudgetTakesWhatFits() throws {
         defer { try? FileManager.default.removeItem(at: folder) }
-        let cache = try TestCache(loops: 4, memory: 128 << 20, isReplicated: true)
+        let cache = try TestCache(loops: 4, memory: 128 << 20)
         for number in 0..<3_000 { cache.put("key \(number)", String(repeating: "x", count: 10_000)) }
         _ = write(cache)
-        let copy = try TestCache(loops: 4, memory: 24 << 20, isReplicated: true)
+        let copy = try TestCache(loops: 4, memory: 24 << 20)
         let loading = try read(into: copy)
         #expect(loading.tally.entries > 800 && loading.tally.entries + loading.tally.unfitting == 3_000)
         #expect(copy.account.used <= copy.account.limit)
@@ -161,25 +161,25 @@ import Testing
 
     @Test func whoWentOnAfterwardsHasOvertakenContents() throws {
         defer { try? FileManager.default.removeItem(at: folder) }
-        let cache = try TestCache(loops: 1, isReplicated: true)
+        let cache = try TestCache(loops: 1)
         cache.put("key", "value")
         for (isLast, former, isOvertaken) in [(true, 5, false), (true, 6, true), (false, 5, true)] {
             _ = write(cache, isLast: isLast)
             let loading = try read(
-                into: try TestCache(loops: 1, isReplicated: true), formerBoot: BootID(rawValue: UInt64(former)))
+                into: try TestCache(loops: 1), formerBoot: BootID(rawValue: UInt64(former)))
             #expect(loading.standings.values.map(\.isOvertaken) == [isOvertaken])
         }
     }
 
     @Test func damageCostsNoMoreThanItsBlocks() throws {
         defer { try? FileManager.default.removeItem(at: folder) }
-        let cache = try TestCache(loops: 1, isReplicated: true)
+        let cache = try TestCache(loops: 1)
         for number in 0..<5_000 { cache.put("key \(number)", "value") }
         _ = write(cache)
         var bytes = try Data(contentsOf: URL(fileURLWithPath: path))
         for index in stride(from: 10_000, to: bytes.count, by: bytes.count / 4) { bytes[index] ^= 0xff }
         try bytes.write(to: URL(fileURLWithPath: path))
-        let copy = try TestCache(loops: 1, isReplicated: true)
+        let copy = try TestCache(loops: 1)
         let loading = try read(into: copy)
         #expect(!loading.isWhole && loading.damagedBytes > 0)
         #expect((4_900..<5_000).contains(loading.tally.entries))
@@ -187,14 +187,14 @@ import Testing
 
     @Test func anotherClustersKeysAreNotTaken() throws {
         defer { try? FileManager.default.removeItem(at: folder) }
-        let cache = try TestCache(loops: 1, isReplicated: true)
+        let cache = try TestCache(loops: 1)
         _ = write(cache, seed: PlacementSeed(rawValue: 8))
         #expect(throws: SnapshotLoading.Fault.ofAnotherCluster) { try read(into: cache) }
     }
 
     @Test func whatCannotBeWrittenLeavesTheLastSnapshot() throws {
         defer { try? FileManager.default.removeItem(at: folder) }
-        let cache = try TestCache(loops: 1, isReplicated: true)
+        let cache = try TestCache(loops: 1)
         cache.put("key", "value")
         _ = write(cache)
         let before = try Data(contentsOf: URL(fileURLWithPath: path))
@@ -207,7 +207,7 @@ import Testing
 
     @Test func aRunThatIsCancelledLeavesNothing() throws {
         defer { try? FileManager.default.removeItem(at: folder) }
-        let cache = try TestCache(loops: 4, isReplicated: true)
+        let cache = try TestCache(loops: 4)
         for number in 0..<5_000 { cache.put("key \(number)", Self.text(number)) }
         guard case .cancelled = write(cache, then: { $0.cancel() }) else {
             return #expect(Bool(false), "it was not cancelled")

@@ -34,7 +34,7 @@ final class FuzzEntries: FuzzSubject {
         let partition = PartitionID(of: Self.key.span, seed: PlacementSeed(rawValue: 7))
         let settings = CacheTable.Settings(
             loop: Int(partition.rawValue), loopCount: PartitionID.count, seed: 7, secret: HashSecret(using: &random),
-            reservation: 1 << 30, policy: .evict, isReplicated: true)
+            reservation: 1 << 30, policy: .evict)
         table = try CacheTable(settings, account: MemoryAccount(budget: 64 << 20, shards: 1))
         let element = [UInt8](repeating: 1, count: 400)
         for _ in 0..<3 { tree.append(element.span) }

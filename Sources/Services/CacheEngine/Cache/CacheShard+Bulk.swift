@@ -5,12 +5,8 @@ import Reactor
 extension CacheShard {
     /// The partitions of this shard are so far apart.
     private var partitionStride: Int { box.contents.table.settings.loopCount }
-    private static let stepVisits = 4_096
+    /// Entries that one step looks at, unless a single partition has more. An empty partition counts as two.
     private static let stepEntries = 512
-    /// Partitions of which a step of a removal may find nothing to remove.
-    private static let stepPartitions = 256
-    /// Passing over so many entries counts as one such partition.
-    private static let entriesPerVisit = 16
 
     /// Removes every entry that is there now and calls `completion`, on this loop, when their memory is free. From this
     /// call on nobody sees them, nor can bring them back by changing one. Entries written meanwhile stay.
@@ -21,7 +17,7 @@ extension CacheShard {
         if database ?? .zero == .zero { voidLeases(prefix: []) }
         let version = stamp()
         box.contents.table.voidAll(of: database, before: version)
-        clear(database, before: version, partition: loop.index, from: .start, completion: completion)
+        clear(database, before: version, from: loop.index, completion: completion)
     }
 
     /// Removes all that a partition holds, which no copy may bring back, and says how many entries that were. Its
@@ -29,56 +25,25 @@ extension CacheShard {
     package func clear(_ partition: PartitionID, of database: DatabaseID? = nil) -> Int {
         if database ?? .zero == .zero { voidLeases(of: partition) }
         let count = box.contents.table.entries(in: partition)
-        _ = box.contents.table.clear(partition, of: database, before: stamp(), visits: .max)
+        box.contents.table.clear(partition, of: database, before: stamp())
         return count
     }
 
     /// Goes on with a removal, partition by partition.
     private func clear(
-        _ database: DatabaseID?, before version: Version, partition: Int, from cursor: ScanCursor,
-        completion: @escaping @Sendable () -> Void
+        _ database: DatabaseID?, before version: Version, from first: Int, completion: @escaping @Sendable () -> Void
     ) {
-        var (partition, cursor, partitionsLeft) = (partition, cursor, Self.stepPartitions)
-        let enough = box.contents.table.entries - Self.stepEntries
-        while partition < PartitionID.count {
-            guard partitionsLeft > 0, box.contents.table.entries > enough else {
-                let (partition, cursor) = (partition, cursor)
-                return tellLater {
-                    $0.clear(database, before: version, partition: partition, from: cursor, completion: completion)
-                }
+        var left = Self.stepEntries
+        for partition in stride(from: first, to: PartitionID.count, by: partitionStride) {
+            guard left > 0 else {
+                return tellLater { $0.clear(database, before: version, from: partition, completion: completion) }
             }
-            partitionsLeft -= 1
             let id = PartitionID(rawValue: UInt16(partition))
-            let next = box.contents.table.clear(
-                id, of: database, before: version, from: cursor, visits: Self.stepEntries)
-            // Entries of other databases take time to pass over, though nothing is removed.
-            if database != nil {
-                partitionsLeft -= min(box.contents.table.collected.count, Self.stepEntries) / Self.entriesPerVisit
-            }
+            left -= max(2, box.contents.table.entries(in: id))
+            box.contents.table.clear(id, of: database, before: version)
             settleUpkeep()
-            if next == nil { partition += partitionStride }
-            cursor = next ?? .start
         }
         completion()
-    }
-
-    /// Removes every entry of database 0 whose key begins with `prefix` and calls `completion`, on this loop. One that
-    /// is written meanwhile may go or stay.
-    package func removeAll(prefix: [UInt8], completion: @escaping @Sendable () -> Void) {
-        voidLeases(prefix: prefix)
-        remove(prefix: prefix, from: .start, completion: completion)
-    }
-
-    private func remove(prefix: [UInt8], from cursor: ScanCursor, completion: @escaping @Sendable () -> Void) {
-        var keys: [[UInt8]] = []
-        let limits = ScanLimits(entries: Self.stepEntries, visits: Self.stepVisits)
-        let next = scan(from: cursor, limits: limits) { entry in
-            if entry.key.hasPrefix(prefix) { keys.append(entry.key.indices.map { entry.key[$0] }) }
-        }
-        for key in keys { _ = remove(key.span) }
-        settleUpkeep()
-        guard let next else { return completion() }
-        tellLater { $0.remove(prefix: prefix, from: next, completion: completion) }
     }
 }
 

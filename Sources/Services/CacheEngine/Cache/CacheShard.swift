@@ -220,7 +220,6 @@ extension CacheShard {
 
     /// A step of upkeep is over.
     func settleUpkeep() {
-        box.contents.table.settleChanges()
         if !box.contents.table.changes.isEmpty { box.upkeepWatcher?() }
     }
 

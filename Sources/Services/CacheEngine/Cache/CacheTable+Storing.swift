@@ -99,7 +99,7 @@ extension CacheTable {
             partition.digest.toggle(keyHash, version)
             partition.noteDeadline(expiresAt, instead: 0)
         }
-        if isReplicated { enlist(ref, keyHash, at: place) }
+        enlist(ref, keyHash, at: place)
         queues.append(ref, isMain: ghosts.take(key.hash) || !isOwn(place), bytes: footprint(ref), arena)
         tally(arena.record(ref), 1, at: place)
         settleKept()
@@ -141,7 +141,6 @@ extension CacheTable {
         let hash = key.indexHash
         let place = partitions.place(of: key.partition)
         partitions.change(place) { $0.index.replace(hash, ref, with: new) }
-        guard isReplicated else { return }
         let keyHash = key.sharedHash
         copies.change(place) { $0.byKeyHash.replace(PartitionCopy.indexHash(keyHash), ref, with: new) }
     }

@@ -51,35 +51,15 @@ extension CacheTable {
         clearedAt = max(clearedAt, version)
     }
 
-    /// Removes the entries of a partition that were written before `version`, from `cursor` on, and says where to go
-    /// on; nil: that was all. Entries written meanwhile are newer and stay. A replicated partition is cleared at once,
-    /// and remembers that.
-    package mutating func clear(
-        _ partition: PartitionID, of database: DatabaseID? = nil, before version: Version,
-        from cursor: ScanCursor = .start, visits: Int
-    ) -> ScanCursor? {
+    /// Removes the entries of a partition that were written before `version`, and remembers that with a tombstone.
+    package mutating func clear(_ partition: PartitionID, of database: DatabaseID? = nil, before version: Version) {
         let place = partitions.place(of: partition)
-        guard isOwn(place) else { return nil }
-        if isReplicated, let database, !partition.isDurable {
-            flush(database, in: partition, version: version)
-            return nil
-        }
-        guard !isReplicated else {
-            changes.append(
-                CacheChange(
-                    keyHash: Self.clearedHash, version: version, partition: partition, kind: .cleared,
-                    leavesMark: false))
-            if partition.isDurable { dropAll(at: place) } else { _ = clear(through: version, at: place) }
-            return nil
-        }
-        var left = visits
-        let scope = ScanScope.partitions(first: partition, last: partition)
-        let next = step(from: cursor, scope, of: database, entriesMax: visits, visits: &left)
-        for ref in collected where arena.record(ref).version < version {
-            guard database == nil || arena.record(ref).database == database else { continue }
-            drop(ref, key(arena.record(ref).key), .deleted, version)
-        }
-        return next
+        guard isOwn(place) else { return }
+        if let database, !partition.isDurable { return flush(database, in: partition, version: version) }
+        changes.append(
+            CacheChange(
+                keyHash: Self.clearedHash, version: version, partition: partition, kind: .cleared, leavesMark: false))
+        if partition.isDurable { dropAll(at: place) } else { _ = clear(through: version, at: place) }
     }
 
     /// What no request has occasion for: carries growing indexes on, sheds what is over the budget, closes up pages,
@@ -89,7 +69,7 @@ extension CacheTable {
             if partitions[upkeepPlace].index.isMoving {
                 changePartition(upkeepPlace) { $0.index.move(visits: Self.upkeepMoves) }
             }
-            if isReplicated { maintainCopy(upkeepPlace, visits: Self.upkeepMoves) }
+            maintainCopy(upkeepPlace, visits: Self.upkeepMoves)
             upkeepPlace = upkeepPlace + 1 == partitions.count ? 0 : upkeepPlace + 1
         }
         ghosts.release()

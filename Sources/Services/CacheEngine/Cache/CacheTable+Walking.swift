@@ -7,7 +7,7 @@ extension CacheTable {
     /// where to go on; nil: that was all. An entry that is there from the first step to the last is shown exactly once.
     /// Keys of one hash are shown together.
     ///
-    /// In a replicated table that is the order of the hashes that all nodes share, so any copy can go on.
+    /// The order is that of the hashes that all nodes share, so any copy can go on.
     package mutating func walk<Tags: TagLookup & ~Copyable>(
         _ partition: PartitionID, from hash: UInt32, limits: ScanLimits, now: UInt64, tags: borrowing Tags,
         _ show: (borrowing CacheEntry, UInt32) -> Bool
@@ -16,15 +16,12 @@ extension CacheTable {
         var visits = limits.visits
         collected.removeAll(keepingCapacity: true)
         let next =
-            isReplicated
-            ? copies[place].byKeyHash.collect(
-                from: UInt64(hash), into: &collected, entriesMax: limits.entries, visits: &visits)
-            : partitions[place].index.collect(
+            copies[place].byKeyHash.collect(
                 from: UInt64(hash), into: &collected, entriesMax: limits.entries, visits: &visits)
         var last: UInt32?
         for ref in collected {
             let record = arena.record(ref)
-            let hash = isReplicated ? PartitionCopy.indexHash(keyHash(record)) : key(record.key).indexHash
+            let hash = PartitionCopy.indexHash(keyHash(record))
             if let last, last != hash { return hash }
             guard isShown(record, allowStale: false, now: now, tags: tags) else { continue }
             if !show(CacheEntry(record, isStale: false), hash) { last = hash }

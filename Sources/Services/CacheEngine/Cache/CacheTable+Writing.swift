@@ -66,7 +66,7 @@ extension CacheTable {
         let current = isFresh ? stored : nil
         guard condition.holds(for: current, stored: stored) else { return .failed(current: current) }
         guard ref != 0 else {
-            if isReplicated { dropAbsent(key, version) }
+            dropAbsent(key, version)
             return .absent
         }
         if arena.record(ref).isStructure { hasTouchedStructure = true }

@@ -24,7 +24,7 @@ import Structures
 ///     CacheTable+Evacuation   moving records out of a page
 ///     CacheTable+Upkeep       expiry, clearing, maintenance
 ///     CacheTable+Databases    counting, limiting and flushing by database
-///     CacheTable+Copies       what a replicated table does besides
+///     CacheTable+Copies       tombstones and the index that all nodes share
 package struct CacheTable: ~Copyable {
     package struct Settings: Sendable {
         /// This table has the partitions that leave `loop` when divided by `loopCount`.
@@ -36,12 +36,10 @@ package struct CacheTable: ~Copyable {
         /// Addresses for the arena, at most 64 GiB; what is not used costs nothing.
         package let reservation: Int
         package let policy: Policy
-        /// Copies of its partitions are on other nodes: see `CacheTable+Copies`.
-        package let isReplicated: Bool
 
         package init(
             loop: Int = 0, loopCount: Int = 1, seed: UInt64, secret: HashSecret, reservation: Int,
-            policy: Policy = .evict, isReplicated: Bool = false
+            policy: Policy = .evict
         ) {
             self.loop = loop
             self.loopCount = loopCount
@@ -49,7 +47,6 @@ package struct CacheTable: ~Copyable {
             self.secret = secret
             self.reservation = reservation
             self.policy = policy
-            self.isReplicated = isReplicated
         }
     }
 
@@ -65,9 +62,8 @@ package struct CacheTable: ~Copyable {
     let account: MemoryAccount
     var arena: CacheArena
     let partitions: PartitionSet
-    /// Where each partition of a replicated table has what copies need; none in any other.
+    /// Each partition's state for replication.
     let copies: PartitionCopies
-    let isReplicated: Bool
     /// Evictable entries of partitions that another node reigns over: not for this one to evict or expire.
     var foreignCount = 0
     /// Places of partitions that could not take in what a copy has to.
@@ -84,7 +80,7 @@ package struct CacheTable: ~Copyable {
     /// A command has edited, stored, replaced or removed a structure since this was last reset.
     var hasTouchedStructure = false
     /// Other nodes are told of changes, so trees record theirs.
-    var keepsJournals: Bool
+    var keepsJournals = true
     /// The most that `use.trees` has been since memory was last given back.
     var treeBytesPeak = 0
     package internal(set) var changes = ChangeLog()
@@ -112,9 +108,7 @@ package struct CacheTable: ~Copyable {
         self.account = account
         arena = try CacheArena(reserving: settings.reservation)
         partitions = PartitionSet(loop: settings.loop, loopCount: settings.loopCount)
-        isReplicated = settings.isReplicated
-        keepsJournals = isReplicated
-        copies = PartitionCopies(count: isReplicated ? partitions.count : 0)
+        copies = PartitionCopies(count: partitions.count)
         for place in 0..<copies.count where partitions.isDurable(place) {
             copies.change(place) { $0.isPrimary = false }
         }
@@ -165,12 +159,6 @@ package struct CacheTable: ~Copyable {
     /// The shell has read `changes`.
     package mutating func clearChanges() {
         changes.clear()
-    }
-
-    /// The end of a command: unless they are to be taken, nobody reads its changes.
-    @inline(__always)
-    mutating func settleChanges() {
-        if !isReplicated { changes.clear() }
     }
 
     // MARK: Shared by the parts
@@ -228,7 +216,7 @@ package struct CacheTable: ~Copyable {
     mutating func drop(_ ref: UInt32, _ key: borrowing CacheKey, _ cause: CacheChange.Kind, _ version: Version) {
         let place = partitions.place(of: key.partition)
         let keyHash = key.sharedHash
-        let leavesMark = isReplicated && leavesMark(cause, at: place)
+        let leavesMark = leavesMark(cause, at: place)
         changes.append(
             CacheChange(
                 keyHash: keyHash, version: version, partition: key.partition, kind: cause, leavesMark: leavesMark))
@@ -252,7 +240,7 @@ package struct CacheTable: ~Copyable {
             partition.index.remove(hash, ref)
             partition.latestGone = max(partition.latestGone, record.version.time)
         }
-        if isReplicated { delist(ref, keyHash, at: place) }
+        delist(ref, keyHash, at: place)
         queues.remove(ref, bytes: footprint(ref), arena)
         discard(ref)
     }

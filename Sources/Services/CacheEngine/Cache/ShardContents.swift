@@ -78,7 +78,6 @@ struct ShardContents: ~Copyable {
         _ key: Span<UInt8>, _ value: CacheValue, _ metadata: CacheMetadata, condition: CacheCondition,
         keepsDeadlines: Bool = false, now: UInt64
     ) throws(CacheFault) -> PutOutcome {
-        defer { table.settleChanges() }
         if metadata.kind != .bytes { waitingRoom?.noteChange(of: key) }
         return try table.put(
             table.key(key), value, metadata, condition: condition, keepsDeadlines: keepsDeadlines, now: now,
@@ -86,19 +85,16 @@ struct ShardContents: ~Copyable {
     }
 
     mutating func putPlain(_ key: Span<UInt8>, _ value: CacheValue, now: UInt64) throws(CacheFault) {
-        defer { table.settleChanges() }
         try table.putPlain(table.key(key), value, now: now, version: clock.stamp(now: now), tags: tags)
     }
 
     mutating func touch(_ key: Span<UInt8>, _ deadlines: Deadlines, now: UInt64) throws(CacheFault) -> Bool {
-        defer { table.settleChanges() }
         return try table.touch(table.key(key), deadlines, now: now, version: clock.stamp(now: now), tags: tags)
     }
 
     mutating func increment(
         _ key: Span<UInt8>, by amount: Int64, deadlines: Deadlines, now: UInt64
     ) throws(CacheFault) -> Int64 {
-        defer { table.settleChanges() }
         return try table.increment(
             table.key(key), by: amount, deadlines: deadlines, now: now, version: clock.stamp(now: now), tags: tags)
     }
@@ -106,7 +102,6 @@ struct ShardContents: ~Copyable {
     mutating func overwrite(
         _ key: Span<UInt8>, from offset: Int, with bytes: Span<UInt8>, now: UInt64
     ) throws(CacheFault) -> Int {
-        defer { table.settleChanges() }
         return try table.overwrite(
             table.key(key), from: offset, with: bytes, now: now, version: clock.stamp(now: now), tags: tags)
     }
@@ -114,7 +109,6 @@ struct ShardContents: ~Copyable {
     mutating func edit(
         _ key: Span<UInt8>, _ kind: ValueKind, growth: Int, now: UInt64, _ body: (inout Elements) -> Void
     ) throws(CacheFault) -> Bool {
-        defer { table.settleChanges() }
         var hasGrown = false
         let version = clock.stamp(now: now)
         let isChanged = try table.edit(table.key(key), kind, growth: growth, now: now, version: version, tags: tags) {
@@ -129,7 +123,6 @@ struct ShardContents: ~Copyable {
     }
 
     mutating func remove(_ key: Span<UInt8>, condition: CacheCondition, now: UInt64) -> RemoveOutcome {
-        defer { table.settleChanges() }
         waitingRoom?.noteChange(of: key)
         let outcome = table.remove(
             table.key(key), condition: condition, now: now, version: clock.stamp(now: now), tags: tags)

@@ -1,6 +1,6 @@
 import Cluster
 
-/// What a replicated table does besides.
+/// A table's part in replication.
 ///
 /// Its entries have a second index by the hash that all nodes share (`PartitionCopy`), deletes leave marks, and what
 /// changed stays in `changes` until it is taken. Where another node reigns, nothing ends but by that node's word: such
@@ -11,13 +11,12 @@ import Cluster
 extension CacheTable {
     /// Whether this node says what ends in the partition at `place`.
     @inline(__always)
-    func isOwn(_ place: Int) -> Bool { !isReplicated || copies[place].isPrimary }
+    func isOwn(_ place: Int) -> Bool { copies[place].isPrimary }
 
     func isOwn(_ partition: PartitionID) -> Bool { isOwn(partitions.place(of: partition)) }
 
     /// Whether the key was deleted later than `version`, as far as marks say: for deletes that other nodes have made.
     func isDeleted(_ key: Span<UInt8>, since version: Version) -> Bool {
-        guard isReplicated else { return false }
         let key = self.key(key)
         return copies[partitions.place(of: key.partition)].marks.version(of: key.sharedHash).map { $0 > version }
             ?? false
@@ -25,7 +24,6 @@ extension CacheTable {
 
     /// - Parameter leavesMarks: of what is evicted, expired or invalidated from now on.
     mutating func setReign(at place: Int, isPrimary: Bool, leavesMarks: Bool) {
-        precondition(isReplicated, "a reign over what is not replicated")
         if copies[place].isPrimary != isPrimary {
             foreignCount += isPrimary ? -evictableEntries(at: place) : evictableEntries(at: place)
         }

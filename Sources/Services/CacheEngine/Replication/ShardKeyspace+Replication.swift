@@ -3,11 +3,6 @@ import Reactor
 
 /// A shard whose partitions have copies on other nodes.
 extension ShardKeyspace: ReplicaShard {
-    package var isReplicated: Bool {
-        loop.assertInLoop()
-        return box.contents.table.isReplicated
-    }
-
     /// What the replica of one of this loop's partitions works on.
     package func store(of partition: PartitionID) -> PartitionStore {
         loop.assertInLoop()

@@ -23,8 +23,7 @@ extension CacheTable {
                 if last != hash, last != nil { return ScanCursor(partition: Int(id.rawValue), hash: hash) }
                 last = hash
             }
-            let isOnlyExpired = isReplicated && record.isGone(now)
-            guard isOnlyExpired || isShown(record, allowStale: true, now: now, tags: tags) else { continue }
+            guard record.isGone(now) || isShown(record, allowStale: true, now: now, tags: tags) else { continue }
             if let tree = CacheEntry(record, isStale: false).inParts {
                 trees.append((record.version, tree))
             } else {
@@ -41,7 +40,6 @@ extension CacheTable {
     /// That the partition was cleared is a mark as well. It stands for itself under its key hash, so the mark of a key
     /// that has the same one is left out.
     func writeMarks(at place: Int, from start: UInt64, to things: inout SnapshotThings) -> UInt64? {
-        guard isReplicated else { return nil }
         let cleared = copies[place].clearedThrough
         if start == 0, cleared != .zero { things.append(cleared, mark: Self.clearedHash) }
         guard copies[place].marks.count > 0 else { return nil }
@@ -87,14 +85,12 @@ extension CacheTable {
         guard key.partition == partitions.id(at: place) else { return .foreign }
         let deadlines = parts.deadlines
         if deadlines.expiresAt != 0, now >= max(deadlines.expiresAt, deadlines.staleUntil) {
-            if isReplicated { _ = leaveMark(key.sharedHash, version, at: place) }
+            _ = leaveMark(key.sharedHash, version, at: place)
             return .expired
         }
-        if isReplicated {
-            let flushed = flushedThrough(key.database, at: place)
-            let mark = copies[place].marks.version(of: key.sharedHash) ?? .zero
-            guard version > max(mark, flushed, copies[place].clearedThrough) else { return .outdone }
-        }
+        let flushed = flushedThrough(key.database, at: place)
+        let mark = copies[place].marks.version(of: key.sharedHash) ?? .zero
+        guard version > max(mark, flushed, copies[place].clearedThrough) else { return .outdone }
         let ref = locate(key)
         guard ref == 0 || arena.record(ref).version < version else { return .outdone }
         let bytes = CacheArena.pageCost + (elements?.footprint ?? entry.count)
@@ -119,7 +115,6 @@ extension CacheTable {
 
     mutating func restore(mark keyHash: UInt64, _ version: Version, at place: Int, now: UInt64) -> Restored {
         guard version.milliseconds <= now + HybridClock.aheadMax else { return .ahead }
-        guard isReplicated else { return .foreign }
         let isNew =
             keyHash == Self.clearedHash
             ? clear(through: version, at: place) : leaveMark(keyHash, version, at: place)
