@@ -16,7 +16,7 @@ enum BreakerHandlers {
     static let acquire: Handler = { service, exchange, body in
         guard let name = BreakerName.read(exchange) else { return }
         guard body.isEmpty || exchange.readJSON(body, { _ in true }) != nil else { return }
-        answer(exchange, LoopBreakers.of(service.loop).acquire(name).span)
+        exchange.answer(json: LoopBreakers.of(service.loop).acquire(name).span)
     }
 
     /// `POST /v1/breakers/{name}/report`
@@ -37,7 +37,7 @@ enum BreakerHandlers {
                 json.member("retryAfter", DurationText.render(.milliseconds(Int64(wait))))
             }
         }
-        answer(exchange, json.span)
+        exchange.answer(json: json.span)
     }
 
     /// Whoever reports: by its own name, else by its token and address.
@@ -58,17 +58,13 @@ enum BreakerHandlers {
         }
         var json = JSONWriter(capacity: 1_024)
         BreakerDocument(breaker, service.loop).write(to: &json)
-        answer(exchange, json.span)
+        exchange.answer(json: json.span)
     }
 
     /// `GET /v1/breakers/stream`
     static let stream: Handler = { service, exchange, _ in
         let breakers = LoopBreakers.of(service.loop)
         breakers.events.answer(exchange, isDraining: service.node.isDraining, snapshot: breakers.statesText)
-    }
-
-    static func answer(_ exchange: HTTPExchange, _ json: Span<UInt8>) {
-        exchange.answer(json: json)
     }
 }
 

@@ -35,7 +35,7 @@ enum BreakerList {
                 json.null()
             }
         }
-        BreakerHandlers.answer(exchange, json.span)
+        exchange.answer(json: json.span)
     }
 
     /// The name and a keyed check of it, in hexadecimal digits.

@@ -27,7 +27,7 @@ enum OperatorHandlers {
                     BreakerDocument.write(settings, to: &json)
                 }
             }
-            BreakerHandlers.answer(exchange, json.span)
+            exchange.answer(json: json.span)
         }
     }
 
@@ -58,7 +58,7 @@ enum OperatorHandlers {
                         .overloaded, "The maximum number of breakers has been reached (breakers.max).")
                 }
                 BreakerDocument(breaker, loop).write(to: &json, isNew: isNew)
-                BreakerHandlers.answer(exchange, json.span)
+                exchange.answer(json: json.span)
             }
         }
     }
@@ -97,7 +97,7 @@ enum OperatorHandlers {
 
     private static func answerStates(_ node: NodeContext, _ loop: EventLoop, _ exchange: HTTPExchange) {
         let states = BreakerRegistry.of(node).section("circuitBreakers", on: loop) ?? []
-        BreakerHandlers.answer(exchange, states.span)
+        exchange.answer(json: states.span)
     }
 }
 

@@ -19,7 +19,7 @@ struct ActivityReport: Sendable {
             guard exchange.isAnswerable else { return }
             var json = JSONWriter()
             ActivityReport(documents: documents, missing: missing).write(to: &json)
-            MetricsHandlers.answer(exchange, json.span)
+            exchange.answer(json: json.span)
         }
     }
 

@@ -17,7 +17,7 @@ struct ErrorReport: Sendable {
             guard exchange.isAnswerable else { return }
             var json = JSONWriter()
             report.write(to: &json)
-            MetricsHandlers.answer(exchange, json.span)
+            exchange.answer(json: json.span)
         }
     }
 

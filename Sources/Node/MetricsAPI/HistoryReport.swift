@@ -20,7 +20,7 @@ struct HistoryReport: Sendable {
             guard exchange.isAnswerable else { return }
             var json = JSONWriter()
             report.write(to: &json)
-            MetricsHandlers.answer(exchange, json.span)
+            exchange.answer(json: json.span)
         }
     }
 

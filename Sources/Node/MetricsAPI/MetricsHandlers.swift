@@ -17,7 +17,7 @@ enum MetricsHandlers {
             guard exchange.isAnswerable else { return }
             var json = JSONWriter()
             json.object { $0.member("accepted", events.count) }
-            answer(exchange, json.span, status: HTTPStatus(202))
+            exchange.answer(HTTPStatus(202), json: json.span)
         }
     }
 
@@ -28,12 +28,8 @@ enum MetricsHandlers {
             guard exchange.isAnswerable else { return }
             var json = JSONWriter()
             MetricsSummary(figures, breakers: node.services.section("circuitBreakers", on: home)).write(to: &json)
-            answer(exchange, json.span)
+            exchange.answer(json: json.span)
         }
-    }
-
-    static func answer(_ exchange: HTTPExchange, _ json: Span<UInt8>, status: HTTPStatus = .ok) {
-        exchange.answer(status, json: json)
     }
 
     // MARK: Prometheus

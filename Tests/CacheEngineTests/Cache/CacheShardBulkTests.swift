@@ -1,3 +1,4 @@
+import Cluster
 import Reactor
 import TestSupport
 import Testing

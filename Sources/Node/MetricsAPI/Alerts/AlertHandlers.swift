@@ -12,7 +12,7 @@ enum AlertHandlers {
         let evaluator = AlertService.evaluator(in: LoopParts.of(service.loop).cluster.view)
         var json = JSONWriter()
         AlertDocument.write(view, evaluator: evaluator?.text, to: &json)
-        answer(exchange, json.span)
+        exchange.answer(json: json.span)
     }
 
     // MARK: Rules
@@ -22,7 +22,7 @@ enum AlertHandlers {
         guard let kept = rule(id, on: service) else { return exchange.respond(.notFound, "No rule has this id.") }
         var json = JSONWriter()
         AlertDocument.write(kept, to: &json)
-        answer(exchange, json.span)
+        exchange.answer(json: json.span)
     }
 
     /// Changes a rule, or makes one. What the body leaves out stays as it is.
@@ -88,7 +88,7 @@ enum AlertHandlers {
             json.key("next")
             json.null()
         }
-        answer(exchange, json.span)
+        exchange.answer(json: json.span)
     }
 
     static let addSilence: Handler = { service, exchange, body in
@@ -110,7 +110,7 @@ enum AlertHandlers {
                 json.member("until", time: until)
                 json.array("pending") { json in for id in pending { json.string(id.text) } }
             }
-            answer(exchange, json.span)
+            exchange.answer(json: json.span)
         }
     }
 
@@ -147,7 +147,7 @@ enum AlertHandlers {
                             }
                         }
                     }
-                    answer(exchange, json.span)
+                    exchange.answer(json: json.span)
                 }
             }
         }
@@ -161,10 +161,6 @@ enum AlertHandlers {
             if let warning { json.member("warning", warning) }
             json.array("pending") { json in for id in pending { json.string(id.text) } }
         }
-        answer(exchange, json.span)
-    }
-
-    private static func answer(_ exchange: HTTPExchange, _ json: Span<UInt8>) {
-        exchange.answer(json: json)
+        exchange.answer(json: json.span)
     }
 }

@@ -1,5 +1,6 @@
 import Host
 import Reactor
+import Web
 
 /// The open dashboards of one loop. `Metrics` writes each document once for all loops, and none while no loop has a
 /// client.
@@ -37,7 +38,7 @@ extension LiveStreams {
     static let once: APIRoute.Handler = { service, exchange, _ in
         service.loop.run { [node = service.node] in
             let text = await Metrics.of(node).liveDocument()
-            if exchange.isAnswerable { MetricsHandlers.answer(exchange, text.utf8.span) }
+            if exchange.isAnswerable { exchange.answer(json: text.utf8.span) }
         }
     }
 

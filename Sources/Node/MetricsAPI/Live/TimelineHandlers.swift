@@ -12,7 +12,7 @@ enum TimelineHandlers {
         service.loop.run { [node = service.node] in
             let json = await Metrics.of(node).plot(of: range)
             guard exchange.isAnswerable else { return }
-            MetricsHandlers.answer(exchange, json.span)
+            exchange.answer(json: json.span)
         }
     }
 }
