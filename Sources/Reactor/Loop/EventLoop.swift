@@ -43,9 +43,9 @@ package final class EventLoop: SerialExecutor, TaskExecutor, @unchecked Sendable
     /// The field line that tells HTTP clients how long an idle connection stays open.
     var keepAliveField: [UInt8] = []
     /// Connections answered outside their read callback, to be flushed at the end of this turn.
-    private var unflushed: [TCPConnection] = []
+    @safe @exclusivity(unchecked) private var unflushed: [TCPConnection] = []
     /// What is to be done before that.
-    private var endings: [() -> Void] = []
+    @safe @exclusivity(unchecked) private var endings: [() -> Void] = []
     private var lag: LoopLag?
     private var counts = LoopStatistics()
     /// What `arrivalNanoseconds` says; 0: it was not asked in this turn.
@@ -61,11 +61,11 @@ package final class EventLoop: SerialExecutor, TaskExecutor, @unchecked Sendable
     /// Every connection of the loop, for their deadlines.
     let connections = ConnectionTable()
     /// What an upper layer keeps for this loop, to be found from a call on it.
-    package var occupant: AnyObject?
+    @safe @exclusivity(unchecked) package var occupant: AnyObject?
     /// Told every 100 ms by how much (ms) the loop's own timer was late. On the loop.
     package var lagWatcher: ((_ lateness: UInt64) -> Void)?
     /// For request ids: unpredictable enough to be unique, seeded by the system.
-    private var random = LoopRandom()
+    @safe @exclusivity(unchecked) private var random = LoopRandom()
 
     /// One inbox item costs about a microsecond: so many keep a turn well under a millisecond or two.
     private static let inboxItemsPerTurnMax = 1_024

@@ -26,26 +26,26 @@ package final class Forwarder: ReplicaObserver {
     private unowned var host: (any ForwarderHost)!
     private(set) unowned var replicas: (any ReplicaService)!
     private let idHigh: UInt64
-    private var slots: RequestSlots<Request>
-    private var bytes = 0
-    var parked: [PartitionID: Queue] = [:]
+    @safe @exclusivity(unchecked) private var slots: RequestSlots<Request>
+    @safe @exclusivity(unchecked) private var bytes = 0
+    @safe @exclusivity(unchecked) var parked: [PartitionID: Queue] = [:]
     /// No queue is due before this time.
     var nextRetryAt = UInt64.max
     /// By partition: the keys of pipelined reads that are at other nodes.
-    var readsAway = [[UInt64]](repeating: [], count: PartitionID.durable.upperBound)
+    @safe @exclusivity(unchecked) var readsAway = [[UInt64]](repeating: [], count: PartitionID.durable.upperBound)
     /// Reads for congested peers. They count as executing, so nothing is parked behind them.
     var heldReads: [Request] = []
     private var bytesRead = 0
-    private var outbox = PeerOutbox(.exchange, linkForLong: .bulk)
+    @safe @exclusivity(unchecked) private var outbox = PeerOutbox(.exchange, linkForLong: .bulk)
     /// Work is finished only when the outermost call ends, because it may submit more.
-    private var endings: Deque<(work: any Work, ending: Ending)> = []
+    @safe @exclusivity(unchecked) private var endings: Deque<(work: any Work, ending: Ending)> = []
     private var isInCall = false
     private var willFlush = false
     private var isTicking = false
-    private(set) var now: UInt64 = 0
+    @safe @exclusivity(unchecked) private(set) var now: UInt64 = 0
     private var wall: UInt64 = 0
     /// When a client's change last ended without a second node known to have it. Monotonic milliseconds.
-    package private(set) var lastUnconfirmedAt: UInt64 = 0
+    @safe @exclusivity(unchecked) package private(set) var lastUnconfirmedAt: UInt64 = 0
 
     /// - Parameter firstID: random, below 2^47 in its low half, so that no answer to an earlier process matches.
     package init(loop: Int, firstID: WriteID) {

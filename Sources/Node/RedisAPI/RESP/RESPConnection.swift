@@ -21,14 +21,14 @@ final class RESPConnection: ConnectionHandler, @unchecked Sendable {
     private let table: CommandTable
     private let keyspace: ShardKeyspace
     let isAlone: Bool
-    var decoder: RESPDecoder
+    @safe @exclusivity(unchecked) var decoder: RESPDecoder
     /// What arrived and is not done with, and what it is charged.
-    private var input: [UInt8] = []
+    @safe @exclusivity(unchecked) private var input: [UInt8] = []
     var inputCharge = 0
     /// Bytes that commands are being taken from.
     private var decodingCount = 0
     var inputCount: Int { input.count + decodingCount }
-    var order = ReplyOrder()
+    @safe @exclusivity(unchecked) var order = ReplyOrder()
     /// Whether it holds any: asked several times for each command.
     var hasOrder = false
     /// Where replies go that have to wait for earlier ones. See `bufferForHeld`.
@@ -40,7 +40,7 @@ final class RESPConnection: ConnectionHandler, @unchecked Sendable {
     /// Commands about this loop's keys run at once, writes included. Set for each run of input.
     private(set) var isSolo = true
     /// By loop: what the coordinators there have to see to.
-    var primaryBatches: [PrimaryBatch?]
+    @safe @exclusivity(unchecked) var primaryBatches: [PrimaryBatch?]
     var scriptBatch: ScriptBatch?
     /// Among the replies that wait there may be one of a write.
     var hasWritesUnderWay = false
@@ -68,7 +68,7 @@ final class RESPConnection: ConnectionHandler, @unchecked Sendable {
     /// CLIENT PAUSE holds its next command back.
     var isHeld = false
     /// Against commands that trickle.
-    var arrivalWindow = ArrivalWindow()
+    @safe @exclusivity(unchecked) var arrivalWindow = ArrivalWindow()
     /// What replies that it has not read are charged.
     var replyCharge = 0
     /// What this client is pushed; nil until it subscribes or monitors.

@@ -30,13 +30,13 @@ package final class ReplicaHost: @unchecked Sendable {
         }
     }
     /// Whether the other nodes do not count this one among them: their roster lacks it, or its clock is astray.
-    package private(set) var isOutside = false
+    @safe @exclusivity(unchecked) package private(set) var isOutside = false
     /// The roster has no other node.
-    package private(set) var isAlone = false
-    package private(set) var copiesWanted = 1
+    @safe @exclusivity(unchecked) package private(set) var isAlone = false
+    @safe @exclusivity(unchecked) package private(set) var copiesWanted = 1
     /// By place: partition p is at p / L. Empty before the first view.
     var replicas: [PartitionReplica] = []
-    private(set) var reviews: [Review]
+    @safe @exclusivity(unchecked) private(set) var reviews: [Review]
     private(set) var soloCount = 0
     private let orphans = Atomic(0)
     /// See `PartitionReplica.isOrphan`. From any loop.
@@ -51,7 +51,7 @@ package final class ReplicaHost: @unchecked Sendable {
     private var timer: LoopTimer?
     private var timerAt = UInt64.max
     private var isTicking = false
-    private var deadlines: DeadlineQueue
+    @safe @exclusivity(unchecked) private var deadlines: DeadlineQueue
     private var comparisons = ComparisonQueue()
     private var isComparing = false
     // See `+Memory`.
@@ -60,27 +60,27 @@ package final class ReplicaHost: @unchecked Sendable {
 
     /// When something last came here, monotonic milliseconds.
     private(set) var ranAt: UInt64
-    private var watch: StallWatch
+    @safe @exclusivity(unchecked) private var watch: StallWatch
     /// The loop's `inputCount` at the last look for a stall.
     private var inputSeen = UInt64.max
     private var stallCount: UInt64 = 0
     private var isTrusted = false
-    private var staleWindow = StaleWindow()
+    @safe @exclusivity(unchecked) private var staleWindow = StaleWindow()
 
     /// For the observer, when the step is over.
-    var ended: [(token: WriteToken, end: WriteEnd)] = []
+    @safe @exclusivity(unchecked) var ended: [(token: WriteToken, end: WriteEnd)] = []
     var rerouted: [PartitionID] = []
     private var isTelling = false
 
-    private var outbox = PeerOutbox(.replication, linkForLong: .control)
+    @safe @exclusivity(unchecked) private var outbox = PeerOutbox(.replication, linkForLong: .control)
     private var published: [RecordMessage.Told] = []
     /// Places that have written in this turn.
-    private var dirty: [Int] = []
-    private var isDirty: [Bool]
+    @safe @exclusivity(unchecked) private var dirty: [Int] = []
+    @safe @exclusivity(unchecked) private var isDirty: [Bool]
     private var isEnding = false
     private(set) var isClosed = false
 
-    package var observer: (any ReplicaObserver)?
+    @safe @exclusivity(unchecked) package var observer: (any ReplicaObserver)?
 
     /// The state of a replica after its last review.
     struct Review {
