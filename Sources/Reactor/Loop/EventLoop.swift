@@ -190,12 +190,16 @@ extension EventLoop {
 
     private func flushConnections() {
         while !(endings.isEmpty && unflushed.isEmpty) {
-            let calls = endings
-            endings = []
+            // The arrays go back with their memory, unless their items have asked for more.
+            var (calls, connections): ([() -> Void], [TCPConnection]) = ([], [])
+            swap(&calls, &endings)
             for call in calls { call() }
-            let connections = unflushed
-            unflushed = []
+            calls.removeAll(keepingCapacity: true)
+            if endings.isEmpty { swap(&calls, &endings) }
+            swap(&connections, &unflushed)
             for connection in connections { connection.flush() }
+            connections.removeAll(keepingCapacity: true)
+            if unflushed.isEmpty { swap(&connections, &unflushed) }
         }
     }
 

@@ -48,7 +48,7 @@ package struct LinkTable: Sendable {
 
         subscript(kind: LinkKind) -> Way {
             get { kind == .control ? control : bulk }
-            set { if kind == .control { control = newValue } else { bulk = newValue } }
+            _modify { if kind == .control { yield &control } else { yield &bulk } }
         }
     }
 
@@ -198,7 +198,7 @@ extension LinkTable {
         return takeOutbox()
     }
 
-    /// The way of a frame to a node; nil: the link is down, or the peer does not know frames of this type.
+    /// The way of a frame to a node; nil: the link is down.
     package mutating func write(
         _ frame: Frame, to id: NodeID, _ kind: LinkKind, _ frameClass: FrameClass, at moment: Moment
     ) -> LinkDirective? {
