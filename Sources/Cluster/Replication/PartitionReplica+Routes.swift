@@ -62,6 +62,14 @@ extension PartitionReplica {
         return relays.isEmpty ? .wait : .forward(relays)
     }
 
+    /// The route of all reads and writes of clients, if only a review or a stall can change it.
+    package var steadyRoute: ReplicaRoute? {
+        guard !isPrimary, let primary = record?.primary.node, view.peer(primary)?.suspectSince == nil else {
+            return nil
+        }
+        return route(isRead: false)
+    }
+
     /// Those that can be asked, the heir first: complete copies, then the rest, each in the order of placement.
     private func others(than primary: NodeID) -> [NodeID] {
         let linked = view.peers.filter { $0.isLinked && $0.id != primary && $0.suspectSince == nil }

@@ -128,6 +128,9 @@ package struct PartitionReplica: Sendable {
         isOvertaken = standing?.isOvertaken ?? false
     }
 
+    /// Takes an empty array for the directives of the next step, which then allocates none.
+    package mutating func borrow(outbox spare: inout [ReplicaDirective]) { if outbox.isEmpty { swap(&outbox, &spare) } }
+
     // MARK: Inputs
 
     /// Members, their links, the roster or the placement have changed.

@@ -104,7 +104,7 @@ package struct RecentWrites: Sendable {
     package mutating func forget(before time: UInt64) {
         guard let first = heads.first, first.arrivedAt < time else { return }
         while let oldest = heads.first, oldest.arrivedAt < time { removeFirst() }
-        if heads.count * 8 < slots.count { rebuild() }
+        if heads.count * 8 < slots.count { shrink() }
     }
 
     /// The oldest first.
@@ -173,18 +173,24 @@ package struct RecentWrites: Sendable {
         slots[free] = 0
     }
 
-    /// Takes as much memory as the marks that there are need.
-    private mutating func rebuild() {
+    /// Gives back the memory that the remaining marks don't need.
+    private mutating func shrink() {
         heads = Deque(heads.lazy.map { $0 })
         outcomes = Deque(outcomes.lazy.map { $0 })
         outcomeRoom = outcomes.count
+        rebuild()
+    }
+
+    private mutating func rebuild() {
         slots = []
         guard !heads.isEmpty else { return }
         var size = 8
         while heads.count * 2 > size { size *= 2 }
         slots = Array(repeating: 0, count: size)
-        for place in heads.indices {
-            if let slot = slot(of: heads[place].id) { slots[slot] = number(place) }
+        for place in 0..<heads.count {
+            var slot = home(heads[place].id)
+            while slots[slot] != 0 { slot = (slot + 1) & (size - 1) }
+            slots[slot] = number(place)
         }
     }
 }

@@ -100,6 +100,12 @@ package struct ArgumentList: Sendable {
 
     package var count: Int { slots.count }
 
+    /// Forgets the words, and says whether their memory is small enough to keep.
+    package mutating func recycle(footprintMax: Int) -> Bool {
+        removeAll()
+        return footprint <= footprintMax
+    }
+
     /// What keeping it costs, apart from its blobs, which are charged on their own.
     package var footprint: Int { bytes.capacity + slots.capacity * MemoryLayout<ArgumentSlot>.stride }
 

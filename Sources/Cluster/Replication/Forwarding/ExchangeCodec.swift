@@ -103,7 +103,7 @@ package enum ExchangeCodec {
     package static func decode(_ payload: Span<UInt8>) throws(WireFault) -> [ExchangeMessage] {
         var reader = WireReader(payload)
         var messages: [ExchangeMessage] = []
-        messages.reserveCapacity(8)
+        messages.reserveCapacity(min(payload.count / 24 + 1, 32))
         while reader.remaining > 0 {
             let start = payload.count - reader.remaining
             let kind = try reader.word(Kind.self)

@@ -56,7 +56,7 @@ extension Work {
 
 package struct WorkTraits {
     /// It may change entries, so its answer waits for copies and is remembered for retries.
-    let isChange: Bool
+    package let isChange: Bool
     /// About the memory that it holds.
     let byteCount: Int
     /// The hash of its only key, if its client pipelines requests.

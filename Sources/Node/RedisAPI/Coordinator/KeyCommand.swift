@@ -20,11 +20,12 @@ protocol CommandAsker: AnyObject, Sendable {
 /// One short command about one key, which most are. It is encoded like a `CommandWork` of one command, but is reused,
 /// along with the memory for its words.
 final class KeyCommand: Work {
-    private unowned let pool: CommandPool
+    /// A cycle, but the pool lasts as long as its loop.
+    private let pool: CommandPool
     fileprivate var words = ArgumentList()
     /// Its row in the command table.
-    fileprivate var place = 0
-    fileprivate var partition = PartitionID(rawValue: 0)
+    private var place = 0
+    private var partition = PartitionID(rawValue: 0)
     /// Nil for a peer's command.
     fileprivate var client: (asker: any CommandAsker, tag: Int, version: RESPVersion)?
     /// The reply to a client's read that ran here. It is not encoded, so that a long value is not copied.
@@ -32,14 +33,12 @@ final class KeyCommand: Work {
 
     fileprivate init(_ pool: CommandPool) { self.pool = pool }
 
-    private var isChange: Bool { !pool.table.plans[place].has(.readonly) }
+    private(set) var traits = WorkTraits(isChange: false, byteCount: 0)
 
-    var traits: WorkTraits {
-        let list = words
-        let arguments = list.arguments
-        return WorkTraits(
-            isChange: isChange, byteCount: arguments.byteCount,
-            orderedKey: client == nil ? nil : CommandWork.orderedKey(arguments))
+    fileprivate func prepare(_ place: Int, _ partition: PartitionID, byteCount: Int, orderedKey: UInt64?) {
+        (self.place, self.partition) = (place, partition)
+        traits = WorkTraits(
+            isChange: !pool.table.plans[place].has(.readonly), byteCount: byteCount, orderedKey: orderedKey)
     }
 
     var isHeavy: Bool { pool.table.commands[place].isHeavy }
@@ -71,7 +70,7 @@ final class KeyCommand: Work {
     func run(as number: ForwardNumber) {
         let (pool, list) = (pool, words)
         let arguments = list.arguments
-        let isChange = isChange
+        let isChange = traits.isChange
         // SET makes no structure, so it needs the gate only if it may replace one.
         let skipsGate = pool.table.plans[place].kind == .set && !pool.account.hasHeldStructures
         guard !isChange || skipsGate else { return runChange(as: number, arguments) }
@@ -150,7 +149,7 @@ final class CommandPool: CommandDecoder {
     ) {
         let command = spare.popLast() ?? KeyCommand(self)
         command.words.append(contentsOf: arguments)
-        (command.place, command.partition) = (place, partition)
+        command.prepare(place, partition, byteCount: arguments.byteCount, orderedKey: CommandWork.orderedKey(arguments))
         command.client = (asker, tag, version)
         forwarder.submit(partition, isRead: isRead, time: node.live.requestTime, command)
     }
@@ -163,7 +162,7 @@ final class CommandPool: CommandDecoder {
             giveBack(command)
             return nil
         }
-        (command.place, command.partition) = (place, partition)
+        command.prepare(place, partition, byteCount: bytes.count, orderedKey: nil)
         return command
     }
 
@@ -194,8 +193,7 @@ final class CommandPool: CommandDecoder {
     }
 
     fileprivate func giveBack(_ command: KeyCommand) {
-        guard spare.count < Self.spareMax, command.words.footprint <= Self.spareFootprintMax else { return }
-        command.words.removeAll()
+        guard spare.count < Self.spareMax, command.words.recycle(footprintMax: Self.spareFootprintMax) else { return }
         command.client = nil
         spare.append(command)
     }

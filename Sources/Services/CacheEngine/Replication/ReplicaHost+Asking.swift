@@ -17,8 +17,11 @@ extension ReplicaHost {
     package func route(_ partition: PartitionID, isRead: Bool, hops: Int = 0) -> ReplicaRoute {
         guard !partition.isDurable else { return groups[partition]?.route(hops: hops) ?? .wait }
         lookForStallAfterInput()
+        let place = place(of: partition)
+        if isRead, reviews[place].isServing { return .execute }
+        if hops == 0, let route = reviews[place].steadyRoute { return route }
         guard !replicas.isEmpty else { return .wait }
-        return ask(place(of: partition)) { $0.route(isRead: isRead, hops: hops) }
+        return ask(place) { $0.route(isRead: isRead, hops: hops) }
     }
 
     /// What is known of a request that may have been done before.

@@ -37,6 +37,9 @@ package final class ReplicaHost: @unchecked Sendable {
     /// By place: partition p is at p / L. Empty before the first view.
     var replicas: [PartitionReplica] = []
     @safe @exclusivity(unchecked) private(set) var reviews: [Review]
+    @safe @exclusivity(unchecked) private var stores: [any ReplicaStore] = []
+    /// Memory for the directives of the next step.
+    @safe @exclusivity(unchecked) private var spareDirectives: [ReplicaDirective] = []
     private(set) var soloCount = 0
     private let orphans = Atomic(0)
     /// See `PartitionReplica.isOrphan`. From any loop.
@@ -89,6 +92,7 @@ package final class ReplicaHost: @unchecked Sendable {
         var isSolo = false
         var grant = StructureGrant()
         var isOrphan = false
+        var steadyRoute: ReplicaRoute?
         var compared = PartitionReplica.Compared()
     }
 
@@ -185,6 +189,7 @@ extension ReplicaHost {
                 partition: partition, own: own, view: view.view(of: partition), settings: settings,
                 standing: standings[partition], at: moment)
         }
+        stores = replicas.indices.map { shard.store(of: partition(at: $0)) }
         standings = [:]
         if isTrusted { trust() }
     }
@@ -292,8 +297,10 @@ extension ReplicaHost {
         // What was evicted to make room for something: copies are to hear of it before they are compared with.
         commitDrops()
         let partition = partition(at: place)
-        let step = run(body, on: &replicas[place])
-        for directive in step.directives { perform(directive, of: partition) }
+        var step = run(body, on: &replicas[place], &stores[place])
+        perform(step.directives.span, of: partition)
+        step.directives.removeAll(keepingCapacity: true)
+        swap(&step.directives, &spareDirectives)
         deadlines.set(place, at: step.deadline)
         if step.hasReviewed { noteReview(at: place) }
         if step.hasReviewed || step.deadline < timerAt { setTimer(now: ranAt) }
@@ -302,9 +309,9 @@ extension ReplicaHost {
     /// Works on the replica in place: each look at one in the array would copy it.
     private func run(
         _ body: (inout PartitionReplica, inout any ReplicaStore, Moment) -> [ReplicaDirective],
-        on replica: inout PartitionReplica
+        on replica: inout PartitionReplica, _ store: inout any ReplicaStore
     ) -> (directives: [ReplicaDirective], deadline: UInt64, hasReviewed: Bool) {
-        var store: any ReplicaStore = shard.store(of: replica.partition)
+        replica.borrow(outbox: &spareDirectives)
         let revision = replica.revision
         replica.busy = comparisons.busy
         let directives = body(&replica, &store, moment)
@@ -317,7 +324,7 @@ extension ReplicaHost {
         let after = ask(place) {
             Review(
                 isServing: $0.isServing, leavesMarks: $0.dropsLeaveMarks, isSolo: $0.isSolo, grant: $0.structureGrant,
-                isOrphan: $0.isOrphan, compared: $0.compared)
+                isOrphan: $0.isOrphan, steadyRoute: $0.steadyRoute, compared: $0.compared)
         }
         reviews[place] = after
         if (before.isServing, before.leavesMarks) != (after.isServing, after.leavesMarks) {
@@ -344,23 +351,25 @@ extension ReplicaHost {
         isComparing = false
     }
 
-    private func perform(_ directive: ReplicaDirective, of partition: PartitionID) {
-        switch directive {
-        case .send(let message, let peer, let kind):
-            ReplicationCodec.append(message, to: peer, over: kind, in: &outbox)
-            endTurn()
-        case .publish(let record):
-            published.append(.init(partition: partition, record: record))
-            endTurn()
-        case .routeChanged:
-            rerouted.append(partition)
-            guard let durable = partition.group?.durable.partition, let group = groups[durable] else { return }
-            rerouted.append(durable)
-            group.advanceAtEndOfTurn()
-        case .release(let token, let copies): ended.append((token, .held(copies: copies)))
-        case .refuse(let token, let refusal): ended.append((token, .refused(refusal)))
-        case .merge(let time): shard.merge(time: time)
-        case .dropped: break
+    private func perform(_ directives: Span<ReplicaDirective>, of partition: PartitionID) {
+        for index in directives.indices {
+            switch directives[index] {
+            case .send(let message, let peer, let kind):
+                ReplicationCodec.append(message, to: peer, over: kind, in: &outbox)
+                endTurn()
+            case .publish(let record):
+                published.append(.init(partition: partition, record: record))
+                endTurn()
+            case .routeChanged:
+                rerouted.append(partition)
+                guard let durable = partition.group?.durable.partition, let group = groups[durable] else { continue }
+                rerouted.append(durable)
+                group.advanceAtEndOfTurn()
+            case .release(let token, let copies): ended.append((token, .held(copies: copies)))
+            case .refuse(let token, let refusal): ended.append((token, .refused(refusal)))
+            case .merge(let time): shard.merge(time: time)
+            case .dropped: break
+            }
         }
     }
 
@@ -369,9 +378,12 @@ extension ReplicaHost {
         guard !isTelling else { return }
         isTelling = true
         while !ended.isEmpty || !rerouted.isEmpty {
-            let (ended, rerouted) = (ended, rerouted)
+            var ended = ended
+            let rerouted = rerouted
             (self.ended, self.rerouted) = ([], [])
             for (token, end) in ended { observer?.ended(token, end) }
+            ended.removeAll(keepingCapacity: true)
+            if self.ended.isEmpty { swap(&ended, &self.ended) }
             if !rerouted.isEmpty { observer?.routesChanged(rerouted) }
         }
         isTelling = false
