@@ -105,8 +105,9 @@ extension Span<UInt8> {
     }
 
     func isEqualIgnoringCase(to text: String) -> Bool {
-        guard count == text.utf8.count else { return false }
-        for (index, byte) in text.utf8.enumerated() where self[index] | 0x20 != byte | 0x20 { return false }
+        let letters = text.utf8.span
+        guard count == letters.count else { return false }
+        for index in indices where self[index] | 0x20 != letters[index] | 0x20 { return false }
         return true
     }
 }

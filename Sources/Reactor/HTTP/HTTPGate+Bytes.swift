@@ -55,23 +55,18 @@ extension Span<UInt8> {
         return start + length
     }
 
-    func equalsIgnoringCase(_ text: String) -> Bool {
-        count == text.utf8.count && hasPrefixIgnoringCase(text)
+    func equalsIgnoringCase(_ text: StaticString) -> Bool {
+        count == text.utf8CodeUnitCount && hasPrefixIgnoringCase(text)
     }
 
-    func hasPrefixIgnoringCase(_ text: String) -> Bool {
-        guard count >= text.utf8.count else { return false }
-        var index = 0
-        for byte in text.utf8 {
-            guard self[index].folded == byte.folded else { return false }
-            index += 1
-        }
-        return true
+    func hasPrefixIgnoringCase(_ text: StaticString) -> Bool {
+        let letters = unsafe Span(_unsafeStart: text.utf8Start, count: text.utf8CodeUnitCount)
+        return extracting(first: letters.count).equalsIgnoringCase(letters)
     }
 
     func equalsIgnoringCase(_ other: Span<UInt8>) -> Bool {
         guard count == other.count else { return false }
-        for index in indices where self[index].folded != other[index].folded {
+        for index in indices where self[index] != other[index] && self[index].folded != other[index].folded {
             return false
         }
         return true

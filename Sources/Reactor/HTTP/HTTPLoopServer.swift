@@ -1,3 +1,5 @@
+import DequeModule
+
 /// One loop's part of an HTTP server: its listener, its service, and how many connections it has. Used on its loop.
 final class HTTPLoopServer: @unchecked Sendable {
     // Used on its loop only; other threads at most carry the reference back to it.
@@ -27,6 +29,9 @@ final class HTTPLoopServer: @unchecked Sendable {
     /// The exchange that is taken and given back all the time, and others.
     private var spareExchange: HTTPExchange?
     private var freeExchanges: [HTTPExchange] = []
+    /// Answered later, so their handlers may still hold them. The oldest first.
+    private var keptExchanges: Deque<HTTPExchange> = []
+    private static let keptFootprintMax = 4 << 10
     private static let freeExchangesMax = 64
     /// When the latest answer was complete, on the clock of `EventLoop.nanoseconds`.
     private var answeredAt: UInt64 = 0
@@ -114,13 +119,23 @@ extension HTTPLoopServer {
             spareExchange = nil
             return exchange
         }
+        while var exchange = keptExchanges.popFirst() {
+            guard isKnownUniquelyReferenced(&exchange) else { continue }
+            exchange.reset()
+            return exchange
+        }
         return freeExchanges.popLast() ?? HTTPExchange(loop: loop, head: HTTPRequestHead(), drainFlag: drainFlag)
     }
 
-    /// Only an exchange that nobody can have kept is used again: a late answer must not reach the next request.
+    /// Only an exchange that no handler holds is used again: a late answer must not reach the next request.
     func giveBack(_ exchange: HTTPExchange) {
         exchange.connection = nil
-        guard !exchange.isKept else { return }
+        guard !exchange.isKept else {
+            // A body is charged to the cache's memory for as long as its exchange lasts.
+            let isSmall = exchange.body == nil && exchange.footprint <= Self.keptFootprintMax
+            if isSmall, keptExchanges.count < Self.freeExchangesMax { keptExchanges.append(exchange) }
+            return
+        }
         exchange.reset()
         if spareExchange == nil {
             spareExchange = exchange

@@ -143,7 +143,9 @@ package final class HTTPRequestHead {
     package func position(of name: HTTPFieldName, from start: Int = 0) -> Int? {
         let first = Int(firsts[Int(name.rawValue)])
         guard first > 0 else { return nil }
-        var position = max(first - 1, start)
+        guard start >= first else { return first - 1 }
+        guard count(of: name) > 1 else { return nil }
+        var position = start
         while position < fieldCount {
             if HTTPFieldName(self.name(at: position)) == name { return position }
             position += 1

@@ -59,14 +59,8 @@ final class ExchangeWork: Work, AnswerReceiver {
 
     func finish(_ ending: Forwarder.Ending) {
         guard case .answered(.done(let outcome)) = ending else {
-            guard exchange.isAnswerable else { return }
-            guard request.isPlainGet, ending == .answered(.refused(.unreadable)) else {
-                return exchange.respond(Problem(ending))
-            }
-            // An e5bb77d node needs the whole request.
-            var whole = request
-            whole.isPlainGet = false
-            return whole.ask(exchange, by: coordinator)
+            if exchange.isAnswerable { exchange.respond(Problem(ending)) }
+            return
         }
         // The exchange is on its way home with its answer, and is no longer this loop's, or will be answered.
         guard !outcome.bytes.isEmpty else { return }
