@@ -23,6 +23,15 @@ package struct ArgumentBatch: Sendable {
         ends.append(slots.count)
     }
 
+    /// Forgets the commands, and says whether their memory is small enough to keep.
+    package mutating func recycle(bytesMax: Int) -> Bool {
+        bytes.removeAll(keepingCapacity: true)
+        slots.removeAll(keepingCapacity: true)
+        ends.removeAll(keepingCapacity: true)
+        blobs = []
+        return bytes.capacity + slots.capacity * MemoryLayout<ArgumentSlot>.stride <= bytesMax
+    }
+
     package subscript(index: Int) -> Arguments {
         @_lifetime(borrow self)
         get {

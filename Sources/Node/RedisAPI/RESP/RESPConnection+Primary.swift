@@ -34,15 +34,20 @@ extension RESPConnection {
         hasOrder = true
         let owner = executor.cache.loopIndex(of: partition)
         guard owner == executor.loop.index else {
-            let batch = primaryBatches[owner] ?? PrimaryBatch(self, for: executor.node.group.loops[owner])
-            primaryBatches[owner] = batch
-            hasBatches = true
+            let batch = primaryBatches[owner] ?? beginBatch(for: owner)
             batch.append(arguments, place: place, partition, isRead: isRead, number: number)
             return true
         }
         let tag = number << Self.placeBits | place
         commandPool.submit(partition, isRead: isRead, place, arguments, version, for: self, tag: tag)
         return true
+    }
+
+    private func beginBatch(for owner: Int) -> PrimaryBatch {
+        let batch = server.spareBatches.popLast() ?? PrimaryBatch(for: connection.loop)
+        batch.begin(self, for: executor.node.group.loops[owner])
+        (primaryBatches[owner], hasBatches) = (batch, true)
+        return batch
     }
 
     func sendBatches() {
@@ -135,16 +140,23 @@ final class PrimaryBatch: CommandAsker, @unchecked Sendable {
         var failures: [(place: Int, error: CommandError)] = []
     }
 
-    private let connection: RESPConnection
-    private let loop: EventLoop
-    private let version: RESPVersion
-    private let readsCopies: Bool
+    /// Each loop keeps so many batches of one short command for reuse. Longer batches pay for themselves.
+    private static let spareMax = 256
+    private static let spareBytesMax = 2 << 10
+
+    private var connection: RESPConnection?
+    private var loop: EventLoop
+    private var version = RESPVersion.two
+    private var readsCopies = false
+    private var spareReplies: Replies?
     private var arguments = ArgumentBatch()
     private var items: [Item] = []
     /// Nil: none wait to go home.
     private var replies: Replies?
 
-    init(_ connection: RESPConnection, for loop: EventLoop) {
+    init(for loop: EventLoop) { self.loop = loop }
+
+    func begin(_ connection: RESPConnection, for loop: EventLoop) {
         self.connection = connection
         self.loop = loop
         version = connection.session.version
@@ -185,7 +197,7 @@ final class PrimaryBatch: CommandAsker, @unchecked Sendable {
     }
 
     private func answer(_ index: Int, _ write: (OutputBuffer) -> Void) {
-        let replies = self.replies ?? Replies()
+        let replies = self.replies ?? spareReplies.take() ?? Replies()
         if self.replies == nil {
             self.replies = replies
             // At the end of the turn, when others may have come.
@@ -197,8 +209,24 @@ final class PrimaryBatch: CommandAsker, @unchecked Sendable {
     }
 
     private func goHome() {
-        guard let replies else { return }
-        self.replies = nil
-        connection.connection.loop.executeHereOrThere { [connection] in connection.received(replies) }
+        guard let connection, let replies = replies.take() else { return }
+        let isSingle = items.count == 1
+        connection.connection.loop.executeHereOrThere { [self] in
+            connection.received(replies)
+            // While earlier replies are missing, the connection still needs the output.
+            if isSingle, !connection.hasOrder { recycle(replies, in: connection.server) }
+        }
+    }
+
+    /// At home, when the other loop is done with it.
+    private func recycle(_ replies: Replies, in server: RESPLoopServer) {
+        guard server.spareBatches.count < Self.spareMax, replies.output.remaining <= Self.spareBytesMax,
+            replies.failures.isEmpty, arguments.recycle(bytesMax: Self.spareBytesMax)
+        else { return }
+        items.removeLast()
+        replies.parts.removeLast()
+        replies.output.reset()
+        (connection, spareReplies) = (nil, replies)
+        server.spareBatches.append(self)
     }
 }

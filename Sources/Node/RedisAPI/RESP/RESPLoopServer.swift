@@ -16,6 +16,7 @@ final class RESPLoopServer: @unchecked Sendable {
     /// Of the whole node.
     let connections: SharedCount
     private var listener: TCPListener?
+    var spareBatches: [PrimaryBatch] = []
     /// Of the connections to come; nil: they are plain.
     var tls: TLSContext?
     /// By the id of the client.
