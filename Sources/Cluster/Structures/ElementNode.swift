@@ -65,7 +65,12 @@ struct ElementNode: Sendable {
     /// last child.
     @inline(__always)
     private func child(at index: Int) -> (place: Int, start: Int) {
-        let children = children.span
+        Self.child(at: index, of: count, in: children.span)
+    }
+
+    @inline(__always)
+    private static func child(at index: Int, of count: Int, in children: Span<ElementNode>) -> (place: Int, start: Int)
+    {
         var (place, start) = (0, 0)
         if index > count / 2 {
             (place, start) = (children.count, count)
@@ -86,12 +91,21 @@ struct ElementNode: Sendable {
 // MARK: - Reading
 
 extension ElementNode {
+    // `locate` and `firstIndex` descend in a loop, because a recursive call copies the child.
+
     func locate(_ index: Int) -> (leaf: [UInt8], range: Range<Int>) {
-        guard isLeaf else {
-            let (place, start) = child(at: index)
-            return children[place].locate(index - start)
+        var (leaf, level, count, index) = (leaf, children, count, index)
+        while !level.isEmpty {
+            let (place, start) = Self.child(at: index, of: count, in: level.span)
+            (count, index) = (level[place].count, index - start)
+            if level[place].isLeaf {
+                leaf = level[place].leaf
+                break
+            }
+            level = level[place].children
         }
-        return (leaf, ElementRun.element(in: leaf.span, at: ElementRun.skip(index, in: leaf.span))!)
+        let range = ElementRun.element(in: leaf.span, at: ElementRun.skip(index, in: leaf.span))!
+        return (leaf, range)
     }
 
     /// False if `body` has stopped it. `range` is not empty.
@@ -128,8 +142,20 @@ extension ElementNode {
 
     func firstIndex(notBelow probe: Span<UInt8>, prefix: UInt64) -> Int {
         guard !isLeaf else { return firstIndexInLeaf(notBelow: probe, prefix: prefix) }
-        let children = children.span
-        // The last child that begins below the probe, or the first.
+        var (level, before) = (children, 0)
+        while true {
+            let (place, start) = Self.child(below: probe, prefix: prefix, in: level.span)
+            before += start
+            if level[place].isLeaf { return before + level[place].firstIndexInLeaf(notBelow: probe, prefix: prefix) }
+            level = level[place].children
+        }
+    }
+
+    /// The last child that begins below the probe, or the first, and the number of elements before it.
+    @inline(__always)
+    private static func child(below probe: Span<UInt8>, prefix: UInt64, in children: Span<ElementNode>) -> (
+        place: Int, start: Int
+    ) {
         var (low, high) = (0, children.count)
         while high - low > 1 {
             let middle = (low + high) / 2
@@ -139,7 +165,7 @@ extension ElementNode {
         }
         var start = 0
         for place in 0..<low { start &+= children[place].count }
-        return start + children[low].firstIndex(notBelow: probe, prefix: prefix)
+        return (low, start)
     }
 
     private func begins(below probe: Span<UInt8>) -> Bool {

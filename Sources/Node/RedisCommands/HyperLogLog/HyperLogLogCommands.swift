@@ -13,7 +13,14 @@ package enum HyperLogLogCommands {
     }
 
     package static let count: KeyedHandler = { keys, arguments throws(CommandError) in
-        .integer(try union(keys, arguments).count)
+        guard arguments.count == 2 else { return .integer(try union(keys, arguments).count) }
+        var result = Result<Int64, CommandError>.success(0)
+        try keys.readString(arguments[1], isCounted: true) { string in
+            do throws(CommandError) { result = .success(try RecentCounts.shared.count(of: string)) } catch {
+                result = .failure(error)
+            }
+        }
+        return .integer(try result.get())
     }
 
     /// The destination is one of the sources.

@@ -9,6 +9,31 @@ protocol StructureValue {
     init(_ elements: consuming Elements)
 }
 
+extension StructureValue {
+    /// Not generic over the keyspace, whose type is unknown to handlers: the closure could not be specialised.
+    fileprivate static func change<Outcome>(
+        _ key: Span<UInt8>, in keys: any Keyspace, growth: Int, _ body: (inout Self) throws(CommandError) -> Outcome
+    ) throws(CommandError) -> Outcome {
+        var outcome: Outcome?
+        var failure: CommandError?
+        do throws(CacheFault) {
+            try keys.edit(key, kind, growth: growth) { elements in
+                // The elements are moved out and back. A second reference would make each splice copy a path.
+                var taken = Elements()
+                swap(&taken, &elements)
+                var value = Self(consume taken)
+                do throws(CommandError) { outcome = .some(try body(&value)) } catch { failure = error }
+                swap(&value.elements, &elements)
+            }
+        } catch {
+            throw CommandError(error)
+        }
+        if let failure { throw failure }
+        guard let outcome else { preconditionFailure("an edit neither ran nor threw") }
+        return outcome
+    }
+}
+
 /// How handlers get at structures. An absent key reads as an empty value, and faults become Redis' errors.
 extension Keyspace {
     @inline(__always)
@@ -27,23 +52,7 @@ extension Keyspace {
     func change<Value: StructureValue, Outcome>(
         _ key: Span<UInt8>, growth: Int = 0, _ body: (inout Value) throws(CommandError) -> Outcome
     ) throws(CommandError) -> Outcome {
-        var outcome: Outcome?
-        var failure: CommandError?
-        do throws(CacheFault) {
-            try edit(key, Value.kind, growth: growth) { elements in
-                // The elements are moved out and back. A second reference would make each splice copy a path.
-                var taken = Elements()
-                swap(&taken, &elements)
-                var value = Value(consume taken)
-                do throws(CommandError) { outcome = .some(try body(&value)) } catch { failure = error }
-                swap(&value.elements, &elements)
-            }
-        } catch {
-            throw CommandError(error)
-        }
-        if let failure { throw failure }
-        guard let outcome else { preconditionFailure("an edit neither ran nor threw") }
-        return outcome
+        try Value.change(key, in: self, growth: growth, body)
     }
 
     /// Overwrites a key of any type, and its deadline. An empty value removes the key.
