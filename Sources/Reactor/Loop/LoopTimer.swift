@@ -27,6 +27,12 @@ package final class LoopTimer {
         UV.must(status, "uv_timer_start")
     }
 
+    /// Due once, at the next multiple of `grid` milliseconds. Timers on one grid wake their loop together.
+    package func start(onGrid grid: UInt64) {
+        let now = unsafe uv_now(handle.pointee.loop)
+        start(after: grid - now % grid)
+    }
+
     package func stop() {
         guard !isClosed else { return }
         unsafe uv_timer_stop(handle)

@@ -14,6 +14,9 @@ final class ConnectionTable {
 
     private static let sweepInterval: UInt64 = 25
     private static let slicesPerSweep = 20
+    /// Up to so many connections are swept all at once, which wakes an idle loop less often.
+    private static let fewMax = 64
+    private static let intervalOfFew: UInt64 = 100
 
     func add(_ connection: TCPConnection) {
         count += 1
@@ -42,13 +45,15 @@ final class ConnectionTable {
         let timer = LoopTimer(loop: loop) { [unowned self, unowned loop] in
             sweepSlice(now: loop.monotonicNow)
         }
-        timer.start(after: Self.sweepInterval, every: Self.sweepInterval)
+        timer.start(onGrid: Self.sweepInterval)
         self.timer = timer
     }
 
     private func sweepSlice(now: UInt64) {
         guard let limits else { return }
-        let end = min(slots.count, position + slots.count / Self.slicesPerSweep + 1)
+        let areFew = slots.count <= Self.fewMax
+        timer?.start(onGrid: areFew ? Self.intervalOfFew : Self.sweepInterval)
+        let end = areFew ? slots.count : min(slots.count, position + slots.count / Self.slicesPerSweep + 1)
         while position < end {
             slots[position]?.checkDeadlines(now: now, limits: limits)
             position += 1

@@ -47,7 +47,7 @@ final class PartitionWatch: @unchecked Sendable {
         summary = node.clusterAtStart.partitions
         gate = FillingGate(now: group.loops[0].monotonicNow)
         let timer = LoopTimer(loop: group.loops[0]) { [unowned self] in look() }
-        timer.start(after: Self.interval, every: Self.interval)
+        timer.start(onGrid: Self.interval)
         self.timer = timer
     }
 
@@ -73,6 +73,7 @@ final class PartitionWatch: @unchecked Sendable {
     func whenNeedless(_ completion: @escaping () -> Void) { waiters.append(completion) }
 
     private func look() {
+        timer?.start(onGrid: Self.interval)
         oneLoop.assertSame()
         let before = summary
         let start = Self.now

@@ -232,6 +232,10 @@ extension CacheShard {
         let hasFolded = box.contents.tags.foldSome(Self.tagFolds)
         if hasFolded { settleCharge() }
         let isBusy = isUnfinished || hasFolded || expired * Self.busyFraction > Self.expiryVisits
-        upkeepTimer?.start(after: isBusy ? Self.upkeepSoonInterval : Self.upkeepInterval)
+        if isBusy {
+            upkeepTimer?.start(after: Self.upkeepSoonInterval)
+        } else {
+            upkeepTimer?.start(onGrid: Self.upkeepInterval)
+        }
     }
 }

@@ -278,7 +278,7 @@ extension ReplicaHost {
 
     private func setTimer(now: UInt64, delayMin: UInt64 = 0) {
         guard !isClosed, !isTicking else { return }
-        let due = min(deadlines.next, comparisons.nextDeadline, now + Self.pulseInterval)
+        let due = min(deadlines.next, comparisons.nextDeadline, now + Self.pulseInterval - now % Self.pulseInterval)
         guard due < timerAt else { return }
         timerAt = due
         // libuv counts from the beginning of the turn.

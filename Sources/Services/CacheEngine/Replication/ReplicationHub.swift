@@ -49,10 +49,11 @@ package final class ReplicationHub: ReplicaTransport, @unchecked Sendable {
         self.hosts = hosts
         inputs = Array(repeating: [], count: hosts.count)
         let timer = LoopTimer(loop: loop) { [unowned self] in
+            self.timer?.start(onGrid: ReplicaHost.pulseInterval)
             look()
             perform(core.tick())
         }
-        timer.start(after: ReplicaHost.pulseInterval, every: ReplicaHost.pulseInterval)
+        timer.start(onGrid: ReplicaHost.pulseInterval)
         self.timer = timer
     }
 
