@@ -8,13 +8,14 @@ import Testing
 @Suite struct CacheShardBulkTests {
     /// Runs `remove` on every shard and waits until all have called back.
     private static func removeEverywhere(
-        _ cache: TestCache, _ remove: @escaping @Sendable (isolated CacheShard, @escaping @Sendable () -> Void) -> Void,
+        _ cache: TestCache,
+        _ remove: @escaping @Sendable (isolated CacheShard, @escaping @Sendable (Bool) -> Void) -> Void,
         meanwhile: () -> Void = {}
     ) {
         let pending = Monitor(cache.directory.shards.count)
         for shard in cache.directory.shards {
             shard.loop.execute {
-                shard.assumeIsolated { remove($0) { pending.withLock { $0 -= 1 } } }
+                shard.assumeIsolated { remove($0) { _ in pending.withLock { $0 -= 1 } } }
             }
         }
         meanwhile()
@@ -81,6 +82,17 @@ import Testing
         for number in stride(from: 0, to: 10_000, by: 97) {
             #expect(cache.get("a/\(number)") == nil && cache.get("b/\(number)") == "value")
         }
+    }
+
+    @Test(arguments: [true, false])
+    func aRemovalSaysIfItHadToSkipAPartition(isPrimary: Bool) throws {
+        let (cache, ends) = (try TestCache(loops: 1), Monitor<[Bool]>([]))
+        _ = cache.each { shard in
+            shard.removeAll { isWhole in ends.withLock { $0.append(isWhole) } }
+            shard.keyspace.setReign(PartitionID(rawValue: 1_000), isPrimary: isPrimary, leavesMarks: true)
+        }
+        #expect(ends.wait { !$0.isEmpty })
+        #expect(ends.withLock { $0 } == [isPrimary])
     }
 
     @Test(arguments: [1, 4])

@@ -146,7 +146,7 @@ import Testing
         case "key": cache.remove("key")
         case "prefix": cache.remove(prefix: "ke")
         default:
-            _ = cache.each { $0.removeAll { pending.withLock { $0 -= 1 } } }
+            _ = cache.each { $0.removeAll { _ in pending.withLock { $0 -= 1 } } }
         }
         #expect(way != "all" || pending.wait { $0 == 0 })
         #expect(cache.on("key") { $0.settle(token, "key", "stale") } == false)

@@ -13,10 +13,9 @@ enum Flush {
         try check(list.arguments)
         let node = context.node
         let isSolo = database?.isDurable != true && LoopRedis.of(context.loop).executor.coordinator.isSolo
+        let isDone = isSolo || context.isInTransaction ? await removeAtOnce(database, context) : false
         // A sweep would wait for the partitions that its own transaction has reserved.
-        if isSolo || context.isInTransaction {
-            await removeAtOnce(database, context)
-        } else {
+        if !isDone, !context.isInTransaction {
             try await (database.map(PartitionSweep.database) ?? .cache).run(node, home: context.loop)
         }
         if database == nil, node.live.hasDurableGroups, !context.isInTransaction {
@@ -33,7 +32,8 @@ enum Flush {
 
     /// Reserves all partitions, loop by loop in ascending order as a transaction does. Then every loop voids its
     /// entries and lets its partitions go. So each command over several keys runs wholly before or wholly after.
-    private static func removeAtOnce(_ database: DatabaseID?, _ context: CommandContext) async {
+    /// False: some partitions still need their tombstones.
+    private static func removeAtOnce(_ database: DatabaseID?, _ context: CommandContext) async -> Bool {
         let shards = context.node.cache.shards
         var tickets: [Int: PartitionReservations.Ticket] = [:]
         for (index, shard) in shards.enumerated() where !context.isInTransaction {
@@ -42,13 +42,14 @@ enum Flush {
             }
             tickets[index] = await awaitCallback { done in shard.tell { $0.reserve(partitions) { done($1) } } }
         }
-        _ = await context.loop.gather(shards) { [tickets] shard in
+        let areWhole = await context.loop.gather(shards) { [tickets] shard in
             await awaitCallback { done in
                 shard.tell { shard in
-                    shard.removeAll(of: database) { done(()) }
+                    shard.removeAll(of: database, completion: done)
                     if let ticket = tickets[shard.loop.index] { shard.release(ticket) }
                 }
             }
         }
+        return !areWhole.contains(false)
     }
 }

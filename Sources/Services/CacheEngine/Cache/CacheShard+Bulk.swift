@@ -10,9 +10,10 @@ extension CacheShard {
 
     /// Removes every entry that is there now and calls `completion`, on this loop, when their memory is free. From this
     /// call on nobody sees them, nor can bring them back by changing one. Entries written meanwhile stay.
+    /// It is not whole if this node stopped being the primary of a partition, as it does for a moment after a stall.
     ///
     /// - Parameter database: nil for all of them.
-    package func removeAll(of database: DatabaseID? = nil, completion: @escaping @Sendable () -> Void) {
+    package func removeAll(of database: DatabaseID? = nil, completion: @escaping @Sendable (_ isWhole: Bool) -> Void) {
         // Only database 0 has refresh leases.
         if database ?? .zero == .zero { voidLeases(prefix: []) }
         let version = stamp()
@@ -31,7 +32,8 @@ extension CacheShard {
 
     /// Goes on with a removal, partition by partition.
     private func clear(
-        _ database: DatabaseID?, before version: Version, from first: Int, completion: @escaping @Sendable () -> Void
+        _ database: DatabaseID?, before version: Version, from first: Int,
+        completion: @escaping @Sendable (_ isWhole: Bool) -> Void
     ) {
         var left = Self.stepEntries
         for partition in stride(from: first, to: PartitionID.count, by: partitionStride) {
@@ -39,11 +41,12 @@ extension CacheShard {
                 return tellLater { $0.clear(database, before: version, from: partition, completion: completion) }
             }
             let id = PartitionID(rawValue: UInt16(partition))
+            guard box.contents.table.isOwn(id) else { return completion(false) }
             left -= max(2, box.contents.table.entries(in: id))
             box.contents.table.clear(id, of: database, before: version)
             settleUpkeep()
         }
-        completion()
+        completion(true)
     }
 }
 
