@@ -107,3 +107,9 @@ def test_a_changed_cursor_is_refused(client, key):
 @pytest.mark.parametrize("query", ["limit=0", "limit=1001", "limit=x", "limit=-1", "more=1"])
 def test_a_list_that_cannot_be_meant_is_refused(client, query):
     expect_problem(client.request("GET", f"/v1/cache?{query}"), 422, "invalid_parameter")
+
+
+def test_hundreds_of_parameters_are_refused_without_reading_all(client):
+    response = client.request("GET", "/v1/cache?" + "&".join(f"p{number}" for number in range(500)))
+    assert response.status == 422
+    assert b"At most 64 parameters." in response.body and b"p499" not in response.body

@@ -10,10 +10,17 @@ package struct QueryFields {
     private var known: [String] = []
     private(set) var faults: [Problem.Fault] = []
 
+    /// More than any route knows. Names are searched one by one.
+    private static let countMax = 64
+
     /// `query`: the raw text after the `?`.
     package init(_ query: Span<UInt8>) {
         var pairs = QueryPairs(query)
         while let pair = pairs.nextPair() {
+            guard values.count + faults.count < Self.countMax else {
+                fault("?", "At most \(Self.countMax) parameters.")
+                break
+            }
             var (name, value): ([UInt8], [UInt8]) = ([], [])
             do throws(PercentFault) {
                 try PercentCoding.decode(query: query.extracting(pair.name), appendingTo: &name)
