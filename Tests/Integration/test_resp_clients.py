@@ -180,15 +180,17 @@ def test_kill_spares_its_caller_unless_told_otherwise(connect_redis):
     assert redis.read_to_end() == b":1\r\n"
 
 
-def test_killed_while_it_waits_a_client_leaves_nothing_behind(connect_redis, redis, node):
-    sleeper = connect_redis()
-    me = sleeper.call("CLIENT", "ID")
-    sleeper.send(encode("DEBUG", "SLEEP", "0.2"))
-    wait_until(lambda: client_list(redis, "ID", me)[0]["cmd"] == "debug", "the client sleeps")
-    assert redis.call("CLIENT", "KILL", "ID", me) == 1
-    assert sleeper.is_closed_by_server()
-    wait_until(lambda: b"blocked_clients:0\r" in redis.call("INFO", "clients"), "the sleep is over")
-    assert client_list(redis, "ID", me) == []
+@pytest.mark.parametrize("loops", [1, 4])
+def test_killed_while_it_waits_a_client_leaves_nothing_behind(start_node, loops):
+    port = start_node(loops=loops).resp_port
+    with RESPConnection(port) as redis, RESPConnection(port) as sleeper:
+        me = sleeper.call("CLIENT", "ID")
+        sleeper.send(encode("DEBUG", "SLEEP", "0.2"))
+        wait_until(lambda: client_list(redis, "ID", me)[0]["cmd"] == "debug", "the client sleeps")
+        assert redis.call("CLIENT", "KILL", "ID", me) == 1
+        assert sleeper.is_closed_by_server()
+        wait_until(lambda: b"blocked_clients:0\r" in redis.call("INFO", "clients"), "the sleep is over")
+        assert client_list(redis, "ID", me) == []
 
 
 # CLIENT PAUSE
