@@ -53,9 +53,6 @@ struct BreakerNodes {
         sides = [left, right]
     }
 
-    /// All nodes write to each other as to one of release e5bb77d.
-    mutating func speakVersion3() { for id in all { cores[id]!.olderMembers = Set(all) } }
-
     mutating func heal() {
         sides = []
         see(all)

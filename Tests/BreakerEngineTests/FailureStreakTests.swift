@@ -51,12 +51,4 @@ struct FailureStreakTests {
         play("ffffffff")
         #expect(state == .closed)
     }
-
-    @Test mutating func reportsOfAnOlderNodeCount() {
-        nodes.speakVersion3()
-        play("ffffsffff")
-        #expect(state == .closed)
-        play("f")
-        #expect(state == .open)
-    }
 }

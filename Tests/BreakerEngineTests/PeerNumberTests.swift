@@ -15,7 +15,7 @@ struct PeerNumberTests {
     }
 
     @Test func aTimeThatNoClockShowsIsRefused() {
-        let bytes = BreakerMessage.reportsHead(now: .max, isFull: true).bytes
+        let bytes = BreakerMessage.reportsHead(now: .max).bytes
         #expect(throws: WireFault.invalid) { _ = try BreakerMessage(reading: bytes, now: 0) }
     }
 }

@@ -5,7 +5,6 @@ import Reactor
 /// Fetches documents from other members. A message between nodes has at most 64 KiB, so a document comes in pages; the
 /// member that made it keeps it until the last page is fetched.
 enum MemberDocuments {
-
     /// Bytes of a document. A node with the most series that it may have needs half of that at worst.
     private static let documentMax = 64 << 20
 

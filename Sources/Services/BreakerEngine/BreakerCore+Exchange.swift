@@ -50,15 +50,14 @@ extension BreakerCore {
     // MARK: Asking
 
     private mutating func send(_ reports: [BreakerReport], to owner: NodeID, now: UInt64) {
-        let isFull = !olderMembers.contains(owner)
-        var writer = BreakerMessage.reportsHead(now: now, isFull: isFull)
+        var writer = BreakerMessage.reportsHead(now: now)
         var told: [(name: String, change: UInt64)] = []
         for report in reports {
             var record = WireWriter()
-            record.append(report, now: now, isFull: isFull)
+            record.append(report, now: now)
             if writer.bytes.count + record.bytes.count > BreakerMessage.pageMax, !told.isEmpty {
                 ask(.reports(told), of: owner, writer.bytes)
-                (writer, told) = (BreakerMessage.reportsHead(now: now, isFull: isFull), [])
+                (writer, told) = (BreakerMessage.reportsHead(now: now), [])
             }
             writer.append(raw: record.bytes)
             told.append((report.name, entries[report.name]!.change))

@@ -28,8 +28,6 @@ package struct BreakerCore: Sendable {
     private let seed: PlacementSeed
     /// Present members that know breakers, this node among them.
     private(set) var members: [NodeID: PeerIdentity]
-    /// Members that speak a version of the peer protocol before 4.
-    package var olderMembers: Set<NodeID> = []
     private var order: PlacementOrder
     /// By the number of the partition of a breaker's name.
     private var owners: [NodeID] = []

@@ -15,10 +15,8 @@ enum BreakerMessage {
     static let pageMax = 56 << 10
 
     fileprivate enum Kind: UInt8 {
-        case reports = 1
         case verdicts = 2
-        /// From version 4 of the peer protocol: reports whose counts include successes.
-        case fullReports = 3
+        case reports = 3
     }
 }
 
@@ -61,9 +59,9 @@ struct BreakerAnswer: Hashable, Sendable {
 
 extension BreakerMessage {
     /// The beginning of a question with reports.
-    static func reportsHead(now: UInt64, isFull: Bool) -> WireWriter {
+    static func reportsHead(now: UInt64) -> WireWriter {
         var writer = WireWriter()
-        writer.append((isFull ? Kind.fullReports : Kind.reports).rawValue)
+        writer.append(Kind.reports.rawValue)
         writer.append(now)
         return writer
     }
@@ -99,7 +97,7 @@ extension WireWriter {
         append(short: verdict.reason)
     }
 
-    mutating func append(_ report: BreakerReport, now: UInt64, isFull: Bool) {
+    mutating func append(_ report: BreakerReport, now: UInt64) {
         append(report.name, report.held, now: now)
         append(report.isWhole)
         append(UInt16(report.seconds.count))
@@ -110,7 +108,7 @@ extension WireWriter {
             for (caller, counts) in callers {
                 append(caller.rawValue)
                 append(counts)
-                if isFull { append(counts.successes) }
+                append(counts.successes)
             }
         }
         append(UInt16(report.settled.count))
@@ -146,11 +144,11 @@ extension BreakerMessage {
         var reader = WireReader(bytes.span)
         let kind = try reader.word(Kind.self)
         switch kind {
-        case .reports, .fullReports:
+        case .reports:
             let theirs = try reader.number(UInt64.self)
             guard theirs < 1 << 48 else { throw .invalid }
             var reports: [BreakerReport] = []
-            while reader.remaining > 0 { reports.append(try reader.report(now: now, isFull: kind == .fullReports)) }
+            while reader.remaining > 0 { reports.append(try reader.report(now: now)) }
             self = .reports(reports, now: theirs)
         case .verdicts:
             var verdicts: [(name: String, verdict: BreakerVerdict)] = []
@@ -199,7 +197,7 @@ extension WireReader {
         return (name, verdict)
     }
 
-    fileprivate mutating func report(now: UInt64, isFull: Bool) throws(WireFault) -> BreakerReport {
+    fileprivate mutating func report(now: UInt64) throws(WireFault) -> BreakerReport {
         let (name, held) = try verdict(now: now)
         var report = BreakerReport(name: name, held: held, isWhole: try flag())
         for _ in 0..<(try number(UInt16.self)) {
@@ -207,7 +205,7 @@ extension WireReader {
             for _ in 0..<(try number(UInt8.self)) {
                 let caller = CallerID(rawValue: try number())
                 var counts = try counts()
-                if isFull { counts.successes = try number() }
+                counts.successes = try number()
                 second.callers[caller] = counts
             }
             report.seconds.append(second)

@@ -216,14 +216,6 @@ package enum JobQuery: Hashable, Sendable {
     indirect case search(JobSearch)
     case runTimes(queue: String)
     indirect case group(GroupCall)
-
-    /// Whether nodes before version 4 of the peer protocol lack it. Later ones refuse what they lack with `conflict`.
-    package var needsRaise: Bool {
-        switch self {
-        case .job, .list, .queues, .queue, .filePart: false
-        case .schedules, .timings, .key, .search, .runTimes, .group: true
-        }
-    }
 }
 
 package struct JobFilter: Hashable, Sendable {

@@ -101,7 +101,6 @@ extension FuzzReplication {
         var writer = WireWriter()
         ExchangeCodec.write(number, head, .commands, to: &writer) { $0.append(raw: [1, 2]) }
         ExchangeCodec.write(number, .refused(.late), to: &writer)
-        ExchangeCodec.declineReads(number, count: 2, to: &writer)
         return writer.bytes
     }
 }

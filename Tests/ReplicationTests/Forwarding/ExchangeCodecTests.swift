@@ -19,7 +19,7 @@ struct ExchangeCodecTests {
             return writer.bytes
         }
 
-        static func all(in payload: [UInt8]) throws -> [Sample?] {
+        static func all(in payload: [UInt8]) throws -> [Sample] {
             try ExchangeCodec.decode(payload.span).map { message in
                 let (number, content) = (message.number, Array(payload[message.content]))
                 return switch message.body {
@@ -30,7 +30,6 @@ struct ExchangeCodecTests {
                         .done(WorkOutcome(bytes: content, holding: holding, wanted: wanted, isPartial: isPartial)))
                 case .reroute: .answer(number, .reroute)
                 case .refused(let refusal): .answer(number, .refused(refusal))
-                case .reads, .readsDeclined: nil
                 }
             }
         }
@@ -59,12 +58,6 @@ struct ExchangeCodecTests {
             answer(7, .done(WorkOutcome(bytes: [9], holding: 3, wanted: 4, isPartial: true))),
         ]
 
-    /// Two reads in one message, as e5bb77d writes them: number 8, deadline 9.
-    static let olderReads: [UInt8] = [
-        [5], [8, 0, 0, 0, 0, 0, 0, 0], [9, 0, 0, 0, 0, 0, 0, 0], [14, 0, 0, 0], [188, 2, 2, 0, 0, 0, 1, 2],
-        [188, 2, 0, 0, 0, 0],
-    ].flatMap { $0 }
-
     @Test(arguments: messages) func messageIsReadAsItWasWritten(_ message: Sample) throws {
         #expect(try Sample.all(in: message.bytes) == [message])
     }
@@ -75,7 +68,7 @@ struct ExchangeCodecTests {
         #expect(try ExchangeCodec.decode(payload.span).map { Array(payload[$0.range]) } == Self.messages.map(\.bytes))
     }
 
-    @Test(arguments: messages.map(\.bytes) + [olderReads]) func everyPrefixOfAMessageIsRefused(_ bytes: [UInt8]) {
+    @Test(arguments: messages.map(\.bytes)) func everyPrefixOfAMessageIsRefused(_ bytes: [UInt8]) {
         for length in 1..<bytes.count {
             #expect(throws: WireFault.self) { try Sample.all(in: Array(bytes.prefix(length))) }
         }
@@ -87,20 +80,12 @@ struct ExchangeCodecTests {
         for place in bytes.indices {
             var altered = bytes
             altered[place] ^= UInt8.random(in: 1...255, using: &random)
-            guard let read = try? Sample.all(in: altered), !read.contains(nil) else { continue }
-            #expect(read.flatMap { $0!.bytes } == altered)
+            guard let read = try? Sample.all(in: altered) else { continue }
+            #expect(read.flatMap { $0.bytes } == altered)
         }
     }
 
     @Test(arguments: [0, 3, 255] as [UInt8]) func whatHasGoneTooFarOrNowhereIsRefused(hops: UInt8) {
         #expect(throws: WireFault.invalid) { try Sample.all(in: Self.request(1, hops: hops).bytes) }
-    }
-
-    @Test func readsOfAnOlderNodeAreDeclinedInItsOwnFormat() throws {
-        let payload = Self.olderReads
-        #expect(try ExchangeCodec.decode(payload.span).map(\.body) == [.reads(count: 2)])
-        var writer = WireWriter()
-        ExchangeCodec.declineReads(ForwardNumber(rawValue: 8), count: 2, to: &writer)
-        #expect(writer.bytes == [6, 8, 0, 0, 0, 0, 0, 0, 0, 6, 0, 0, 0, 0, 0, 0, 1, 0, 0])
     }
 }

@@ -371,12 +371,6 @@ struct ForwarderTests {
         #expect(bench.changeRoute(to: .execute) == stride(from: 1, to: 1_000, by: 10).map { .execute($0) })
     }
 
-    @Test func readsThatAnOlderNodeSendsTogetherAreDeclined() {
-        let bench = Bench()
-        _ = bench.receive(from: Bench.asker) { $0.append(raw: ExchangeCodecTests.olderReads) }
-        #expect(bench.answers == [.readsDeclined])
-    }
-
     @Test(arguments: 0..<50) func everyRequestEndsOnceAndNothingIsLeft(seed: UInt64) {
         var random = SeededRandom(seed: seed)
         let bench = Bench()

@@ -10,9 +10,6 @@ package struct ExchangeMessage: Hashable, Sendable {
         case done(holding: UInt8, wanted: UInt8, isPartial: Bool)
         case reroute
         case refused(ForwardRefusal)
-        /// Reads that an e5bb77d node sent together. They are declined, and it then sends them as requests.
-        case reads(count: Int)
-        case readsDeclined
     }
 
     package let number: ForwardNumber
@@ -35,8 +32,6 @@ package enum ExchangeCodec {
         case done = 2
         case reroute = 3
         case refused = 4
-        case reads = 5
-        case readAnswers = 6
     }
 
     // MARK: Writing
@@ -87,17 +82,6 @@ package enum ExchangeCodec {
         }
     }
 
-    static func declineReads(_ number: ForwardNumber, count: Int, to writer: inout WireWriter) {
-        writer.append(Kind.readAnswers.rawValue)
-        writer.append(number.rawValue)
-        writer.append(sized: {
-            for index in 0..<count {
-                $0.append(UInt16(index))
-                $0.append(false)
-            }
-        })
-    }
-
     // MARK: Reading
 
     package static func decode(_ payload: Span<UInt8>) throws(WireFault) -> [ExchangeMessage] {
@@ -126,18 +110,6 @@ package enum ExchangeCodec {
             return (.done(holding: holding, wanted: wanted, isPartial: try reader.flag()), try content(&reader).count)
         case .reroute: return (.reroute, 0)
         case .refused: return (.refused(try reader.word()), 0)
-        case .reads:
-            _ = try time(&reader)
-            var reads = WireReader(try content(&reader))
-            var count = 0
-            while reads.remaining > 0 {
-                _ = try reads.number(UInt16.self)
-                _ = try content(&reads)
-                guard count <= UInt16.max else { throw .tooLong }
-                count += 1
-            }
-            return (.reads(count: count), 0)
-        case .readAnswers: return (.readsDeclined, try content(&reader).count)
         }
     }
 

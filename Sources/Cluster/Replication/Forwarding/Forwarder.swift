@@ -111,8 +111,6 @@ extension Forwarder {
                     answered(number, .done(outcome), by: peer)
                 case .reroute: answered(number, .reroute, by: peer)
                 case .refused(let refusal): answered(number, .refused(refusal), by: peer)
-                case .reads(let count): post(to: peer) { ExchangeCodec.declineReads(number, count: count, to: &$0) }
-                case .readsDeclined: break
                 }
             }
         }

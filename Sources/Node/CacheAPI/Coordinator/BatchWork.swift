@@ -31,7 +31,7 @@ struct BatchWork: CoordinatedWork {
         var writer = WireWriter()
         for operation in operations {
             let result =
-                allowance.map { operation.run(on: shard, within: $0, requestID: requestID, bound: nil) }
+                allowance.map { operation.run(on: shard, within: $0, requestID: requestID) }
                 ?? BatchOperation.result(Problem(BatchAllowance.Refusal.noMemory), requestID)
             writer.append(UInt32(result.count))
             writer.append(raw: result)

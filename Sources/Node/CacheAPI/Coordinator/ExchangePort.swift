@@ -102,7 +102,6 @@ extension ExchangeMessage {
         switch body {
         case .request(let head, _): Int(head.partition.home.rawValue) % count
         case .done, .reroute, .refused: number.loop
-        case .reads, .readsDeclined: 0
         }
     }
 }

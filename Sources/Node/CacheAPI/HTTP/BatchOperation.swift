@@ -146,16 +146,12 @@ extension Problem {
 // MARK: - Running
 
 extension BatchOperation {
-    /// Does it and renders its result. On the loop that owns the key. `bound`: the caller's token, if that may not have
-    /// every key.
+    /// Does it and renders its result. On the loop that owns the key.
     func run(
-        on shard: isolated CacheShard, within allowance: BatchAllowance, requestID: String, bound: Token?
+        on shard: isolated CacheShard, within allowance: BatchAllowance, requestID: String
     ) -> [UInt8] {
         var writer = JSONWriter()
         writer.object { writer in
-            if let bound, !bound.permits(key: key.span) {
-                return Self.write(Problem(.forbidden, APIService.isBound(bound)), to: &writer, requestID)
-            }
             do throws(CacheFault) {
                 switch action {
                 case .get: get(on: shard, within: allowance, to: &writer, requestID)

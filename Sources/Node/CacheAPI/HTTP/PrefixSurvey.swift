@@ -9,7 +9,6 @@ import Web
 /// Walks visit keys in the order of their hashes, so the first 10,000 are a random sample. The position at which the
 /// walk stops tells how large a share of all keys that is.
 enum PrefixSurvey {
-
     static let keysMax = 10_000
     private static let stepsMax = 64
     private static let groupsMax = 20

@@ -8,7 +8,6 @@ package import Reactor
 /// A position is a partition and a hash that all nodes share, so the walk can go on at any node, and after another node
 /// has taken a partition over. An entry that is there from the first step to the last is shown exactly once.
 package struct ClusterWalk: EntryWalk {
-
     package private(set) var stepCount = 0
     private let node: NodeContext
     private let isReserved: Bool

@@ -24,7 +24,6 @@ package struct KeyspacePosition: Equatable, Sendable {
 /// millions of entries stalls nobody. An entry that is there from the first step to the last is shown exactly once
 /// (`CacheTable.scan`).
 package struct KeyspaceWalk: EntryWalk {
-
     package private(set) var position: KeyspacePosition? = .start
     package private(set) var stepCount = 0
     private let shards: [CacheShard]

@@ -77,10 +77,6 @@ extension JobService {
         guard begin.dataDirectory != nil else {
             throw Problem(.conflict, "This node keeps everything in memory. Backups are for nodes of `tribe start`.")
         }
-        let older = parts.held.peers.linked.keys.filter { !parts.held.peers.isCurrent($0) }.sorted()
-        guard older.isEmpty else {
-            throw Problem(.conflict, "The release of \(older.phrase) has no backups: finish the upgrade first.")
-        }
         return parts
     }
 }

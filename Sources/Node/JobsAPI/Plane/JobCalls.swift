@@ -10,14 +10,6 @@ final class JobCalls {
         case command(JobCommand, id: WriteID?)
         case query(JobQuery)
         case lease(LeaseCall)
-
-        var needsRaise: Bool {
-            switch self {
-            case .command(let command, _): command.needsRaise
-            case .query(let query): query.needsRaise
-            case .lease: false
-            }
-        }
     }
 
     private struct Call {

@@ -7,7 +7,6 @@ import RedisCommands
 /// Keys are compared where they are, up to so much work a step; those that are not decided by then, which takes long
 /// keys and a hostile pattern, are compared at home, in pieces.
 struct KeySearch {
-
     /// When a search ends before all is looked at.
     struct Limits {
         /// Entries looked at, matching or not.

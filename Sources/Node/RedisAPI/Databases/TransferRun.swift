@@ -11,7 +11,6 @@ import RedisCommands
 /// undoes the first. If another client got in between, it starts over. Other clients can see the entry under both keys
 /// for a moment, and it stays that way if a node fails halfway.
 struct TransferRun {
-
     private struct Entry: Sendable {
         let version: [UInt8]
         let encoded: [UInt8]
