@@ -16,6 +16,7 @@ from cluster_node import ClusterNode  # noqa: E402
 from http_client import Connection  # noqa: E402
 from job_groups import wait_until_settled  # noqa: E402
 from servers import Tribe, raise_descriptor_limit  # noqa: E402
+from waiting import wait_until  # noqa: E402
 
 raise_descriptor_limit()
 
@@ -113,6 +114,8 @@ def node(request):
         nodes.end()
     else:
         server = ClusterNode({"loops": request.param, "cache": {"memory": "256MiB"}}).start()
+        with Connection(server.port) as probe:
+            wait_until(lambda: probe.request("GET", "/readyz").status == 200, "the node is ready")
         yield server
         finish(server)
 
