@@ -11,10 +11,10 @@ pytestmark = pytest.mark.full
 # By nodes, request, and requests sent at once. For all nodes together. An enqueue has more slack, because the disk
 # threads batch their work by timing.
 LIMITS = {
-    1: {("GET", 1): 2.5, ("GET", 32): 0.5, ("SET", 1): 2.5, ("SET", 32): 0.5, ("HTTP GET", 1): 2.5,
-        ("HTTP PUT", 1): 5.5, ("enqueue", 1): 115},
-    3: {("GET", 1): 20, ("GET", 32): 5, ("SET", 1): 65, ("SET", 32): 25, ("HTTP GET", 1): 23.5,
-        ("HTTP PUT", 1): 81, ("enqueue", 1): 450},
+    1: {("GET", 1): 1.5, ("GET", 32): 0.5, ("SET", 1): 1.5, ("SET", 32): 0.5, ("HTTP GET", 1): 1.5,
+        ("HTTP PUT", 1): 4.5, ("enqueue", 1): 115},
+    3: {("GET", 1): 17, ("GET", 32): 5, ("SET", 1): 55, ("SET", 32): 21, ("HTTP GET", 1): 19.5,
+        ("HTTP PUT", 1): 72, ("enqueue", 1): 450},
 }
 
 

@@ -18,7 +18,7 @@ from servers import TRIBE
 
 CLIENTS = 150
 # Thousands of instructions on three nodes with one loop each.
-GOALS = {"GET": 11, "SET": 25, "HTTP GET": 21, "HTTP PUT": 45, "enqueue": 230}
+GOALS = {"GET": 17, "SET": 42, "HTTP GET": 30, "HTTP PUT": 70, "enqueue": 310}
 PATIENCE_SECONDS = 400
 
 
