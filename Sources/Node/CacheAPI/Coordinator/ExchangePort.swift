@@ -1,7 +1,6 @@
 import Cluster
 import Reactor
 import Replication
-import Synchronization
 
 /// Connects the forwarders of all loops with the links, which are on the first loop. It hands each incoming message to
 /// its loop, and sends answers again that found no room.
@@ -12,7 +11,7 @@ final class ExchangePort: @unchecked Sendable {
     private let write: ([PeerMessage]) -> Void
     private var late = LateAnswers()
     /// `late.crowded`, for all loops.
-    private let crowded = Mutex<Set<NodeID>>([])
+    private let crowded = Locked<Set<NodeID>>([])
     private var timer: LoopTimer?
 
     /// `write` has to call `unsent` for each frame that cannot be sent.

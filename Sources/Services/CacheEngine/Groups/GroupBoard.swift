@@ -1,5 +1,5 @@
 package import Cluster
-import Synchronization
+import Reactor
 
 /// One node's knowledge of a durable group.
 package struct GroupReport: Equatable, Sendable {
@@ -25,7 +25,7 @@ package struct GroupReport: Equatable, Sendable {
 
 /// The reports of all groups, for status and metrics. Any thread.
 package final class GroupBoard: Sendable {
-    private let reports = Mutex([GroupReport](repeating: GroupReport(), count: DatabaseID.storedCount))
+    private let reports = Locked([GroupReport](repeating: GroupReport(), count: DatabaseID.storedCount))
 
     package init() {}
 
