@@ -1,4 +1,6 @@
 """One cache on three nodes: what is written at one is read at each other, by every way in."""
+import collections
+import hashlib
 import json
 import os
 import random
@@ -273,3 +275,20 @@ def test_more_answers_than_a_link_has_room_for_come_all_the_same(cluster):
         assert client.pipeline([["SET", key, "v"] for key in keys]) == [OK] * len(keys)
         assert sorted(client.call("KEYS", "long-*")) == sorted(keys)
         client.call("DEL", *keys)
+
+
+@pytest.mark.parametrize("database", ["", "/db/3"])
+def test_scripts_in_a_pipeline_keep_their_order_for_keys_that_they_do_not_declare(cluster, database):
+    for node in cluster.nodes:
+        # Only this node learns the text, so calls for other nodes are sent a second time.
+        text = f"return #KEYS > 0 and redis.call('INCR', ARGV[1]) -- {node.id}{database}"
+        digest = hashlib.sha1(text.encode()).hexdigest()
+        commands, expected, counts = [["EVAL", text, 0]], [None], collections.Counter()
+        draw = random.Random(1)
+        for number in range(1_000):
+            key = f"{{scripts-{node.id}-{draw.randrange(50)}}}"
+            commands.append(["EVALSHA", digest, 1, f"{key}:{number}", key] if number % 20 else ["INCR", key])
+            counts[key] += 1
+            expected.append(counts[key])
+        answers = http(node, "POST", f"{database}/pipeline", json.dumps(commands).encode()).json()
+        assert answers == [{"result": result} for result in expected]

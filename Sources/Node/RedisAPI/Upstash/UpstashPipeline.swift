@@ -4,9 +4,9 @@ import RedisCommands
 
 /// The commands of one pipeline request, in their order.
 ///
-/// Commands about one key each are under way at the same time, as those of a connection
-/// of the Redis protocol are; for one key they keep their order. Every other command that is not answered at once waits
-/// for those before it, and those behind it wait for it.
+/// Commands about one key each are under way at the same time, as those of a connection of the Redis protocol are; for
+/// one key they keep their order. Consecutive scripts that can share no key are under way together too. Every other
+/// command that is not answered at once waits for those before it, and those behind it wait for it.
 ///
 /// Not atomic: others have their turn in between whenever a command has to ask another loop, and after each
 /// `commandsPerTurnMax`. It goes on when its client is gone, as commands do that have been sent by the Redis protocol.
@@ -28,6 +28,8 @@ final class UpstashPipeline: @unchecked Sendable {
     private var hasWritesUnderWay = false
     /// One is under way that those behind it wait for.
     private var isBarred = false
+    /// The hash tags of the scripts that were begun since nothing was under way.
+    private var scriptTags: Set<[UInt8]> = []
     /// The next step is taken when a reply comes.
     private var isWaiting = false
 
@@ -56,11 +58,14 @@ final class UpstashPipeline: @unchecked Sendable {
             }
             let arguments = batch[replies.count]
             let isJoining = isAboutOneKey(arguments)
-            guard underWay == 0 || isJoining && !isBarred && underWay < UpstashLimits.commandsUnderWayMax else {
+            let tag = isJoining ? nil : scriptTag(arguments)
+            let mayJoin = tag.map { !scriptTags.isEmpty && !scriptTags.contains($0) } ?? (isJoining && !isBarred)
+            guard underWay == 0 || mayJoin && underWay < UpstashLimits.commandsUnderWayMax else {
                 isWaiting = true
                 return
             }
             begin(arguments, isJoining: isJoining)
+            if let tag, underWay > 0 { scriptTags.insert(tag) }
         }
         front.executor.loop.execute { [self] in goOn() }
     }
@@ -72,6 +77,16 @@ final class UpstashPipeline: @unchecked Sendable {
             let place = executor.table.place(of: arguments[0])
         else { return false }
         return executor.table.plans[place].hasOneKey && executor.table.commands[place].isKeyed
+    }
+
+    /// The one hash tag whose keys a call of EVALSHA can reach. On a single node and in a group it can reach any key,
+    /// and the commands behind an EVAL may need its text.
+    private func scriptTag(_ arguments: Arguments) -> [UInt8]? {
+        guard arguments.count > 3, arguments.has("evalsha", at: 0), front.executor.hasOthers, !database.isGroup,
+            let places = try? ScriptRunner.keyPlaces(arguments)
+        else { return nil }
+        let tags = Set(places.map { [UInt8](span: PartitionID.hashTag(of: arguments[$0])) }).subtracting([[]])
+        return tags.count == 1 ? tags.first : nil
     }
 
     private func begin(_ arguments: Arguments, isJoining: Bool) {
@@ -111,7 +126,7 @@ final class UpstashPipeline: @unchecked Sendable {
         replies[number] = reply
         weight += reply.weight
         underWay -= 1
-        if underWay == 0 { (hasWritesUnderWay, isBarred) = (false, false) }
+        if underWay == 0 { (hasWritesUnderWay, isBarred, scriptTags) = (false, false, []) }
         guard isWaiting else { return }
         isWaiting = false
         goOn()
