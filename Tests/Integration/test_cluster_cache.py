@@ -292,3 +292,28 @@ def test_scripts_in_a_pipeline_keep_their_order_for_keys_that_they_do_not_declar
             expected.append(counts[key])
         answers = http(node, "POST", f"{database}/pipeline", json.dumps(commands).encode()).json()
         assert answers == [{"result": result} for result in expected]
+
+
+@pytest.mark.parametrize("query, headers, status", [
+    ("", {}, 201), ("?ttl=1h&stale=1h", {"Content-Type": "text/x-odd"}, 201), ("?%74tl=1h&%74ags=a", {}, 201),
+    ("?ttl=1h&%61cks=1", {"Content-Encoding": "br"}, 201), ("?stale=1h", {}, 422), ("?tll=1h", {}, 422),
+    ("", {"Content-Type": "x" * 2_000}, 422), ("", {"If-Match": "*"}, 412)])
+def test_a_put_means_the_same_at_its_primary_and_at_other_nodes(cluster, query, headers, status):
+    key = os.urandom(8).hex()
+    for node in cluster.nodes:
+        put = http(node, "PUT", f"/v1/cache/{key}{query}", b"value", headers)
+        got = http(node, "GET", f"/v1/cache/{key}")
+        assert (put.status, got.status) == (status, 200 if status == 201 else 404)
+        if status == 201:
+            assert (got.body, got.headers["etag"]) == (b"value", put.headers["etag"])
+            assert {name: got.headers[name.lower()] for name in headers} == headers
+            assert upstash(node, "TTL", key) in (range(3_500, 3_601) if query else [-1])
+            assert http(node, "PUT", f"/v1/cache/{key}{query}", b"", headers).status == 204
+            assert upstash(node, "GETDEL", key) == ""
+
+
+def test_a_forwarded_put_keeps_its_stale_time(cluster):
+    for node in cluster.nodes:
+        assert http(node, "PUT", "/v1/cache/soon-stale?ttl=1ms&stale=1h", node.id.encode()).status in (201, 204)
+        wait_until(lambda: http(cluster.nodes[0], "GET", "/v1/cache/soon-stale").status == 404, "it has expired", 10)
+        assert http(node, "GET", "/v1/cache/soon-stale?refresh=1s").body == node.id.encode()

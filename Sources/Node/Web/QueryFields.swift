@@ -42,6 +42,7 @@ package struct QueryFields {
 
     /// The bytes of a parameter, decoded; nil: it is not there.
     package mutating func bytes(_ name: String) -> [UInt8]? {
+        if known.isEmpty { known.reserveCapacity(16) }
         known.append(name)
         return values.first { $0.name == name }?.value
     }

@@ -46,12 +46,16 @@ package protocol Work: AnyObject {
 
     /// The peer that sent this work no longer waits for it.
     func withdraw()
+
+    /// A peer could not read it. True: it is written in an older form from now on, and is sent again under its id.
+    func fallBack() -> Bool
 }
 
 extension Work {
     package var isHeavy: Bool { false }
     package func needsContents(hasBase: Bool) -> Bool { false }
     package func withdraw() {}
+    package func fallBack() -> Bool { false }
 }
 
 package struct WorkTraits {

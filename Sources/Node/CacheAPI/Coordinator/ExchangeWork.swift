@@ -15,6 +15,7 @@ final class ExchangeWork: Work, AnswerReceiver {
     private let exchange: HTTPExchange
     private let coordinator: Coordinator
     private var number = ForwardNumber(rawValue: 0)
+    private var needsHead = false
 
     init(_ request: PrimaryRequest, _ exchange: HTTPExchange, on coordinator: Coordinator) {
         self.request = request
@@ -51,10 +52,18 @@ final class ExchangeWork: Work, AnswerReceiver {
             exchange.withKey { ForwardedExchange.write(key: $0, to: &writer) }
             return
         }
+        if request.action == .put, !needsHead, PlainPut.write(exchange, to: &writer) { return }
+        needsHead = true
         writer.append(LongPoll.left(of: exchange))
         writer.append(sized: { ForwardedHead.write(of: exchange, on: coordinator.loop, to: &$0) })
         writer.append(UInt32(exchange.body?.count ?? 0))
         if let body = exchange.body { writer.append(span: body.span) }
+    }
+
+    /// Nodes of 0.1.0 know no `PlainPut`.
+    func fallBack() -> Bool {
+        defer { needsHead = true }
+        return request.action == .put && !needsHead
     }
 
     func finish(_ ending: Forwarder.Ending) {
@@ -68,11 +77,20 @@ final class ExchangeWork: Work, AnswerReceiver {
         let answer = CapturedAnswer(outcome.bytes)
         if exchange.isClientLeaving, let token = answer?.value(of: "X-Tribe-Refresh") { giveBackLease(token) }
         guard exchange.isAnswerable else { return }
-        guard let answer else { return exchange.respond(Problem(.answered(.refused(.unreadable)))) }
+        guard let answer else { return respond(plainPut: outcome) }
         // The key went to another node while the request waited there.
         guard answer.status != .misdirected else { return request.ask(exchange, by: coordinator) }
         exchange.respond(answer) { response in
             if request.action.isChange, !answer.status.isError { outcome.writeFields(to: response) }
+        }
+    }
+
+    private func respond(plainPut outcome: WorkOutcome) {
+        let bytes = outcome.bytes
+        do throws(WireFault) {
+            try PlainPut.answer(exchange, bytes.span) { outcome.writeFields(to: $0) }
+        } catch {
+            exchange.respond(Problem(.answered(.refused(.unreadable))))
         }
     }
 
@@ -103,12 +121,13 @@ final class ExchangeWork: Work, AnswerReceiver {
 ///     milliseconds left to wait 4 | length 4, head | length 4, body
 ///
 /// A GET without a query has an empty head, and its key as the body. Its outcome is a flag and a `ServedEntry`, which
-/// the client's node renders. The outcome of any other request is a `CapturedAnswer`.
+/// the client's node renders. A `PlainPut` begins alike. The outcome of any other request is a `CapturedAnswer`.
 final class ForwardedExchange: Work, AnswerReceiver {
     private let coordinator: Coordinator
     private let bytes: [UInt8]
     private let body: Range<Int>
-    /// Nil for a plain GET.
+    private let put: PlainPut?
+    /// Nil for a plain GET or PUT.
     private let request: (exchange: HTTPExchange, action: KeyedAction)?
     private var number = ForwardNumber(rawValue: 0)
 
@@ -116,10 +135,12 @@ final class ForwardedExchange: Work, AnswerReceiver {
         var reader = WireReader(bytes)
         let waitLeft = try reader.number(UInt32.self)
         let head = try reader.span(Int(try reader.number(UInt32.self)))
-        let body = try reader.span(Int(try reader.number(UInt32.self)))
+        let body = try reader.placeOfData(in: bytes.count)
+        put = head.isEmpty && reader.remaining > 0 ? try PlainPut(&reader, of: bytes.count) : nil
         try reader.finish()
         if head.isEmpty {
-            guard !body.isEmpty, CacheKey.fits(body), coordinator.shard.partition(of: body) == partition else {
+            let key = bytes.extracting(body)
+            guard !key.isEmpty, CacheKey.fits(key), coordinator.shard.partition(of: key) == partition else {
                 throw .invalid
             }
             request = nil
@@ -133,7 +154,7 @@ final class ForwardedExchange: Work, AnswerReceiver {
         }
         self.coordinator = coordinator
         self.bytes = Array(span: bytes)
-        self.body = bytes.count - body.count..<bytes.count
+        self.body = body
     }
 
     /// A request that this node makes by itself.
@@ -158,11 +179,16 @@ final class ForwardedExchange: Work, AnswerReceiver {
 
     var traits: WorkTraits {
         WorkTraits(
-            isChange: request?.action.isChange ?? false, byteCount: bytes.count + (request?.exchange.footprint ?? 0))
+            isChange: request?.action.isChange ?? (put != nil),
+            byteCount: bytes.count + (request?.exchange.footprint ?? 0))
     }
 
     func run(as number: ForwardNumber) {
         let (shard, node, bytes, body) = (coordinator.shard, coordinator.node, bytes, body)
+        if let put {
+            let outcome = shard.assumeIsolated { put.run(bytes.span.extracting(body), in: bytes.span, on: $0) }
+            return coordinator.forwarder.ran(number, outcome)
+        }
         guard let (exchange, action) = request else {
             var outcome: [UInt8] = [0]
             _ = coordinator.keyspace.show(bytes.span.extracting(body)) {

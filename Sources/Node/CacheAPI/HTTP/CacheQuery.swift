@@ -46,6 +46,16 @@ struct CacheQuery {
         }
     }
 
+    /// False if `query` certainly lacks the parameter. Much cheaper than reading it.
+    static func mayHave(_ name: StaticString, in query: Span<UInt8>) -> Bool {
+        var pairs = QueryPairs(query)
+        while let pair = pairs.nextPair() {
+            let raw = query.extracting(pair.name)
+            if raw.isEqual(to: name) || raw.contains(UInt8(ascii: "%")) { return true }
+        }
+        return false
+    }
+
     private mutating func read(_ name: Name, _ value: [UInt8], raw: Span<UInt8>) {
         switch name {
         case .ttl: ttl = duration(name, value, max: Self.ttlMax)

@@ -67,7 +67,7 @@ extension LoopCache {
 
     /// The copies that a PUT asks for, as far as that can be: what cannot be the handler refuses.
     private func acks(of head: HTTPRequestHead) -> UInt8? {
-        guard !head.query.isEmpty else { return nil }
+        guard CacheQuery.mayHave("acks", in: head.query) else { return nil }
         let query = CacheQuery(head.query, allowed: [.ttl, .stale, .tags, .acks])
         guard let acks = query.acks, acks < node.live.replicas else { return nil }
         return UInt8(acks)

@@ -1,0 +1,109 @@
+import CacheEngine
+import Cluster
+import Reactor
+import Web
+
+/// A PUT with no more than a content type and deadlines. It goes to its primary without its head, which would have to
+/// be printed and parsed again. These bytes follow its key in a `ForwardedExchange`; zero stands for no time:
+///
+///     ttl 8 | stale 8 | length 4, content type | length 4, value
+struct PlainPut {
+    private let ttl: UInt64?
+    private let stale: UInt64?
+    /// Places in the bytes of the whole request.
+    private let contentType: Range<Int>
+    private let value: Range<Int>
+
+    private static let otherFields: [HTTPFieldName] = [.contentEncoding, .ifMatch, .ifNoneMatch, .xTribeRefresh]
+
+    /// False, with nothing written, if the PUT asks for more or has a fault.
+    static func write(_ exchange: HTTPExchange, to writer: inout WireWriter) -> Bool {
+        let head = exchange.head
+        let contentType = head.valueOrEmpty(of: .contentType)
+        guard otherFields.allSatisfy({ head.count(of: $0) == 0 }), head.count(of: .contentType) <= 1,
+            contentType.count <= CacheMetadata.contentTypeMax, !CacheQuery.mayHave("tags", in: head.query)
+        else { return false }
+        let query = CacheQuery(head.query, allowed: [.ttl, .stale])
+        guard query.faults.isEmpty else { return false }
+        exchange.withKey { ForwardedExchange.write(key: $0, to: &writer) }
+        let typeCount = UInt32(contentType.count)
+        writer.appendNumbers {
+            $0.append(query.ttl ?? 0)
+            $0.append(query.stale ?? 0)
+            $0.append(typeCount)
+        }
+        writer.append(span: contentType)
+        writer.append(UInt32(exchange.body?.count ?? 0))
+        if let body = exchange.body { writer.append(span: body.span) }
+        return true
+    }
+
+    /// `count`: the bytes of the whole request.
+    init(_ reader: inout WireReader, of count: Int) throws(WireFault) {
+        let (ttl, stale) = (try reader.number(UInt64.self), try reader.number(UInt64.self))
+        (self.ttl, self.stale) = (ttl > 0 ? ttl : nil, stale > 0 ? stale : nil)
+        contentType = try reader.placeOfData(in: count)
+        value = try reader.placeOfData(in: count)
+        guard max(ttl, stale) <= CacheQuery.ttlMax, contentType.count <= CacheMetadata.contentTypeMax else {
+            throw .invalid
+        }
+    }
+}
+
+// The outcome begins with a status of zero, which no `CapturedAnswer` has. A request may be tried in both forms, and
+// gets the outcome of the one that ran.
+//
+//     zero 2 | `Outcome` 1 | version: time 8, node 2
+extension PlainPut {
+    private enum Outcome: UInt8 { case created, replaced, tooLarge, full }
+
+    func run(_ key: Span<UInt8>, in bytes: Span<UInt8>, on shard: isolated CacheShard) -> [UInt8] {
+        let metadata = CacheMetadata(
+            deadlines: Deadlines(now: shard.now, ttl: ttl, stale: stale), contentType: bytes.extracting(contentType))
+        do throws(CacheFault) {
+            let outcome = try shard.put(key, .bytes(bytes.extracting(value)), metadata, condition: .always)
+            guard case .stored(let version, let isNew) = outcome else { preconditionFailure("there was no condition") }
+            return Self.bytes(isNew ? .created : .replaced, version)
+        } catch {
+            return Self.bytes(error == .tooLarge ? .tooLarge : .full, .zero)
+        }
+    }
+
+    private static func bytes(_ outcome: Outcome, _ version: Version) -> [UInt8] {
+        var writer = WireWriter(capacity: 13)
+        writer.appendNumbers {
+            $0.append(UInt16(0))
+            $0.append(outcome.rawValue)
+            $0.append(version.time)
+            $0.append(version.node)
+        }
+        return writer.bytes
+    }
+
+    /// Throws before it answers.
+    static func answer(_ exchange: HTTPExchange, _ bytes: Span<UInt8>, extra: (borrowing HTTPResponse) -> Void)
+        throws(WireFault)
+    {
+        var reader = WireReader(bytes)
+        guard try reader.number(UInt16.self) == 0 else { throw .invalid }
+        let outcome = try reader.word(Outcome.self)
+        let version = Version(time: try reader.number(), node: try reader.number())
+        switch outcome {
+        case .tooLarge: exchange.respond(CacheFault.tooLarge)
+        case .full: exchange.respond(CacheFault.full)
+        case .created, .replaced:
+            let response = exchange.respond(outcome == .created ? .created : .noContent)
+            response.header("ETag") { CacheHandlers.writeTag(version, to: $0) }
+            extra(response)
+            response.finish()
+        }
+    }
+}
+
+extension WireReader {
+    /// Skips a length and that many bytes, and returns their place among all `count` bytes of this reader.
+    mutating func placeOfData(in count: Int) throws(WireFault) -> Range<Int> {
+        let length = try span(Int(try number(UInt32.self))).count
+        return count - remaining - length..<count - remaining
+    }
+}
