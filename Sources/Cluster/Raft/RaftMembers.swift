@@ -29,11 +29,16 @@ package struct RaftMembers: Hashable, Sendable {
     package static let countMax = 16
 
     package init(voters: [RaftMember], learners: [RaftMember] = []) {
-        precondition(Set(voters + learners).count == voters.count + learners.count, "a member is listed twice")
+        precondition(Self.areDistinct(voters + learners), "a member is listed twice")
         (self.voters, self.learners) = (voters.sorted(), learners.sorted())
     }
 
-    package var all: [RaftMember] { voters + learners }
+    /// For so few, comparing is cheaper than hashing.
+    fileprivate static func areDistinct(_ members: [RaftMember]) -> Bool {
+        members.indices.allSatisfy { !members[..<$0].contains(members[$0]) }
+    }
+
+    package var all: [RaftMember] { learners.isEmpty ? voters : voters + learners }
 
     /// How many voters are a majority.
     package var quorum: Int { voters.count / 2 + 1 }
@@ -89,7 +94,7 @@ extension WireReader {
     package mutating func raftMembers() throws(WireFault) -> RaftMembers {
         let voters = try raftMemberList()
         let learners = try raftMemberList()
-        guard Set(voters + learners).count == voters.count + learners.count else { throw .invalid }
+        guard RaftMembers.areDistinct(voters + learners) else { throw .invalid }
         return RaftMembers(voters: voters, learners: learners)
     }
 

@@ -48,15 +48,15 @@ extension PartitionReplica {
     /// complete copies, which hear of the end in the stream, nor those that were found to hold nothing.
     var isPerhapsHeldElsewhere: Bool {
         guard let reigning, let record else { return true }
-        // Those that the roster no longer has still hold what they held.
-        let departing = view.peers.lazy.filter { $0.isLeaving }.map(\.id).filter { !view.order.contains($0) }
-        return !(view.order + departing).allSatisfy { id in
+        func isAccountedFor(_ id: NodeID) -> Bool {
             if id == own.node { return true }
             guard let index = writes.follower(id) else {
                 return reigning.vacant[id].map { $0 == view.peer(id)?.link } ?? false
             }
             return reigning.equal.contains(id) && record.isComplete(writes.followers[index].copy)
         }
+        // Those that the roster no longer has still hold what they held.
+        return !view.order.allSatisfy(isAccountedFor) || view.peers.contains { $0.isLeaving && !isAccountedFor($0.id) }
     }
 
     /// Whether a follower's memory is over its budget, so that the primary evicts for it (Cache rule 22).

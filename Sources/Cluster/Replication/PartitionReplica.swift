@@ -222,27 +222,30 @@ package struct PartitionReplica: Sendable {
     /// When `review` has something to do that no input brings about. Deadlines that have passed were met by the last
     /// one, or wait for another.
     private var nextReview: UInt64 {
-        reviewTimes.reduce(now + settings.compareInterval) { $1 > now ? min($0, $1) : $0 }
-    }
-
-    private var reviewTimes: [UInt64] {
+        var next = now + settings.compareInterval
+        func note(_ time: UInt64?) { if let time, time > now { next = min(next, time) } }
         guard let reigning else {
-            let suspectSince = record.flatMap { view.peer($0.primary.node)?.suspectSince }
-            let pulls = backlogs.values.map { $0.heardAt + settings.partTime }
-            return [nextHoldingAt] + pulls + (suspectSince.map { [$0 + settings.suspectReadTime] } ?? [])
+            note(nextHoldingAt)
+            for backlog in backlogs.values { note(backlog.heardAt + settings.partTime) }
+            if let record, let since = view.peer(record.primary.node)?.suspectSince {
+                note(since + settings.suspectReadTime)
+            }
+            return next
         }
-        var times = [reigning.nextYieldAt] + leaseTimes
-        if record?.foundation == nil { times.append(reunionEnd) }
+        note(reigning.nextYieldAt)
+        for time in leaseTimes { note(time) }
+        if record?.foundation == nil { note(reunionEnd) }
         switch reigning.phase {
-        case .fetching(let until, _), .yielding(_, _, let until): times.append(until)
+        case .fetching(let until, _), .yielding(_, _, let until): note(until)
         case .serving: break
         }
-        times += reigning.sessions.map { $0.heardAt + $0.patience }
-        times += writes.followers.map { $0.since + settings.fillAfter }
+        for session in reigning.sessions { note(session.heardAt + session.patience) }
+        for follower in writes.followers { note(follower.since + settings.fillAfter) }
         for peer in view.peers where peer.isLinked {
-            times += [reigning.retryAt[peer.id], reigning.comparedAt[peer.id]].compactMap { $0 }
+            note(reigning.retryAt[peer.id])
+            note(reigning.comparedAt[peer.id])
         }
-        return times
+        return next
     }
 
     // MARK: Shared by the parts

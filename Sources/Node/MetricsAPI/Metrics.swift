@@ -25,10 +25,13 @@ package actor Metrics: NodeService {
     private var eventCount: UInt64 = 0
     private let timeline: TimelineKeeper
     private let disk: DiskWatch
+    private var knownLimit: (bytes: Int, until: UInt64) = (0, 0)
 
     package static let questions: [PeerQuestion] = [.metrics]
     /// Milliseconds between two looks at the cluster's health.
     static let watchInterval: UInt64 = 1_000
+    /// Milliseconds between two readings of the memory limit, which take several files.
+    private static let limitInterval: UInt64 = 10_000
 
     package init(_ start: ServiceStart) {
         loop = start.group.loops[0]
@@ -151,9 +154,16 @@ package actor Metrics: NodeService {
         return report
     }
 
+    private var memoryLimit: Int {
+        if loop.monotonicNow >= knownLimit.until {
+            knownLimit = (HostProcess.memoryLimit, loop.monotonicNow + Self.limitInterval)
+        }
+        return knownLimit.bytes
+    }
+
     private var vitals: NodeVitals {
         NodeVitals(
-            residentBytes: HostProcess.residentBytes, memoryLimit: HostProcess.memoryLimit,
+            residentBytes: HostProcess.residentBytes, memoryLimit: memoryLimit,
             cacheHits: cacheReads.lastMinute.hits, cacheMisses: cacheReads.lastMinute.misses, disk: disk.space)
     }
 

@@ -143,9 +143,9 @@ extension MetricFamily {
 extension WireWriter {
     /// Of at most 64 KiB; the rest is cut off.
     fileprivate mutating func append(short text: String) {
-        let bytes = Array(text.utf8.prefix(Int(UInt16.max)))
+        let bytes = text.utf8.span.extracting(first: Int(UInt16.max))
         append(UInt16(bytes.count))
-        append(raw: bytes)
+        append(span: bytes)
     }
 }
 

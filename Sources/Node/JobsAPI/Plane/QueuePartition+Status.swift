@@ -37,10 +37,11 @@ extension QueuePartition {
 
     private var openCopy: OpenCopy? {
         guard let store else { return nil }
-        return OpenCopy(
-            opening: openingCount, term: store.raft.promise.term, automation: store.replica.status.automation,
-            statistics: store.statistics, hasCaughtUp: store.replica.hasCaughtUp, isDiskHung: store.replica.isDiskHung,
-            isDisputed: store.replica.isDisputed, areMembersCurrent: store.replica.areMembersCurrent,
-            timeAhead: store.replica.timeAhead)
+        return store.read { [statistics = store.statistics] in
+            OpenCopy(
+                opening: openingCount, term: $0.raft.promise.term, automation: $0.status.automation,
+                statistics: statistics, hasCaughtUp: $0.hasCaughtUp, isDiskHung: $0.isDiskHung,
+                isDisputed: $0.isDisputed, areMembersCurrent: $0.areMembersCurrent, timeAhead: $0.timeAhead)
+        }
     }
 }

@@ -89,7 +89,7 @@ actor QueuePartition: LoopActor {
     }
 
     var isLeader: Bool {
-        if case .unused = state { true } else { store?.raft.role == .leader }
+        if case .unused = state { true } else { store?.read { $0.raft.role } == .leader }
     }
 
     /// It has no file, and none is arriving.
@@ -299,7 +299,7 @@ extension QueuePartition {
             (trouble, failures) = (nil, 0)
             log(.info, "jobs can be kept again")
         }
-        let (before, isHung) = (hindrance?.reason, store.replica.isDiskHung)
+        let (before, isHung) = (hindrance?.reason, store.read { $0.isDiskHung })
         hindrance =
             isHung
             ? ("the disk has not answered for seconds", "check the disk (dmesg), or stop this node")

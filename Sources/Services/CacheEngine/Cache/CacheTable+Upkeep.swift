@@ -22,12 +22,14 @@ extension CacheTable {
                 left -= 1
                 continue
             }
-            let id = partitions.id(at: place)
-            guard partitions[place].deadlines > 0, isOwn(place) else {
-                expiryCursor = Self.cursor(after: id)
-                left -= 1
+            let ahead = place..<place + min(left, partitions.count - place)
+            let due = ahead.first { partitions[$0].deadlines > 0 && isOwn($0) } ?? ahead.upperBound
+            guard due == place else {
+                expiryCursor = Self.cursor(after: partitions.id(at: due - 1))
+                left -= due - place
                 continue
             }
+            let id = partitions.id(at: place)
             let here = ScanCursor(
                 partition: Int(id.rawValue),
                 hash: expiryCursor.partition == Int(id.rawValue) ? expiryCursor.hash : 0)

@@ -160,6 +160,7 @@ extension JobCopy {
         results.needsCommit = true
         try machine.forgetExpired()
         if let time { results.oldPlace = try machine.findOld(from: &oldPlace, at: time) }
+        guard log.bytes > Self.logBytesMax else { return }
         let limit = max(Self.logBytesMax, try database.usedBytes / 2)
         while log.bytes > limit, log.state.base != log.state.applied { try log.drop(through: log.state.applied.index) }
     }

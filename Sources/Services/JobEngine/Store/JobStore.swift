@@ -50,6 +50,12 @@ package final class JobStore {
         let isDiskHung: Bool
         let isUsed: Bool
         let automation: AutomationStatus
+
+        init(_ replica: borrowing JobReplica, shortage: String?) {
+            (standing, members, isSettled) = (replica.raft.standing, replica.raft.members, replica.raft.isSettled)
+            (self.shortage, isDiskHung) = (shortage, replica.isDiskHung)
+            (isUsed, automation) = (replica.status.isUsed, replica.status.automation)
+        }
     }
 
     /// Heartbeats leave at multiples of this many milliseconds, so those of all partitions travel together.
@@ -120,6 +126,12 @@ package final class JobStore {
     }
 
     package var raft: RaftCore { replica.raft }
+
+    /// Looks at the replica in place. Each use of `replica` or `raft` may copy it, with all its references.
+    package func read<Answer>(_ question: (borrowing JobReplica) -> Answer) -> Answer {
+        func ask(_ replica: inout JobReplica) -> Answer { question(replica) }
+        return ask(&replica)
+    }
 
     private var now: UInt64 { loop.monotonicNow }
     private var moment: Moment { Moment(monotonic: now, wall: loop.now) }
@@ -293,12 +305,14 @@ extension JobStore {
     }
 
     private var raftDeadline: UInt64 {
-        let deadline = replica.raft.deadline
+        let deadline = read { $0.raft.deadline }
         return replica.raft.role == .leader ? (deadline + Self.beatGrid - 1) / Self.beatGrid * Self.beatGrid : deadline
     }
 
     /// Never puts the timer off: on a busy loop it would not come due at all.
-    private func setTimer(to deadline: UInt64) {
+    private func setTimer(to due: UInt64) {
+        // A follower's election is nearly always put off, so it first looks at a time when the loop wakes anyway.
+        let deadline = due > now + Self.beatGrid ? due - due % Self.beatGrid : due
         guard deadline < wakeAt else { return }
         wakeAt = deadline
         timer?.start(after: max(deadline, now + 1) - now)
@@ -333,10 +347,7 @@ extension JobStore {
         for (ticket, answer) in work.answers { waiting.removeValue(forKey: ticket)?(answer) }
         if replica.isDiskHung { answerAll(answerWithoutDisk) }
         if !work.ready.isEmpty { tell(.ready(work.ready)) }
-        let outline = Outline(
-            standing: replica.raft.standing, members: replica.raft.members, isSettled: replica.raft.isSettled,
-            shortage: statistics.shortage, isDiskHung: replica.isDiskHung, isUsed: replica.status.isUsed,
-            automation: replica.status.automation)
+        let outline = read { [shortage = statistics.shortage] in Outline($0, shortage: shortage) }
         guard outline != told else { return }
         told = outline
         tell(.changed)
