@@ -43,7 +43,7 @@ package enum ReplicaDirective: Hashable, Sendable {
     /// What is short goes over the control link, and in its order; `bulk` holds up nobody.
     case send(ReplicationMessage, to: NodeID, over: LinkKind)
     /// All members are to know.
-    case publish(PartitionRecord)
+    indirect case publish(PartitionRecord)
     /// What `route` says has changed: requests that wait may go on.
     case routeChanged
     /// Answer it: so many nodes hold the write, this one included.

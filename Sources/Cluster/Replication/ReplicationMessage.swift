@@ -27,13 +27,13 @@ package struct ReplicationMessage: Hashable, Sendable {
 
     package enum Body: Hashable, Sendable {
         /// A record of the partition: to followers before what depends on it, and to whoever holds a lesser one.
-        case record(PartitionRecord)
+        indirect case record(PartitionRecord)
         case replicate(Batch)
         /// All of the stream up to `sequence` is held. `pressure`: how full the node's memory is, percent.
         case acknowledge(stream: UInt64, sequence: UInt64, pressure: UInt8)
         /// Something of the stream is missing: the sender counts as incomplete from now on.
         case gap
-        case compare(Comparison)
+        indirect case compare(Comparison)
         /// The copy holds exactly what the primary held when it asked.
         case equal(session: UInt64)
         case differs(session: UInt64)

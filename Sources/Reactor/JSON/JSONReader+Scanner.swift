@@ -215,8 +215,8 @@ func hexadecimalDigit(_ byte: UInt8) -> UInt32? {
 
 extension Span<UInt8> {
     func holds(_ text: String) -> Bool {
+        guard count == text.utf8.count else { return false }
         let utf8 = text.utf8.span
-        guard count == utf8.count else { return false }
         for index in indices where self[index] != utf8[index] { return false }
         return true
     }

@@ -23,8 +23,8 @@ package final class Forwarder: ReplicaObserver {
     }
 
     // Set by `connect`. Both own the forwarder.
-    private unowned var host: (any ForwarderHost)!
-    private(set) unowned var replicas: (any ReplicaService)!
+    @safe @exclusivity(unchecked) private unowned var host: (any ForwarderHost)!
+    @safe @exclusivity(unchecked) private(set) unowned var replicas: (any ReplicaService)!
     private let idHigh: UInt64
     @safe @exclusivity(unchecked) private var slots: RequestSlots<Request>
     @safe @exclusivity(unchecked) private var bytes = 0
