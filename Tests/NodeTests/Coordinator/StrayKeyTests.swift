@@ -62,10 +62,25 @@ import Testing
         }
     }
 
+    @Test func aPlainPutIsRefusedForAStrayKeyAndBeyondItsLimits() {
+        let (key, long) = (Self.cluster.key(of: 0), String(repeating: "x", count: CacheMetadata.contentTypeMax + 1))
+        let cases: [(String, UInt64, String, Bool)] = [
+            (key, 1, "", false), (stray, 1, "", true), (key, .max, "", true), (key, 1, long, true),
+        ]
+        for (key, ttl, type, isRefused) in cases {
+            var writer = WireWriter()
+            for time in [ttl, 0] { writer.append(time) }
+            for text in [type, "value"] { writer.append(text: text) }
+            let work = RawExchange(head: "", body: key, rest: writer.bytes, isChange: true)
+            #expect((ending { _ in work } == .answered(.refused(.unreadable))) == isRefused)
+        }
+    }
+
     private struct RawExchange: CoordinatedWork {
         let head: String
         let body: String
-        let isChange = false
+        var rest: [UInt8] = []
+        var isChange = false
         let byteCount = 0
 
         var forwarded: ForwardedWork {
@@ -73,6 +88,7 @@ import Testing
             writer.append(LongPoll.unsaid)
             writer.append(text: head)
             writer.append(text: body)
+            writer.append(raw: rest)
             return ForwardedWork(kind: .exchange, bytes: writer.bytes)
         }
 

@@ -28,6 +28,11 @@ final class ForwarderBench: ForwarderHost, ReplicaService {
 
         var isHeavy: Bool { bench.isHeavy }
 
+        func fallBack() -> Bool {
+            defer { bench.hasOlderForm = false }
+            return bench.hasOlderForm
+        }
+
         func needsContents(hasBase: Bool) -> Bool { bench.needsContents }
 
         func write(to writer: inout WireWriter) { writer.append(UInt32(name)) }
@@ -52,6 +57,7 @@ final class ForwarderBench: ForwarderHost, ReplicaService {
     var (isReserved, isCongested, isTooLong, isHeavy) = (false, false, false, false)
     var (certainty, access) = (ReignCertainty.sure, StructureAccess.open)
     var (needsContents, isLeaseWanted) = (false, false)
+    var hasOlderForm = false
     var remembered = RecentWrites.Answer.unknown
     var whenFinished: (() -> Void)?
     weak var observer: (any ReplicaObserver)?
