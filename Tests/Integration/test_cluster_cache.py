@@ -19,7 +19,7 @@ SIZES = [0, 1, 100, 4_000, 70_000, 1_200_000]
 
 @pytest.fixture(scope="module")
 def cluster():
-    cluster = Cluster(3, settings={"loops": 2, "cache": {"memory": "128MiB"}})
+    cluster = Cluster(3, settings={"loops": 2, "cache": {"memory": "128MiB"}, "groups": {"durable": True}})
     try:
         yield cluster.start()
     finally:
@@ -277,7 +277,7 @@ def test_more_answers_than_a_link_has_room_for_come_all_the_same(cluster):
         client.call("DEL", *keys)
 
 
-@pytest.mark.parametrize("database", ["", "/db/3"])
+@pytest.mark.parametrize("database", ["", "/db/3", "/db/8"])
 def test_scripts_in_a_pipeline_keep_their_order_for_keys_that_they_do_not_declare(cluster, database):
     for node in cluster.nodes:
         # Only this node learns the text, so calls for other nodes are sent a second time.

@@ -36,6 +36,19 @@ extension CommandExecutor {
         }
     }
 
+    /// Runs bound scripts of a durable group in their order, with one wait for its log.
+    func runScripts(
+        _ scripts: [QueuedCommand], in partition: PartitionID, completion: @escaping @Sendable ([Reply]) -> Void
+    ) {
+        guard scripts.count > 1 else { return runKeyed(scripts[0].command, scripts[0].list) { completion([$0]) } }
+        let work = CommandWork(pipeline: scripts)
+        submit(partition, isRead: !work.isChange, work) { ending in
+            let reply = Reply(ending)
+            if case .array(let replies) = reply, replies.count == scripts.count { return completion(replies) }
+            completion(scripts.map { _ in reply })
+        }
+    }
+
     /// Has `work` done by the primary of `partition` and calls `completion` here, later, once.
     func submit(
         _ partition: PartitionID, isRead: Bool, _ work: any CoordinatedWork,

@@ -11,8 +11,13 @@ struct ScriptBatch {
 
     fileprivate var hasRoom: Bool { !isSent && items.count < Self.countMax && byteCount < Self.bytesMax }
 
-    private static let countMax = 64
+    static let countMax = 64
     private static let bytesMax = 1 << 20
+
+    /// Whether the keys of a script are well formed. If not, a peer would refuse the whole batch.
+    static func takes(_ arguments: Arguments) -> Bool {
+        (try? ScriptRunner.keyPlaces(arguments))?.allSatisfy { CacheKey.fits(arguments[$0]) } ?? false
+    }
 }
 
 // Other commands wait while a connection has a batch of scripts.
@@ -20,7 +25,7 @@ extension RESPConnection {
     /// False: the script has to run by itself.
     func batchScript(_ call: CommandCall, _ arguments: Arguments) -> Bool {
         guard database.isDurable, isPlain, !server.isSpecial, scriptBatch?.hasRoom ?? !hasOrder,
-            let places = try? ScriptRunner.keyPlaces(arguments), places.allSatisfy({ CacheKey.fits(arguments[$0]) })
+            ScriptBatch.takes(arguments)
         else { return false }
         var batch = scriptBatch.take() ?? ScriptBatch()
         batch.items.append((call, ArgumentList(arguments), order.appendWaiting()))
@@ -35,15 +40,7 @@ extension RESPConnection {
         let commands = batch.items.map {
             executor.bind(QueuedCommand(command: $0.call.command, list: $0.sent, database: database), session.caller)
         }
-        guard commands.count > 1 else {
-            return executor.runKeyed(commands[0].command, commands[0].list) { [self] in answerScripts([$0]) }
-        }
-        let work = CommandWork(pipeline: commands)
-        executor.submit(partition, isRead: !work.isChange, work) { [self] ending in
-            let reply = Reply(ending)
-            if case .array(let replies) = reply, replies.count == commands.count { return answerScripts(replies) }
-            answerScripts(commands.map { _ in reply })
-        }
+        executor.runScripts(commands, in: partition) { [self] in answerScripts($0) }
     }
 
     private func answerScripts(_ replies: [Reply]) {

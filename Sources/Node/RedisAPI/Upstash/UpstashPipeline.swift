@@ -5,8 +5,9 @@ import RedisCommands
 /// The commands of one pipeline request, in their order.
 ///
 /// Commands about one key each are under way at the same time, as those of a connection of the Redis protocol are; for
-/// one key they keep their order. Consecutive scripts that can share no key are under way together too. Every other
-/// command that is not answered at once waits for those before it, and those behind it wait for it.
+/// one key they keep their order. Consecutive scripts are under way together if they can share no key, and go to a
+/// durable group as one batch. Every other command that is not answered at once waits for those before it, and those
+/// behind it wait for it.
 ///
 /// Not atomic: others have their turn in between whenever a command has to ask another loop, and after each
 /// `commandsPerTurnMax`. It goes on when its client is gone, as commands do that have been sent by the Redis protocol.
@@ -30,6 +31,8 @@ final class UpstashPipeline: @unchecked Sendable {
     private var isBarred = false
     /// The hash tags of the scripts that were begun since nothing was under way.
     private var scriptTags: Set<[UInt8]> = []
+    /// Scripts for a durable group that count as under way, and leave at the end of `goOn`.
+    private var gathered: [(script: QueuedCommand, number: Int)] = []
     /// The next step is taken when a reply comes.
     private var isWaiting = false
 
@@ -47,6 +50,7 @@ final class UpstashPipeline: @unchecked Sendable {
 
     /// Begins commands until one has to wait, and answers after the last.
     func goOn() {
+        defer { sendGathered() }
         let batch = batch
         let end = EventLoop.nanoseconds + UpstashLimits.turnMax
         for _ in 0..<UpstashLimits.commandsPerTurnMax {
@@ -57,49 +61,59 @@ final class UpstashPipeline: @unchecked Sendable {
                 return
             }
             let arguments = batch[replies.count]
-            let isJoining = isAboutOneKey(arguments)
-            let tag = isJoining ? nil : scriptTag(arguments)
-            let mayJoin = tag.map { !scriptTags.isEmpty && !scriptTags.contains($0) } ?? (isJoining && !isBarred)
-            guard underWay == 0 || mayJoin && underWay < UpstashLimits.commandsUnderWayMax else {
+            let way = way(of: arguments)
+            guard underWay == 0 || underWay < UpstashLimits.commandsUnderWayMax && mayJoin(way) else {
                 isWaiting = true
                 return
             }
-            begin(arguments, isJoining: isJoining)
-            if let tag, underWay > 0 { scriptTags.insert(tag) }
+            begin(arguments, way)
         }
         front.executor.loop.execute { [self] in goOn() }
     }
 
-    /// Whether a command may be under way with others.
-    private func isAboutOneKey(_ arguments: Arguments) -> Bool {
-        let executor = front.executor
-        guard arguments.count > 1, CommandExecutor.isShort(arguments),
-            let place = executor.table.place(of: arguments[0])
-        else { return false }
-        return executor.table.plans[place].hasOneKey && executor.table.commands[place].isKeyed
+    /// With which others a command may be under way.
+    private enum Way {
+        case alone, oneKey, durableScript
+        /// It can only reach the keys of this hash tag.
+        case script(tag: [UInt8])
     }
 
-    /// The one hash tag whose keys a call of EVALSHA can reach. On a single node and in a group it can reach any key,
-    /// and the commands behind an EVAL may need its text.
-    private func scriptTag(_ arguments: Arguments) -> [UInt8]? {
-        guard arguments.count > 3, arguments.has("evalsha", at: 0), front.executor.hasOthers, !database.isGroup,
+    private func way(of arguments: Arguments) -> Way {
+        let (executor, table) = (front.executor, front.executor.table)
+        guard arguments.count > 1, CommandExecutor.isShort(arguments), let place = table.place(of: arguments[0])
+        else { return .alone }
+        if table.plans[place].hasOneKey, table.commands[place].isKeyed { return .oneKey }
+        guard table.commands[place].isScript, arguments.count > 2 else { return .alone }
+        if database.isDurable, ScriptBatch.takes(arguments) { return .durableScript }
+        // On a single node and in a group a script can reach any key, and commands behind an EVAL may need its text.
+        guard executor.hasOthers, !database.isGroup, table.commands[place].name == "evalsha",
             let places = try? ScriptRunner.keyPlaces(arguments)
-        else { return nil }
+        else { return .alone }
         let tags = Set(places.map { [UInt8](span: PartitionID.hashTag(of: arguments[$0])) }).subtracting([[]])
-        return tags.count == 1 ? tags.first : nil
+        guard tags.count == 1, let tag = tags.first else { return .alone }
+        return .script(tag: tag)
     }
 
-    private func begin(_ arguments: Arguments, isJoining: Bool) {
+    private func mayJoin(_ way: Way) -> Bool {
+        switch way {
+        case .alone: false
+        case .oneKey: !isBarred
+        case .durableScript: underWay == gathered.count && gathered.count < ScriptBatch.countMax
+        case .script(let tag): !scriptTags.isEmpty && !scriptTags.contains(tag)
+        }
+    }
+
+    private func begin(_ arguments: Arguments, _ way: Way) {
         // What would not fit into the answer is not run.
         guard weight <= front.answerMax else { return keep(.error(.answerTooLarge)) }
         if !replies.isEmpty, let refusal = front.charge(exchange) { return keep(.error(refusal)) }
         switch front.step(arguments, exchange, in: database, isBehindWrites: hasWritesUnderWay) {
         case .reply(let reply): keep(reply)
-        case .later(let command): run(command, ArgumentList(arguments), isJoining: isJoining)
+        case .later(let command): run(command, ArgumentList(arguments), way)
         }
     }
 
-    private func run(_ command: Command, _ list: ArgumentList, isJoining: Bool) {
+    private func run(_ command: Command, _ list: ArgumentList, _ way: Way) {
         let number = replies.count
         replies.append(nil)
         underWay += 1
@@ -108,17 +122,35 @@ final class UpstashPipeline: @unchecked Sendable {
             received(reply, number)
         }
         let requester = Requester(caller: front.caller(of: exchange), database: database)
-        guard isJoining else {
+        let queued = QueuedCommand(command: command, list: list, database: database)
+        switch way {
+        case .alone, .script:
             isBarred = true
-            return front.executor.run(command, list, requester, completion: completion)
+            if case .script(let tag) = way { scriptTags.insert(tag) }
+            front.executor.run(command, list, requester, completion: completion)
+        case .durableScript:
+            isBarred = true
+            gathered.append((front.executor.bind(queued, requester.caller), number))
+        case .oneKey:
+            let isRead = command.flags.contains(.readonly)
+            // A copy might show a key as it stood before a write that is under way.
+            let mayAskCopy = isRead && !hasWritesUnderWay
+            if !isRead { hasWritesUnderWay = true }
+            let bound = front.executor.bind(queued, requester.caller)
+            front.executor.runAtPrimaries(bound.command, bound.list, isRead: mayAskCopy, completion: completion)
         }
-        let isRead = command.flags.contains(.readonly)
-        // A copy might show a key as it stood before a write that is under way.
-        let mayAskCopy = isRead && !hasWritesUnderWay
-        if !isRead { hasWritesUnderWay = true }
-        let bound = front.executor.bind(
-            QueuedCommand(command: command, list: list, database: database), requester.caller)
-        front.executor.runAtPrimaries(bound.command, bound.list, isRead: mayAskCopy, completion: completion)
+    }
+
+    private func sendGathered() {
+        guard !gathered.isEmpty, let partition = database.partition else { return }
+        let sent = gathered
+        gathered = []
+        front.executor.runScripts(sent.map(\.script), in: partition) { [self] replies in
+            for ((script, number), reply) in zip(sent, replies) {
+                front.noteDone(script.command)
+                received(reply, number)
+            }
+        }
     }
 
     private func received(_ reply: Reply, _ number: Int) {
