@@ -294,6 +294,13 @@ def test_scripts_in_a_pipeline_keep_their_order_for_keys_that_they_do_not_declar
         assert answers == [{"result": result} for result in expected]
 
 
+def test_a_script_that_is_out_of_memory_cancels_no_other_of_its_pipeline(cluster):
+    commands = [["EVAL", "return redis.error_reply('OOM x')", 0], ["EVAL", "return 1", 0]] * 20
+    for node in cluster.nodes:
+        answers = http(node, "POST", "/db/8/pipeline", json.dumps(commands).encode()).json()
+        assert [answer.get("result") for answer in answers] == [None, 1] * 20
+
+
 @pytest.mark.parametrize("query, headers, status", [
     ("", {}, 201), ("?ttl=1h&stale=1h", {"Content-Type": "text/x-odd"}, 201), ("?%74tl=1h&%74ags=a", {}, 201),
     ("?ttl=1h&%61cks=1", {"Content-Encoding": "br"}, 201), ("?stale=1h", {}, 422), ("?tll=1h", {}, 422),

@@ -106,7 +106,8 @@ struct CommandWork: CoordinatedWork {
         var room = ExchangeCodec.bodyMax - ReplyCodec.byteCount(of: .array([])) - commands.count * least
         return .array(
             commands.map { queued in
-                let reply = charge.isOutOfMemory ? .error(.outOfMemory) : charge.keep(reply(to: queued, keys))
+                let isSkipped = shape == .transaction && charge.isOutOfMemory
+                let reply = isSkipped ? .error(.outOfMemory) : charge.keep(reply(to: queued, keys))
                 let more = ReplyCodec.byteCount(of: reply) - least
                 guard more > 0 else { return reply }
                 guard more <= room else { return replacement }

@@ -33,6 +33,7 @@ final class UpstashPipeline: @unchecked Sendable {
     private var scriptTags: Set<[UInt8]> = []
     /// Scripts for a durable group that count as under way, and leave at the end of `goOn`.
     private var gathered: [(script: QueuedCommand, number: Int)] = []
+    private var window = ScriptWindow()
     /// The next step is taken when a reply comes.
     private var isWaiting = false
 
@@ -98,8 +99,8 @@ final class UpstashPipeline: @unchecked Sendable {
         switch way {
         case .alone: false
         case .oneKey: !isBarred
-        case .durableScript: underWay == gathered.count && gathered.count < ScriptBatch.countMax
-        case .script(let tag): !scriptTags.isEmpty && !scriptTags.contains(tag)
+        case .durableScript: underWay == gathered.count && underWay < window.size
+        case .script(let tag): !scriptTags.isEmpty && !scriptTags.contains(tag) && scriptTags.count < window.size
         }
     }
 
@@ -126,10 +127,14 @@ final class UpstashPipeline: @unchecked Sendable {
         switch way {
         case .alone, .script:
             isBarred = true
-            if case .script(let tag) = way { scriptTags.insert(tag) }
+            if case .script(let tag) = way {
+                scriptTags.insert(tag)
+                window.began(at: EventLoop.nanoseconds, weight: weight)
+            }
             front.executor.run(command, list, requester, completion: completion)
         case .durableScript:
             isBarred = true
+            window.began(at: EventLoop.nanoseconds, weight: weight)
             gathered.append((front.executor.bind(queued, requester.caller), number))
         case .oneKey:
             let isRead = command.flags.contains(.readonly)
@@ -158,7 +163,10 @@ final class UpstashPipeline: @unchecked Sendable {
         replies[number] = reply
         weight += reply.weight
         underWay -= 1
-        if underWay == 0 { (hasWritesUnderWay, isBarred, scriptTags) = (false, false, []) }
+        if underWay == 0 {
+            (hasWritesUnderWay, isBarred, scriptTags) = (false, false, [])
+            window.ended(at: EventLoop.nanoseconds, weight: weight)
+        }
         guard isWaiting else { return }
         isWaiting = false
         goOn()
