@@ -47,10 +47,10 @@ private struct GenesisNetwork {
         talk()
     }
 
-    private mutating func talk() {
+    mutating func talk() {
         while !wires.isEmpty {
             let (asking, id, question) = wires.removeFirst()
-            let (answer, directives) = nodes[id]!.core.answer(question)
+            let (answer, directives) = nodes[id]!.core.answer(question, from: asking)
             perform(directives, of: id)
             perform(nodes[asking]!.core.answered(id, question, answer, using: &random), of: asking)
         }
@@ -158,6 +158,26 @@ struct JobGenesisTests {
         #expect(network.plane(c) == plane && Set(plane.founders) == [b, c])
         network.link([a, b, c])
         #expect(network.plane(a) == plane, "who comes late begins nothing of its own")
+    }
+
+    @Test func theFirstJobOfANodeThatHasJustJoinedOutranksNobody() {
+        var network = GenesisNetwork(["a", "b", "c"])
+        network.link([b, c])
+        network.perform(network.nodes[a]!.core.giveUp([b, c], using: &network.random), of: a)
+        network.perform(network.nodes[b]!.core.giveUp([a], using: &network.random), of: b)
+        network.talk()
+        network.link([a, b, c])
+        #expect(network.plane(a) != nil && network.plane(a) != network.plane(b))
+        for now: UInt64 in [0, 2_000] {
+            let use: [NodeID: JobUse] = [a: .unused, b: .unused, c: .unused]
+            network.perform(network.nodes[a]!.core.weigh(use, holders: [a], at: now), of: a)
+        }
+        network.talk()
+        #expect(network.plane(a) == network.plane(b))
+        for id in [b, c] {
+            _ = network.nodes[id]!.core.weigh([a: .used, b: .unused, c: .unused], holders: [a, b, c], at: 2_001)
+            #expect(network.nodes[id]!.core.outrankedBy.isEmpty)
+        }
     }
 
     @Test func aNodeIsNotGivenUpLaterOnceTheOthersHaveNotAgreedInTime() throws {

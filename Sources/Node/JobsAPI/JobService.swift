@@ -136,7 +136,7 @@ package actor JobService: NodeService {
         completion: @escaping @Sendable ([UInt8]) -> Void
     ) {
         guard let parts else { return completion([]) }
-        parts.keeper.answer(payload, completion: completion)
+        parts.keeper.answer(payload, from: peer.id, completion: completion)
     }
 
     package func lost(_ peer: NodeID) {

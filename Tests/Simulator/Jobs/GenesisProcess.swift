@@ -84,7 +84,7 @@ struct GenesisProcess: SimulatedProcess {
             }
             noteLinks(calls: &calls)
         case .message(.question(let question), let peer):
-            let (answer, directives) = core.answer(question)
+            let (answer, directives) = core.answer(question, from: peer.id)
             answers.append((.answer(question, answer), peer))
             perform(directives, calls: &calls)
         case .message(.answer(let question, let answer), let peer):

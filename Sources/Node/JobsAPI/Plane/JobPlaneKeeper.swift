@@ -85,9 +85,9 @@ final class JobPlaneKeeper {
     }
 
     /// Another node asks. An empty answer: the question is of a later version.
-    func answer(_ payload: [UInt8], completion: @escaping ([UInt8]) -> Void) {
+    func answer(_ payload: [UInt8], from node: NodeID, completion: @escaping ([UInt8]) -> Void) {
         guard let question = try? JobPlaneQuestion(reading: payload.span) else { return completion([]) }
-        let (answer, directives) = core.answer(question)
+        let (answer, directives) = core.answer(question, from: node)
         guard directives.contains(.keep) else {
             perform(directives)
             return completion(answer.bytes)

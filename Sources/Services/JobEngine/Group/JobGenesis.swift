@@ -184,12 +184,14 @@ extension JobGenesis {
 
 extension JobGenesis {
     /// Another node asks. The answer must wait until `keep` is done, if that is directed.
-    package mutating func answer(_ question: JobPlaneQuestion) -> (JobPlaneAnswer, [JobGenesisDirective]) {
+    package mutating func answer(
+        _ question: JobPlaneQuestion, from node: NodeID
+    ) -> (JobPlaneAnswer, [JobGenesisDirective]) {
         switch question {
         case .know(let revision):
             guard let plane, plane.revision > revision else { return (.no, []) }
             return (.begun(plane), [])
-        case .begun(let other): return (.agreed, take(other))
+        case .begun(let other): return (.agreed, note(other, at: node))
         case .agree(let other, let mark):
             guard other.partitions.count == partitions, mark == roster.mark else { return (.no, []) }
             if let plane, other.id != plane.id || other.revision <= plane.revision { return (.begun(plane), []) }
@@ -198,6 +200,14 @@ extension JobGenesis {
             record.draft = other
             return (.agreed, keep())
         }
+    }
+
+    private mutating func note(_ plane: JobPlane, at node: NodeID) -> [JobGenesisDirective] {
+        let hadRivals = !rivals.isEmpty
+        if linked[node] != nil { planes[node] = plane }
+        let directives = take(plane)
+        // Nodes that had no record when they were linked count too.
+        return hadRivals || rivals.isEmpty ? directives : directives + askAll()
     }
 
     /// A record that is in force elsewhere.
@@ -212,13 +222,7 @@ extension JobGenesis {
         _ node: NodeID, _ question: JobPlaneQuestion, _ answer: JobPlaneAnswer?,
         using random: inout some RandomNumberGenerator
     ) -> [JobGenesisDirective] {
-        if case .begun(let plane) = answer {
-            let hadRivals = !rivals.isEmpty
-            if linked[node] != nil { planes[node] = plane }
-            let directives = take(plane)
-            // Nodes that had no record when they were linked count too.
-            return hadRivals || rivals.isEmpty ? directives : directives + askAll()
-        }
+        if case .begun(let plane) = answer { return note(plane, at: node) }
         guard case .agree(let draft, _) = question else { return [] }
         asked.remove(node)
         guard draft == record.draft else { return [] }
@@ -267,6 +271,7 @@ extension JobGenesis {
         worthlessSince = since
         guard now >= since + Self.yieldTime else { return [] }
         (outrankedBy, worthlessSince) = ([], nil)
-        return adopt(winner)
+        // Told at once, or the others would count this node's next job for the record that it has given up.
+        return adopt(winner) + linked.keys.sorted().map { .ask($0, .begun(winner)) }
     }
 }
