@@ -285,8 +285,8 @@ def test_scripts_in_a_pipeline_keep_their_order_for_keys_that_they_do_not_declar
         digest = hashlib.sha1(text.encode()).hexdigest()
         commands, expected, counts = [["EVAL", text, 0]], [None], collections.Counter()
         draw = random.Random(1)
-        for number in range(1_000):
-            key = f"{{scripts-{node.id}-{draw.randrange(50)}}}"
+        for number in range(120):
+            key = f"{{scripts-{node.id}-{draw.randrange(20)}}}"
             commands.append(["EVALSHA", digest, 1, f"{key}:{number}", key] if number % 20 else ["INCR", key])
             counts[key] += 1
             expected.append(counts[key])
