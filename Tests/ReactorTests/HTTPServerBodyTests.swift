@@ -184,9 +184,9 @@ import Testing
     /// A length is a claim: what it costs is bounded by what has come.
     @Test func aBodyIsChargedAsItComes() throws {
         let server = try Self.server(Monitor(Received()), max: 1 << 30)
-        let client = try server.client()
         let (length, piece) = (1 << 20, 60_000)
         let body = Self.random(length, 1)
+        let client = try server.client()
         try client.socket.send(Self.head("Content-Length: \(length)\r\nExpect: 100-continue\r\n"))
         #expect(try client.answer().status == 100)
         #expect(server.budget.used == 0)
