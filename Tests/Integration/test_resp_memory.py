@@ -2,6 +2,8 @@
 import contextlib
 import os
 import re
+import signal
+import time
 from pathlib import Path
 
 import pytest
@@ -77,6 +79,21 @@ def test_many_copies_of_short_values_are_an_error(roomy):
         assert client.call("MGET", *["k"] * 1_000) == [SHORT] * 1_000
         reply = client.call("MGET", *["k"] * FITTING)
         assert len(reply) == FITTING and set(reply) == {SHORT}
+
+
+def test_a_stall_does_not_lower_the_limit_of_a_reply(start_node):
+    node, count = start_node(memory="1GiB", loops=2), 65 * MIB // len(SHORT)
+    with RESPConnection(node.resp_port) as client:
+        for key in "abcd":
+            assert client.call("SET", key, SHORT) == OK
+            node.process.send_signal(signal.SIGSTOP)
+            end = time.monotonic() + 0.6
+            wait_until(lambda end=end: time.monotonic() > end, "the node has stalled")
+            client.send(encode("MGET", *[key] * count))
+            node.process.send_signal(signal.SIGCONT)
+            reply = client.read()
+            assert not isinstance(reply, Error)
+            assert len(reply) == count and set(reply) == {SHORT}
 
 
 @pytest.mark.memory

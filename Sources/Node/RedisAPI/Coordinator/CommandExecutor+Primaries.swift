@@ -24,6 +24,10 @@ extension CommandExecutor {
             let work = CommandWork(command, list)
             submit(partition, isRead: isRead, work) { [self] ending in
                 let reply = Reply(ending)
+                if case .error(.replyExceedsMessage) = reply, !work.isChange, !hasOthers, !partition.isDurable {
+                    // A single node sends no message, so the limit does not apply.
+                    return runOverLoops(command, list, completion: completion)
+                }
                 guard case .error(.noScript) = reply, command.isScript else { return completion(reply) }
                 var withText = work
                 withText.sendsScriptText = true

@@ -122,7 +122,7 @@ struct CommandWork: CoordinatedWork {
 
     static func bounded(_ reply: Reply) -> [UInt8] {
         let isTooLong = ReplyCodec.byteCount(of: reply) > ExchangeCodec.bodyMax
-        return ReplyCodec.encode(isTooLong ? .error(.replyTooLarge) : reply)
+        return ReplyCodec.encode(isTooLong ? .error(.replyExceedsMessage) : reply)
     }
 }
 
