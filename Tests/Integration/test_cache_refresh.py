@@ -232,3 +232,14 @@ def test_waiters_past_the_memory_for_them_are_told_so(start_node):
                 expect_value(answer, b"loaded")
             else:
                 expect_problem(answer, 503, "overloaded")
+
+
+def test_leases_outlast_a_stall_of_a_single_node(start_node):
+    node = start_node(loops=4)
+    paths = [f"/v1/cache/k{number}" for number in range(32)]
+    with Connection(node.port) as client:
+        tokens = [take_lease(client, path, "refresh=30s") for path in paths]
+        with node.stalled(0.8):
+            ask(client, paths[0], "")
+        assert client.read_response().status == 404
+        assert {settle(client, path, token).status for path, token in zip(paths, tokens)} == {201}

@@ -2,8 +2,6 @@
 import contextlib
 import os
 import re
-import signal
-import time
 from pathlib import Path
 
 import pytest
@@ -86,14 +84,24 @@ def test_a_stall_does_not_lower_the_limit_of_a_reply(start_node):
     with RESPConnection(node.resp_port) as client:
         for key in "abcd":
             assert client.call("SET", key, SHORT) == OK
-            node.process.send_signal(signal.SIGSTOP)
-            end = time.monotonic() + 0.6
-            wait_until(lambda end=end: time.monotonic() > end, "the node has stalled")
-            client.send(encode("MGET", *[key] * count))
-            node.process.send_signal(signal.SIGCONT)
+            with node.stalled(0.6):
+                client.send(encode("MGET", *[key] * count))
             reply = client.read()
             assert not isinstance(reply, Error)
             assert len(reply) == count and set(reply) == {SHORT}
+
+
+def test_a_reply_that_is_too_large_for_a_peer_names_that_limit(start_cluster):
+    cluster = start_cluster(2, settings={"cache": {"memory": "1GiB"}})
+    cluster.wait_until_copied()
+    errors = set()
+    for node in cluster.running():
+        with RESPConnection(node.resp_port) as client:
+            assert client.call("SET", "k", SHORT) == OK
+            reply = client.call("MGET", *["k"] * (65 * MIB // len(SHORT)))
+            if isinstance(reply, Error):
+                errors.add(reply)
+    assert errors == {Error(b"ERR the strings of a reply have at most 67141632 bytes: ask for less at once")}
 
 
 @pytest.mark.memory

@@ -238,8 +238,8 @@ struct ReplicaHostTests {
     // MARK: Stalls
 
     /// Cache rule 11, on the first loop, without which a node hears of nobody, and on another.
-    @Test(arguments: [0, 1]) func loopThatStoodStillMistrustsWhatItKnows(index: Int) throws {
-        let cluster = try ReplicaCluster(nodes: 1)
+    @Test(arguments: [0, 1], [1, 2]) func loopThatStoodStillMistrustsItselfIfItHasPeers(index: Int, nodes: Int) throws {
+        let cluster = try ReplicaCluster(nodes: nodes)
         #expect(cluster.waitUntilSettled())
         let partition = PartitionID(rawValue: UInt16(index))
         let before = cluster.ask(Self.n1, partition) { host, _ in host.isStale }
@@ -250,13 +250,14 @@ struct ReplicaHostTests {
             while EventLoop.nanoseconds < end {}
             return (host.isStale, host.route(partition, isRead: true), host.route(partition, isRead: false))
         }
-        #expect(!found.0 && found.1 == .wait && found.2 == .wait)
+        let expected: ReplicaRoute = nodes == 1 ? .execute : .wait
+        #expect(!found.0 && found.1 == expected && found.2 == expected)
         #expect(cluster.waitUntilSettled())
         cluster.stop()
     }
 
     @Test func otherLoopsMistrustWhatTheyKnowWhileTheFirstStandsStill() throws {
-        let cluster = try ReplicaCluster(nodes: 1)
+        let cluster = try ReplicaCluster(nodes: 2)
         #expect(cluster.waitUntilSettled())
         let isReleased = Monitor(false)
         let host = cluster.node(Self.n1).hosts[1]

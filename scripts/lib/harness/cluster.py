@@ -2,7 +2,6 @@
 import json
 import os
 import secrets
-import signal
 import socket
 import subprocess
 import time
@@ -57,15 +56,6 @@ class ClusterMember(Tribe):
     def states(self) -> dict[str, str]:
         """How it sees each member."""
         return {member["id"]: member["state"] for member in self.get("/v1/cluster")["members"]}
-
-    def pause(self):
-        self.process.send_signal(signal.SIGSTOP)
-        # On a busy machine its loops can serve more requests before the signal has stopped them all.
-        if self.process.returncode is None:
-            os.waitid(os.P_PID, self.process.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
-
-    def resume(self):
-        self.process.send_signal(signal.SIGCONT)
 
     def kill(self):
         """At once, as a crash does. A stopped process dies of it too."""

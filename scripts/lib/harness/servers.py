@@ -1,4 +1,5 @@
 """The servers that are measured: each a process of its own, on a free port, pinned to cores, with a clean end."""
+import contextlib
 import getpass
 import itertools
 import json
@@ -10,6 +11,8 @@ import signal
 import socket
 import subprocess
 import tempfile
+import time
+from collections.abc import Iterator
 from pathlib import Path
 
 import procfs
@@ -115,6 +118,26 @@ class Server:
         except subprocess.TimeoutExpired:
             self.kill()
             raise
+
+    def pause(self):
+        self.process.send_signal(signal.SIGSTOP)
+        # On a busy machine its loops can serve more requests before the signal has stopped them all.
+        if self.process.returncode is None:
+            os.waitid(os.P_PID, self.process.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
+
+    def resume(self):
+        self.process.send_signal(signal.SIGCONT)
+
+    @contextlib.contextmanager
+    def stalled(self, seconds: float) -> Iterator[None]:
+        """Pauses the process for `seconds`, and then for as long as the block runs."""
+        self.pause()
+        try:
+            end = time.monotonic() + seconds
+            wait_until(lambda: time.monotonic() > end, "the stall is long enough", seconds + 1)
+            yield
+        finally:
+            self.resume()
 
     def kill(self):
         """Ends the server at once, and the processes that it has started."""

@@ -228,6 +228,8 @@ extension ReplicaHost {
 
     /// `idle`: milliseconds for which this loop itself stood still.
     private func mistrust(idle: UInt64) {
+        // No peer can have decided anything, and a pause in serving would end refresh leases.
+        if isAlone, !isOutside { return }
         staleWindow.stalled(for: idle, at: ranAt, isAlone: isAlone, wasTrusted: isTrusted)
         stallCount += 1
         isTrusted = false
