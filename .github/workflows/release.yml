@@ -1,4 +1,4 @@
-# Builds the packages and the image for a tag such as v0.2.0, and keeps them as artifacts of the run.
+# Builds the packages and the image for a tag such as v0.3.0, and keeps them as artifacts of the run.
 name: Release
 
 on:
