@@ -58,4 +58,20 @@ struct RaftReadTests {
         var other = RaftBench.led(by: "n1")
         #expect(other.with("n2") { $0.read(at: $1) } == nil)
     }
+
+    @Test func aReadThatIsUnderWayWhileTheLastFollowerIsRemovedIsAnswered() {
+        var bench = RaftBench.led(by: "n1")
+        bench.run(200)
+        let target = bench.target("n1")
+        bench.with("n1") { $0.adopt(target, at: $1) }
+        bench.timeOut("n1")
+        bench.deliver()
+        #expect(bench["n1"].core?.members.voters.count == 2)
+        #expect(bench.with("n1") { $0.read(at: $1) } == 1)
+        bench.timeOut("n1")
+        #expect(bench["n1"].core?.members.text == "n1")
+        #expect(bench.with("n1") { $0.read(at: $1) } == 2)
+        bench.deliver()
+        #expect(bench["n1"].reads.map(\.through) == [1, 2])
+    }
 }

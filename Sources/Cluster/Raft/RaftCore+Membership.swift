@@ -86,6 +86,8 @@ extension RaftCore {
         if let change = changes.first(where: hasHeardQuorum) {
             _ = appendOwn(.members(change))
             noteMembers()
+            // A round may be waiting for a voter that has just gone, and no other may be left to answer.
+            confirmReads()
         } else if changes.isEmpty, let heir = target?.heir(of: own, in: members), caughtUp.contains(heir),
             leadership.transferAgainAt <= now
         {
