@@ -22,11 +22,11 @@ struct TableHarness: ~Copyable {
     init(
         budget: Int = 1 << 40, shards: Int = 1, loop: Int = 0, loopCount: Int = 1,
         policy: CacheTable.Policy = .evict,
-        account: MemoryAccount? = nil, secretSeed: UInt64 = 42
+        account: MemoryAccount? = nil, secretSeed: UInt64 = 42, seed: UInt64 = Self.seed
     ) throws {
         var generator = SeededRandom(seed: secretSeed)
         let settings = CacheTable.Settings(
-            loop: loop, loopCount: loopCount, seed: Self.seed, secret: HashSecret(using: &generator),
+            loop: loop, loopCount: loopCount, seed: seed, secret: HashSecret(using: &generator),
             reservation: 8 << 30, policy: policy)
         self.account = account ?? MemoryAccount(budget: budget, shards: shards)
         table = try CacheTable(settings, account: self.account)

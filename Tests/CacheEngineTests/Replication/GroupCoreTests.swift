@@ -46,8 +46,8 @@ private final class Primary {
     var core: GroupCore<() -> Void>
     var time: UInt64 = 0
 
-    init(loops: Int = 1, chunkBytes: Int = 4_000) throws {
-        harness = try TableHarness(loop: 8 % loops, loopCount: loops)
+    init(loops: Int = 1, chunkBytes: Int = 4_000, seed: UInt64 = TableHarness.seed) throws {
+        harness = try TableHarness(loop: 8 % loops, loopCount: loops, seed: seed)
         core = GroupCore(group, GroupLimits(chunkBytes: chunkBytes, tailBytesMin: 500, outcomeTime: 50, restTime: 5))
         core.home = .here(isWhole: true)
     }
@@ -74,6 +74,12 @@ private final class Primary {
     func commit(reply: @escaping () -> Void) {
         for part in harness.table.takeDurableChanges().parts { core.record(part.written + part.dropped, now: time) }
         core.hold(reply)
+    }
+
+    func store(_ log: NaiveLog) {
+        var isStored = false
+        commit { isStored = true }
+        while !isStored { step(log) }
     }
 
     func edit(_ name: [UInt8], in database: DatabaseID = group, _ body: (inout Elements) -> Void) {
@@ -103,7 +109,8 @@ private final class Primary {
 }
 
 struct GroupCoreTests {
-    /// Each successor's clock is behind, and it takes over in the middle of a record or of a compaction.
+    /// Each successor's clock is behind, and it takes over in the middle of a record or of a compaction. Every
+    /// fourth has another cluster name.
     @Test(arguments: [1, 3], UInt64(1)...3) func aSuccessorLoadsWholeRequestsAndAllThatWereAnswered(
         loops: Int, seed: UInt64
     ) throws {
@@ -112,7 +119,8 @@ struct GroupCoreTests {
         var history: [[[UInt8]?]] = [names.map { _ in nil }]
         var answered = 0
         for round in UInt64(0)..<20 {
-            let primary = try Primary(loops: loops, chunkBytes: .random(in: 1_000...20_000, using: &random))
+            let chunkBytes = Int.random(in: 1_000...20_000, using: &random)
+            let primary = try Primary(loops: loops, chunkBytes: chunkBytes, seed: round / 4)
             primary.harness.now -= 1_000 * round
             try primary.load(log)
             let isKnown = history[answered...].contains(primary.contents())
@@ -188,5 +196,35 @@ struct GroupCoreTests {
         primary.core.home = .here(isWhole: true)
         try primary.load(log)
         #expect(primary.contents() == primary.contents(of: group.shown).map { $0.map(EntryCodec.madeDurable) })
+    }
+
+    /// The seed of key hashes comes from the cluster's name.
+    @Test func aLogLoadsUnderThreeNamesInARow() throws {
+        let (log, element) = (NaiveLog(), [UInt8](repeating: 1, count: 60))
+        let first = try Primary(seed: 1)
+        try first.load(log)
+        for name in names[1...3] { try first.harness.putPlain(group.key(for: name.span), element) }
+        first.edit(names[0]) { list in for _ in 0..<3_000 { list.append(element.span) } }
+        first.store(log)
+        first.edit(names[0]) { $0.remove(0..<1) }
+        first.harness.remove(group.key(for: names[1].span))
+        first.store(log)
+
+        let interrupted = try Primary(seed: 2)
+        while interrupted.core.phase != .rewriting { interrupted.step(log) }
+        interrupted.step(log)
+        #expect(interrupted.core.phase == .rewriting && !interrupted.core.takesRequests)
+
+        let second = try Primary(seed: 2)
+        try second.load(log)
+        #expect(second.contents() == first.contents())
+        second.edit(names[0]) { $0.remove(0..<1) }
+        second.harness.remove(group.key(for: names[2].span))
+        second.store(log)
+
+        let third = try Primary(seed: 3)
+        try third.load(log)
+        #expect(third.contents() == second.contents())
+        #expect(third.contents().map { $0 != nil } == [true, false, false, true, false, false])
     }
 }

@@ -209,7 +209,7 @@ extension CacheTable {
     }
 
     /// The same on every node, for digests and changes.
-    func keyHash(_ record: CacheRecord) -> UInt64 {
-        CacheKey.unreserved(XXH3.hash(record.key, seed: settings.seed))
-    }
+    func keyHash(of key: Span<UInt8>) -> UInt64 { CacheKey.unreserved(XXH3.hash(key, seed: settings.seed)) }
+
+    func keyHash(_ record: CacheRecord) -> UInt64 { keyHash(of: record.key) }
 }

@@ -1,5 +1,4 @@
 import Cluster
-import Reactor
 import Replication
 
 /// Copies all keys of a group into the base lane, in steps between which they may change (Group rule 6).
@@ -59,8 +58,7 @@ struct GroupBase {
     private mutating func add(_ encoded: [UInt8], _ version: Version, _ table: borrowing CacheTable) {
         let bytes = source.isDurable ? encoded : EntryCodec.madeDurable(encoded)
         guard let parts = try? EntryCodec.Parts(bytes.span) else { preconditionFailure("an entry does not decode") }
-        let keyHash = CacheKey.unreserved(XXH3.hash(parts.key, seed: table.settings.seed))
-        lane.add([ReplicaEntry(keyHash: keyHash, version: version, content: .put(bytes))])
+        lane.add([ReplicaEntry(keyHash: table.keyHash(of: parts.key), version: version, content: .put(bytes))])
     }
 }
 

@@ -17,7 +17,10 @@ struct GroupCore<Waiter> {
     }
 
     enum Phase {
-        case idle, claiming, movingIn, loading, serving
+        case idle, claiming, movingIn, loading
+        /// The loaded keys replace a log of another cluster name.
+        case rewriting
+        case serving
     }
 
     let database: DatabaseID
@@ -104,11 +107,12 @@ struct GroupCore<Waiter> {
         case .claiming where answer.state.sealed == 0:
             guard home == .here(isWhole: true) else { return giveUp(&table, now: moment.monotonic) }
             (phase, writer) = (.movingIn, GroupWriter(database, stored: (0, 0), limits))
-            writer?.moveIn(after: answer.state)
+            writer?.startOver(from: database.shown, after: answer.state)
         case .claiming, .movingIn:
             guard answer.state.sealed > 0 else { return }
             (phase, load) = (.loading, GroupLoad(answer.state, at: table.place(of: database)))
         case .loading: take(answer.chunks, &table, at: moment)
+        case .rewriting: if writer?.isCompacting == false { beginServing(&table) }
         case .serving: release(count, copies: answer.copies)
         }
     }
@@ -138,7 +142,7 @@ struct GroupCore<Waiter> {
         case .idle: return isLookDue ? .figures : nil
         case .claiming: return .claim
         case .loading: return load?.request
-        case .movingIn, .serving:
+        case .movingIn, .rewriting, .serving:
             guard let state = known?.state else { preconditionFailure("the group was not claimed") }
             if let append = writer?.nextAppend(after: state, table, now: now) { return .append(append) }
             return isLookDue || !waiting.isEmpty ? .check(epoch: state.epoch, last: state.last) : nil
@@ -159,10 +163,16 @@ struct GroupCore<Waiter> {
             self.load = load
             return
         }
+        writer = GroupWriter(database, stored: load.bytes, limits)
+        guard load.hasForeignHashes, let state = known?.state else { return beginServing(&table) }
+        phase = .rewriting
+        writer?.startOver(from: database, after: state)
+    }
+
+    private mutating func beginServing(_ table: inout CacheTable) {
         table.setReign(at: table.place(of: database), isPrimary: true, leavesMarks: false)
         (phase, isWanted, isUnloadable) = (.serving, false, false)
         counts.loads += 1
-        writer = GroupWriter(database, stored: load.bytes, limits)
     }
 
     /// A request that ran after the call was sent may have run after another node's claim, so it waits for the next.

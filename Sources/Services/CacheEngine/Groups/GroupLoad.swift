@@ -11,12 +11,18 @@ struct GroupLoad {
     private var reader = GroupRecordReader()
     /// The structure of the base whose parts are arriving.
     private var tree = TreeEntry()
+    /// Key hashes are seeded by the cluster's name. This maps those of another name to today's.
+    private var rehashed: [UInt64: UInt64] = [:]
     private(set) var bytes = (base: 0, tail: 0)
     private(set) var isDone = false
 
     init(_ state: GroupState, at place: Int) { (self.state, self.place, from) = (state, place, state.start) }
 
     var request: GroupRequest { .page(epoch: state.epoch, lane: lane, from: from) }
+
+    /// The log was written under another cluster name. A drop names its key only by the hash, so no record may be added
+    /// before a new base has replaced the log.
+    var hasForeignHashes: Bool { !rehashed.isEmpty }
 
     /// Takes the answer to `request`. After a fault the group must not be served: a record is unreadable, or the
     /// table has no addresses left.
@@ -26,7 +32,7 @@ struct GroupLoad {
         for chunk in chunks {
             reader.add(chunk)
             while let (entries, mark) = try reader.next() {
-                for entry in entries where !replay(entry, in: &table, now: now) {
+                for entry in entries where !replay(translate(entry, for: table), in: &table, now: now) {
                     table.overfull.remove(place)
                     throw .invalid
                 }
@@ -38,6 +44,21 @@ struct GroupLoad {
         guard chunks.isEmpty else { return }
         isDone = lane == .tail
         (lane, from, reader) = (.tail, state.start, GroupRecordReader())
+    }
+
+    /// A drop or an edit whose hash has no pair is for a key that the table lacks, so it changes nothing.
+    private mutating func translate(_ entry: ReplicaEntry, for table: borrowing CacheTable) -> ReplicaEntry {
+        if case .put(let bytes) = entry.content, let parts = try? EntryCodec.Parts(bytes.span) {
+            let keyHash = table.keyHash(of: parts.key)
+            if keyHash != entry.keyHash { rehashed[entry.keyHash] = keyHash }
+        }
+        guard let keyHash = rehashed[entry.keyHash] else { return entry }
+        var content = entry.content
+        if case .edit(let base, let bytes) = content {
+            let baseHash = rehashed[base.keyHash] ?? base.keyHash
+            content = .edit(base: Journal.Base(keyHash: baseHash, version: base.version), bytes)
+        }
+        return ReplicaEntry(keyHash: keyHash, version: entry.version, content: content)
     }
 
     /// Order decides, not versions: the clocks of two primaries may differ.

@@ -26,9 +26,11 @@ struct GroupWriter {
         (self.database, self.stored, self.limits) = (database, stored, limits)
     }
 
-    /// Writes the keys of the old database as the first base, and seals it at once.
-    mutating func moveIn(after state: GroupState) {
-        compaction = Compaction(base: GroupBase(of: database.shown), start: state.last + 1, tailAtStart: 0, sealAt: 0)
+    var isCompacting: Bool { compaction != nil }
+
+    /// Replaces the log with a base of the keys of `source`, and seals it at once. Not while the group is served.
+    mutating func startOver(from source: DatabaseID, after state: GroupState) {
+        compaction = Compaction(base: GroupBase(of: source), start: state.last + 1, tailAtStart: 0, sealAt: 0)
     }
 
     /// Nil: there is nothing to store, to seal or to trim.
