@@ -1,6 +1,7 @@
 import CacheEngine
 import Cluster
 import Host
+import Logging
 import Settings
 import Web
 
@@ -8,13 +9,12 @@ import Web
 extension CacheService {
     package var issues: [String] { isSwitching ? ["databases 8 to 15 are not served yet"] : [] }
 
-    var hasGroupTrouble: Bool { isSwitching || DatabaseID.allDurable.contains { groups[$0].trouble != nil } }
+    package var nodeIssues: [String] { texts(about: troubled.filter(\.report.isDown)) }
+
+    var hasGroupTrouble: Bool { isSwitching || troubled.contains { $0.report.trouble != .loading } }
 
     var groupWarnings: [String] {
-        var warnings = GroupReport.Trouble.allCases.compactMap { trouble in
-            let numbers = DatabaseID.allDurable.filter { groups[$0].trouble == trouble }.map { "\($0.shown.number)" }
-            return numbers.isEmpty ? nil : Self.text(of: trouble, "database \(numbers.joined(separator: ", "))")
-        }
+        var warnings = texts(about: troubled.filter { !$0.report.isDown })
         if let warning = groupSwitch?.warning { warnings.append(warning) }
         if settings.wantsDurableGroups, begin.dataDirectory == nil, !settings.isDevelopment {
             warnings.append("cannot make databases 8 to 15 durable: set dataDir")
@@ -29,6 +29,7 @@ extension CacheService {
         var bytes = MetricFamily("tribe_group_bytes", .gauge, "Memory of a durable database that this node serves.")
         var loads = MetricFamily("tribe_group_loads_total", .counter, "Loads of a durable database from its log.")
         var appends = MetricFamily("tribe_group_appends_total", .counter, "Synced batches of a durable database.")
+        var down = MetricFamily("tribe_group_down", .gauge, "1 while this node fails to serve a durable database.")
         for database in DatabaseID.allDurable {
             let (report, number) = (groups[database], "\(database.shown.number)")
             let size = report.isServedHere ? report.size : GroupSize()
@@ -36,17 +37,44 @@ extension CacheService {
             bytes.add(size.bytes, ("database", number))
             loads.add(report.loads, ("database", number))
             appends.add(report.appends, ("database", number))
+            down.add(report.isDown ? 1 : 0, ("database", number))
         }
-        return [keys, bytes, loads, appends]
+        return [keys, bytes, loads, appends, down]
+    }
+
+    /// On the group's loop.
+    nonisolated func groupChanged(_ database: DatabaseID, from old: GroupReport, to new: GroupReport) {
+        guard let trouble = new.trouble, trouble.isUnloadable, trouble != old.trouble else { return }
+        begin.logger.error("this node \(Self.text(of: trouble, "database \(database.shown.number)"))")
+    }
+
+    private typealias Troubled = [(number: UInt8, report: GroupReport)]
+
+    private var troubled: Troubled {
+        guard groupSwitch?.isComplete == true else { return [] }
+        return DatabaseID.allDurable.map { (number: $0.shown.number, report: groups[$0]) }.filter {
+            $0.report.trouble != nil
+        }
     }
 
     private var isSwitching: Bool { groupSwitch?.isComplete == false && LoopParts.of(loop).node.live.hasDurableGroups }
 
+    private func texts(about troubled: Troubled) -> [String] {
+        GroupReport.Trouble.allCases.compactMap { trouble in
+            let numbers = troubled.filter { $0.report.trouble == trouble }.map { "\($0.number)" }
+            return numbers.isEmpty ? nil : Self.text(of: trouble, "database \(numbers.joined(separator: ", "))")
+        }
+    }
+
     private static func text(of trouble: GroupReport.Trouble, _ databases: String) -> String {
         switch trouble {
         case .noLog: "cannot serve \(databases): the job partition with its log does not answer"
+        case .loading: "is still loading \(databases)"
         case .cannotMoveIn: "cannot serve \(databases) until the nodes that may have its newest keys are back"
-        case .unloadable: "cannot load \(databases): raise cache.memory and restart the node, or restore a backup"
+        case .tooLarge: "cannot load \(databases), which does not fit: raise cache.memory and restart the node"
+        case .unreadable:
+            "cannot load \(databases), whose log has a record that this release cannot read: run the release that "
+                + "wrote it, or restore a backup into empty data directories"
         case .diskShort: "refuses additions to \(databases): the disk of its log is below jobs.diskReserve"
         }
     }

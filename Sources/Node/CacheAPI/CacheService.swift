@@ -16,6 +16,8 @@ package actor CacheService: NodeService {
     private var snapshots: SnapshotKeeper?
     /// Nil: the node has no peer port.
     private(set) var groupSwitch: GroupSwitchKeeper?
+    /// The registry's note of the last restore into this cluster. Nil: there was none.
+    private(set) var lastRestore: RegistryVersion?
 
     /// Set once. Outside the isolation, so that forwarded requests don't enter the actor.
     private let attachedReplication = AtomicLazyReference<NodeReplication>()
@@ -83,6 +85,12 @@ package actor CacheService: NodeService {
     package func clusterChanged(_ view: ClusterView) {
         if view.partitions.isFilled { snapshots?.noteFilled() }
         groupSwitch?.review()
+    }
+
+    package func registryChanged(_ view: RegistryView) {
+        guard case let version = view.lastRestore?.version, version != lastRestore else { return }
+        lastRestore = version
+        replication.forgetGroupLogs()
     }
 
     package func answer(

@@ -83,7 +83,7 @@ package actor JobService: NodeService {
         updateGuard(parts.held.peers.view.snapshot.roster)
     }
 
-    package func registryChanged(_ view: RegistryView) { parts?.held.wasRestored = view[JobRestore.doneKey] != nil }
+    package func registryChanged(_ view: RegistryView) { parts?.held.wasRestored = view.lastRestore != nil }
 
     package var comparedTexts: [NodeFigures.Compared: String] { [.pushKeys: pushKeys?.texts.joined() ?? ""] }
 

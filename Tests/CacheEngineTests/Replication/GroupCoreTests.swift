@@ -67,9 +67,11 @@ private final class Primary {
     }
 
     func load(_ log: NaiveLog) throws {
-        while core.phase != .serving, !core.isUnloadable { step(log) }
-        try #require(!core.isUnloadable)
+        while core.phase != .serving, core.fault == nil { step(log) }
+        try #require(core.fault == nil)
     }
+
+    var report: GroupReport { core.report(harness.table, now: time) }
 
     func commit(reply: @escaping () -> Void) {
         for part in harness.table.takeDurableChanges().parts { core.record(part.written + part.dropped, now: time) }
@@ -226,5 +228,58 @@ struct GroupCoreTests {
         try third.load(log)
         #expect(third.contents() == second.contents())
         #expect(third.contents().map { $0 != nil } == [true, false, false, true, false, false])
+    }
+
+    private func filledLog() throws -> NaiveLog {
+        let (log, primary) = (NaiveLog(), try Primary(chunkBytes: 300))
+        try primary.load(log)
+        for name in names { try primary.harness.putPlain(group.key(for: name.span), .init(repeating: 1, count: 5_000)) }
+        primary.store(log)
+        return log
+    }
+
+    @Test func aGroupWithKeysIsDownUntilItIsLoadedAndCountsOnceInMemory() throws {
+        let (log, primary) = (try filledLog(), try Primary())
+        #expect(primary.report.isDown && primary.report.trouble == .noLog)
+        primary.step(log)
+        var loaded: Set<Int> = []
+        while primary.core.phase != .serving {
+            let bytes = primary.harness.table.size(of: group).bytes
+            #expect(primary.report.isDown && primary.report.trouble == .loading)
+            #expect(primary.report.bytesElsewhere + bytes == log.state.size.bytes)
+            loaded.insert(bytes)
+            primary.step(log)
+        }
+        #expect(loaded.count > 2 && primary.report.trouble == nil && primary.report.bytesElsewhere == 0)
+    }
+
+    @Test func anEmptyGroupIsDownOnlyWhileItsStateIsUnknown() throws {
+        let (log, primary) = (NaiveLog(), try Primary())
+        primary.step(log)
+        for _ in 0..<4_000 {
+            guard let (ticket, request) = primary.nextCall() else { continue }
+            primary.answered(ticket, request == .claim ? nil : log.perform(request))
+            #expect(!primary.report.isDown)
+        }
+        #expect(primary.report.trouble == .noLog)
+        primary.core.forgetLog()
+        #expect(primary.report.isDown)
+        primary.core.home = .away
+        primary.step(log)
+        #expect(primary.report.trouble == nil)
+        primary.core.home = .here(isWhole: true)
+        #expect(primary.report.isDown, "another primary may have added keys")
+    }
+
+    @Test func anUnreadableLogIsReportedUntilARestoreReplacesIt() throws {
+        let (log, primary) = (try filledLog(), try Primary())
+        var append = GroupAppend(epoch: log.state.epoch, number: log.state.last + 1)
+        (append.tail, append.size) = ([1, 0, 0, 0, 9], log.state.size)
+        _ = log.perform(.append(append))
+        for _ in 0..<200 { primary.step(log) }
+        #expect(primary.report.isDown && primary.report.trouble == .unreadable)
+        primary.core.forgetLog()
+        try primary.load(try filledLog())
+        #expect(primary.report.trouble == nil)
     }
 }

@@ -46,13 +46,17 @@ final class NodeReplication: ReplicatedPartitions, @unchecked Sendable {
     /// Once, when the whole cluster has switched to durable groups.
     func serveGroups() {
         guard let log = node.services.all.lazy.compactMap({ $0 as? any GroupLog }).first else { return }
-        let board = CacheService.of(node).groups
+        let cache = CacheService.of(node)
         for host in hosts {
             host.loop.executeHereOrThere {
-                host.serveGroups(in: LoopCache.of(host.loop).keyspace, log: log, board: board)
+                host.serveGroups(
+                    in: LoopCache.of(host.loop).keyspace, log: log, board: cache.groups,
+                    reportChanged: cache.groupChanged)
             }
         }
     }
+
+    func forgetGroupLogs() { for host in hosts { host.loop.executeHereOrThere { host.forgetGroupLogs() } } }
 
     func holdings(of loop: EventLoop) -> ReplicaHoldings? { hosts[loop.index].holdings }
 

@@ -1,3 +1,4 @@
+package import Cluster
 package import Reactor
 package import Web
 
@@ -25,4 +26,11 @@ package protocol RestoreSink: AnyObject {
 extension RestoreSink {
     package func finish(completion: @escaping (Problem?) -> Void) { completion(nil) }
     package func close() {}
+}
+
+extension RegistryView {
+    /// Each restore writes this key at its end, which also ends `jobs.awaitRestore`.
+    package static let restoreKey = "state/restored"
+
+    package var lastRestore: RegistryRecord? { self[Self.restoreKey] }
 }

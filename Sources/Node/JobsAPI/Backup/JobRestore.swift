@@ -20,8 +20,6 @@ package final class JobRestore: RestoreSink {
     /// The files have to be removed if the restore ends now.
     private var isStaging = false
 
-    /// The key of the registry that ends `jobs.awaitRestore`.
-    package static let doneKey = "state/restored"
     /// Milliseconds for the other nodes to answer.
     private static let answerTime: UInt64 = 15_000
 

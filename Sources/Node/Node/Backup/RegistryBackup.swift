@@ -1,6 +1,5 @@
 import Cluster
 import Host
-import JobsAPI
 import Reactor
 import Web
 
@@ -9,7 +8,7 @@ final class RegistryBackup: BackupSource {
     private var block: BackupBlock?
 
     init(_ node: NodeContext) {
-        let records = node.registry.view.records.filter { $0.key != JobRestore.doneKey }
+        let records = node.registry.view.records.filter { $0.key != RegistryView.restoreKey }
         block = .settings(records.map(BackupBlock.Setting.init))
     }
 
@@ -26,12 +25,12 @@ final class RegistryRestore: RestoreSink {
 
     func take(_ block: BackupBlock, completion: @escaping (Problem?) -> Void) {
         // A node of 0.1.0 does not leave the key out of its backups.
-        if case .settings(let all) = block { settings = all.filter { $0.key != JobRestore.doneKey }[...] }
+        if case .settings(let all) = block { settings = all.filter { $0.key != RegistryView.restoreKey }[...] }
         if block == .end { setNext(completion) } else { completion(nil) }
     }
 
     func finish(completion: @escaping (Problem?) -> Void) {
-        registry.change(JobRestore.doneKey, to: Array("true".utf8), by: "restore") { outcome in
+        registry.change(RegistryView.restoreKey, to: Array("true".utf8), by: "restore") { outcome in
             switch outcome {
             case .done, .overtaken: completion(nil)
             case .refused, .notKept:

@@ -4,24 +4,37 @@ import Reactor
 /// One node's knowledge of a durable group.
 package struct GroupReport: Equatable, Sendable {
     package enum Trouble: CaseIterable, Sendable {
-        /// Its log has answered no call for some seconds.
+        /// Its log has not answered yet, or has answered no claim for some seconds.
         case noLog
+        case loading
         /// Requests wait because the newest keys of the old database may be on nodes that are away.
         case cannotMoveIn
-        case unloadable
+        /// The last load found no memory for a key.
+        case tooLarge
+        /// The last load met a record that it could not read or apply.
+        case unreadable
         case diskShort
+
+        package var isUnloadable: Bool { self == .tooLarge || self == .unreadable }
     }
 
     package internal(set) var size = GroupSize()
     package internal(set) var isServedHere = false
-    /// Only the primary of the group's home reports any.
-    package internal(set) var trouble: Trouble?
+    /// Only the primary of the group's home reports any. The default stands until the first report.
+    package internal(set) var trouble: Trouble? = .noLog
+    /// The log has said that there are no keys, and none are waiting to move in.
+    package internal(set) var isKnownEmpty = false
     /// Since the node started.
     package internal(set) var loads = 0
     package internal(set) var appends = 0
+    /// The part of `size.bytes` that this node's table does not hold.
+    var bytesElsewhere = 0
 
-    var bytesElsewhere: Int { isServedHere ? 0 : size.bytes }
+    /// This node should serve the group and does not, although it may have keys or a log that cannot be loaded.
+    package var isDown: Bool { trouble.map { $0.isUnloadable || !isServedHere && !isKnownEmpty } ?? false }
 }
+
+package typealias GroupReportHandler = (DatabaseID, _ old: GroupReport, _ new: GroupReport) -> Void
 
 /// The reports of all groups, for status and metrics. Any thread.
 package final class GroupBoard: Sendable {

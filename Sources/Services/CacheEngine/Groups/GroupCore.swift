@@ -14,6 +14,8 @@ struct GroupCore<Waiter> {
         case here(isWhole: Bool)
         case unsure
         case away
+
+        var isHere: Bool { if case .here = self { true } else { false } }
     }
 
     enum Phase {
@@ -31,8 +33,10 @@ struct GroupCore<Waiter> {
     var isWanted = false
     /// The log's last answer, without chunks.
     private(set) var known: GroupAnswer?
-    /// The last load met a record that it could not apply.
-    private(set) var isUnloadable = false
+    /// `known` is from after the home last came to this node, and from after the last restore.
+    private var isCurrent = false
+    /// Why the last load failed.
+    private(set) var fault: GroupLoad.Fault?
     private(set) var recent = RecentWrites()
 
     private var load: GroupLoad?
@@ -76,16 +80,20 @@ struct GroupCore<Waiter> {
         return ended
     }
 
+    /// A restore has replaced the log.
+    mutating func forgetLog() { (isCurrent, fault, restsUntil) = (false, nil, 0) }
+
     /// Call it at the end of each turn in which something has happened, and several times a second.
     mutating func nextCall(_ table: inout CacheTable, now: UInt64) -> (ticket: UInt64, request: GroupRequest)? {
         recent.forget(before: now - min(now, limits.outcomeTime))
         if phase != .idle, home == .away && waiting.isEmpty || phase == .movingIn && home == .unsure {
             giveUp(&table, now: now)
         }
-        let isDue = if case .here = home { isNeeded(table) } else { false }
+        if home == .away { isCurrent = false }
+        let isDue = home.isHere && isNeeded(table)
         stuckSince = isDue && (phase == .idle || phase == .claiming) ? stuckSince ?? now : nil
-        if phase == .idle, case .here(let isWhole) = home, isWhole || known?.state.sealed != 0, now >= restsUntil, isDue
-        {
+        let mayClaim = isCurrent && (home == .here(isWhole: true) || known?.state.sealed != 0)
+        if phase == .idle, isDue, mayClaim, now >= restsUntil {
             (phase, call) = (.claiming, nil)
         }
         guard call == nil, let request = nextRequest(table, now: now) else { return nil }
@@ -100,7 +108,7 @@ struct GroupCore<Waiter> {
         call = nil
         guard let answer else { return giveUp(&table, now: moment.monotonic) }
         if phase == .serving, answer.state.last != known?.state.last { counts.appends += 1 }
-        known = answer
+        (known, isCurrent) = (answer, isCurrent || home.isHere)
         known?.chunks = []
         switch phase {
         case .idle: break
@@ -119,27 +127,40 @@ struct GroupCore<Waiter> {
 
     func report(_ table: borrowing CacheTable, now: UInt64) -> GroupReport {
         var report = GroupReport(isServedHere: phase == .serving, loads: counts.loads, appends: counts.appends)
-        report.size = phase == .serving ? table.size(of: database) : known?.state.size ?? GroupSize()
-        if isUnloadable, home != .away {
-            report.trouble = .unloadable
-        } else if let stuckSince, now >= stuckSince + limits.troubleTime {
-            report.trouble = known?.state.sealed == 0 && home == .here(isWhole: false) ? .cannotMoveIn : .noLog
-        } else if phase == .serving, known?.isDiskShort == true {
-            report.trouble = .diskShort
-        }
+        let loaded = table.size(of: database)
+        report.size = phase == .serving ? loaded : known?.state.size ?? GroupSize()
+        report.bytesElsewhere = max(0, report.size.bytes - loaded.bytes)
+        report.isKnownEmpty = isCurrent && !hasKeys(table)
+        report.trouble = home.isHere ? trouble(table, now: now) : nil
         return report
     }
 
     /// A group with keys is loaded before any request asks for it.
-    func isNeeded(_ table: borrowing CacheTable) -> Bool {
-        isWanted || table.entries(of: database.shown) > 0 || known?.state.size.keys ?? 0 > 0
+    func isNeeded(_ table: borrowing CacheTable) -> Bool { isWanted || hasKeys(table) }
+
+    private func hasKeys(_ table: borrowing CacheTable) -> Bool {
+        table.entries(of: database.shown) > 0 || known?.state.size.keys ?? 0 > 0
+    }
+
+    private func trouble(_ table: borrowing CacheTable, now: UInt64) -> GroupReport.Trouble? {
+        if let fault { return fault == .tooLarge ? .tooLarge : .unreadable }
+        guard phase != .serving else { return known?.isDiskShort == true ? .diskShort : nil }
+        guard isCurrent else { return .noLog }
+        guard let stuckSince, now >= stuckSince + limits.troubleTime else { return hasKeys(table) ? .loading : nil }
+        return known?.state.sealed == 0 && home == .here(isWhole: false) ? .cannotMoveIn : .noLog
+    }
+
+    /// Milliseconds between two calls that only ask for the state of the log.
+    private func lookInterval(_ table: borrowing CacheTable) -> UInt64 {
+        guard isCurrent || !home.isHere else { return 0 }
+        return table.account.kept == 0 && known != nil ? limits.idleLookInterval : limits.lookInterval
     }
 
     private mutating func nextRequest(_ table: borrowing CacheTable, now: UInt64) -> GroupRequest? {
-        let isIdle = table.account.kept == 0 && known != nil
-        let isLookDue = calledAt.map { now >= $0 + (isIdle ? limits.idleLookInterval : limits.lookInterval) } ?? true
+        let interval = lookInterval(table)
+        let isLookDue = calledAt.map { now >= $0 + interval } ?? true
         switch phase {
-        case .idle: return isLookDue ? .figures : nil
+        case .idle: return isLookDue && (isCurrent || now >= restsUntil) ? .figures : nil
         case .claiming: return .claim
         case .loading: return load?.request
         case .movingIn, .rewriting, .serving:
@@ -156,7 +177,7 @@ struct GroupCore<Waiter> {
                 if mark.executedAt + limits.outcomeTime > moment.wall { recent.insert(mark, now: moment.monotonic) }
             }
         } catch {
-            isUnloadable = true
+            fault = error
             return giveUp(&table, now: moment.monotonic)
         }
         guard load.isDone else {
@@ -171,7 +192,7 @@ struct GroupCore<Waiter> {
 
     private mutating func beginServing(_ table: inout CacheTable) {
         table.setReign(at: table.place(of: database), isPrimary: true, leavesMarks: false)
-        (phase, isWanted, isUnloadable) = (.serving, false, false)
+        (phase, isWanted, fault) = (.serving, false, nil)
         counts.loads += 1
     }
 
@@ -192,6 +213,6 @@ struct GroupCore<Waiter> {
         (phase, load, writer, call) = (.idle, nil, nil, nil)
         (waiting, heldBytes, recent) = ([], 0, RecentWrites())
         isWanted = isWanted && home != .away
-        restsUntil = now + (isUnloadable ? limits.idleLookInterval : limits.restTime)
+        restsUntil = now + (fault == nil ? limits.restTime : limits.idleLookInterval)
     }
 }

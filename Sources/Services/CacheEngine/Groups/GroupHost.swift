@@ -17,6 +17,7 @@ final class GroupHost {
     private let keyspace: ShardKeyspace
     private let log: any GroupLog
     private let board: GroupBoard
+    private let reportChanged: GroupReportHandler
     private var willAdvance = false
     private var wasServing = false
     /// A request was told to wait.
@@ -28,10 +29,10 @@ final class GroupHost {
 
     init(
         _ database: DatabaseID, in partition: PartitionID, _ replicas: ReplicaHost, _ keyspace: ShardKeyspace,
-        _ log: any GroupLog, _ board: GroupBoard
+        _ log: any GroupLog, _ board: GroupBoard, reportChanged: @escaping GroupReportHandler
     ) {
         (core, self.partition, self.replicas) = (GroupCore(database), partition, replicas)
-        (self.keyspace, self.log, self.board) = (keyspace, log, board)
+        (self.keyspace, self.log, self.board, self.reportChanged) = (keyspace, log, board, reportChanged)
         // A node that joins without the setting may forward a write before it has heard of the switch.
         keyspace.box.contents.table.databases[database.shown.index].refusesGrowth = true
     }
@@ -87,6 +88,13 @@ final class GroupHost {
         }
     }
 
+    func forgetLog() {
+        guard !replicas.isClosed else { return }
+        core.forgetLog()
+        settle()
+        advanceAtEndOfTurn()
+    }
+
     private func send(_ call: (ticket: UInt64, request: GroupRequest)) {
         let host = LoopBound(self, on: loop)
         log.call(core.database, call.request, on: loop) { [ticket = call.ticket] in host.value.answered(ticket, $0) }
@@ -126,8 +134,8 @@ final class GroupHost {
         }
         if case let new = core.report(keyspace.box.contents.table, now: loop.monotonicNow), new != report {
             keyspace.account.keepElsewhere(new.bytesElsewhere - report.bytesElsewhere)
-            report = new
-            board[core.database] = new
+            reportChanged(core.database, report, new)
+            (report, board[core.database]) = (new, new)
         }
         for (waiter, copies) in core.takeEnded() {
             switch waiter {
@@ -153,12 +161,19 @@ final class GroupHost {
 
 extension ReplicaHost {
     /// Until this is called, requests for durable groups wait.
-    package func serveGroups(in keyspace: ShardKeyspace, log: any GroupLog, board: GroupBoard) {
+    package func serveGroups(
+        in keyspace: ShardKeyspace, log: any GroupLog, board: GroupBoard, reportChanged: @escaping GroupReportHandler
+    ) {
         for database in DatabaseID.allDurable {
             guard let partition = database.partition, database.shown.index % loopCount == loop.index else { continue }
-            groups[partition] = GroupHost(database, in: partition, self, keyspace, log, board)
+            let group = GroupHost(database, in: partition, self, keyspace, log, board, reportChanged: reportChanged)
+            groups[partition] = group
+            group.advanceAtEndOfTurn()
         }
     }
+
+    /// A restore has replaced the logs, so their sizes and faults have to be learned again.
+    package func forgetGroupLogs() { for group in groups.values { group.forgetLog() } }
 
     /// Runs `effect` once all changes of the database so far are stored, and never if they are not. Other databases
     /// than durable ones have nothing to wait for. Not from within a command.

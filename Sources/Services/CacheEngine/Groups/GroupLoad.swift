@@ -4,6 +4,12 @@ import Structures
 
 /// Rebuilds a durable group in a table from the pages of its log (Group rule 5).
 struct GroupLoad {
+    enum Fault: Error {
+        /// The table has no addresses left.
+        case tooLarge
+        case unreadable
+    }
+
     private let state: GroupState
     private let place: Int
     private var lane = GroupLane.base
@@ -24,17 +30,15 @@ struct GroupLoad {
     /// before a new base has replaced the log.
     var hasForeignHashes: Bool { !rehashed.isEmpty }
 
-    /// Takes the answer to `request`. After a fault the group must not be served: a record is unreadable, or the
-    /// table has no addresses left.
+    /// Takes the answer to `request`. After a fault the group must not be served.
     mutating func take(
         _ chunks: [GroupChunk], into table: inout CacheTable, now: UInt64, remember: (WriteMark) -> Void
-    ) throws(WireFault) {
+    ) throws(Fault) {
         for chunk in chunks {
             reader.add(chunk)
-            while let (entries, mark) = try reader.next() {
+            while let (entries, mark) = try nextRecord() {
                 for entry in entries where !replay(translate(entry, for: table), in: &table, now: now) {
-                    table.overfull.remove(place)
-                    throw .invalid
+                    throw table.overfull.remove(place) == nil ? .unreadable : .tooLarge
                 }
                 if let mark { remember(mark) }
             }
@@ -44,6 +48,10 @@ struct GroupLoad {
         guard chunks.isEmpty else { return }
         isDone = lane == .tail
         (lane, from, reader) = (.tail, state.start, GroupRecordReader())
+    }
+
+    private mutating func nextRecord() throws(Fault) -> (entries: [ReplicaEntry], mark: WriteMark?)? {
+        do { return try reader.next() } catch { throw .unreadable }
     }
 
     /// A drop or an edit whose hash has no pair is for a key that the table lacks, so it changes nothing.
