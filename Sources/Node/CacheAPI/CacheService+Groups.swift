@@ -42,9 +42,9 @@ extension CacheService {
         return [keys, bytes, loads, appends, down]
     }
 
-    /// On the group's loop.
-    nonisolated func groupChanged(_ database: DatabaseID, from old: GroupReport, to new: GroupReport) {
-        guard let trouble = new.trouble, trouble.isUnloadable, trouble != old.trouble else { return }
+    /// Only the troubles that do not pass by themselves get a line. On any loop.
+    nonisolated func log(_ trouble: GroupReport.Trouble, of database: DatabaseID) {
+        guard trouble.isUnloadable else { return }
         begin.logger.error("this node \(Self.text(of: trouble, "database \(database.shown.number)"))")
     }
 
@@ -75,7 +75,9 @@ extension CacheService {
         case .unreadable:
             "cannot load \(databases), whose log has a record that this release cannot read: run the release that "
                 + "wrote it, or restore a backup into empty data directories"
-        case .diskShort: "refuses additions to \(databases): the disk of its log is below jobs.diskReserve"
+        case .diskShort:
+            "refuses additions to \(databases): the disk of its log has less free space than jobs.diskReserve plus "
+                + "twice the size of all durable databases"
         }
     }
 }

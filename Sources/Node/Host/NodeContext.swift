@@ -1,10 +1,10 @@
 package import Cluster
 package import Reactor
 package import Settings
-import Synchronization
+package import Synchronization
 package import Web
 
-/// What every part of a node may read: made at its start and not changed since, but for the state of the drain.
+/// What every part of a node may read: made at its start and not changed since, but for a few atomics.
 package final class NodeContext: Sendable {
     /// As the node was started; `live` has what may have changed since.
     package let settings: NodeSettings
@@ -28,6 +28,9 @@ package final class NodeContext: Sendable {
     package let httpAddress: String
     /// Where this node speaks the Redis protocol.
     package let respAddress: String
+    /// The memory that all durable databases take, wherever they are served. The cache keeps it current, and the job
+    /// plane leaves disk space by it.
+    package let durableBytes = Atomic<Int>(0)
     private let draining = Atomic<Bool>(false)
 
     package init(

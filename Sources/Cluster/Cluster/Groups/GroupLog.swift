@@ -96,7 +96,7 @@ package struct GroupChunk: Hashable, Sendable {
 package struct GroupAnswer: Hashable, Sendable {
     package var state: GroupState
     package var chunks: [GroupChunk]
-    /// The leader's disk is below `jobs.diskReserve`.
+    /// The leader's disk is too short for the groups to grow.
     package var isDiskShort = false
     /// Disks that have an append.
     package var copies = 1

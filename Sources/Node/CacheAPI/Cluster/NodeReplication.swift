@@ -3,6 +3,7 @@ import Cluster
 import Host
 import Reactor
 import Replication
+import Synchronization
 
 /// What makes a node one of several: on each loop the replicas of its partitions and the coordinator of requests for
 /// them, on the first loop what connects those of all loops with the links.
@@ -48,10 +49,11 @@ final class NodeReplication: ReplicatedPartitions, @unchecked Sendable {
         guard let log = node.services.all.lazy.compactMap({ $0 as? any GroupLog }).first else { return }
         let cache = CacheService.of(node)
         for host in hosts {
-            host.loop.executeHereOrThere {
-                host.serveGroups(
-                    in: LoopCache.of(host.loop).keyspace, log: log, board: cache.groups,
-                    reportChanged: cache.groupChanged)
+            host.loop.executeHereOrThere { [node] in
+                host.serveGroups(in: LoopCache.of(host.loop).keyspace, log: log, board: cache.groups) { id, old, new in
+                    node.durableBytes.wrappingAdd(new.size.bytes - old.size.bytes, ordering: .relaxed)
+                    if let trouble = new.trouble, trouble != old.trouble { cache.log(trouble, of: id) }
+                }
             }
         }
     }

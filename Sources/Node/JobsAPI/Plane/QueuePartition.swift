@@ -1,8 +1,11 @@
 import Cluster
+import Host
 import JobEngine
 import Logging
 import Raft
 import Reactor
+import Settings
+import Synchronization
 
 /// This node's copy of one job partition, or the lack of one: opens the file, opens it again after a fault, replaces it
 /// with a leader's snapshot, and removes it when the group has moved on.
@@ -144,7 +147,10 @@ actor QueuePartition: LoopActor {
 
     private func submit(_ command: JobCommand, id: WriteID?, completion: @escaping JobStore.Completion) {
         if host.isFenced, command.addsData { return completion(.refused(.restoring)) }
-        if let store { return store.submit(command, id: id, completion: completion) }
+        if let store {
+            guard case .group = command else { return store.submit(command, id: id, completion: completion) }
+            return store.submit(command, id: id, completion: notingDisk(of: store, completion))
+        }
         guard case .unused = state else { return completion(nil) }
         let answer = command.answerWithoutJobs
         // The request is sent again as soon as the new file has a leader.
@@ -153,8 +159,20 @@ actor QueuePartition: LoopActor {
     }
 
     private func answer(_ query: JobQuery, completion: @escaping JobStore.Completion) {
-        if let store { return store.ask(query, completion: completion) }
-        completion(isLeader ? query.answerWithoutJobs : nil)
+        guard let store else { return completion(isLeader ? query.answerWithoutJobs : nil) }
+        guard case .group = query else { return store.ask(query, completion: completion) }
+        store.ask(query, completion: notingDisk(of: store, completion))
+    }
+
+    /// Has the answer of a durable group's log say whether the disk lets the groups grow.
+    private func notingDisk(of store: JobStore, _ completion: @escaping JobStore.Completion) -> JobStore.Completion {
+        { [host] answer in
+            guard case .group(var group) = answer else { return completion(answer) }
+            // The node's total may be some seconds old, and lack a group that grows fast.
+            let bytes = max(LoopParts.of(host.loop).node.durableBytes.load(ordering: .relaxed), group.state.size.bytes)
+            group.isDiskShort = !store.statistics.hasRoom(forGroupsOf: bytes, reserve: host.settings.jobs.diskReserve)
+            completion(.group(group))
+        }
     }
 }
 

@@ -91,7 +91,7 @@ struct DatabaseState {
     var expiring = 0
     /// Entries older than this are void. Only set on a node that is alone.
     var clearedAt = Version.zero
-    /// The log of a durable group has reached `jobs.diskReserve`, or an old group has been replaced by its twin.
+    /// The log of a durable group is short of disk space, or an old group has been replaced by its twin.
     var refusesGrowth = false
 }
 

@@ -159,9 +159,7 @@ extension JobReplica {
 
     private mutating func answer(_ ticket: UInt64, _ answer: JobAnswer?) {
         probes[ticket] = nil
-        guard !hasRoom, case .group(var group) = answer else { return work.answers.append((ticket, answer)) }
-        group.isDiskShort = true
-        work.answers.append((ticket, .group(group)))
+        work.answers.append((ticket, answer))
     }
 
     /// Begins or ends a term as leader.

@@ -50,8 +50,6 @@ final class JobStorage: @unchecked Sendable {
     private var settings: JobStoreSettings
     private var frozen: Frozen?
     private var statistics = JobStoreStatistics()
-    /// As of the last transaction.
-    private var free: Int?
     /// Until then a shortage ends only well above the reserve. Monotonic nanoseconds.
     private var shortUntil: UInt64 = 0
     /// The longest that the write-ahead log has been since it was emptied.
@@ -142,7 +140,9 @@ extension JobStorage {
         }
         if copy.machine.isChanged { (statistics.commits, idle) = (statistics.commits + 1, 0) }
         if tasks.hasTidy {
-            statistics.fileBytes = try copy.database.fileBytes + copy.database.logBytes
+            let fileBytes = try copy.database.fileBytes
+            statistics.fileBytes = fileBytes + copy.database.logBytes
+            statistics.spareBytes = try fileBytes - copy.database.usedBytes
         }
         send(.done(isSent ? nil : results, written: results.write, statistics))
         logFileBytes = max(logFileBytes, copy.database.logBytes)
@@ -170,10 +170,10 @@ extension JobStorage {
 
     /// Free pages of the file count as free disk (Job rule 15).
     private func shortage(_ copy: JobCopy) throws(DatabaseFault) -> String? {
-        free = file.flatMap { DiskSpace.free(at: $0.path) }
+        statistics.freeBytes = file.flatMap { DiskSpace.free(at: $0.path) }
         // Logs grow and are emptied all the time, which would move leaders back and forth at the edge of the reserve.
         let margin = EventLoop.nanoseconds < shortUntil ? settings.diskReserve / 8 : 0
-        guard let free, free - margin < settings.diskReserve else { return nil }
+        guard let free = statistics.freeBytes, free - margin < settings.diskReserve else { return nil }
         let room = try free + copy.database.fileBytes - copy.database.usedBytes
         guard room - margin < settings.diskReserve else { return nil }
         if room < settings.diskReserve { shortUntil = EventLoop.nanoseconds + Self.shortageTime }
@@ -188,7 +188,7 @@ extension [JobTask] {
 // MARK: - Space
 
 extension JobStorage {
-    private var space: JobSpace { JobSpace(free: free, settings) }
+    private var space: JobSpace { JobSpace(free: statistics.freeBytes, settings) }
 
     private func checkpoint(_ copy: JobCopy, emptiesLog: Bool) throws(DatabaseFault) {
         guard file != nil, frozen == nil else { return }

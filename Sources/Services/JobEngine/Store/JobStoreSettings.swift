@@ -30,6 +30,16 @@ package struct JobStoreStatistics: Hashable, Sendable {
     package var fileBytes = 0
     /// Why there is no room for new jobs; nil: there is.
     package var shortage: String?
+    /// Free bytes of the disk. Nil: the system does not say, or the store is in memory.
+    package var freeBytes: Int?
+    /// Free pages of the file, as of the last second.
+    package var spareBytes = 0
 
     package init() {}
+
+    /// Whether durable groups of so many bytes may grow. Emptying them takes room too: pops are logged, and a
+    /// compaction writes a second copy before the first goes.
+    package func hasRoom(forGroupsOf bytes: Int, reserve: Int) -> Bool {
+        shortage == nil && freeBytes.map { $0 + spareBytes >= reserve + 2 * bytes } ?? true
+    }
 }
