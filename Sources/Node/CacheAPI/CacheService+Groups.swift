@@ -52,17 +52,22 @@ extension CacheService {
 
     private var troubled: Troubled {
         guard groupSwitch?.isComplete == true else { return [] }
+        // The job plane warns of the wait for a restore, in which it refuses all claims.
         return DatabaseID.allDurable.map { (number: $0.shown.number, report: groups[$0]) }.filter {
-            $0.report.trouble != nil
+            $0.report.trouble != nil && ($0.report.isDown || !awaitsRestore)
         }
     }
+
+    private var awaitsRestore: Bool { settings.jobs.awaitsRestore && lastRestore == nil }
 
     private var isSwitching: Bool { groupSwitch?.isComplete == false && LoopParts.of(loop).node.live.hasDurableGroups }
 
     private func texts(about troubled: Troubled) -> [String] {
         GroupReport.Trouble.allCases.compactMap { trouble in
             let numbers = troubled.filter { $0.report.trouble == trouble }.map { "\($0.number)" }
-            return numbers.isEmpty ? nil : Self.text(of: trouble, "database \(numbers.joined(separator: ", "))")
+            guard !numbers.isEmpty else { return nil }
+            let text = Self.text(of: trouble, "database \(numbers.joined(separator: ", "))")
+            return trouble == .noLog && awaitsRestore ? text + ", or waits for a restore (jobs.awaitRestore)" : text
         }
     }
 

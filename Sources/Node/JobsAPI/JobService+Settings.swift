@@ -14,7 +14,7 @@ extension JobService {
             "Largest payload of a job. Each MiB beyond the first adds 40 ms to the wait for a silent leader."),
         Setting(
             "jobs.awaitRestore", \.jobs.awaitsRestore, .boolean, .live,
-            "Take no jobs and no durable writes until a backup has been restored into this cluster."),
+            "Take no jobs and serve no durable database until a backup has been restored into this cluster."),
         Setting(
             "jobs.retention.count", \.jobs.retentionCount, .number(0...100_000_000), .live,
             "Finished jobs that a queue keeps. The first of the three limits to be reached applies."),

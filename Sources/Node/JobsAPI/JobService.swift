@@ -90,7 +90,7 @@ package actor JobService: NodeService {
     /// No issue, because the operator waits for a sound cluster before the restore.
     package var warnings: [String] {
         guard parts?.held.awaitsRestore == true else { return [] }
-        return ["takes no jobs or durable writes until `tribe restore` has run (jobs.awaitRestore)"]
+        return ["takes no jobs and serves no durable database until `tribe restore` has run (jobs.awaitRestore)"]
     }
 
     /// A node that is told to stop does not wait for what cannot happen. One that an operator drains has to.

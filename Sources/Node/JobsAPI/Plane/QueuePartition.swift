@@ -147,6 +147,8 @@ actor QueuePartition: LoopActor {
 
     private func submit(_ command: JobCommand, id: WriteID?, completion: @escaping JobStore.Completion) {
         if host.isFenced, command.addsData { return completion(.refused(.restoring)) }
+        // A group that is served before the restore would say that its keys do not exist.
+        if host.awaitsRestore, case .group = command { return completion(.refused(.restoring)) }
         if let store {
             guard case .group = command else { return store.submit(command, id: id, completion: completion) }
             return store.submit(command, id: id, completion: notingDisk(of: store, completion))
@@ -160,7 +162,8 @@ actor QueuePartition: LoopActor {
 
     private func answer(_ query: JobQuery, completion: @escaping JobStore.Completion) {
         guard let store else { return completion(isLeader ? query.answerWithoutJobs : nil) }
-        guard case .group = query else { return store.ask(query, completion: completion) }
+        guard case .group(let call) = query else { return store.ask(query, completion: completion) }
+        if host.awaitsRestore, call.request != .figures { return completion(.refused(.restoring)) }
         store.ask(query, completion: notingDisk(of: store, completion))
     }
 
