@@ -31,10 +31,11 @@ extension JobsCommand {
 
     struct Recover: ParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Restart queues that have lost most of their copies.",
+            abstract: "Restart queues and durable databases that have lost most of their copies.",
             discussion: """
-                They go on from the best copy that is left, or empty if there is none. Make sure that an unreachable \
-                node is stopped. The token needs the role admin.
+                They go on from the best copy that is left, or empty if there is none. Jobs may be lost, and so may \
+                confirmed writes to databases 8 to 15. Make sure that an unreachable node is stopped. The token needs \
+                the role admin.
 
                 EXAMPLES
                   tribe jobs recover n3 --accept-loss
@@ -43,7 +44,7 @@ extension JobsCommand {
         @Argument(help: "Id of the node; list all of them if several are lost.")
         var nodes: [String]
 
-        @Flag(help: "Confirm that jobs which only these nodes had are lost.")
+        @Flag(help: "Confirm that jobs and database writes which only these nodes had are lost.")
         var acceptLoss = false
 
         @OptionGroup var options: ClientOptions
@@ -51,7 +52,8 @@ extension JobsCommand {
         func validate() throws {
             guard acceptLoss else {
                 throw ValidationError(
-                    "jobs that only \(nodes.joined(separator: ", ")) had will be lost: confirm with --accept-loss")
+                    "jobs and writes to the durable databases 8 to 15 that only \(nodes.joined(separator: ", ")) had "
+                        + "will be lost: confirm with --accept-loss")
             }
         }
 
@@ -87,10 +89,7 @@ extension JobsCommand {
                     let lost = document.root.member("lost")?.integer(as: Int.self)
                 else { return Terminal.print(json: answer.body) }
                 HostProcess.writeToStandardOutput("\(salvaged) jobs salvaged, \(lost) lost\n")
-                guard var numbers = document.root.member("lostDatabases")?.elements else { return }
-                while let number = numbers.next() {
-                    HostProcess.writeToStandardOutput("database \(number.integer(as: Int.self) ?? 0) is lost\n")
-                }
+                JobsCommand.printDatabases(in: document)
             }
         }
     }
@@ -103,5 +102,15 @@ extension JobsCommand {
         let answer = try options.client().send("POST", "/v1/cluster/jobs/\(word)", json.bytes)
         guard !options.json else { return Terminal.print(json: answer.body) }
         HostProcess.writeToStandardOutput(done + "\n")
+        if let document = try? JSONDocument(answer.body) { printDatabases(in: document) }
+    }
+
+    private static func printDatabases(in document: JSONDocument) {
+        for (name, fate) in [("lostDatabases", "is lost"), ("rewoundDatabases", "may lack its latest writes")] {
+            guard var numbers = document.root.member(name)?.elements else { continue }
+            while let number = numbers.next() {
+                HostProcess.writeToStandardOutput("database \(number.integer(as: Int.self) ?? 0) \(fate)\n")
+            }
+        }
     }
 }

@@ -12,6 +12,9 @@ struct JobRecovery: Sendable {
     /// Those of them that no node had a copy of.
     let empty: Int
     var salvaged: [JobSalvage] = []
+    /// Durable databases that start empty, and those that go on from a copy which may be behind.
+    var lostDatabases: [UInt8] = []
+    var rewoundDatabases: [UInt8] = []
 }
 
 // What an operator decides when a node never came, or a partition has lost its majority (Job rules 3 and 17). Each call
@@ -51,9 +54,19 @@ extension JobService.Parts {
             return completion(.failure(Problem(.conflict, detail)))
         }
         let founders = blocked.map { ($0.id, $0.bestCopy ?? $0.homes.first(where: isLinked) ?? held.own.id) }
-        let recovery = JobRecovery(partitions: blocked.count, empty: blocked.count { $0.bestCopy == nil })
+        var recovery = JobRecovery(partitions: blocked.count, empty: blocked.count { $0.bestCopy == nil })
+        recovery.lostDatabases = databases(in: blocked.filter { $0.bestCopy == nil })
+        recovery.rewoundDatabases = databases(in: blocked.filter { $0.bestCopy != nil })
         let gone = nodes.filter { !isLinked($0) }
         found(Dictionary(uniqueKeysWithValues: founders), without: gone, recovery, time, completion)
+    }
+
+    /// The durable databases whose logs lie in these partitions.
+    private func databases(in partitions: [JobGroup]) -> [UInt8] {
+        guard cluster.node.live.hasDurableGroups else { return [] }
+        return DatabaseID.allDurable.map(\.shown.number).filter { number in
+            partitions.contains { $0.id == GroupCall(group: number, .figures).partition(of: held.all.count) }
+        }
     }
 
     /// Partitions without a sound copy go on from what can be read in this node's damaged files.

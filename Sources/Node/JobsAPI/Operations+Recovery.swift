@@ -17,7 +17,7 @@ extension Operation {
         problems: problems)
 
     static let recoverJobs = Operation(
-        "recoverJobs", "Restart queues that have lost most of their copies",
+        "recoverJobs", "Restart queues and durable databases that have lost most of their copies",
         detail: """
             They go on from the best copy that is left, or empty if there is none. Other queues are not affected. The \
             answer comes once all nodes agree.
@@ -43,7 +43,8 @@ extension Operation {
         .required("empty", .integer, "Those of them that start without jobs."),
         .optional("salvaged", .integer, "Jobs that were read from damaged files."),
         .optional("lost", .integer, "Jobs in them that are known to be lost."),
-        .optional("lostDatabases", .array(.integer), "Durable databases that were damaged, and are empty now."),
+        .optional("lostDatabases", .array(.integer), "Durable databases without a sound copy. They are empty now."),
+        .optional("rewoundDatabases", .array(.integer), "Durable databases that may lack their latest writes."),
     ])
 
     private static let problems: [ProblemCode] = [.notFound, .conflict, .noQuorum, .draining, .deadline]

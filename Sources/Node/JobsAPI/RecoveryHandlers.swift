@@ -17,7 +17,7 @@ enum RecoveryHandlers {
         let nodes = exchange.readJSON(body) { fields in
             let nodes = readNodes("nodes", &fields)
             if fields.required("acceptLoss", .boolean) == false {
-                fields.fault("acceptLoss", "expected true: jobs that only these nodes had are lost")
+                fields.fault("acceptLoss", "expected true: jobs and database writes that only these nodes had are lost")
             }
             return nodes
         }
@@ -77,11 +77,13 @@ enum RecoveryHandlers {
             call.answer { json in
                 json.member("partitions", recovery.partitions)
                 json.member("empty", recovery.empty)
+                let lost = (recovery.lostDatabases + recovery.salvaged.flatMap(\.lostGroups)).sorted()
+                for (name, numbers) in [("lostDatabases", lost), ("rewoundDatabases", recovery.rewoundDatabases)] {
+                    json.array(name) { json in for number in numbers { json.integer(Int(number)) } }
+                }
                 guard !recovery.salvaged.isEmpty else { return }
                 json.member("salvaged", recovery.salvaged.reduce(0) { $0 + $1.jobs })
                 json.member("lost", recovery.salvaged.reduce(0) { $0 + $1.lost })
-                let groups = recovery.salvaged.flatMap(\.lostGroups).sorted()
-                json.array("lostDatabases") { json in for number in groups { json.integer(Int(number)) } }
             }
         case .failure(let problem): call.exchange.respond(problem)
         }

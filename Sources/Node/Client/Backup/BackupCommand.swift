@@ -45,8 +45,8 @@ package struct BackupCommand: ParsableCommand {
 
     package func run() throws {
         try reportingFailures {
-            let reader = check ? try BackupFile(file).check() : try download()
-            let summary = BackupSummary(file, reader).text(asJSON: options.json)
+            let contents = check ? try BackupFile(file).summarize() : BackupSummary(file, try download())
+            let summary = contents.text(asJSON: options.json)
             if isPiped { HostProcess.writeToStandardError(summary) } else { HostProcess.writeToStandardOutput(summary) }
         }
     }

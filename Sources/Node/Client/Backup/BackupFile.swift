@@ -1,4 +1,6 @@
+import Cluster
 import Host
+import JobEngine
 import Reactor
 import Web
 
@@ -19,15 +21,36 @@ struct BackupFile {
     }
 
     /// Reads all of it, and throws unless it is whole and sound.
-    func check() throws -> BackupReader {
+    func check(eachBlock: (BackupBlock) throws -> Void = { _ in }) throws -> BackupReader {
         var reader = BackupReader()
         do {
-            try forEachPiece(saying: "checked") { _, bytes in _ = try reader.read(bytes.span) }
+            try forEachPiece(saying: "checked") { _, bytes in try reader.read(bytes.span).forEach(eachBlock) }
             try reader.finish()
         } catch let fault as BackupFault {
             throw CommandFailure(kind: .negative, message: "\(path) cannot be used: \(Terminal.plain("\(fault)"))")
         }
         return reader
+    }
+
+    /// Checks it, and also counts the keys of durable databases. A count that fails says nothing about the backup.
+    func summarize() throws -> BackupSummary {
+        var (census, folder, failure): (GroupCensus?, String?, (any Error)?) = (nil, nil, nil)
+        defer { folder.map(HostFile.removeFolder) }
+        let reader = try check { block in
+            guard failure == nil else { return }
+            do {
+                if case .header(let header) = block, header.jobPartitions > 0 {
+                    folder = try HostFile.makeTemporaryFolder(prefix: "tribe-check-")
+                    census = folder.map { GroupCensus(jobPartitions: header.jobPartitions, folder: $0) }
+                } else if case .jobs(let piece) = block {
+                    let partition = JobPartitionID(rawValue: piece.partition)
+                    try census?.take(piece.bytes, of: partition, at: piece.offset, size: piece.size)
+                }
+            } catch {
+                failure = error
+            }
+        }
+        return BackupSummary(path, reader, databaseKeys: failure.map { .failure($0) } ?? .success(census?.keys ?? [:]))
     }
 
     /// - Parameter verb: for the line that shows the progress.
@@ -50,8 +73,12 @@ struct BackupFile {
 struct BackupSummary {
     private let path: String
     private let reader: BackupReader
+    /// By database number. Nil: nobody has tried to count them.
+    private let databaseKeys: Result<[UInt8: Int], any Error>?
 
-    init(_ path: String, _ reader: BackupReader) { (self.path, self.reader) = (path, reader) }
+    init(_ path: String, _ reader: BackupReader, databaseKeys: Result<[UInt8: Int], any Error>? = nil) {
+        (self.path, self.reader, self.databaseKeys) = (path, reader, databaseKeys)
+    }
 
     func text(asJSON: Bool) -> String {
         guard let header = reader.header else { return "" }
@@ -70,19 +97,36 @@ struct BackupSummary {
                 json.object("counts") { json in for (state, count) in states { json.member(state, count) } }
                 json.member("settings", contents.settings)
                 if header.hasCache { json.member("cacheEntries", contents.cacheEntries) }
+                if case .failure(let error) = databaseKeys { json.member("databaseKeysError", "\(error)") }
+                guard !keyCounts.isEmpty else { return }
+                json.object("databaseKeys") { json in for (id, keys) in keyCounts { json.member("\(id)", keys) } }
             }
             return String(decoding: json.bytes, as: UTF8.self) + "\n"
         }
         let time = Timestamp(milliseconds: Int64(header.time)).rfc3339
         let jobs = states.filter { $0.value > 0 }.map { ", \($0.value) \($0.key)" }.joined()
-        let rows = [
+        let rows: [[String]?] = [
             ["backup", "\(path), \(ByteText.rounded(reader.count)), complete"],
             ["made", "\(String(copying: time.span)) from the cluster \(header.cluster) by Tribe \(header.version)"],
             ["queues", "\(contents.queues) in \(header.jobPartitions) job partitions"],
             ["jobs", "\(contents.jobCount) in all\(jobs)"],
+            databasesText.map { ["databases", $0] },
             ["settings", "\(contents.settings)"],
             ["cache", header.hasCache ? "\(contents.cacheEntries) entries" : "not included"],
         ]
-        return Terminal.table(rows.map { $0.map(Terminal.plain) })
+        return Terminal.table(rows.compactMap { $0?.map(Terminal.plain) })
+    }
+
+    private var keyCounts: [(key: UInt8, value: Int)] {
+        ((try? databaseKeys?.get()) ?? [:]).filter { $0.value > 0 }.sorted { $0.key < $1.key }
+    }
+
+    private var databasesText: String? {
+        switch databaseKeys {
+        case nil: nil
+        case .failure(let error): "not counted: \(error)"
+        case .success where keyCounts.isEmpty: "no keys in durable databases"
+        case .success: keyCounts.map { "\($0.value) keys in database \($0.key)" }.joined(separator: ", ")
+        }
     }
 }

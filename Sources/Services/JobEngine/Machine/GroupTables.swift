@@ -139,6 +139,13 @@ extension GroupTables {
         return try database.prepare("SELECT total(keys) FROM groups").first { $0.int(0) } ?? 0
     }
 
+    /// By the number that clients use.
+    func keyCounts() throws(DatabaseFault) -> [UInt8: Int] {
+        var counts: [UInt8: Int] = [:]
+        for group in DatabaseID.allDurable.map(\.shown.number) { counts[group] = try row(of: group)?.state.size.keys }
+        return counts
+    }
+
     /// Empties the groups that lack their row or a chunk, and returns their numbers. The rest of such a log would
     /// give contents that never existed.
     func dropDamaged() throws(DatabaseFault) -> [UInt8] {
