@@ -26,6 +26,7 @@ from job_groups import groups, wait_until_settled
 from resp_client import RESPConnection
 from servers import TRIBE, Tribe
 from test_cluster_jobs import complete, lease, post
+from test_groups import ask
 from waiting import wait_until
 
 ROOT = Path(__file__).parents[2]
@@ -206,7 +207,7 @@ def test_the_first_format_is_still_restored(tmp_path):
         assert node.get("/v1/breakers/payments")["settings"]["minimumCalls"] == 77
 
 
-def test_the_procedure_of_the_manual(origin, tmp_path):
+def test_the_procedure_of_the_manual(tmp_path):
     nightly, drill, real = re.findall(r"```sh\n(.*?)```", (ROOT / "docs/backup.md").read_text(), re.DOTALL)[:3]
 
     def follow(steps: str, node):
@@ -215,11 +216,15 @@ def test_the_procedure_of_the_manual(origin, tmp_path):
                               timeout=100, check=False)
         assert done.returncode == 0, done.stdout + done.stderr
 
-    follow(nightly, origin.node)
-    ready = count(origin.node, "ready")
-    with planned(1, cluster="drill") as cluster:
+    with running(groups={"durable": True}) as cluster:
+        ready = len(fill(cluster["n1"]))
+        ask(cluster["n1"], ("SET", "session", "ada"))
+        follow(nightly, cluster["n1"])
+    with planned(1, cluster="drill", groups={"durable": True}) as cluster:
         follow(drill, cluster["n1"].start())
         assert count(cluster["n1"], "ready") == ready and lease(cluster["n1"], *QUEUES) == []
-    with planned() as cluster:
+        assert ask(cluster["n1"], ("GET", "session")) == [b"ada"]
+    with planned(groups={"durable": True}) as cluster:
         follow(real, cluster.start()["n2"])
+        assert ask(cluster["n3"], ("GET", "session")) == [b"ada"]
         assert wait_until(lambda: lease(cluster["n1"], "q5"), "workers get jobs")

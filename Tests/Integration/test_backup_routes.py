@@ -9,7 +9,7 @@ from job_clusters import running
 from job_groups import wait_until_settled
 from pushing import enqueue
 from receiver import Receiver, Reply, send
-from resp_client import OK, Error, RESPConnection
+from resp_client import OK, RESPConnection
 from servers import TRIBE
 from test_backup import request, run, succeed
 from test_groups import ask, crash_and_restart
@@ -92,8 +92,11 @@ def test_a_cluster_that_awaits_its_restore_takes_data_only_afterwards(origin, tm
         status = run(node, "status", "--wait", "all")
         assert status.returncode == 0 and "jobs.awaitRestore" in status.stdout and "all is well" not in status.stdout
         assert [enqueue_status(each) for each in cluster.nodes] == [503] * 3
-        with RESPConnection(node.resp_port) as early:
-            assert isinstance(early.pipeline([("SELECT", 8), ("SET", "early", 1)])[1], Error)
+        with RESPConnection(node.resp_port, timeout=30) as early:
+            replies = early.pipeline([("SELECT", 8), ("SET", "early", 1), ("GET", "old")])
+        assert [reply.code for reply in replies[1:]] == ["CLUSTERDOWN"] * 2
+        status = run(node, "status")
+        assert status.returncode == 0 and "cannot serve" not in status.stdout
         assert succeed(node, "restore", tmp_path / "first")["jobs"] == JOBS
         assert ask(node, ("SET", "late", 1), ("GET", "old")) == [OK, b"1"]
         wait_until_settled(cluster.nodes)

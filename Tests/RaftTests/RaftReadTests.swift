@@ -1,4 +1,5 @@
 import Raft
+import Simulator
 import Testing
 
 /// Reads without a write (Raft thesis §6.4).

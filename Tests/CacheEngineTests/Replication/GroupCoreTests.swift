@@ -9,6 +9,11 @@ import Testing
 private let group = DatabaseID(exactly: 8)!.durable
 private let names = (0..<6).map { Array("key\($0)".utf8) }
 
+private func key(_ index: Int) -> [UInt8] {
+    let name = names[index]
+    return group.key(for: name.span)
+}
+
 /// The log's rules, without a disk.
 private final class NaiveLog {
     var state = GroupState()
@@ -209,7 +214,7 @@ struct GroupCoreTests {
         first.edit(names[0]) { list in for _ in 0..<3_000 { list.append(element.span) } }
         first.store(log)
         first.edit(names[0]) { $0.remove(0..<1) }
-        first.harness.remove(group.key(for: names[1].span))
+        first.harness.remove(key(1))
         first.store(log)
 
         let interrupted = try Primary(seed: 2)
@@ -221,7 +226,7 @@ struct GroupCoreTests {
         try second.load(log)
         #expect(second.contents() == first.contents())
         second.edit(names[0]) { $0.remove(0..<1) }
-        second.harness.remove(group.key(for: names[2].span))
+        second.harness.remove(key(2))
         second.store(log)
 
         let third = try Primary(seed: 3)
@@ -233,8 +238,10 @@ struct GroupCoreTests {
     private func filledLog() throws -> NaiveLog {
         let (log, primary) = (NaiveLog(), try Primary(chunkBytes: 300))
         try primary.load(log)
-        for name in names { try primary.harness.putPlain(group.key(for: name.span), .init(repeating: 1, count: 5_000)) }
-        primary.store(log)
+        for index in names.indices {
+            try primary.harness.putPlain(key(index), .init(repeating: 1, count: 5_000))
+            primary.store(log)
+        }
         return log
     }
 
