@@ -308,6 +308,9 @@ void close_sandbox(lua_State *lua) {
         make_readonly(lua);
         lua_setglobal(lua, libraries[index]);
     }
+    // Valkey's name for the same table.
+    lua_getglobal(lua, "redis");
+    lua_setglobal(lua, "server");
     lua_pushvalue(lua, LUA_GLOBALSINDEX);
     make_readonly(lua);
     lua_pushvalue(lua, -1);

@@ -116,6 +116,11 @@ def test_any_format_of_struct_works_as_in_redis(db, oracle):
             assert evaluate(db, expression, layout, data) == evaluate(oracle, expression, layout, data), (layout, data)
 
 
+def test_server_is_a_second_name_of_redis_as_in_valkey(db):
+    assert db.call("EVAL", "return {server == redis, server.call('INCRBY', KEYS[1], 5)}", 1, "valkey") == [1, 5]
+    assert isinstance(db.call("EVAL", "server.call = nil", 0), Error)
+
+
 def test_deep_nesting_is_refused(db):
     assert b"stack overflow" in evaluate(db, r"cmsgpack.unpack(('\145'):rep(1e6))").text
 

@@ -114,6 +114,13 @@ extension ScriptRunner {
         return script?.startsOnAllLoops ?? false
     }
 
+    /// Whether the script of this call has the flag `no-writes`. False for one that is unknown or malformed.
+    func declaresNoWrites(_ command: Command, _ arguments: Arguments) -> Bool {
+        let (isByName, word) = (Self.commandsWithText[command.name] != nil, arguments[1])
+        let script = isByName ? try? known(word) : try? Script(word, digest: SHA1Digest(of: word))
+        return script?.flags.contains(.noWrites) ?? false
+    }
+
     static func keyPlaces(_ arguments: Arguments) throws(CommandError) -> Range<Int> {
         let count = try arguments.integer(2)
         guard count >= 0 else { throw CommandError("ERR Number of keys can't be negative") }
