@@ -4,7 +4,6 @@ Each program in libraries/ defines jobs for a worker. Run by itself, it enqueues
 """
 import json
 import os
-import re
 import subprocess
 import sys
 from dataclasses import dataclass
@@ -16,7 +15,6 @@ from cluster import Cluster
 from resp_client import OK, RESPConnection
 from servers import REPOSITORY, Server
 from test_groups import ask, crash_and_restart
-from test_redis_sentinel import master_name
 from upstash_ratelimit import FixedWindow, Ratelimit, SlidingWindow, TokenBucket
 from waiting import wait_until
 
@@ -166,26 +164,6 @@ def test_a_library_runs_every_job_after_a_crash_of_all_nodes(durable_nodes, name
     try:
         wait_until(lambda: len(set(ask(node, done)[0])) == count, "every job has run", 90, 0.2)
         assert len(ask(node, done)[0]) == count
-    finally:
-        worker.kill()
-        worker.discard()
-
-
-def has_waiting_worker(node) -> bool:
-    return re.search(rb"cmd=(brpop|bzpopmin)", ask(node, ("CLIENT", "LIST"))[0]) is not None
-
-
-@pytest.mark.parametrize("name", ["celery", "sidekiq", "bullmq"])
-def test_a_library_with_sentinels_goes_on_when_its_node_is_killed(start_cluster, monkeypatch, name):
-    cluster = start_cluster(3, settings={"groups": {"durable": True}})
-    monkeypatch.setenv("SENTINEL_PORTS", " ".join(str(node.resp_port) for node in cluster.nodes))
-    monkeypatch.setenv("SENTINEL_MASTER", master_name(cluster["n1"]))
-    worker = Worker(LIBRARIES[name], "").start()
-    try:
-        wait_until(lambda: has_waiting_worker(cluster["n1"]), "the worker waits at the first node", 60)
-        cluster["n1"].kill()
-        wait_until(lambda: any(map(has_waiting_worker, cluster.running())), "the worker has moved", 90)
-        produce(worker, "")
     finally:
         worker.kill()
         worker.discard()

@@ -1,59 +1,148 @@
-"""Every node is a Sentinel that names itself. test_redis_libraries.py has the job queues that use this."""
+"""Every node is a Sentinel, and all name one master. test_redis_failover.py has the job queues that use this."""
 import pytest
 import redis
 import tokens
-from resp_client import RESPConnection
+from cluster import tribe
+from resp_client import OK, BrokenReply, Error, NullArray, RESPConnection, encode
+from test_backup import request
+from test_groups import ask, primary
 from test_redis_import import pairs
 from waiting import wait_until
 
+DURABLE = {"groups": {"durable": True}, "jobPartitions": 1}
+CHANNEL = b"+switch-master"
+CLOSED = "closed"
+
+
+def connect(node, database: int = 0) -> RESPConnection:
+    connection = RESPConnection(node.entry["resp"], node.entry["host"], timeout=40)
+    assert connection.call("SELECT", database) == OK
+    return connection
+
+
+def listen(node) -> RESPConnection:
+    connection = connect(node)
+    assert connection.call("SUBSCRIBE", CHANNEL)[0] == b"subscribe"
+    return connection
+
+
+def read(connection: RESPConnection):
+    try:
+        return connection.read()
+    except (ConnectionError, BrokenReply) as fault:
+        assert isinstance(fault, ConnectionError) or str(fault) == "closed after b''"
+        return CLOSED
+
 
 def sentinel(node, *words):
-    with RESPConnection(node.resp_port) as connection:
-        return connection.call("SENTINEL", *words)
+    with RESPConnection(node.resp_port, getattr(node, "entry", {}).get("host", "127.0.0.1")) as connection:
+        connection.send(encode("SENTINEL", *words))
+        return read(connection)
 
 
-def master_name(node) -> str:
-    return pairs(sentinel(node, "MASTERS")[0])[b"name"].decode()
+def address(node) -> list[bytes]:
+    return [node.entry["host"].encode(), b"%d" % node.entry["resp"]]
 
 
-def test_a_node_names_itself_until_it_loses_its_majority(start_cluster):
-    cluster = start_cluster(3)
-    node, *others = cluster.nodes
-    name = cluster.members()["cluster"]
-    assert sentinel(node, "GET-MASTER-ADDR-BY-NAME", name) == [b"127.0.0.1", b"%d" % node.resp_port]
-    assert sentinel(node, "MASTERS") == [sentinel(node, "MASTER", name)]
-    master = pairs(sentinel(node, "MASTER", name))
-    assert [master[field] for field in (b"flags", b"num-other-sentinels", b"quorum")] == [b"master", b"2", b"2"]
-    assert {int(pairs(each)[b"port"]) for each in sentinel(node, "SENTINELS", name)} == {
-        other.resp_port for other in others}
-    assert sentinel(node, "REPLICAS", name) == sentinel(node, "SLAVES", name) == []
-    unknown = sentinel(node, "GET-MASTER-ADDR-BY-NAME", "another")
-    assert not isinstance(unknown, list) and name.encode() in sentinel(node, "MASTER", "another").text
-    for other in others:
-        other.kill()
-    wait_until(lambda: pairs(sentinel(node, "MASTERS")[0])[b"flags"] == b"master,s_down", "it is down", 30)
-    assert sentinel(node, "GET-MASTER-ADDR-BY-NAME", name) == unknown and sentinel(node, "SENTINELS", name) == []
-    with redis.Redis(port=node.resp_port) as client:
-        assert client.sentinel_get_master_addr_by_name(name, return_responses=True) is None
+def find_master(askers, candidates=None):
+    """The one that they all name."""
+    def look():
+        named = [sentinel(asker, "GET-MASTER-ADDR-BY-NAME", "test") for asker in askers]
+        return next((node for node in candidates or askers if named == [address(node)] * len(askers)), None)
+    return wait_until(look, "the nodes name one master", 30, 0.1)
+
+
+@pytest.fixture
+def cluster(start_cluster):
+    cluster = start_cluster(3, settings=DURABLE)
+    cluster.wait_until_copied()
+    ask(cluster["n1"], ("RPUSH", "jobs", "a"))
+    return cluster
+
+
+def test_all_nodes_name_the_primary_of_database_8_also_when_drained(cluster):
+    master = find_master(cluster.nodes)
+    node = cluster.others(master)[0]
+    assert master is primary(cluster)
+    assert sentinel(node, "MASTERS") == [sentinel(node, "MASTER", "test")] == sentinel(master, "MASTERS")
+    fields = pairs(sentinel(node, "MASTER", "test"))
+    assert [fields[name] for name in (b"flags", b"num-other-sentinels", b"quorum")] == [b"master", b"2", b"2"]
+    assert {int(pairs(each)[b"port"]) for each in sentinel(node, "SENTINELS", "test")} == {
+        other.resp_port for other in cluster.others(node)}
+    assert sentinel(node, "REPLICAS", "test") == sentinel(node, "SLAVES", "test") == []
+    assert sentinel(node, "GET-MASTER-ADDR-BY-NAME", "another") is NullArray
+    assert b"'test'" in sentinel(node, "MASTER", "another").text and ask(node, ("ROLE",))[0][0] == b"master"
+    assert tribe("drain", master.id, "--timeout", "50s", "--url", node.url).returncode == 0
+    find_master(cluster.nodes, cluster.others(master))
+    assert pairs(sentinel(master, "MASTER", "test"))[b"flags"] == b"master"
+
+
+def test_survivors_announce_the_new_master_and_nobody_else_can(cluster):
+    old = find_master(cluster.nodes)
+    survivors = cluster.others(old)
+    with listen(survivors[0]) as first, listen(survivors[1]) as second, connect(survivors[0]) as forger:
+        for forgery in (("PUBLISH", CHANNEL, "x"), ("EVAL", "return redis.call('PUBLISH', ARGV[1], 'x')", 0, CHANNEL)):
+            assert b"only the node itself" in forger.call(*forgery).text
+        assert b"only the node itself" in request(old, "POST", "/", b'["PUBLISH", "+switch-master", "x"]').body
+        old.kill()
+        message = [b"message", CHANNEL, b" ".join([b"test", *address(old), *address(find_master(survivors))])]
+        assert [first.read(), second.read()] == [message] * 2
+
+
+def test_a_node_without_a_majority_lets_its_clients_go(cluster):
+    node = find_master(cluster.nodes)
+    with connect(node, 8) as worker, connect(node, 9) as idle, connect(node) as cache, listen(node) as subscriber:
+        for other in cluster.others(node):
+            other.pause()
+        worker.send(encode("BRPOP", "jobs", 1))
+        assert [read(each) for each in (worker, idle, subscriber)] == [CLOSED] * 3
+        assert cache.call("ECHO", "still here") == b"still here"
+    assert sentinel(node, "MASTERS") == CLOSED
+    with connect(node, 8) as plain, connect(node, 8) as blocking:
+        plain.send(encode("RPOP", "jobs"))
+        blocking.send(encode("BRPOP", "jobs", 1))
+        for late in (plain, blocking):
+            assert isinstance(reply := late.read(), Error) and reply.code == "CLUSTERDOWN" and read(late) == CLOSED
+
+
+def test_a_node_that_was_frozen_closes_instead_of_saying_so(cluster):
+    node = find_master(cluster.nodes)
+    with connect(node, 8) as client:
+        node.pause()
+        client.send(encode("INCR", "count"))
+        find_master(cluster.others(node))
+        node.resume()
+        assert read(client) == CLOSED
+
+
+def test_the_survivor_of_two_nodes_keeps_its_clients_and_becomes_the_master(start_cluster):
+    cluster = start_cluster(2)
+    cluster.wait_until_copied()
+    old = find_master(cluster.nodes)
+    (survivor,) = cluster.others(old)
+    with connect(survivor, 8) as client, listen(survivor) as subscriber:
+        old.kill()
+        assert subscriber.read()[2].split()[3:] == address(survivor)
+        assert client.call("SET", "key", 1) == OK
 
 
 @pytest.mark.parametrize("protocol", [2, 3])
-def test_redis_py_counts_on_after_its_node_is_killed(start_cluster, protocol):
-    nodes = start_cluster(3, settings={"groups": {"durable": True}}).nodes
-    finder = redis.Sentinel([("127.0.0.1", node.resp_port) for node in nodes], sentinel_kwargs={"protocol": protocol})
-    name = master_name(nodes[0])
+def test_redis_py_counts_on_after_the_master_is_killed(cluster, protocol):
+    finder = redis.Sentinel([("127.0.0.1", node.resp_port) for node in cluster.nodes],
+                            sentinel_kwargs={"protocol": protocol})
+    old = find_master(cluster.nodes)
 
-    def read():
+    def visits():
         try:
             return db.get("visits")
         except redis.RedisError:
             return None
 
-    with finder.master_for(name, db=8, protocol=protocol) as db:
-        assert (db.role(), db.incr("visits"), db.info()["tcp_port"]) == ([b"master", 0, []], 1, nodes[0].resp_port)
-        nodes[0].kill()
-        wait_until(read, "another node serves", 30)
-        assert (db.incr("visits"), db.info()["tcp_port"]) == (2, nodes[1].resp_port)
+    with finder.master_for("test", db=8, protocol=protocol) as db:
+        assert (db.role(), db.incr("visits"), db.info()["tcp_port"]) == ([b"master", 0, []], 1, old.resp_port)
+        old.kill()
+        wait_until(visits, "another node serves", 30)
+        assert (db.incr("visits"), db.info()["tcp_port"]) == (2, find_master(cluster.running()).resp_port)
 
 
 def test_any_token_may_ask(start_node, tmp_path):

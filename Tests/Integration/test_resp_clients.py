@@ -225,6 +225,17 @@ def test_pause_holds_back_what_writes_and_unpause_lets_it_go(connect_redis, redi
     assert others[0].read() == 0
 
 
+def test_a_pause_of_writes_lets_scripts_run_that_declare_none(connect_redis, redis):
+    reader, writer, script = connect_redis(), connect_redis(), "#!lua flags=no-writes\nreturn 7"
+    digest = reader.call("SCRIPT", "LOAD", script)
+    assert redis.call("CLIENT", "PAUSE", 60_000, "WRITE") == OK
+    writer.send(encode("EVAL", "return 8", 0))
+    assert reader.pipeline([("EVAL", script, 0), ("EVALSHA", digest, 0)]) == [7, 7]
+    assert reader.pipeline([("MULTI",), ("EVAL", script, 0), ("EXEC",)])[2] == [7]
+    assert is_silent(writer, 0.03)
+    assert redis.call("CLIENT", "UNPAUSE") == OK and writer.read() == 8
+
+
 def test_pause_of_all_ends_with_its_time(connect_redis, redis, key):
     other = connect_redis()
     start = time.monotonic()

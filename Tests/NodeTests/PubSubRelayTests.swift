@@ -13,8 +13,8 @@ import Testing
     private var node: NodeContext { Self.node.context }
     private var loop: EventLoop { node.group.loops[0] }
 
-    private func message(_ payload: String) -> PublishedMessage {
-        PublishedMessage(channel: "order".utf8.span, payload: payload.utf8.span, budget: node.redis.pubsub.backlog)!
+    private func message(_ payload: String, to channel: String = "order") -> PublishedMessage {
+        PublishedMessage(channel: channel.utf8.span, payload: payload.utf8.span, budget: node.redis.pubsub.backlog)!
     }
 
     @Test func messagesOfATurnLeaveTogetherForEachMemberInTheirOrder() throws {
@@ -55,6 +55,20 @@ import Testing
             }
         }
         for expected in ["a", "c", "new start"] { #expect(try subscriber.lines(7).last == expected) }
+    }
+
+    @Test func aPeerCannotAnnounceAMaster() throws {
+        let subscriber = try RESPLineClient(Self.node)
+        try subscriber.send(["SUBSCRIBE", "+switch-master", "after"])
+        #expect(try subscriber.lines(12).last == ":2")
+        let sender = PeerIdentity(id: NodeID("n8")!, uid: NodeUID(high: 1, low: 8), boot: BootID(rawValue: 5))
+        loop.wait {
+            var frame = PublishedFrame(number: 1)
+            frame.append(message("forged", to: "+switch-master"))
+            frame.append(message("ordinary", to: "after"))
+            LoopParts.of(loop).nodeCluster.received(.publish, frame.bytes, from: sender)
+        }
+        #expect(try subscriber.lines(7).last == "ordinary")
     }
 
     @Test func whatIsNoFrameIsPassedOver() throws {

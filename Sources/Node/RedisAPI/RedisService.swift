@@ -23,6 +23,11 @@ package actor RedisService: NodeService {
     /// Messages from and to subscribers on other nodes.
     private(set) lazy var relay = makeRelay()
 
+    /// As the loops were last told. Nil: they have it from the start.
+    private var hasMajority: Bool?
+    /// The last one that this node could name.
+    private var master: SentinelMaster?
+
     package static let settings = [KeyEventSwitch.setting]
     package static let questions: [PeerQuestion] = [.subscribers]
     package static let messages: [FrameType] = [.publish]
@@ -62,6 +67,26 @@ package actor RedisService: NodeService {
     }
 
     package func registryChanged(_ view: RegistryView) { keyEvents.adopt(view) }
+
+    package func clusterChanged(_ view: ClusterView) {
+        if case let has = view.hasMajority, has != hasMajority {
+            hasMajority = has
+            for loop in cluster.node.group.loops {
+                loop.execute { LoopRedis.of(loop).resp.adopt(hasMajority: has) }
+            }
+        }
+        guard let new = SentinelMaster(view), new != master else { return }
+        if let master { announce(new.announcement(after: master, name: cluster.node.settings.cluster)) }
+        master = new
+    }
+
+    /// To this node's own subscribers, since every node speaks for itself as a Sentinel.
+    private func announce(_ text: String) {
+        let (channel, payload) = (SentinelMaster.channel, Array(text.utf8))
+        guard let message = PublishedMessage(channel: channel.span, payload: payload.span, budget: pubsub.backlog)
+        else { return }
+        PubSubHub.of(loop).deliverUncounted(message)
+    }
 
     package func stop() {
         keyEvents.stop()

@@ -10,8 +10,8 @@ from redis.asyncio.retry import Retry
 from redis.backoff import NoBackoff
 
 OPTIONS = {"connection": os.environ["REDIS_URL"]}
-if ports := os.environ.get("SENTINEL_PORTS"):
-    finder = Sentinel([("127.0.0.1", int(port)) for port in ports.split()],
+if addresses := os.environ.get("SENTINELS"):
+    finder = Sentinel([(host, int(port)) for host, port in (address.split(":") for address in addresses.split())],
                       sentinel_kwargs={"retry": Retry(NoBackoff(), 0)})
     # QueueEvents blocks for 10 s, and ends at its first timeout. The default is 5 s.
     master = finder.master_for(os.environ["SENTINEL_MASTER"], db=8, decode_responses=True, socket_timeout=30)

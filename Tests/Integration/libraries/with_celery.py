@@ -1,14 +1,15 @@
 """Celery with Redis as its broker and result store: a task, a retry, a chain, a chord and a broadcast."""
 import json
 import os
+import sys
 
 from celery import Celery, chord
 from redis.backoff import NoBackoff
 from redis.retry import Retry
 
 app = Celery("with_celery", broker=os.environ["REDIS_URL"], backend=os.environ["REDIS_URL"])
-if ports := os.environ.get("SENTINEL_PORTS"):
-    urls = ";".join(f"sentinel://127.0.0.1:{port}/8" for port in ports.split())
+if addresses := os.environ.get("SENTINELS"):
+    urls = ";".join(f"sentinel://{address}/8" for address in addresses.split())
     master = {"master_name": os.environ["SENTINEL_MASTER"], "sentinel_kwargs": {"retry": Retry(NoBackoff(), 0)}}
     app.conf.update(broker_url=urls, result_backend=urls, broker_transport_options=master,
                     result_backend_transport_options=master)
@@ -31,7 +32,15 @@ def fail_once(task):
     return task.request.retries + 1
 
 
-if __name__ == "__main__":
+@app.task
+def note(number):
+    app.backend.client.rpush("results", number)
+
+
+if __name__ == "__main__" and sys.argv[1:2] == ["enqueue"]:
+    for number in range(int(sys.argv[2])):
+        note.apply_async([number], ignore_result=True)
+elif __name__ == "__main__":
     results = {
         "sum": add.delay(2, 3),
         "attempts": fail_once.delay(),

@@ -5,8 +5,8 @@ require "sidekiq/api"
 
 Redis.silence_deprecations = true
 
-if ENV["SENTINEL_PORTS"]
-  sentinels = ENV["SENTINEL_PORTS"].split.map { |port| {host: "127.0.0.1", port: Integer(port)} }
+if ENV["SENTINELS"]
+  sentinels = ENV["SENTINELS"].split.map { |text| text.split(":") }.map { |host, port| {host:, port: Integer(port)} }
   Sidekiq.redis = {url: "redis://#{ENV["SENTINEL_MASTER"]}/8", sentinels: sentinels, size: 15}
 end
 

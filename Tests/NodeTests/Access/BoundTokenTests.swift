@@ -1,3 +1,4 @@
+import Cluster
 import Reactor
 import RedisCommands
 import TestSupport
@@ -61,7 +62,7 @@ import Testing
                 call[place] = "other"
                 var list = ArgumentList()
                 for word in call { list.append(Array(word.utf8).span) }
-                let refusal = Caller.token(token).refusal(of: command, list.arguments)
+                let refusal = Caller.token(token).refusal(of: command, list.arguments, in: .zero)
                 #expect(refusal == .noPermissionForKey, "\(call)")
                 looked += 1
             }

@@ -1,3 +1,4 @@
+import Cluster
 import Reactor
 import RedisCommands
 import TestSupport
@@ -25,6 +26,7 @@ import Testing
 
     private static func mayBeCalled(_ command: Command, by role: RoleName) -> Bool {
         !command.roles.isDisjoint(with: [.open, .authenticated, role.role])
+            || command.name == "client|list" && role == .read
     }
 
     @Test func withoutATokenThereIsNothingButLoggingIn() throws {
@@ -54,7 +56,7 @@ import Testing
                 calls += 1
                 var list = ArgumentList()
                 for word in words { list.append(Array(word.utf8).span) }
-                let refusal = Caller.token(token).refusal(of: command, list.arguments)
+                let refusal = Caller.token(token).refusal(of: command, list.arguments, in: .zero)
                 #expect((refusal == nil) == Self.mayBeCalled(command, by: role), "\(command.name) as \(role)")
                 guard !Self.mayBeCalled(command, by: role) else { continue }
                 let expected = "-NOPERM this user has no permissions to run the '\(command.name)' command"

@@ -12,6 +12,16 @@ package struct ClusterView: Sendable {
     let http: String
     let resp: String
 
+    /// Whether most members are alive or only suspect. A roster of one or two has no majority to lose.
+    package var hasMajority: Bool { isMajority(\.isPresent) }
+
+    /// The same without suspects, so it fails some seconds earlier.
+    package var hasAliveMajority: Bool { isMajority { $0.state == .alive } }
+
+    private func isMajority(_ counts: (Member) -> Bool) -> Bool {
+        snapshot.members.count < 3 || snapshot.members.count(where: counts) * 2 > snapshot.members.count
+    }
+
     /// Where a member takes HTTP and the Redis protocol.
     package func addresses(of id: NodeID) -> (http: String, resp: String) {
         guard id != snapshot.own.id, let node = snapshot.roster[id] else { return (http, resp) }

@@ -1,3 +1,4 @@
+package import Cluster
 package import Replication
 
 /// What a node tells of partitions: how far they are on their way, and how it stands with its own.
@@ -8,6 +9,8 @@ package struct PartitionSummary: Equatable, Sendable {
     package var isFilled = true
     /// It was told to own nothing: it is being drained.
     package var isLeaving = false
+    /// The primary of database 8's home partition, and during a takeover the last one. Nil: none since the start.
+    package var master: NodeID?
     /// Partitions that would lose something, or a copy that they can have, if it were gone. Nil: it does not leave, or
     /// nobody has looked yet.
     var needing: Int?

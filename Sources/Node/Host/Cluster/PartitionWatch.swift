@@ -1,3 +1,4 @@
+import Cluster
 import Reactor
 import Replication
 
@@ -36,6 +37,7 @@ final class PartitionWatch: @unchecked Sendable {
 
     /// Milliseconds.
     private static let interval: UInt64 = 100
+    private static let masterPartition = PartitionID(rawValue: 8)
     /// Between two looks, times what one takes.
     private static let restMin: UInt64 = 20
 
@@ -83,6 +85,9 @@ final class PartitionWatch: @unchecked Sendable {
             census.update(from: statesSeen, to: states)
             (summary.census, statesSeen) = (census, states)
             nextCensusAt = start + (Self.now - start) * Self.restMin
+        }
+        if let states = replication.partitions, let primary = states[Self.masterPartition].primary {
+            summary.master = primary
         }
         let news = summary.census.flatMap { progress.look(moving: $0.moving, now: group.loops[0].monotonicNow) }
         if summary != before || news != nil { tell(News(summary: summary, progress: news, unfilled: nil)) }

@@ -56,6 +56,8 @@ final class BlockedCommand: @unchecked Sendable {
     private var timer: LoopTimer?
     /// The reply if the command was told to end and a try under way finds nothing.
     private var interruption: Reply?
+    /// A primary has answered the latest try or wait, so a null is no guess.
+    private var hasReachedPrimary = false
     private var surveyCount = 0
     private var willGoOn = false
     /// The first try is over, and the command is not.
@@ -112,6 +114,12 @@ final class BlockedCommand: @unchecked Sendable {
         if state != .trying { finish(reply) }
     }
 
+    /// A null says that no element came. A node that is cut off cannot know that, and its worker would look idle.
+    private func timeOut() {
+        let mayGuess = LoopParts.of(executor.loop).cluster.view.hasAliveMajority
+        finish(hasReachedPrimary || mayGuess ? .nullArray : .error(.noPrimary))
+    }
+
     private func finish(_ reply: Reply) {
         executor.loop.assertInLoop()
         guard state != .finished else { return }
@@ -161,6 +169,7 @@ extension BlockedCommand {
         var isRefused = false
         if case .error(let error) = reply { isRefused = client != nil && error.isTransient }
         guard isRefused || reply.isNull else { return finish(reply) }
+        hasReachedPrimary = !isRefused
         guard client != nil else {
             let mayLookAgain = (1..<Self.surveysMax).contains(surveyCount)
             return mayLookAgain ? start() : finish(reply)
@@ -185,7 +194,8 @@ extension BlockedCommand {
             finish(.nullArray)
             return false
         }
-        guard client.server.holds(command, client.session) else { return true }
+        let list = list
+        guard client.server.holds(command, list.arguments, client.session) else { return true }
         rest()
         return false
     }
@@ -216,9 +226,10 @@ extension BlockedCommand {
             shares[index].isAsking = false
             switch answer {
             case .ready(let target): shares[index].ready = shares[index].keys[target]
-            case .nothing: shares[index].askAt = mode == .wait ? askedAt + Self.restTime : 0
+            case .nothing:
+                (shares[index].askAt, hasReachedPrimary) = (mode == .wait ? askedAt + Self.restTime : 0, true)
             case .failed(let error):
-                shares[index].askAt = now + Self.restTime
+                (shares[index].askAt, hasReachedPrimary) = (now + Self.restTime, false)
                 if client == nil || !error.isTransient { return interrupt(with: .error(error)) }
             }
             if case .ready = answer, state == .waiting { advance() } else { goOnSoon() }
@@ -253,7 +264,7 @@ extension BlockedCommand {
             let list = list
             return attempt(call.words(forKey: key, of: list.arguments))
         }
-        guard now < deadline else { return finish(.nullArray) }
+        guard now < deadline else { return timeOut() }
         isBlocked = true
         setTimer(shares.lazy.filter { !$0.isAsking && $0.askAt > self.now }.map(\.askAt).min() ?? .max)
         for index in shares.indices where state == .waiting && !shares[index].isAsking && shares[index].askAt <= now {
@@ -278,7 +289,7 @@ extension BlockedCommand {
             state = .waiting
             advance()
         case .resting:
-            guard now < deadline else { return finish(.nullArray) }
+            guard now < deadline else { return timeOut() }
             if mayTry() { start() }
         }
     }

@@ -20,7 +20,7 @@ extension RESPConnection {
             // A popped element is nowhere else, so it is sent even if there is no room to charge it.
             let kept = charged(found)
             let reply = command.flags.contains(.write) ? found : kept
-            if case .error(let error) = reply { server.statistics.countFailure(error, of: call.row) }
+            if case .error(let error) = reply { noteFailure(error, of: call.row) }
             answerAwaited { $0.write(reply) }
         }
         blocked = (started, queued)
@@ -38,7 +38,7 @@ extension RESPConnection {
     func reviewBlocking() {
         guard let (run, sent) = blocked else { return }
         let list = sent.list
-        if let refusal = session.caller.refusal(of: sent.command, list.arguments) {
+        if let refusal = session.caller.refusal(of: sent.command, list.arguments, in: sent.database) {
             run.interrupt(with: .error(refusal))
         }
     }

@@ -1,3 +1,4 @@
+import Cluster
 import Reactor
 import RedisCommands
 import Web
@@ -18,11 +19,14 @@ enum NameReach: Sendable {
 
 extension Caller {
     /// Why he may not have `command` run with `arguments`, if that is so. Every word that is a key is looked at.
-    func refusal(of command: Command, _ arguments: Arguments) -> CommandError? {
+    ///
+    /// - Parameter database: the one that the command will run in.
+    func refusal(of command: Command, _ arguments: Arguments, in database: DatabaseID) -> CommandError? {
         switch self {
         case .anybody: return nil
         case .stranger: return command.roles.contains(.open) ? nil : .noAuth
         case .token(let token):
+            if command.concession?.permits(self, arguments, in: database) == true { return nil }
             guard token.roles.satisfy(command.roles) else { return .noPermission(toRun: command) }
             guard let patterns, !command.roles.contains(.open) else { return nil }
             return Self.refusal(of: command, arguments, to: patterns)
@@ -40,6 +44,7 @@ extension Caller {
             if command.readsUnnamedKeys(arguments) { return .noPermissionForKey }
         case .channels(let places):
             for place in places.places(in: arguments.count) where !patterns.contain(arguments[place]) {
+                if command.concession == .masterChannel, SentinelMaster.isChannel(arguments[place]) { continue }
                 return .noPermissionForChannel
             }
         case .channelPatterns(let places):

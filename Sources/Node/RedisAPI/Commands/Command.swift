@@ -21,6 +21,7 @@ final class Command: Sendable {
     /// Roles of which the caller needs one.
     let roles: Roles
     let reach: NameReach
+    let concession: Concession?
     let group: CommandGroup
     /// Since which version Redis has it.
     let since: String
@@ -33,7 +34,7 @@ final class Command: Sendable {
     init(
         _ name: String, arity: Int, usage: String = "", _ flags: CommandFlags = [], spread: Spread = .refuse,
         inScripts: ScriptUse = .ifKeyed, keys: KeyPositions = .none,
-        roles: Roles? = nil, reach: NameReach? = nil, _ group: CommandGroup,
+        roles: Roles? = nil, reach: NameReach? = nil, concession: Concession? = nil, _ group: CommandGroup,
         since: String, complexity: String = "O(1)", _ summary: String, subcommands: [Command] = [],
         _ handler: CommandHandler
     ) {
@@ -47,6 +48,7 @@ final class Command: Sendable {
         guard let roles = roles ?? flags.roles else { preconditionFailure("'\(name)' does not say who may") }
         self.roles = roles
         self.reach = reach ?? (flags.contains(.keyspace) ? .everything : .keys)
+        self.concession = concession
         self.group = group
         self.since = since
         self.summary = summary

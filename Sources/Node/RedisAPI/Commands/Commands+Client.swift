@@ -29,8 +29,8 @@ extension CommandTable {
             "Always -1: tracking is off.",
             .local { _, _ in .integer(-1) }),
         Command(
-            "client|list", arity: -2, usage: "[TYPE <type> | ID <number> ...]", administrative, .connection,
-            since: "2.4.0", complexity: "O(N), N connections",
+            "client|list", arity: -2, usage: "[TYPE <type> | ID <number> ...]", administrative,
+            concession: .ownConnections, .connection, since: "2.4.0", complexity: "O(N), N connections",
             "Lists the node's connections.", .node(ClientCommands.list)),
         Command(
             "client|help", arity: 2, [.loading, .stale], roles: .authenticated, .connection, since: "5.0.0",

@@ -8,13 +8,14 @@ import Web
 extension ClientCommands {
     static let list: NodeHandler = { context, list, completion in
         let arguments = list.arguments
-        let filter: ClientFilter
+        var filter: ClientFilter
         do throws(CommandError) {
             filter = try ClientFilter(listing: arguments)
         } catch {
             return completion(.error(error))
         }
-        context.node.group.gather(on: context.loop) { loop in
+        if !context.caller.roles.contains(.admin) { filter.tokenName = context.caller.userName }
+        context.node.group.gather(on: context.loop) { [filter] loop in
             LoopRedis.of(loop).resp.clients.values.filter(filter.matches).map { ($0.session.id, $0.listLine) }
         } completion: { found in
             let lines = found.joined().sorted { $0.0 < $1.0 }
@@ -97,6 +98,8 @@ struct ClientFilter: Sendable {
     var localAddress: String?
     var kind: Kind?
     var userName: String?
+    /// Unlike `userName`, `default` does not match clients that have not logged in.
+    var tokenName: String?
     var skipsCaller = false
     /// This one is not meant; 0: none.
     var excluded: UInt64 = 0
@@ -173,6 +176,7 @@ struct ClientFilter: Sendable {
         if let address, session.address != address { return false }
         if let localAddress, session.localAddress != localAddress { return false }
         if let userName, session.caller.userName != userName { return false }
+        if let tokenName, connection.isStranger || session.caller.userName != tokenName { return false }
         guard let kind else { return true }
         switch kind {
         case .normal: return !session.isSubscriber

@@ -134,7 +134,7 @@ struct ClusterNode {
     }
 
     private init(_ identity: PeerIdentity, _ state: MemberState, isOwn: Bool, _ view: ClusterView) {
-        id = identity.uid.text.filter { $0 != "-" } + "00000000"
+        id = Self.id(of: identity.uid)
         let (listens, port) = Self.split(view.addresses(of: identity.id).resp)
         let node = view.snapshot.roster[identity.id]
         // Where it listens on all addresses, the roster says which of them is its own; without one the client knows.
@@ -147,6 +147,8 @@ struct ClusterNode {
         self.state = state
         self.isOwn = isOwn
     }
+
+    static func id(of uid: NodeUID) -> String { uid.text.filter { $0 != "-" } + "00000000" }
 
     static func split(_ address: String) -> (host: String, port: Int) {
         let end = address.lastIndex(of: ":") ?? address.endIndex

@@ -32,8 +32,8 @@ extension CommandTable {
             complexity: "O(N)",
             "Removes every key.", .steps { try await Flush.run(nil, $0, $1) }),
         Command(
-            "flushdb", arity: -1, [.write, .keyspace, .dangerous], roles: .admin, .server, since: "1.0.0",
-            complexity: "O(N)",
+            "flushdb", arity: -1, [.write, .keyspace, .dangerous], roles: .admin, concession: .cacheDatabase, .server,
+            since: "1.0.0", complexity: "O(N)",
             "Removes every key of the database.",
             .steps { try await Flush.run($0.database, $0, $1) }),
     ]

@@ -14,7 +14,7 @@ extension CommandTable {
             .node(PubSubCommands.publish)),
         Command(
             "subscribe", arity: -2, [.pubsub, .noScript, .loading, .stale, .connection, .whileSubscribed], roles: .read,
-            reach: .channels(.all), .pubsub,
+            reach: .channels(.all), concession: .masterChannel, .pubsub,
             since: "2.0.0", complexity: "O(N), N channels", "Subscribes to channels.",
             .control(.subscribe)),
         Command(
@@ -83,6 +83,10 @@ extension CommandTable {
     ]
 }
 
+extension CommandError {
+    static let reservedChannel = CommandError("ERR only the node itself may publish on +switch-master")
+}
+
 enum PubSubCommands {
     static let publish: NodeHandler = { context, list, completion in
         let arguments = list.arguments
@@ -90,6 +94,7 @@ enum PubSubCommands {
         guard arguments[1].count <= limits.channelLengthMax else {
             return completion(.error(CommandError(.nameTooLong, limits)))
         }
+        guard !SentinelMaster.isChannel(arguments[1]) else { return completion(.error(.reservedChannel)) }
         let message = PublishedMessage(
             channel: arguments[1], payload: arguments[2], isSharded: arguments.has("spublish", at: 0),
             budget: context.node.redis.pubsub.backlog)

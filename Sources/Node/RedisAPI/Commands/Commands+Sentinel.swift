@@ -5,8 +5,7 @@ import RedisCommands
 import Settings
 import Web
 
-// Every node serves every key, so each names itself as the master and the others as Sentinels. Nothing is elected or
-// announced: a client whose node is gone asks the next one.
+// Every node answers as a Sentinel, and all name the same `SentinelMaster`.
 
 extension CommandTable {
     static let sentinelCommands: [Command] = [
@@ -23,14 +22,14 @@ extension CommandTable {
         Command(
             "sentinel|get-master-addr-by-name", arity: 3, usage: "<name>", [.loading, .stale], roles: .authenticated,
             .cluster, since: "2.8.4",
-            "This node's address, while it can serve.", .local(SentinelCommands.address)),
+            "The master's address.", .local(SentinelCommands.address)),
         Command(
             "sentinel|master", arity: 3, usage: "<name>", [.loading, .stale], roles: .authenticated, .cluster,
             since: "2.8.4",
-            "Describes this node as the master.", .local(SentinelCommands.master)),
+            "Describes the master.", .local(SentinelCommands.master)),
         Command(
             "sentinel|masters", arity: 2, [.loading, .stale], roles: .authenticated, .cluster, since: "2.8.4",
-            "Lists this node as the only master.", .local(SentinelCommands.masters)),
+            "Lists the only master.", .local(SentinelCommands.masters)),
         Command(
             "sentinel|replicas", arity: 3, usage: "<name>", [.loading, .stale], roles: .authenticated, .cluster,
             since: "5.0.0",
@@ -52,12 +51,12 @@ extension CommandTable {
 private enum SentinelCommands {
     static let role: LocalHandler = { _, _ in .array([.text("master"), .integer(0), .array([])]) }
 
-    static let masters: LocalHandler = { context, _ in .array([Sentinel(context).master]) }
+    static let masters: LocalHandler = { context, _ throws(CommandError) in .array([try Sentinel(context).master]) }
 
-    static let address: LocalHandler = { context, arguments in
-        let sentinel = Sentinel(context)
-        guard sentinel.canServe, sentinel.name.utf8.elementsEqual(arguments.bytes(2)) else { return .nullArray }
-        return .array([.text(sentinel.host), .text("\(sentinel.own.port)")])
+    static let address: LocalHandler = { context, arguments throws(CommandError) in
+        let sentinel = try Sentinel(context)
+        guard sentinel.isUp, sentinel.name.utf8.elementsEqual(arguments.bytes(2)) else { return .nullArray }
+        return .array([.text(sentinel.address.host), .text("\(sentinel.address.port)")])
     }
 
     static let master = named { $0.master }
@@ -65,8 +64,8 @@ private enum SentinelCommands {
     static let replicas = named { _ in .array([]) }
 
     private static func named(_ answer: @escaping @Sendable (Sentinel) -> Reply) -> LocalHandler {
-        { context, arguments in
-            let sentinel = Sentinel(context)
+        { context, arguments throws(CommandError) in
+            let sentinel = try Sentinel(context)
             guard sentinel.name.utf8.elementsEqual(arguments.bytes(2)) else {
                 return .error(CommandError("ERR No such master with that name: use '\(sentinel.name)'"))
             }
@@ -75,31 +74,42 @@ private enum SentinelCommands {
     }
 }
 
+extension CommandError {
+    /// A connection is closed in its place: node-redis and Lettuce believe the first Sentinel that answers at all.
+    static let noMaster = CommandError("ERR This node has no majority, or knows no master yet: ask another")
+}
+
 /// The cluster as one node shows it to a Sentinel client.
 private struct Sentinel {
     let name: String
-    let own: ClusterNode
-    let host: String
-    /// A node that cannot is shown as down. At an error, redis-py would give up instead of asking the next one.
-    let canServe: Bool
+    let address: SentinelMaster
+    /// Only a node without others says that its master is down.
+    let isUp: Bool
+    private let runID: String
     private let others: [ClusterNode]
     private let quorum: Int
 
-    init(_ context: CommandContext) {
+    init(_ context: CommandContext) throws(CommandError) {
         let view = LoopParts.of(context.loop).cluster.view
-        var readiness = NodeReadiness(context.node, view)
-        readiness.demandMajority(of: view.snapshot.members)
-        (name, canServe) = (context.node.settings.cluster, readiness.isReady)
-        (own, others) = (.own(view), ClusterNode.serving(view).filter { !$0.isOwn })
-        quorum = view.snapshot.members.count / 2 + 1
-        // Unlike cluster clients, these do not take an empty host for the one that they have dialled.
-        host = own.host.isEmpty ? ClusterNode.split(context.client?.localAddress ?? "").host : own.host
+        (name, quorum) = (context.node.settings.cluster, view.snapshot.members.count / 2 + 1)
+        others = ClusterNode.serving(view).filter { !$0.isOwn }
+        guard view.snapshot.roster.nodes.map(\.id) != [view.snapshot.own.id] else {
+            let own = ClusterNode.own(view)
+            // Unlike cluster clients, these do not take an empty host for the one that they have dialled.
+            let host = own.host.isEmpty ? ClusterNode.split(context.client?.localAddress ?? "").host : own.host
+            (address, runID) = (SentinelMaster(host: host, port: own.port), own.id)
+            isUp = NodeReadiness(context.node, view).isReady
+            return
+        }
+        guard let master = SentinelMaster(view) else { throw .noMaster }
+        let identity = view.snapshot.members.first { $0.id == view.partitions.master }?.identity
+        (address, runID, isUp) = (master, identity.map { ClusterNode.id(of: $0.uid) } ?? "", true)
     }
 
     var master: Reply {
         Self.map([
-            "name": name, "ip": host, "port": "\(own.port)", "runid": own.id,
-            "flags": canServe ? "master" : "master,s_down", "num-other-sentinels": "\(others.count)", "num-slaves": "0",
+            "name": name, "ip": address.host, "port": "\(address.port)", "runid": runID,
+            "flags": isUp ? "master" : "master,s_down", "num-other-sentinels": "\(others.count)", "num-slaves": "0",
             "quorum": "\(quorum)",
         ])
     }

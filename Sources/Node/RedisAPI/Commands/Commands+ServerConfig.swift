@@ -15,8 +15,8 @@ extension CommandTable {
 
     private static let configSubcommands: [Command] = [
         Command(
-            "config|get", arity: -3, usage: "<pattern> ...", administrative, .server, since: "2.0.0",
-            complexity: "O(N), N parameters",
+            "config|get", arity: -3, usage: "<pattern> ...", administrative, concession: .openParameters, .server,
+            since: "2.0.0", complexity: "O(N), N parameters",
             "Reads settings by name or pattern.", .local(ConfigCommands.get)),
         Command(
             "config|set", arity: -4, usage: "<name> <value> ...", administrative, .server, since: "2.0.0",
@@ -37,15 +37,27 @@ extension CommandTable {
     ]
 }
 
+extension ConfigParameter {
+    /// Every token may read these, because client libraries do when they connect.
+    static let open = ["databases", "maxmemory-policy", KeyEventSwitch.parameter, "timeout"].compactMap(named)
+}
+
+extension [ConfigParameter] {
+    func matching(_ text: Span<UInt8>) -> [ConfigParameter] {
+        let pattern = GlobPattern(text, ignoringCase: true, textMax: ConfigParameter.nameMax)
+        return filter { pattern.matches($0.name.utf8.span) }
+    }
+}
+
 enum ConfigCommands {
     /// `CONFIG GET pattern …`: names and values, each name once; a name without wildcards as the client wrote it.
     static let get: LocalHandler = { context, arguments throws(CommandError) in
         var items: [Reply] = []
         var seen: Set<String> = []
+        let shown = context.caller.roles.contains(.admin) ? ConfigParameter.all : ConfigParameter.open
         for index in 2..<arguments.count {
             let isPattern = arguments[index].indices.contains { "*?[".utf8.contains(arguments[index][$0]) }
-            let pattern = GlobPattern(arguments[index], ignoringCase: true, textMax: ConfigParameter.nameMax)
-            for parameter in ConfigParameter.all where pattern.matches(parameter.name.utf8.span) {
+            for parameter in shown.matching(arguments[index]) {
                 let name = isPattern ? parameter.name : arguments.text(index)
                 guard seen.insert(parameter.name).inserted else { continue }
                 items += [.text(name), .text(parameter.value(context.node))]

@@ -59,7 +59,10 @@ final class PubSubRelay {
         guard let (number, messages) = try? PublishedFrame.decode(payload.span, budget: budget) else { return }
         if let last = heard[peer.id], last.boot == peer.boot, last.number >= number { return }
         heard[peer.id] = (peer.boot, number)
-        for message in messages { PubSubHub.of(loop).deliverUncounted(message) }
+        // A node of 0.2.0 lets its clients publish there.
+        for message in messages where message.channel != SentinelMaster.channel {
+            PubSubHub.of(loop).deliverUncounted(message)
+        }
     }
 }
 

@@ -15,7 +15,7 @@ extension RESPConnection {
     /// Whether `command` may be run, of which one use of the token is taken; false after having answered that not. For
     /// callers whose roles alone do not say it.
     func admits(_ command: Command, _ row: Int, _ arguments: Arguments) -> Bool {
-        if let refusal = session.caller.refusal(of: command, arguments) {
+        if let refusal = session.caller.refusal(of: command, arguments, in: session.nextDatabase) {
             reject(refusal, row)
             return false
         }
@@ -87,7 +87,7 @@ extension RESPConnection {
             for word in words { list.append(word.span) }
             let arguments = list.arguments
             guard let command = executor.table.command(named: arguments[0]) else { return true }
-            return caller.refusal(of: command, arguments) != nil
+            return caller.refusal(of: command, arguments, in: session.database) != nil
         }
         if session.isMonitor, isForbidden([Array("monitor".utf8)]) { return true }
         guard session.isSubscriber else { return false }

@@ -14,7 +14,7 @@ extension RESPConnection {
             return true
         }
         let row = server.executor.table.row(of: command)
-        if command !== found, let refusal = session.caller.refusal(of: command, arguments) {
+        if command !== found, let refusal = session.caller.refusal(of: command, arguments, in: session.nextDatabase) {
             reject(refusal, row)
             return true
         }
@@ -26,7 +26,7 @@ extension RESPConnection {
             reject(refusal, row)
             return true
         }
-        if server.holds(command, session) {
+        if server.holds(command, arguments, session) {
             server.hold(self)
             return false
         }
@@ -58,7 +58,7 @@ extension RESPConnection {
             let context = executor.context(Requester(session))
             let reply = CommandExecutor.reply { () throws(CommandError) in try handler(context, arguments) }
             note(call, reply, arguments)
-            replyInTurn { $0.write(reply) }
+            if case .error(.noMaster) = reply { end() } else { replyInTurn { $0.write(reply) } }
             return true
         case .keyed, .get, .set, .node:
             return call.command.flags.contains(.blocking) ? runBlocking(call, arguments) : runAlone(call, arguments)

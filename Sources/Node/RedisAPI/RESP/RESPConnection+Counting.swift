@@ -28,7 +28,7 @@ extension RESPConnection {
 
     /// What came of a command, and how long it took.
     func note(_ call: CommandCall, _ reply: Reply, _ arguments: Arguments) {
-        if case .error(let error) = reply { server.statistics.countFailure(error, of: call.row) }
+        if case .error(let error) = reply { noteFailure(error, of: call.row) }
         if call.startedAt != 0 { noteOwnTime(call.row, since: call.startedAt, arguments) }
     }
 
@@ -57,7 +57,7 @@ extension RESPConnection {
         for (index, (queued, reply)) in zip(commands, replies).enumerated() {
             let row = server.executor.table.row(of: queued.command)
             server.count(row)
-            if case .error(let error) = reply { server.statistics.countFailure(error, of: row) }
+            if case .error(let error) = reply { noteFailure(error, of: row) }
             if times[index] != 0 { noteTime(row, nanoseconds: times[index], queued.list.arguments) }
         }
     }

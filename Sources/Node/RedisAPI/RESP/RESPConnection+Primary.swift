@@ -76,7 +76,7 @@ extension RESPConnection {
     /// Replies to commands of a batch.
     func received(_ replies: PrimaryBatch.Replies) {
         connection.loop.assertInLoop()
-        for failure in replies.failures { server.statistics.countFailure(failure.error, of: failure.place) }
+        for failure in replies.failures { noteFailure(failure.error, of: failure.place) }
         guard connection.isOpen else { return }
         for part in replies.parts {
             if mayKeep(part.end.copied(since: part.start), of: part.place) {
@@ -95,7 +95,7 @@ extension RESPConnection: CommandAsker {
 
     func answered(_ tag: Int, error: CommandError?, copied: Int, _ write: (OutputBuffer) -> Void) {
         let (number, place) = (tag >> Self.placeBits, tag & (1 << Self.placeBits - 1))
-        if let error { server.statistics.countFailure(error, of: place) }
+        if let error { noteFailure(error, of: place) }
         guard connection.isOpen else { return }
         if !mayKeep(copied, of: place) {
             hold(number, writeOutOfMemory)

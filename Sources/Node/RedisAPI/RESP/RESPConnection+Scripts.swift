@@ -48,6 +48,7 @@ extension RESPConnection {
         for ((call, sent, number), found) in zip(batch.items, replies) {
             let reply = charged(found)
             note(call, reply, sent.arguments)
+            guard connection.isOpen else { return }
             hold(number) { RESPWriter($0, version).write(reply) }
         }
         releaseReplies()

@@ -101,7 +101,7 @@ extension RESPConnection {
         let exec = server.executor.redis.pubsub.hasMonitors ? ArgumentList(arguments) : nil
         // The rights of the client may be others than when it queued its commands.
         let isForbidden = transaction.commands.contains {
-            session.caller.refusal(of: $0.command, $0.list.arguments) != nil
+            session.caller.refusal(of: $0.command, $0.list.arguments, in: $0.database) != nil
         }
         guard !transaction.isBroken, !isForbidden else {
             showToMonitors([], exec: exec, isDone: false)
@@ -113,6 +113,7 @@ extension RESPConnection {
                 let isDone = if case .done = outcome { true } else { false }
                 connection.showToMonitors(transaction.commands, exec: exec, isDone: isDone)
                 if case .done(let replies, _) = outcome { connection.note(transaction.commands, replies, times) }
+                if case .refused(let error) = outcome { connection.leaveIfOutage(error) }
                 connection.answerAwaited { writer in
                     switch outcome {
                     case .done(let replies, let charge):
@@ -138,6 +139,7 @@ extension RESPConnection {
                         try connection.session.watched.add(keys, budget: connection.server.budget)
                     }
                 }
+                if case .failure(let error) = outcome { connection.leaveIfOutage(error) }
                 connection.answerAwaited { writer in
                     if case .failure(let error) = outcome { writer.error(error.text) } else { writer.ok() }
                 }

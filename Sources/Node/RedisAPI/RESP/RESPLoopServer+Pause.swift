@@ -35,15 +35,16 @@ extension RESPLoopServer {
 
     /// Whether the pause holds this command back.
     @inline(__always)
-    func holds(_ command: Command, _ session: ClientSession) -> Bool {
+    func holds(_ command: Command, _ arguments: Arguments, _ session: ClientSession) -> Bool {
         guard let pause else { return false }
-        return pause.holdsAll || mayWrite(command, session)
+        guard !pause.holdsAll else { return true }
+        guard case .control(.exec) = command.handler else { return mayWrite(command, arguments) }
+        return session.transaction?.commands.contains { mayWrite($0.command, $0.list.arguments) } ?? false
     }
 
-    private func mayWrite(_ command: Command, _ session: ClientSession) -> Bool {
-        let writing: CommandFlags = [.write, .mayReplicate]
-        guard case .control(.exec) = command.handler else { return !command.flags.isDisjoint(with: writing) }
-        return session.transaction?.commands.contains { !$0.command.flags.isDisjoint(with: writing) } ?? false
+    private func mayWrite(_ command: Command, _ arguments: Arguments) -> Bool {
+        guard !command.flags.isDisjoint(with: [.write, .mayReplicate]) else { return false }
+        return !command.isScript || !executor.scripts.declaresNoWrites(command, arguments)
     }
 
     func hold(_ connection: RESPConnection) {

@@ -32,6 +32,9 @@ final class RESPLoopServer: @unchecked Sendable {
     var bytesSent: UInt64 { clients.values.reduce(bytesSentBefore) { $0 &+ $1.connection.sentCount } }
     private var turnedAway: (second: UInt64, count: Int) = (0, 0)
 
+    /// See `ClusterView.hasMajority`. It changes in the step in which clients are let go.
+    var hasMajority: Bool
+
     /// CLIENT PAUSE is in force.
     var pause: ClientPause? {
         didSet { updateAlert() }
@@ -65,6 +68,7 @@ final class RESPLoopServer: @unchecked Sendable {
         calls = Array(repeating: 0, count: executor.table.rows.count)
         baseCounts = executor.statistics.counts
         self.connections = connections
+        hasMajority = executor.node.clusterAtStart.hasMajority
         limits.bulkMax = executor.cache.account.valueMax
     }
 

@@ -149,6 +149,7 @@ final class ScriptRun {
             return .ok
         case .publish:
             guard !scope.isConfined else { throw .noPermissionForChannel }
+            guard !SentinelMaster.isChannel(words[1]) else { throw .reservedChannel }
             try hold(words.byteCount)
             messages.append(ArgumentList(words))
             return .integer(0)

@@ -23,7 +23,7 @@ extension UpstashFront {
         do throws(CommandError) {
             let command = try resolve(arguments, in: database)
             let caller = caller(of: exchange)
-            if let refusal = caller.refusal(of: command, arguments) { return .reply(.error(refusal)) }
+            if let refusal = caller.refusal(of: command, arguments, in: database) { return .reply(.error(refusal)) }
             show(command, arguments, exchange, in: database)
             let requester = Requester(caller: caller, database: database)
             guard let reply = executor.replyAtOnce(command, arguments, requester, mayUseKeys: !isBehindWrites) else {

@@ -1,4 +1,5 @@
 import CacheEngine
+import Cluster
 import Host
 import Reactor
 import RedisCommands
@@ -36,7 +37,7 @@ final class UpstashEvents: Subscriber, CommandMonitor {
     /// Whether `caller` may have what is sent here.
     func isPermitted(to caller: Caller) -> Bool {
         let words = words
-        return caller.refusal(of: command, words.arguments) == nil
+        return caller.refusal(of: command, words.arguments, in: .zero) == nil
     }
 
     /// Begins the answer to `exchange`, which ends with its client.
@@ -228,7 +229,7 @@ extension UpstashFront {
         let head = exchange.head
         try reader.readSegments(head.commandPath)
         let (words, caller) = (reader.words, caller(of: exchange))
-        if let refusal = caller.refusal(of: command, words.arguments) { throw refusal }
+        if let refusal = caller.refusal(of: command, words.arguments, in: .zero) { throw refusal }
         return UpstashEvents(front: self, command, words, caller)
     }
 

@@ -182,7 +182,8 @@ extension UpstashFront {
         if arguments.count == 2, database == .zero, let place = executor.table.place(of: arguments[0]),
             executor.table.plans[place].kind == .get, format != .resp2, !executor.redis.pubsub.hasMonitors,
             isHere(arguments[1]),
-            access.isUnguarded || caller(of: exchange).refusal(of: executor.table.commands[place], arguments) == nil
+            access.isUnguarded
+                || caller(of: exchange).refusal(of: executor.table.commands[place], arguments, in: database) == nil
         {
             return answerValue(of: arguments[1], exchange, format)
         }
@@ -208,7 +209,7 @@ extension UpstashFront {
             do throws(CommandError) {
                 let arguments = batch[index]
                 let command = try resolve(arguments, in: database)
-                if let refusal = caller.refusal(of: command, arguments) { throw refusal }
+                if let refusal = caller.refusal(of: command, arguments, in: database) { throw refusal }
                 if index > 0, let refusal = charge(exchange) { throw refusal }
                 _ = try executor.place(of: command.keys.places(in: arguments), in: arguments)
                 commands.append(QueuedCommand(command: command, list: ArgumentList(arguments), database: database))

@@ -1,0 +1,77 @@
+"""Commands that frameworks send in ordinary work need no admin token."""
+import json
+
+import pytest
+import tokens
+from http_client import Connection
+from resp_client import OK, Error, RESPConnection
+from servers import Tribe
+
+ENTRIES = [
+    tokens.entry("app", ["read", "write"]), tokens.entry("default", ["read"]), tokens.entry("writer", ["write"]),
+    tokens.entry("bound", ["read", "write"], keys=["app:*"]), tokens.entry("admin", ["admin"])]
+
+
+@pytest.fixture(scope="module")
+def guarded(tmp_path_factory):
+    with Tribe(tokens=tokens.write(tmp_path_factory.mktemp("tokens") / "tokens.json", ENTRIES)) as node:
+        yield node
+
+
+def log_in(node, name: str) -> RESPConnection:
+    connection = RESPConnection(node.resp_port)
+    assert connection.call("AUTH", tokens.text(name)) == OK
+    return connection
+
+
+def codes(node, name: str, *commands) -> list[str | None]:
+    with log_in(node, name) as redis:
+        return [reply.code if isinstance(reply, Error) else None for reply in redis.pipeline(commands)]
+
+
+def test_flushdb_empties_a_cache_database_for_a_token_that_may_read_and_write_all_keys(guarded):
+    with log_in(guarded, "app") as redis:
+        assert redis.pipeline([("SELECT", 7), ("SET", "a", 1), ("FLUSHDB",), ("EXISTS", "a")]) == [OK, OK, OK, 0]
+    for name in ("default", "writer", "bound"):
+        assert codes(guarded, name, ("FLUSHDB",)) == ["NOPERM"]
+    assert codes(guarded, "app", ("FLUSHALL",)) == ["NOPERM"]
+    assert codes(guarded, "admin", ("SELECT", 8), ("FLUSHDB",)) == [None, None]
+
+
+def test_flushdb_is_checked_against_the_database_that_it_will_run_in(guarded):
+    assert codes(guarded, "app", ("SELECT", 8), ("SET", "kept", 1), ("FLUSHDB",)) == [None, None, "NOPERM"]
+    assert codes(guarded, "app", ("MULTI",), ("SELECT", 8), ("FLUSHDB",), ("EXEC",))[2:] == ["NOPERM", "EXECABORT"]
+    assert codes(guarded, "app", ("SELECT", 8), ("MULTI",), ("SELECT", 1), ("FLUSHDB",), ("EXEC",)) == [None] * 5
+    with Connection(guarded.port) as client:
+        def post(path: str, words):
+            return client.request("POST", path, tokens.bearer("app"), json.dumps(words).encode())
+        for path, words in (("", ["FLUSHDB"]), ("/pipeline", [["FLUSHDB"]]), ("/multi-exec", [["FLUSHDB"]])):
+            assert b"NOPERM" in post("/db/8" + path, words).body and b"OK" in post("/db/1" + path, words).body
+        assert post("/db/8", ["GET", "kept"]).json() == {"result": "1"}
+
+
+def test_any_token_reads_the_parameters_that_libraries_ask_for(guarded):
+    with log_in(guarded, "writer") as redis, log_in(guarded, "admin") as admin:
+        assert redis.call("CONFIG", "GET", "databases") == [b"databases", b"16"]
+        assert redis.call("CONFIG", "GET", "*")[::2] == [
+            b"databases", b"maxmemory-policy", b"notify-keyspace-events", b"timeout"]
+        assert redis.call("CONFIG", "GET", "timeout", "maxmemory").code == "NOPERM"
+        assert b"maxmemory" in admin.call("CONFIG", "GET", "*")
+
+
+def test_client_list_shows_a_token_without_admin_only_its_own_connections(guarded):
+    with (log_in(guarded, "default") as reader, log_in(guarded, "default"), log_in(guarded, "admin") as admin,
+          RESPConnection(guarded.resp_port) as stranger):
+        assert stranger.call("PING").code == "NOAUTH"
+        assert len(reader.call("CLIENT", "LIST").splitlines()) == 2
+        assert reader.call("CLIENT", "LIST", "ID", admin.call("CLIENT", "ID")) == b""
+        assert len(admin.call("CLIENT", "LIST").splitlines()) >= 4
+    assert codes(guarded, "writer", ("CLIENT", "LIST")) == codes(guarded, "bound", ("CLIENT", "LIST")) == ["NOPERM"]
+
+
+def test_any_token_may_subscribe_to_the_channel_of_sentinels(guarded):
+    for name in ("writer", "bound"):
+        assert codes(guarded, name, ("SUBSCRIBE", "+switch-master")) == [None]
+        assert codes(guarded, name, ("SUBSCRIBE", "+switch-master", "other")) == ["NOPERM"]
+    with RESPConnection(guarded.resp_port) as stranger:
+        assert stranger.call("SUBSCRIBE", "+switch-master").code == "NOAUTH"
