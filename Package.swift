@@ -49,14 +49,16 @@ let logging: Target.Dependency = .product(name: "Logging", package: "swift-log")
 let histogram: Target.Dependency = .product(name: "Histogram", package: "hdrhistogram-swift")
 let argumentParser: Target.Dependency = .product(name: "ArgumentParser", package: "swift-argument-parser")
 
-/// A target in `Sources/<layer>/<name>`. It may also import whatever its dependencies depend on.
+/// A target in `Sources/<folder>/<name>`. It may also import whatever its dependencies depend on.
 func module(
-    _ layer: String, _ name: String, _ dependencies: [Target.Dependency], _ settings: [SwiftSetting] = strict,
-    exclude: [String] = []
+    _ folder: String, _ name: String, _ dependencies: [Target.Dependency], _ settings: [SwiftSetting] = strict
 ) -> Target {
-    .target(
-        name: name, dependencies: dependencies, path: "Sources/\(layer)/\(name)", exclude: exclude,
-        swiftSettings: settings)
+    .target(name: name, dependencies: dependencies, path: "Sources/\(folder)/\(name)", swiftSettings: settings)
+}
+
+/// A C library of the system, whose module map is in `Sources/C/<name>`.
+func library(_ name: String, pkgConfig: String? = nil, apt: String) -> Target {
+    .systemLibrary(name: name, path: "Sources/C/\(name)", pkgConfig: pkgConfig, providers: [.apt([apt])])
 }
 
 /// The unit tests in `Tests/<subject>Tests`.
@@ -93,15 +95,17 @@ let package = Package(
         .package(url: "https://github.com/HdrHistogram/hdrhistogram-swift", from: "0.2.0"),
     ],
     targets: [
-        .systemLibrary(name: "CLibuv", pkgConfig: "libuv", providers: [.apt(["libuv1-dev"])]),
-        .systemLibrary(name: "CHTTPParser", providers: [.apt(["libhttp-parser-dev"])]),
-        .systemLibrary(name: "CXXHash", pkgConfig: "libxxhash", providers: [.apt(["libxxhash-dev"])]),
-        .systemLibrary(name: "COpenSSL", pkgConfig: "openssl", providers: [.apt(["libssl-dev"])]),
-        .systemLibrary(name: "CCURL", pkgConfig: "libcurl", providers: [.apt(["libcurl4-openssl-dev"])]),
-        .systemLibrary(name: "CSQLite", pkgConfig: "sqlite3", providers: [.apt(["libsqlite3-dev"])]),
+        library("CLibuv", pkgConfig: "libuv", apt: "libuv1-dev"),
+        library("CHTTPParser", apt: "libhttp-parser-dev"),
+        library("CXXHash", pkgConfig: "libxxhash", apt: "libxxhash-dev"),
+        library("COpenSSL", pkgConfig: "openssl", apt: "libssl-dev"),
+        library("CCURL", pkgConfig: "libcurl", apt: "libcurl4-openssl-dev"),
+        library("CSQLite", pkgConfig: "sqlite3", apt: "libsqlite3-dev"),
         // Debian's liblua5.1-0-dev, and the C between it and Swift.
-        .target(name: "CLua", linkerSettings: [.linkedLibrary("lua5.1")]),
-        .target(name: "CAssets"),
+        .target(name: "CLua", path: "Sources/C/CLua", linkerSettings: [.linkedLibrary("lua5.1")]),
+        // Embeds Sources/Node/Dashboard and the TypeScript client.
+        .target(name: "CAssets", path: "Sources/C/CAssets"),
+
         .target(
             name: "Reactor",
             dependencies: [
@@ -114,24 +118,25 @@ let package = Package(
         module("Cluster", "Structures", ["Cluster"]),
         module("Cluster", "Replication", ["Structures"]),
 
-        module("Services", "CacheEngine", ["Replication"]),
-        module("Services", "JobEngine", ["Raft"]),
-        module("Services", "BreakerEngine", ["Cluster", "Reactor"]),
-        module("Services", "MetricsEngine", ["Cluster"]),
+        module("Services/Shared", "Web", ["Cluster", histogram], front),
+        module("Services/Shared", "Settings", ["Cluster", logging], cold),
+        module("Services/Shared", "Host", ["Web", "Settings", "Replication"], front),
+        module("Services/Cache", "CacheEngine", ["Replication"]),
+        module("Services/Cache", "CacheAPI", ["Host", "CacheEngine"], front),
+        module("Services/Redis", "RedisCommands", ["CacheEngine"]),
+        module("Services/Redis", "RedisAPI", ["CacheAPI", "RedisCommands"], front),
+        module("Services/Jobs", "JobEngine", ["Raft"]),
+        module("Services/Jobs", "JobsAPI", ["Host", "JobEngine"], front),
+        module("Services/Breakers", "BreakerEngine", ["Cluster", "Reactor"]),
+        module("Services/Breakers", "BreakersAPI", ["Host", "BreakerEngine"], front),
+        module("Services/Metrics", "MetricsEngine", ["Cluster"]),
+        module("Services/Metrics", "MetricsAPI", ["Host", "MetricsEngine"], front),
 
-        // CAssets embeds the page.
-        module("Node", "Web", ["Cluster", histogram], front, exclude: ["Page"]),
-        module("Node", "Settings", ["Cluster", logging], cold),
-        module("Node", "Host", ["Web", "Settings", "Replication"], front),
-        module("Node", "CacheAPI", ["Host", "CacheEngine"], front),
-        module("Node", "RedisCommands", ["CacheEngine"]),
-        module("Node", "RedisAPI", ["CacheAPI", "RedisCommands"], front),
-        module("Node", "JobsAPI", ["Host", "JobEngine"], front),
-        module("Node", "BreakersAPI", ["Host", "BreakerEngine"], front),
-        module("Node", "MetricsAPI", ["Host", "MetricsEngine"], front),
         module("Node", "Client", ["Host", "JobEngine", argumentParser], cold),
         module("Node", "Node", ["RedisAPI", "JobsAPI", "BreakersAPI", "MetricsAPI", "Client"], cold),
-        .executableTarget(name: "Tribe", dependencies: ["Node"], swiftSettings: strict, linkerSettings: programLinking),
+        .executableTarget(
+            name: "Tribe", dependencies: ["Node"], path: "Sources/Node/Tribe", swiftSettings: strict,
+            linkerSettings: programLinking),
 
         .target(name: "TestSupport", path: "Tests/TestSupport", swiftSettings: strict),
         .target(

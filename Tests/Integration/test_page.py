@@ -304,7 +304,7 @@ def test_a_plain_page_needs_no_script(shop):
 
 
 def test_every_file_of_the_page_is_served(shop):
-    folder = Path(__file__).resolve().parents[2] / "Sources/Node/Web/Page"
+    folder = Path(__file__).resolve().parents[2] / "Sources/Node/Dashboard"
     files = [file for file in folder.rglob("*") if file.is_file()]
     with Connection(shop.port) as client:
         for file in files:

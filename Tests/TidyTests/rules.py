@@ -15,6 +15,7 @@ FILE_LINES_MAX = 500
 FUNCTION_LINES_MAX = 70
 COLUMNS_MAX = 120
 
+LAYERS = ["C", "Reactor", "Cluster", "Services", "Node"]
 LAYER_OF_C_MODULES = "Reactor"
 LAYERS_WITHOUT_FOUNDATION = ["Reactor", "Cluster", "Services"]
 
@@ -131,6 +132,14 @@ def only_the_reactor_imports_c(files: list[File]) -> list[str]:
             and file.path.startswith("Sources/") for module in imports(file) if module in c_modules]
 
 
+def layers_import_only_earlier_ones(files: list[File]) -> list[str]:
+    manifest = "".join(file.text for file in files if file.path == "Package.swift")
+    layers = {name: layer for layer, name in re.findall(r'module\("(\w+)[\w/]*", "(\w+)"', manifest)}
+    strays = [f"{file.path}: in no layer" for file in files if file.layer not in (None, *LAYERS)]
+    return strays or [f"{file.path}: imports {module}" for file in swift_files(files, "Sources/")
+                      for module in imports(file) if LAYERS.index(layers.get(module, "C")) > LAYERS.index(file.layer)]
+
+
 def lower_layers_do_without_foundation(files: list[File]) -> list[str]:
     return [f"{file.path}: imports {module}" for file in swift_files(files, "Sources/")
             if file.layer in LAYERS_WITHOUT_FOUNDATION for module in imports(file) if module.startswith("Foundation")]
@@ -188,7 +197,7 @@ def scripts_are_executable(files: list[File]) -> list[str]:
 RULES: list[Rule] = [
     files_have_at_most_500_lines, functions_have_at_most_70_lines, lines_have_at_most_120_columns,
     nothing_is_left_for_later, checks_are_never_switched_off, unchecked_sendable_states_its_reason, tasks_prefer_a_loop,
-    only_the_reactor_imports_c, lower_layers_do_without_foundation,
+    only_the_reactor_imports_c, layers_import_only_earlier_ones, lower_layers_do_without_foundation,
     tests_never_sleep, nothing_built_is_tracked, links_lead_somewhere,
     scripts_are_executable,
 ]

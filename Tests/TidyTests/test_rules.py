@@ -16,7 +16,8 @@ def function(line_count: int) -> str:
     return "struct Long {\n" + "    let value = 1\n" * 80 + "    static func run() {\n" + body + "    }\n}\n"
 
 
-MODULE_MAP = File("Sources/CLibuv/module.modulemap", "module CLibuv {}")
+MODULE_MAP = File("Sources/C/CLibuv/module.modulemap", "module CLibuv {}")
+MANIFEST = File("Package.swift", 'module("Services/Shared", "Host", [])')
 REASONED = f"final class Box: {rules.UNCHECKED} {{\n    // Used on its loop only.\n}}\n"
 UNREASONED = f"final class Box: {rules.UNCHECKED} {{\n    var value = 1\n}}\n"
 NAP = "try await Task.sl" + "eep(for: .milliseconds(1))"
@@ -35,6 +36,8 @@ BREAKS = [
     (rules.tasks_prefer_a_loop, swift("let work = Task { await look() }")),
     (rules.only_the_reactor_imports_c, [MODULE_MAP, *swift("import CLibuv", "Sources/Cluster/A.swift")]),
     (rules.only_the_reactor_imports_c, [MODULE_MAP, *swift("internal import CLibuv", "Sources/Node/A.swift")]),
+    (rules.layers_import_only_earlier_ones, [MANIFEST, *swift("import Host", "Sources/Cluster/A.swift")]),
+    (rules.layers_import_only_earlier_ones, swift("", "Sources/Sixth/A.swift")),
     (rules.lower_layers_do_without_foundation, swift("import FoundationEssentials")),
     (rules.tests_never_sleep, swift(NAP, "Tests/NodeTests/A.swift")),
     (rules.tests_never_sleep, swift("usl" + "eep(10)\n" + POLLING, "Tests/NodeTests/A.swift")),
@@ -56,6 +59,7 @@ KEEPS = [
     (rules.unchecked_sendable_states_its_reason, swift(REASONED)),
     (rules.unchecked_sendable_states_its_reason, swift(f"// Not {rules.UNCHECKED}.\nstruct A {{}}\n")),
     (rules.only_the_reactor_imports_c, [MODULE_MAP, *swift("import CLibuv")]),
+    (rules.layers_import_only_earlier_ones, [MANIFEST, *swift("import Host", "Sources/Node/A.swift")]),
     (rules.lower_layers_do_without_foundation, swift("import Foundation", "Sources/Node/A.swift")),
     (rules.tests_never_sleep, swift(POLLING, "Tests/TestSupport/A.swift")),
     (rules.nothing_built_is_tracked, [File("Package.swift", "")]),

@@ -1,6 +1,6 @@
 import CAssets
 
-/// The files that Sources/CAssets compiles into the program.
+/// The files that Sources/C/CAssets compiles into the program.
 package enum Assets {
     package static func bytes(of name: String) -> [UInt8] {
         guard let asset = unsafe tribe_asset_named(name)?.pointee else { preconditionFailure("no asset \(name)") }

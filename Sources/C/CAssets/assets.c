@@ -7,88 +7,88 @@
 #pragma clang diagnostic ignored "-Wc23-extensions"
 
 static const uint8_t api_js[] = {
-#embed "../Node/Web/Page/api.js"
+#embed "../../Node/Dashboard/api.js"
 };
 static const uint8_t dom_js[] = {
-#embed "../Node/Web/Page/dom.js"
+#embed "../../Node/Dashboard/dom.js"
 };
 static const uint8_t format_js[] = {
-#embed "../Node/Web/Page/format.js"
+#embed "../../Node/Dashboard/format.js"
 };
 static const uint8_t icon_svg[] = {
-#embed "../Node/Web/Page/icon.svg"
+#embed "../../Node/Dashboard/icon.svg"
 };
 static const uint8_t index_html[] = {
-#embed "../Node/Web/Page/index.html"
+#embed "../../Node/Dashboard/index.html"
 };
 static const uint8_t live_js[] = {
-#embed "../Node/Web/Page/live.js"
+#embed "../../Node/Dashboard/live.js"
 };
 static const uint8_t main_js[] = {
-#embed "../Node/Web/Page/main.js"
+#embed "../../Node/Dashboard/main.js"
 };
 static const uint8_t page_css[] = {
-#embed "../Node/Web/Page/page.css"
+#embed "../../Node/Dashboard/page.css"
 };
 static const uint8_t parts_js[] = {
-#embed "../Node/Web/Page/parts.js"
+#embed "../../Node/Dashboard/parts.js"
 };
 static const uint8_t plot_js[] = {
-#embed "../Node/Web/Page/plot.js"
+#embed "../../Node/Dashboard/plot.js"
 };
 static const uint8_t redis_js[] = {
-#embed "../Node/Web/Page/redis.js"
+#embed "../../Node/Dashboard/redis.js"
 };
 static const uint8_t value_js[] = {
-#embed "../Node/Web/Page/value.js"
+#embed "../../Node/Dashboard/value.js"
 };
 static const uint8_t views_alerts_js[] = {
-#embed "../Node/Web/Page/views/alerts.js"
+#embed "../../Node/Dashboard/views/alerts.js"
 };
 static const uint8_t views_application_js[] = {
-#embed "../Node/Web/Page/views/application.js"
+#embed "../../Node/Dashboard/views/application.js"
 };
 static const uint8_t views_breakers_js[] = {
-#embed "../Node/Web/Page/views/breakers.js"
+#embed "../../Node/Dashboard/views/breakers.js"
 };
 static const uint8_t views_cache_js[] = {
-#embed "../Node/Web/Page/views/cache.js"
+#embed "../../Node/Dashboard/views/cache.js"
 };
 static const uint8_t views_cluster_js[] = {
-#embed "../Node/Web/Page/views/cluster.js"
+#embed "../../Node/Dashboard/views/cluster.js"
 };
 static const uint8_t views_job_js[] = {
-#embed "../Node/Web/Page/views/job.js"
+#embed "../../Node/Dashboard/views/job.js"
 };
 static const uint8_t views_jobs_js[] = {
-#embed "../Node/Web/Page/views/jobs.js"
+#embed "../../Node/Dashboard/views/jobs.js"
 };
 static const uint8_t views_queues_js[] = {
-#embed "../Node/Web/Page/views/queues.js"
+#embed "../../Node/Dashboard/views/queues.js"
 };
 static const uint8_t views_sweeps_js[] = {
-#embed "../Node/Web/Page/views/sweeps.js"
+#embed "../../Node/Dashboard/views/sweeps.js"
 };
 static const uint8_t views_workers_js[] = {
-#embed "../Node/Web/Page/views/workers.js"
+#embed "../../Node/Dashboard/views/workers.js"
 };
 static const uint8_t views_schedules_js[] = {
-#embed "../Node/Web/Page/views/schedules.js"
+#embed "../../Node/Dashboard/views/schedules.js"
 };
 static const uint8_t views_overview_js[] = {
-#embed "../Node/Web/Page/views/overview.js"
+#embed "../../Node/Dashboard/views/overview.js"
 };
 static const uint8_t views_errors_js[] = {
-#embed "../Node/Web/Page/views/errors.js"
+#embed "../../Node/Dashboard/views/errors.js"
 };
 static const uint8_t views_queue_js[] = {
-#embed "../Node/Web/Page/views/queue.js"
+#embed "../../Node/Dashboard/views/queue.js"
 };
 static const uint8_t tribe_ts[] = {
-#embed "../../clients/typescript/dist/tribe.ts"
+#embed "../../../clients/typescript/dist/tribe.ts"
 };
 static const uint8_t tribe_client_tgz[] = {
-#embed "../../clients/typescript/dist/tribe-client.tgz"
+#embed "../../../clients/typescript/dist/tribe-client.tgz"
 };
 
 #define ASSET(name, bytes) {name, bytes, sizeof bytes}
