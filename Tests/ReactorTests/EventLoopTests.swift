@@ -195,9 +195,7 @@ private final class Counter: Sendable {
 
     @Test func aGroupGathersOneValueOfEachLoopInTheirOrder() async throws {
         let group = try LoopGroup(count: 3)
-        let indexes = await withCheckedContinuation { continuation in
-            group.gather(on: group.loops[1], { $0.index }, completion: { continuation.resume(returning: $0) })
-        }
+        let indexes = await group.gather { $0.index }
         #expect(indexes == [0, 1, 2])
         group.stopAndJoin()
     }

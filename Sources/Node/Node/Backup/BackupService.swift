@@ -52,7 +52,7 @@ actor BackupService: NodeService {
                 exchange.loop.executeHereOrThere {
                     guard exchange.isAnswerable else { return }
                     switch result {
-                    case .success(let json): ClusterHandlers.answer(exchange, json.span)
+                    case .success(let json): exchange.answer(json: json.span)
                     case .failure(let problem): exchange.respond(problem)
                     }
                 }

@@ -8,7 +8,7 @@ enum ClusterHandlers {
     static let members: APIRoute.Handler = { service, exchange, _ in
         var json = JSONWriter()
         ClusterDocument(LoopParts.of(service.loop).cluster.view).writeMembers(to: &json)
-        answer(exchange, json.span)
+        exchange.answer(json: json.span)
     }
 
     /// The records are on the first loop.
@@ -22,7 +22,7 @@ enum ClusterHandlers {
                 guard exchange.isAnswerable else { return }
                 var json = JSONWriter()
                 ClusterDocument(view).writePartitions(states, jobs: jobs, to: &json)
-                answer(exchange, json.span)
+                exchange.answer(json: json.span)
             }
         }
     }
@@ -32,10 +32,9 @@ enum ClusterHandlers {
         let first = service.node.group.loops[0]
         exchange.perform {
             let status = await first.call { await LoopParts.of(first).nodeCluster.status() }
-            guard exchange.isAnswerable else { return }
             var json = JSONWriter()
             status.write(to: &json)
-            answer(exchange, json.span)
+            exchange.answer(json: json.span)
         }
     }
 
@@ -88,11 +87,5 @@ enum ClusterHandlers {
         case .stopping: exchange.respond(.draining, "\(id) is stopping.")
         case nil: exchange.respond(.deadline, "\(id) has not answered.")
         }
-    }
-
-    static func answer(_ exchange: HTTPExchange, _ json: Span<UInt8>) {
-        let response = exchange.respond(.ok)
-        response.headers("Content-Type: application/json\r\nCache-Control: no-store\r\n")
-        response.finish(json: json)
     }
 }

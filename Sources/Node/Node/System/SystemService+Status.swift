@@ -27,14 +27,12 @@ extension SystemService {
 
     var comparedTexts: [NodeFigures.Compared: String] { settingsKeeper?.contents.map { [.settings: $0] } ?? [:] }
 
-    nonisolated func gather(on home: EventLoop, completion: @escaping @Sendable ([MetricFamily]) -> Void) {
-        tell { system in
-            var family = MetricFamily.conditions
-            family.add(system.settingsKeeper?.rejection == nil ? 0 : 1, ("name", "settings_rejected"))
-            family.add(system.certificateTime < 0 ? 1 : 0, ("name", "certificate_expired"))
-            // It stays on, or the moment of the expiry would bring an all-clear.
-            family.add(system.certificateTime < Self.renewalTime ? 1 : 0, ("name", "certificate_ending"))
-            home.executeHereOrThere { [family] in completion([family]) }
-        }
+    func gatherMetrics() -> [MetricFamily] {
+        var family = MetricFamily.conditions
+        family.add(settingsKeeper?.rejection == nil ? 0 : 1, ("name", "settings_rejected"))
+        family.add(certificateTime < 0 ? 1 : 0, ("name", "certificate_expired"))
+        // It stays on, or the moment of the expiry would bring an all-clear.
+        family.add(certificateTime < Self.renewalTime ? 1 : 0, ("name", "certificate_ending"))
+        return [family]
     }
 }

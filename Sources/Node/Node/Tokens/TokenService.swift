@@ -79,14 +79,9 @@ extension TokenService {
         let (tokens, author) = (of(service.node), exchange.authorName)
         // Otherwise a token that revokes itself would have this request closed without an answer.
         exchange.caller = nil
-        exchange.loop.run {
-            do {
-                let json = try await work(tokens, author)
-                if exchange.isAnswerable { ClusterHandlers.answer(exchange, json.span) }
-            } catch {
-                guard let problem = error as? Problem else { preconditionFailure("\(error) is no Problem") }
-                if exchange.isAnswerable { exchange.respond(problem) }
-            }
+        exchange.perform {
+            let json = try await work(tokens, author)
+            exchange.answer(json: json.span)
         }
     }
 

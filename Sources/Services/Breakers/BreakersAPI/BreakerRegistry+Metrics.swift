@@ -6,13 +6,9 @@ extension BreakerRegistry {
     /// Breakers that have samples of their own: first those that are not closed, then by name.
     private static let sampledMax = 200
 
-    package nonisolated func gather(on loop: EventLoop, completion: @escaping @Sendable ([MetricFamily]) -> Void) {
-        let statuses = LoopBreakers.of(loop).all.map(\.status)
-        group.gather(on: loop) { [self] loop in
-            (figures: LoopBreakers.of(loop).figures, openings: loop.index == 0 ? assumeIsolated { $0.openings } : [:])
-        } completion: { readings in
-            completion(Self.families(statuses, readings.map(\.figures), readings[0].openings))
-        }
+    package func gatherMetrics() async -> [MetricFamily] {
+        let figures = await group.gather { LoopBreakers.of($0).figures }
+        return Self.families(LoopBreakers.of(loop).all.map(\.status), figures, openings)
     }
 
     private static func families(

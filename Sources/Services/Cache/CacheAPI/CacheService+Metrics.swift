@@ -4,17 +4,10 @@ package import Reactor
 package import Web
 
 extension CacheService {
-    package nonisolated func gather(on loop: EventLoop, completion: @escaping @Sendable ([MetricFamily]) -> Void) {
-        begin.group.gather(on: loop) { [self] loop in
-            let shard = directory.shards[loop.index].assumeIsolated { $0.statistics }
-            let own =
-                loop.index == 0
-                ? assumeIsolated { Self.snapshots($0.snapshotStatistics) + $0.groupFigures + [$0.conditions] } : []
-            return (shard: shard, families: own)
-        } completion: { [directory] readings in
-            let shards = readings.map(\.shard)
-            completion(Self.memory(of: shards, directory.account) + Self.work(of: shards) + readings[0].families)
-        }
+    package func gatherMetrics() async -> [MetricFamily] {
+        let shards = await begin.group.gather { [directory] in await directory.shards[$0.index].statistics }
+        let own = Self.snapshots(snapshotStatistics) + groupFigures + [conditions]
+        return Self.memory(of: shards, directory.account) + Self.work(of: shards) + own
     }
 
     private static func memory(of shards: [CacheStatistics], _ account: MemoryAccount) -> [MetricFamily] {

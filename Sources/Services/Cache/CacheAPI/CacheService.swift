@@ -104,7 +104,7 @@ package actor CacheService: NodeService {
         } else if question == .invalidate {
             invalidate(question.payload + payload, completion: completion)
         } else {
-            cluster.node.readClocks(on: loop) { completion(ClockAnswer.encode($0)) }
+            loop.run { [node = cluster.node] in completion(ClockAnswer.encode(await node.readClocks())) }
         }
     }
 
@@ -113,7 +113,10 @@ package actor CacheService: NodeService {
         guard let question = try? TagQuestion(decoding: payload.span),
             question.time >> 16 <= loop.now + HybridClock.aheadMax
         else { return completion([]) }
-        cluster.node.invalidate(question, on: loop) { completion([TagQuestion.done]) }
+        loop.run { [node = cluster.node] in
+            await node.invalidate(question)
+            completion([TagQuestion.done])
+        }
     }
 
     package nonisolated func received(_ type: FrameType, _ payload: [UInt8], from peer: PeerIdentity) {

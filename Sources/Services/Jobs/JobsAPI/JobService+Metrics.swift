@@ -15,13 +15,12 @@ extension JobService {
         let queues: [QueueFigures]
     }
 
-    package nonisolated func gather(on home: EventLoop, completion: @escaping @Sendable ([MetricFamily]) -> Void) {
-        tellLater { jobs in
-            let storage = jobs.storage + jobs.automation
-            jobs.collectFigures { queues, partitions in
-                jobs.parts?.pusher.failures.forgetIdle(among: queues)
-                let families = jobs.families(of: queues) + [Self.reported(partitions)] + storage
-                home.executeHereOrThere { completion(families) }
+    package func gatherMetrics() async -> [MetricFamily] {
+        let storage = storage + automation
+        return await withCheckedContinuation { waiter in
+            collectFigures { [self] queues, partitions in
+                parts?.pusher.failures.forgetIdle(among: queues)
+                waiter.resume(returning: families(of: queues) + [Self.reported(partitions)] + storage)
             }
         }
     }

@@ -167,11 +167,7 @@ package actor Metrics: NodeService {
             cacheHits: cacheReads.lastMinute.hits, cacheMisses: cacheReads.lastMinute.misses, disk: disk.space)
     }
 
-    package nonisolated func gather(on home: EventLoop, completion: @escaping @Sendable ([MetricFamily]) -> Void) {
-        home.run { completion(await self.families) }
-    }
-
-    private var families: [MetricFamily] {
+    package func gatherMetrics() -> [MetricFamily] {
         ApplicationFamilies(store.figures(at: now), store.allSeries).all + [ClusterFigures.memory(vitals.memoryUsage)]
     }
 

@@ -43,14 +43,13 @@ enum MetricsHandlers {
             return exchange.respond(invalid: [Problem.Fault(parameter: "?", "Known: scope=cluster.")])
         }
         let (node, home) = (service.node, service.loop)
-        LoopReading.gather(node, on: home) { readings in
-            home.run {
-                let families =
-                    isOfCluster
-                    ? await Metrics.of(node).figures().families
-                    : MetricFamily.merged([await node.services.gather(on: home)])
-                answerPage(exchange, node, readings, families)
-            }
+        exchange.perform {
+            let readings = await LoopReading.gather(node)
+            let families =
+                isOfCluster
+                ? await Metrics.of(node).figures().families
+                : MetricFamily.merged([await node.services.gather(on: home)])
+            answerPage(exchange, node, readings, families)
         }
     }
 

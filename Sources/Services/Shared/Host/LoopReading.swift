@@ -30,11 +30,9 @@ package struct LoopReading: Sendable {
         for part in parts.services { part.add(to: &self) }
     }
 
-    /// Reads every loop and calls `completion` on `loop`.
-    package static func gather(
-        _ node: NodeContext, on loop: EventLoop, completion: @escaping @Sendable ([LoopReading]) -> Void
-    ) {
-        node.group.gather(on: loop, { LoopReading(of: $0) }, completion: completion)
+    /// Reads every loop.
+    package static func gather(_ node: NodeContext) async -> [LoopReading] {
+        await node.group.gather { LoopReading(of: $0) }
     }
 }
 

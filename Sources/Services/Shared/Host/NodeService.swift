@@ -78,8 +78,8 @@ package protocol NodeService: LoopActor {
     /// The last request is answered. Whatever is to be on disk is there when this returns.
     func stop() async
 
-    /// Its figures for `/metrics`, alerts and health. On any loop; `completion` is called there.
-    nonisolated func gather(on loop: EventLoop, completion: @escaping @Sendable ([MetricFamily]) -> Void)
+    /// Its figures for `/metrics`, alerts and health.
+    func gatherMetrics() async -> [MetricFamily]
 
     /// What it adds to documents of the whole node under `name`, as JSON; nil: nothing. On any loop.
     nonisolated func section(_ name: String, on loop: EventLoop) -> [UInt8]?
@@ -116,9 +116,7 @@ extension NodeService {
     package func lost(_ peer: NodeID) {}
     package func drain() {}
     package func stop() {}
-    package nonisolated func gather(on loop: EventLoop, completion: @escaping @Sendable ([MetricFamily]) -> Void) {
-        completion([])
-    }
+    package func gatherMetrics() -> [MetricFamily] { [] }
     package nonisolated func section(_ name: String, on loop: EventLoop) -> [UInt8]? { nil }
 
     /// The service of this type that `node` runs.
@@ -216,8 +214,6 @@ package struct NodeServices: Sendable {
 
     /// Asks the services for their figures on `loop`, all at once. The result is in the order of the services.
     package func gather(on loop: EventLoop, except asker: (any NodeService)? = nil) async -> [MetricFamily] {
-        await loop.gather(all.filter { $0 !== asker }) { service in
-            await awaitCallback { service.gather(on: loop, completion: $0) }
-        }.flatMap(\.self)
+        await loop.gather(all.filter { $0 !== asker }) { await $0.gatherMetrics() }.flatMap(\.self)
     }
 }

@@ -25,9 +25,8 @@ extension NodeContext {
                 if present !== token { changed.append(token) }
             }
             let (names, superseded) = (gone.map(\.name), changed)
-            group.gather(on: first) { loop in
-                LoopParts.of(loop).adopt(table)
-            } completion: { _ in
+            first.run { [group] in
+                _ = await group.gather { LoopParts.of($0).adopt(table) }
                 for token in superseded { token.revoke() }
                 completion(names)
             }

@@ -55,7 +55,8 @@ final class TagInvalidator: @unchecked Sendable {
 
     private func readClocks() {
         ask(others(), PeerQuestion.clock.payload, read: ClockAnswer.decode) { [self] clocks in
-            node.readClocks(on: loop) { [self] own in
+            loop.run { [self] in
+                let own = await node.readClocks()
                 perform(core.clocksRead(own: own, members: clocks, now: loop.now))
             }
         }
@@ -63,7 +64,8 @@ final class TagInvalidator: @unchecked Sendable {
 
     /// This node first: who comes to be linked from now on finds it here.
     private func tell(_ question: TagQuestion, _ silent: [NodeID]) {
-        node.invalidate(question, on: loop) { [self] in
+        loop.run { [self] in
+            await node.invalidate(question)
             for id in silent { ask(id, question.payload, Self.answerTime) { _ in } }
             ask(others().filter { !silent.contains($0) }, question.payload, read: TagQuestion.isDone) {
                 [self] answers in
@@ -90,23 +92,13 @@ final class TagInvalidator: @unchecked Sendable {
 
 extension NodeContext {
     /// The highest hybrid time of any loop: whatever this node has stamped so far is not above.
-    func readClocks(on home: EventLoop, completion: @escaping @Sendable (UInt64) -> Void) {
-        let cache = cache
-        group.gather(on: home) { loop in
-            cache.shards[loop.index].assumeIsolated { $0.keyspace.clockReading }
-        } completion: { readings in
-            completion(readings.max() ?? 0)
-        }
+    func readClocks() async -> UInt64 {
+        await group.gather { [cache] in cache.shards[$0.index].assumeIsolated { $0.keyspace.clockReading } }.max() ?? 0
     }
 
-    /// Calls `completion` on `home` when it is in force on every loop.
-    func invalidate(_ question: TagQuestion, on home: EventLoop, completion: @escaping @Sendable () -> Void) {
-        let (cache, excerpt) = (cache, question.excerpt)
-        group.gather(on: home) { loop in
-            cache.shards[loop.index].assumeIsolated { $0.learn(excerpt) }
-        } completion: { _ in
-            completion()
-        }
+    /// Returns when it is in force on every loop.
+    func invalidate(_ question: TagQuestion) async {
+        _ = await group.gather { [cache, excerpt = question.excerpt] in await cache.shards[$0.index].learn(excerpt) }
     }
 }
 

@@ -222,9 +222,7 @@ package actor AlertService: NodeService {
             series: Dictionary(uniqueKeysWithValues: rules.map { ($0.rule.id, $0.rule.series) }))
     }
 
-    package nonisolated func gather(on home: EventLoop, completion: @escaping @Sendable ([MetricFamily]) -> Void) {
-        home.run { completion(await [self.failingTargets, self.restarts]) }
-    }
+    package func gatherMetrics() -> [MetricFamily] { [failingTargets, restarts] }
 
     private var restarts: MetricFamily {
         var family = MetricFamily(

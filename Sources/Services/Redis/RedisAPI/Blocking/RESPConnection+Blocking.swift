@@ -46,22 +46,16 @@ extension RESPConnection {
 
 extension ClientCommands {
     /// `CLIENT UNBLOCK id [TIMEOUT|ERROR]`
-    static let unblock: NodeHandler = { context, list, completion in
-        let (id, reply): (Int64, Reply)
-        do throws(CommandError) {
-            (id, reply) = try readUnblock(list.arguments)
-        } catch {
-            return completion(.error(error))
-        }
-        context.node.group.gather(on: context.loop) { loop in
+    static let unblock: StepsHandler = { context, list in
+        let (id, reply) = try readUnblock(list.arguments)
+        let found = await context.node.group.gather { loop in
             guard let client = LoopRedis.of(loop).resp.clients[UInt64(bitPattern: id)], client.isBlocked else {
                 return false
             }
             client.blocked?.run.interrupt(with: reply)
             return true
-        } completion: { (found: [Bool]) in
-            completion(.flag(found.contains(true)))
         }
+        return .flag(found.contains(true))
     }
 
     private static func readUnblock(_ arguments: Arguments) throws(CommandError) -> (id: Int64, reply: Reply) {

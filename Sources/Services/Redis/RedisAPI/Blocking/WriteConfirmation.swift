@@ -32,23 +32,18 @@ struct WriteConfirmation {
     }
 
     /// `WAIT replicas timeout`
-    static let wait: NodeHandler = { context, list, completion in
-        do throws(CommandError) {
-            _ = try list.arguments.integer(1)
-            _ = try list.arguments.timeout(milliseconds: 2)
-        } catch {
-            return completion(.error(error))
-        }
+    static let wait: StepsHandler = { context, list in
+        _ = try list.arguments.integer(1)
+        _ = try list.arguments.timeout(milliseconds: 2)
         let executor = LoopRedis.of(context.loop).executor
-        guard let client = context.client else { return completion(.integer(0)) }
+        guard let client = context.client else { return .integer(0) }
         guard executor.hasOthers, executor.coordinator.replicas.copiesWanted > 1 else {
             client.confirmation = WriteConfirmation(hasOthers: false)
-            return completion(.integer(0))
+            return .integer(0)
         }
-        context.node.group.gather(on: context.loop) { loop in
-            LoopRedis.of(loop).executor.coordinator.forwarder.lastUnconfirmedAt
-        } completion: { (times: [UInt64]) in
-            completion(.integer(client.confirmation.copies(lastUnconfirmedAt: times.max() ?? 0)))
+        let times = await context.node.group.gather {
+            LoopRedis.of($0).executor.coordinator.forwarder.lastUnconfirmedAt
         }
+        return .integer(client.confirmation.copies(lastUnconfirmedAt: times.max() ?? 0))
     }
 }

@@ -189,6 +189,7 @@ enum CommandGroup: String, Sendable, CaseIterable {
 
 typealias LocalHandler = @Sendable (CommandContext, Arguments) throws(CommandError) -> Reply
 typealias NodeHandler = @Sendable (CommandContext, ArgumentList, @escaping @Sendable (Reply) -> Void) -> Void
+typealias StepsHandler = @Sendable (CommandContext, ArgumentList) async throws -> Reply
 
 /// Who runs a command, and how.
 enum CommandHandler: Sendable {
@@ -210,7 +211,7 @@ enum CommandHandler: Sendable {
 
 extension CommandHandler {
     /// A `node` handler that is written as an async function.
-    static func steps(_ body: @escaping @Sendable (CommandContext, ArgumentList) async throws -> Reply) -> Self {
+    static func steps(_ body: @escaping StepsHandler) -> Self {
         .node { context, list, completion in context.loop.reply(to: completion) { try await body(context, list) } }
     }
 }

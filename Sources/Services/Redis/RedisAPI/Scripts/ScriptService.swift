@@ -140,11 +140,12 @@ package actor ScriptService: NodeService {
     }
 
     private func onEveryLoop(_ work: @escaping @Sendable (ScriptRunner) -> Void, completion: @escaping () -> Void) {
-        cluster.node.onEveryShard(from: loop) { shard, done in
-            work(ScriptRunner.of(shard.loop))
-            done()
-        } completion: {
-            completion()
+        // This loop first, because a peer that is linked meanwhile is sent the scripts that it knows.
+        work(ScriptRunner.current)
+        let completion = LoopBound(completion, on: loop)
+        loop.run { [group = cluster.node.group] in
+            _ = await group.gather { if $0.index > 0 { work(ScriptRunner.of($0)) } }
+            completion.value()
         }
     }
 }

@@ -42,6 +42,6 @@ extension CommandTable {
         Command(
             "wait", arity: 3, [.noScript, .connection], roles: .authenticated, .connection, since: "3.0.0",
             "Returns 1 if a second node is known to have this connection's writes, else 0.",
-            .node(WriteConfirmation.wait)),
+            .steps(WriteConfirmation.wait)),
     ]
 }

@@ -31,7 +31,7 @@ extension CommandTable {
         Command(
             "client|list", arity: -2, usage: "[TYPE <type> | ID <number> ...]", administrative,
             concession: .ownConnections, .connection, since: "2.4.0", complexity: "O(N), N connections",
-            "Lists the node's connections.", .node(ClientCommands.list)),
+            "Lists the node's connections.", .steps(ClientCommands.list)),
         Command(
             "client|help", arity: 2, [.loading, .stale], roles: .authenticated, .connection, since: "5.0.0",
             "Lists the subcommands.", .local(CommandHelp.handler)),
@@ -65,17 +65,17 @@ extension CommandTable {
         Command(
             "client|kill", arity: -3, usage: "<ip:port> | (ID|ADDR|LADDR|TYPE|USER|SKIPME <value>) ...", administrative,
             .connection, since: "2.4.0", complexity: "O(N), N connections",
-            "Closes connections by address, id, type or user.", .node(ClientCommands.kill)),
+            "Closes connections by address, id, type or user.", .steps(ClientCommands.kill)),
         Command(
             "client|pause", arity: -3, usage: "<milliseconds> [WRITE|ALL]", administrative, .connection, since: "3.0.0",
             "Pauses all commands, or only writes, for a time in milliseconds.",
-            .node(ClientCommands.pause)),
+            .steps(ClientCommands.pause)),
         Command(
             "client|unpause", arity: 2, administrative, .connection, since: "6.2.0", complexity: "O(N), N held clients",
-            "Ends a pause at once.", .node(ClientCommands.endPause)),
+            "Ends a pause at once.", .steps(ClientCommands.endPause)),
         Command(
             "client|unblock", arity: -3, usage: "<id> [TIMEOUT|ERROR]", administrative, .connection, since: "5.0.0",
-            "Ends the wait of a blocked connection of this node.", .node(ClientCommands.unblock)),
+            "Ends the wait of a blocked connection of this node.", .steps(ClientCommands.unblock)),
     ]
 }
 

@@ -6,60 +6,32 @@ import Web
 // Commands about the connections of the whole node.
 
 extension ClientCommands {
-    static let list: NodeHandler = { context, list, completion in
-        let arguments = list.arguments
-        var filter: ClientFilter
-        do throws(CommandError) {
-            filter = try ClientFilter(listing: arguments)
-        } catch {
-            return completion(.error(error))
-        }
+    static let list: StepsHandler = { context, list in
+        var filter = try ClientFilter(listing: list.arguments)
         if !context.caller.roles.contains(.admin) { filter.tokenName = context.caller.userName }
-        context.node.group.gather(on: context.loop) { [filter] loop in
+        let found = await context.node.group.gather { [filter] loop in
             LoopRedis.of(loop).resp.clients.values.filter(filter.matches).map { ($0.session.id, $0.listLine) }
-        } completion: { found in
-            let lines = found.joined().sorted { $0.0 < $1.0 }
-            completion(.verbatim(lines.map { $0.1 + "\n" }.joined()))
         }
+        return .verbatim(found.joined().sorted { $0.0 < $1.0 }.map { $0.1 + "\n" }.joined())
     }
 
-    static let kill: NodeHandler = { context, list, completion in
-        let arguments = list.arguments
-        var filter: ClientFilter
-        let caller = context.client?.id ?? 0
-        let isOldForm = arguments.count == 3
-        let parts = LoopRedis.of(context.loop)
-        do throws(CommandError) {
-            filter =
-                try isOldForm
-                ? ClientFilter(address: arguments.text(2))
-                : ClientFilter(killing: arguments) { parts.access.isUser($0) }
-        } catch {
-            return completion(.error(error))
-        }
+    static let kill: StepsHandler = { context, list in
+        let (caller, isOldForm) = (context.client?.id ?? 0, list.count == 3)
+        var filter =
+            try isOldForm
+            ? ClientFilter(address: list.arguments.text(2))
+            : ClientFilter(killing: list.arguments) { LoopRedis.of(context.loop).access.isUser($0) }
         if filter.skipsCaller { filter.excluded = caller }
-        context.node.group.gather(on: context.loop) { [filter] loop in
-            LoopRedis.of(loop).resp.kill(filter, caller: caller)
-        } completion: { counts in
-            let count = counts.reduce(0, +)
-            guard isOldForm else { return completion(.integer(count)) }
-            completion(count > 0 ? .ok : .error(CommandError("ERR No such client")))
-        }
+        let counts = await context.node.group.gather { [filter] in LoopRedis.of($0).resp.kill(filter, caller: caller) }
+        let count = counts.reduce(0, +)
+        guard isOldForm else { return .integer(count) }
+        return count > 0 ? .ok : .error(CommandError("ERR No such client"))
     }
 
-    static let pause: NodeHandler = { context, list, completion in
-        let arguments = list.arguments
-        let (holdsAll, time): (Bool, UInt64)
-        do throws(CommandError) {
-            (holdsAll, time) = try readPause(arguments)
-        } catch {
-            return completion(.error(error))
-        }
-        context.node.group.gather(on: context.loop) { loop in
-            LoopRedis.of(loop).resp.pause(holdsAll: holdsAll, time: time)
-        } completion: { _ in
-            completion(.ok)
-        }
+    static let pause: StepsHandler = { context, list in
+        let (holdsAll, time) = try readPause(list.arguments)
+        _ = await context.node.group.gather { LoopRedis.of($0).resp.pause(holdsAll: holdsAll, time: time) }
+        return .ok
     }
 
     private static func readPause(_ arguments: Arguments) throws(CommandError) -> (holdsAll: Bool, time: UInt64) {
@@ -76,12 +48,9 @@ extension ClientCommands {
         return (holdsAll, UInt64(min(time, ClientPause.timeMax)))
     }
 
-    static let endPause: NodeHandler = { context, _, completion in
-        context.node.group.gather(on: context.loop) { loop in
-            LoopRedis.of(loop).resp.endPause()
-        } completion: { _ in
-            completion(.ok)
-        }
+    static let endPause: StepsHandler = { context, _ in
+        _ = await context.node.group.gather { LoopRedis.of($0).resp.endPause() }
+        return .ok
     }
 }
 

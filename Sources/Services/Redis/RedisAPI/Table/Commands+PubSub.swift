@@ -59,24 +59,24 @@ extension CommandTable {
             "pubsub|channels", arity: -2, usage: "[<pattern>]", [.pubsub, .loading, .stale], roles: .read,
             reach: .permitted, .pubsub, since: "2.8.0",
             complexity: "O(N), N active channels", "Lists channels with subscribers.",
-            .node(PubSubCommands.channels)),
+            .steps(PubSubCommands.channels)),
         Command(
             "pubsub|numsub", arity: -2, usage: "[<channel> ...]", [.pubsub, .loading, .stale], roles: .read,
             reach: .channels(.fromSecond), .pubsub, since: "2.8.0",
             complexity: "O(N), N requested channels", "Counts each channel's subscribers.",
-            .node(PubSubCommands.subscriberCounts)),
+            .steps(PubSubCommands.subscriberCounts)),
         Command(
             "pubsub|numpat", arity: 2, [.pubsub, .loading, .stale], roles: .read, .pubsub, since: "2.8.0",
             complexity: "O(N), N patterns", "Counts subscribed patterns.",
-            .node(PubSubCommands.patternCount)),
+            .steps(PubSubCommands.patternCount)),
         Command(
             "pubsub|shardchannels", arity: -2, usage: "[<pattern>]", [.pubsub, .loading, .stale], roles: .read,
             reach: .permitted, .pubsub, since: "7.0.0", complexity: "O(N), N active channels",
-            "Lists sharded channels with subscribers.", .node(PubSubCommands.channels)),
+            "Lists sharded channels with subscribers.", .steps(PubSubCommands.channels)),
         Command(
             "pubsub|shardnumsub", arity: -2, usage: "[<channel> ...]", [.pubsub, .loading, .stale], roles: .read,
             reach: .channels(.fromSecond), .pubsub, since: "7.0.0", complexity: "O(N), N requested channels",
-            "Counts each sharded channel's subscribers.", .node(PubSubCommands.subscriberCounts)),
+            "Counts each sharded channel's subscribers.", .steps(PubSubCommands.subscriberCounts)),
         Command(
             "pubsub|help", arity: 2, [.loading, .stale], roles: .authenticated, .pubsub, since: "6.2.0",
             "Lists the subcommands.", .local(CommandHelp.handler)),
@@ -108,42 +108,34 @@ enum PubSubCommands {
     }
 
     /// Channels of all loops, each once.
-    static let channels: NodeHandler = { context, list, completion in
-        let arguments = list.arguments
-        guard arguments.count <= 3 else {
-            let error = "ERR unknown subcommand or wrong number of arguments for '\(arguments.text(1))'."
-            return completion(.error(CommandError(error + " Try PUBSUB HELP.")))
+    static let channels: StepsHandler = { context, list in
+        guard list.count <= 3 else {
+            let error = "ERR unknown subcommand or wrong number of arguments for '\(list.arguments.text(1))'."
+            throw CommandError(error + " Try PUBSUB HELP.")
         }
+        let arguments = list.arguments
         let lengthMax = Subscriptions.Limits().channelLengthMax
         let pattern = arguments.count == 3 ? GlobPattern(arguments[2], textMax: lengthMax) : nil
         let (permitted, isSharded) = (context.caller.patterns, arguments.has("shardchannels", at: 1))
-        context.node.group.gather(on: context.loop) { loop in
+        let names = await context.node.group.gather { loop in
             PubSubHub.of(loop).channelNames(isSharded: isSharded).filter { name in
                 (permitted?.contain(name.span) ?? true) && (pattern?.matches(name.span) ?? true)
             }
-        } completion: { names in
-            completion(.array(distinct(names).map { .bytes($0) }))
         }
+        return .array(distinct(names).map { .bytes($0) })
     }
 
-    static let subscriberCounts: NodeHandler = { context, list, completion in
-        let arguments = list.arguments
-        let channels = (2..<arguments.count).map { arguments.bytes($0) }
-        let question = SubscriberQuestion(channels: channels, isSharded: arguments.has("shardnumsub", at: 1))
+    static let subscriberCounts: StepsHandler = { context, list in
+        let channels = (2..<list.count).map { list.arguments.bytes($0) }
+        let question = SubscriberQuestion(channels: channels, isSharded: list.arguments.has("shardnumsub", at: 1))
         // ioredis adds up the answers of all nodes, and has sent READONLY to all but one.
         let countsNone = context.client?.readsCopies == true && LoopRedis.of(context.loop).executor.hasOthers
-        context.loop.run {
-            let counts = countsNone ? channels.map { _ in 0 } : await context.node.redis.subscriberCounts(question)
-            completion(.array(zip(channels, counts).flatMap { [.bytes($0), .integer($1)] }))
-        }
+        let counts = countsNone ? channels.map { _ in 0 } : await context.node.redis.subscriberCounts(question)
+        return .array(zip(channels, counts).flatMap { [.bytes($0), .integer($1)] })
     }
 
-    static let patternCount: NodeHandler = { context, _, completion in
-        context.node.group.gather(on: context.loop) { loop in
-            PubSubHub.of(loop).patternNames
-        } completion: { names in
-            completion(.integer(distinct(names).count))
-        }
+    static let patternCount: StepsHandler = { context, _ in
+        .integer(distinct(await context.node.group.gather { PubSubHub.of($0).patternNames }).count)
     }
 
     /// Each name once, in the order of the loops.

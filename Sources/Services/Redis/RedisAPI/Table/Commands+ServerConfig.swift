@@ -21,10 +21,10 @@ extension CommandTable {
         Command(
             "config|set", arity: -4, usage: "<name> <value> ...", administrative, .server, since: "2.0.0",
             complexity: "O(N), N parameters",
-            "Changes settings at run time.", .node(ConfigCommands.set)),
+            "Changes settings at run time.", .steps(ConfigCommands.set)),
         Command(
             "config|resetstat", arity: 2, administrative, .server, since: "2.0.0",
-            "Resets the INFO counters.", .node(ConfigCommands.resetStatistics)),
+            "Resets the INFO counters.", .steps(ConfigCommands.resetStatistics)),
         Command(
             "config|rewrite", arity: 2, administrative, .server, since: "2.8.0",
             "Always fails: edit cluster.json instead.",
@@ -67,41 +67,25 @@ enum ConfigCommands {
     }
 
     /// `CONFIG SET name value …`: all of them, or none.
-    static let set: NodeHandler = { context, list, completion in
-        let arguments = list.arguments
+    static let set: StepsHandler = { context, list in
+        guard list.count % 2 == 0 else { throw CommandError.arity("config|set") }
         var changes: [ConfigParameter.Change] = []
         var events: KeyEventTypes?
-        do throws(CommandError) {
-            guard arguments.count % 2 == 0 else { throw .arity("config|set") }
-            for (parameter, value) in try pairs(arguments) {
-                if let change = try parameter.change(context.node, value) { changes.append(change) }
-                if case .keyEvents = parameter.setting { events = KeyEventTypes(value) }
-            }
-        } catch {
-            return completion(.error(error))
+        for (parameter, value) in try pairs(list.arguments) {
+            if let change = try parameter.change(context.node, value) { changes.append(change) }
+            if case .keyEvents = parameter.setting { events = KeyEventTypes(value) }
         }
-        guard let events else { return apply(changes, context, completion: completion) }
-        context.node.redis.keyEvents.set(events, by: context.caller.userName) { [changes] isSet in
-            context.loop.executeHereOrThere {
-                guard isSet else { return completion(.error(registryFull)) }
-                apply(changes, context, completion: completion)
-            }
+        if let events {
+            let (keyEvents, author) = (context.node.redis.keyEvents, context.caller.userName)
+            guard await awaitCallback({ keyEvents.set(events, by: author, completion: $0) }) else { throw registryFull }
         }
+        for change in changes { change(context.node) }
+        _ = await context.node.group.gather { LoopRedis.of($0).resp.adoptSettings() }
+        return .ok
     }
 
     private static let registryFull = CommandError(
         "ERR CONFIG SET failed - the cluster has no room for another setting")
-
-    private static func apply(
-        _ changes: [ConfigParameter.Change], _ context: CommandContext, completion: @escaping @Sendable (Reply) -> Void
-    ) {
-        for change in changes { change(context.node) }
-        context.node.group.gather(on: context.loop) { loop in
-            LoopRedis.of(loop).resp.adoptSettings()
-        } completion: { _ in
-            completion(.ok)
-        }
-    }
 
     private static func pairs(
         _ arguments: Arguments
@@ -120,12 +104,8 @@ enum ConfigCommands {
         return pairs
     }
 
-    static let resetStatistics: NodeHandler = { context, _, completion in
-        context.node.group.gather(on: context.loop) { loop in
-            LoopRedis.of(loop).resp.resetStatistics()
-        } completion: { _ in
-            completion(.ok)
-        }
+    static let resetStatistics: StepsHandler = { context, _ in
+        _ = await context.node.group.gather { LoopRedis.of($0).resp.resetStatistics() }
+        return .ok
     }
-
 }

@@ -8,7 +8,7 @@ extension CommandTable {
     static let diagnosticCommands: [Command] = [
         Command(
             "info", arity: -1, [.loading, .stale, .dangerous], roles: .read, .server, since: "1.0.0",
-            "Reports the node's state and statistics.", .node(ServerCommands.information)),
+            "Reports the node's state and statistics.", .steps(ServerCommands.information)),
         Command(
             "time", arity: 1, [.loading, .stale, .fast], inScripts: .run, roles: .authenticated, .server,
             since: "2.6.0",
@@ -31,13 +31,13 @@ extension CommandTable {
     private static let latencySubcommands: [Command] = [
         Command(
             "latency|latest", arity: 2, administrative, .server, since: "2.8.13",
-            "The last and the worst stall.", .node(LatencyCommands.latest)),
+            "The last and the worst stall.", .steps(LatencyCommands.latest)),
         Command(
             "latency|history", arity: 3, usage: "<event>", administrative, .server, since: "2.8.13",
-            "Lists recent stalls.", .node(LatencyCommands.history)),
+            "Lists recent stalls.", .steps(LatencyCommands.history)),
         Command(
             "latency|reset", arity: -2, usage: "[<event> ...]", administrative, .server, since: "2.8.13",
-            "Forgets stalls.", .node(LatencyCommands.reset)),
+            "Forgets stalls.", .steps(LatencyCommands.reset)),
         Command(
             "latency|help", arity: 2, [.loading, .stale], roles: .authenticated, .server, since: "2.8.13",
             "Lists the subcommands.", .local(CommandHelp.handler)),
@@ -47,13 +47,13 @@ extension CommandTable {
         Command(
             "slowlog|get", arity: -2, usage: "[<count>]", [.admin, .loading, .stale], reach: .everything, .server,
             since: "2.2.12",
-            complexity: "O(N), N entries", "Lists recent slow commands.", .node(SlowLogCommands.get)),
+            complexity: "O(N), N entries", "Lists recent slow commands.", .steps(SlowLogCommands.get)),
         Command(
             "slowlog|len", arity: 2, [.admin, .loading, .stale], .server, since: "2.2.12",
-            "Counts the slow log's entries.", .node(SlowLogCommands.length)),
+            "Counts the slow log's entries.", .steps(SlowLogCommands.length)),
         Command(
             "slowlog|reset", arity: 2, [.admin, .loading, .stale], .server, since: "2.2.12",
-            complexity: "O(N), N entries", "Empties the slow log.", .node(SlowLogCommands.reset)),
+            complexity: "O(N), N entries", "Empties the slow log.", .steps(SlowLogCommands.reset)),
         Command(
             "slowlog|help", arity: 2, [.loading, .stale], roles: .authenticated, .server, since: "6.2.0",
             "Lists the subcommands.", .local(CommandHelp.handler)),
@@ -74,49 +74,28 @@ enum SlowLogCommands {
     private static let countDefault: Int64 = 10
 
     /// `SLOWLOG GET [count]`: the newest first; -1: all.
-    static let get: NodeHandler = { context, list, completion in
-        let arguments = list.arguments
-        var count = countDefault
-        do throws(CommandError) {
-            guard arguments.count <= 3 else { throw .wrongWords(arguments, of: "SLOWLOG") }
-            if arguments.count == 3 {
-                let error = CommandError("ERR count should be greater than or equal to -1")
-                count = try arguments.integer(2, error)
-                guard count >= -1 else { throw error }
-            }
-        } catch {
-            return completion(.error(error))
-        }
-        gather(context) { [count] entries in
-            let shown = count < 0 ? entries[...] : entries.prefix(Int(clamping: count))
-            completion(.array(shown.map(\.reply)))
-        }
+    static let get: StepsHandler = { context, list in
+        guard list.count <= 3 else { throw CommandError.wrongWords(list.arguments, of: "SLOWLOG") }
+        let error = CommandError("ERR count should be greater than or equal to -1")
+        let count = list.count == 3 ? try list.arguments.integer(2, error) : countDefault
+        guard count >= -1 else { throw error }
+        return .array(await gather(context).prefix(count < 0 ? .max : Int(clamping: count)).map(\.reply))
     }
 
-    static let length: NodeHandler = { context, _, completion in
-        gather(context) { completion(.integer($0.count)) }
-    }
+    static let length: StepsHandler = { context, _ in .integer(await gather(context).count) }
 
     /// The newest entries of all loops, as many as are kept, the newest first.
-    private static func gather(_ context: CommandContext, completion: @escaping @Sendable ([SlowLogEntry]) -> Void) {
-        let max = context.node.live.slowLogLength
-        context.node.group.gather(on: context.loop) { loop in
-            // Not `Array(entries)`, which writes to the one empty array of the process if there are none: a data race
-            // to ThreadSanitizer.
-            LoopRedis.of(loop).executor.slowLog.entries.map(\.self)
-        } completion: { found in
-            completion(Array(found.joined().sorted { $0.id > $1.id }.prefix(max)))
-        }
+    private static func gather(_ context: CommandContext) async -> [SlowLogEntry] {
+        // Not `Array(entries)`, which writes to the one empty array of the process if there are none: a data race to
+        // ThreadSanitizer.
+        let found = await context.node.group.gather { LoopRedis.of($0).executor.slowLog.entries.map(\.self) }
+        return Array(found.joined().sorted { $0.id > $1.id }.prefix(context.node.live.slowLogLength))
     }
 
-    static let reset: NodeHandler = { context, _, completion in
-        context.node.group.gather(on: context.loop) { loop in
-            LoopRedis.of(loop).executor.slowLog.reset()
-        } completion: { _ in
-            completion(.ok)
-        }
+    static let reset: StepsHandler = { context, _ in
+        _ = await context.node.group.gather { LoopRedis.of($0).executor.slowLog.reset() }
+        return .ok
     }
-
 }
 
 // MARK: - Latency
@@ -128,54 +107,40 @@ enum LatencyCommands {
         let worst: UInt64
     }
 
-    private static func gather(_ context: CommandContext, completion: @escaping @Sendable (Reading) -> Void) {
-        context.node.group.gather(on: context.loop) { loop in
+    private static func gather(_ context: CommandContext) async -> Reading {
+        let readings = await context.node.group.gather { loop in
             let log = LoopRedis.of(loop).executor.latencyLog
             return Reading(samples: log.samples.map(\.self), worst: log.worst)
-        } completion: { readings in
-            let samples = LatencyLog.merged(readings.map(\.samples))
-            completion(Reading(samples: samples, worst: readings.map(\.worst).max() ?? 0))
         }
+        return Reading(samples: LatencyLog.merged(readings.map(\.samples)), worst: readings.map(\.worst).max() ?? 0)
     }
 
-    static let latest: NodeHandler = { context, _, completion in
-        gather(context) { reading in
-            guard let latest = reading.samples.last else { return completion(.array([])) }
-            completion(
-                .array([
-                    .array([
-                        .text(LatencyLog.event), .integer(Int64(clamping: latest.time)),
-                        .integer(Int64(clamping: latest.milliseconds)), .integer(Int64(clamping: reading.worst)),
-                    ])
-                ]))
-        }
+    static let latest: StepsHandler = { context, _ in
+        let reading = await gather(context)
+        guard let latest = reading.samples.last else { return .array([]) }
+        let numbers = [latest.time, latest.milliseconds, reading.worst].map { Reply.integer(Int64(clamping: $0)) }
+        return .array([.array([.text(LatencyLog.event)] + numbers)])
     }
 
-    static let history: NodeHandler = { context, list, completion in
-        guard list.arguments.text(2) == LatencyLog.event else { return completion(.array([])) }
-        gather(context) { reading in
-            completion(
-                .array(
-                    reading.samples.map {
-                        .array([.integer(Int64(clamping: $0.time)), .integer(Int64(clamping: $0.milliseconds))])
-                    }))
-        }
+    static let history: StepsHandler = { context, list in
+        guard list.arguments.text(2) == LatencyLog.event else { return .array([]) }
+        return .array(
+            await gather(context).samples.map {
+                .array([.integer(Int64(clamping: $0.time)), .integer(Int64(clamping: $0.milliseconds))])
+            })
     }
 
     /// `LATENCY RESET [event …]`: how many events had something to forget.
-    static let reset: NodeHandler = { context, list, completion in
-        let arguments = list.arguments
-        let names = (2..<arguments.count).map { arguments.text($0) }
-        guard names.isEmpty || names.contains(LatencyLog.event) else { return completion(.integer(0)) }
-        context.node.group.gather(on: context.loop) { loop in
+    static let reset: StepsHandler = { context, list in
+        let names = (2..<list.count).map { list.arguments.text($0) }
+        guard names.isEmpty || names.contains(LatencyLog.event) else { return .integer(0) }
+        let had = await context.node.group.gather { loop in
             let log = LoopRedis.of(loop).executor.latencyLog
             defer { log.reset() }
             return !log.samples.isEmpty
-        } completion: { had in
-            completion(.flag(had.contains(true)))
         }
+        return .flag(had.contains(true))
     }
-
 }
 
 // MARK: - Debugging

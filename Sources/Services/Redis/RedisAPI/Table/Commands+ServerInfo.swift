@@ -7,17 +7,12 @@ import RedisCommands
 
 enum ServerCommands {
     /// `INFO [section …]`.
-    static let information: NodeHandler = { context, list, completion in
-        let arguments = list.arguments
-        let sections = InfoSection.chosen((1..<arguments.count).map { arguments.text($0).lowercased() })
-        let node = context.node
-        node.group.gather(on: context.loop) { loop in
-            ServerReading(of: loop)
-        } completion: { readings in
-            let hasPeers = LoopParts.of(context.loop).cluster.view.snapshot.members.count > 1
-            let page = InfoPage(node: node, readings: readings, database: context.database, hasPeers: hasPeers)
-            completion(.verbatim(page.text(of: sections)))
-        }
+    static let information: StepsHandler = { context, list in
+        let sections = InfoSection.chosen((1..<list.count).map { list.arguments.text($0).lowercased() })
+        let readings = await context.node.group.gather { ServerReading(of: $0) }
+        let hasPeers = LoopParts.of(context.loop).cluster.view.snapshot.members.count > 1
+        let page = InfoPage(node: context.node, readings: readings, database: context.database, hasPeers: hasPeers)
+        return .verbatim(page.text(of: sections))
     }
 }
 

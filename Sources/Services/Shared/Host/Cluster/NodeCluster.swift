@@ -179,7 +179,7 @@ package final class NodeCluster: @unchecked Sendable {
         let others = await node.askMembers(.figures) { NodeFigures(bytes: $0) }
         for (id, figures) in others.answers { note(version: figures.version, of: id) }
         var figures = Dictionary(uniqueKeysWithValues: others.answers)
-        figures[view.snapshot.own.id] = await awaitCallback { NodeFigures.gather(node, on: loop, completion: $0) }
+        figures[view.snapshot.own.id] = await NodeFigures.gather(node, on: loop)
         return ClusterStatus(
             view: view, figures: figures, serviceIssues: node.services.enterEach { $0.issues }.flatMap(\.self),
             growthWarnings: view.snapshot.members.count == 1 ? node.services.growthWarnings : [])
@@ -222,7 +222,10 @@ package final class NodeCluster: @unchecked Sendable {
 
     private func gatherOwnFigures(completion: @escaping (NodeFigures) -> Void) {
         let box = LoopBound(completion, on: loop)
-        NodeFigures.gather(node, on: loop) { box.value($0) }
+        loop.run { [node, loop] in
+            let figures = await NodeFigures.gather(node, on: loop)
+            box.value(figures)
+        }
     }
 
     /// Learns which version a member runs that has come.

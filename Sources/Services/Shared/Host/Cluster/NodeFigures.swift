@@ -99,32 +99,29 @@ extension NodeFigures {
 }
 
 extension NodeFigures {
-    /// Reads every loop and calls `completion` on `loop`, which is the first.
-    static func gather(
-        _ node: NodeContext, on loop: EventLoop, completion: @escaping @Sendable (NodeFigures) -> Void
-    ) {
-        LoopReading.gather(node, on: loop) { readings in
-            let view = LoopParts.of(loop).cluster.view
-            let roster = view.snapshot.roster
-            let readiness = NodeReadiness(node, view)
-            var figures = NodeFigures()
-            figures.isReady = readiness.isReady
-            figures.reasons = readiness.reasons
-            figures.warnings = node.services.enterEach { $0.warnings }.flatMap(\.self)
-            figures.issues = node.services.enterEach { $0.nodeIssues }.flatMap(\.self)
-            for (kind, text) in node.services.enterEach({ $0.comparedTexts }).joined() {
-                figures.hashes[kind] = String(SHA256Digest(of: text.utf8.span).hex.prefix(8))
-            }
-            figures.uptimeSeconds = Int(node.uptimeSeconds)
-            figures.keys = readings.reduce(0) { $0 + $1.keys }
-            figures.memoryUsed = readings.reduce(0) { $0 + $1.memoryUsed }
-            figures.memoryBudget = readings.reduce(0) { $0 + $1.memoryBudget }
-            figures.lagMax = readings.reduce(0) { max($0, Int($1.loop.latenessMax)) }
-            figures.connections = readings.reduce(0) { $0 + $1.connections + $1.clients }
-            figures.generation = roster.generation
-            figures.rosterHash = roster.hashText
-            figures.needing = view.partitions.needing
-            completion(figures)
+    /// Reads every loop, for a task of the first.
+    static func gather(_ node: NodeContext, on loop: EventLoop) async -> NodeFigures {
+        let readings = await LoopReading.gather(node)
+        let view = LoopParts.of(loop).cluster.view
+        let roster = view.snapshot.roster
+        let readiness = NodeReadiness(node, view)
+        var figures = NodeFigures()
+        figures.isReady = readiness.isReady
+        figures.reasons = readiness.reasons
+        figures.warnings = node.services.enterEach { $0.warnings }.flatMap(\.self)
+        figures.issues = node.services.enterEach { $0.nodeIssues }.flatMap(\.self)
+        for (kind, text) in node.services.enterEach({ $0.comparedTexts }).joined() {
+            figures.hashes[kind] = String(SHA256Digest(of: text.utf8.span).hex.prefix(8))
         }
+        figures.uptimeSeconds = Int(node.uptimeSeconds)
+        figures.keys = readings.reduce(0) { $0 + $1.keys }
+        figures.memoryUsed = readings.reduce(0) { $0 + $1.memoryUsed }
+        figures.memoryBudget = readings.reduce(0) { $0 + $1.memoryBudget }
+        figures.lagMax = readings.reduce(0) { max($0, Int($1.loop.latenessMax)) }
+        figures.connections = readings.reduce(0) { $0 + $1.connections + $1.clients }
+        figures.generation = roster.generation
+        figures.rosterHash = roster.hashText
+        figures.needing = view.partitions.needing
+        return figures
     }
 }
