@@ -1,6 +1,6 @@
 import CacheEngine
 import Host
-package import Reactor
+import Reactor
 package import Web
 
 extension CacheService {

@@ -93,13 +93,17 @@ final class TagInvalidator: @unchecked Sendable {
 extension NodeContext {
     /// The highest hybrid time of any loop: whatever this node has stamped so far is not above.
     func readClocks() async -> UInt64 {
-        await group.gather { [cache] in cache.shards[$0.index].assumeIsolated { $0.keyspace.clockReading } }.max() ?? 0
+        await group.gather { [cache] in await cache.shards[$0.index].clockReading }.max() ?? 0
     }
 
     /// Returns when it is in force on every loop.
     func invalidate(_ question: TagQuestion) async {
         _ = await group.gather { [cache, excerpt = question.excerpt] in await cache.shards[$0.index].learn(excerpt) }
     }
+}
+
+extension CacheShard {
+    fileprivate var clockReading: UInt64 { keyspace.clockReading }
 }
 
 /// The second question: 3 | time 8 | tags 8 each. Answered with one byte.

@@ -58,8 +58,7 @@ package final class Coordinator: @unchecked Sendable {
 
     /// Whether a request may run at once, without the forwarder.
     package func mayRun(_ partition: PartitionID, isRead: Bool, isLocal: Bool) -> Bool {
-        !partition.isDurable && isSolo
-            ? !keyspace.isReserved(partition) : isRead && mayRead(partition, isLocal: isLocal)
+        mayRunAtOnce(partition) ? !keyspace.isReserved(partition) : isRead && mayRead(partition, isLocal: isLocal)
     }
 
     /// Calls `completion` on this loop, now or later, once. `time`: milliseconds that the client waits.

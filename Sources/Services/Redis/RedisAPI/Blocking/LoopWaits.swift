@@ -53,7 +53,7 @@ final class LoopWaits {
         _ request: WaitRequest, _ partition: PartitionID, completion: @escaping (WaitRequest.Answer) -> Void
     ) {
         let coordinator = executor.coordinator
-        guard partition.isDurable || !coordinator.isSolo else {
+        guard !coordinator.mayRunAtOnce(partition) else {
             return run(request) { completion($0.map { .ready($0) } ?? .nothing) }
         }
         var request = request

@@ -249,4 +249,6 @@ struct CommandContext: Sendable {
     var database = DatabaseID.zero
     /// It is part of a transaction, for which all that its commands touch is reserved.
     var isInTransaction = false
+
+    var coordinator: Coordinator { LoopRedis.of(loop).executor.coordinator }
 }

@@ -12,8 +12,8 @@ enum Flush {
     static func run(_ database: DatabaseID?, _ context: CommandContext, _ list: ArgumentList) async throws -> Reply {
         try check(list.arguments)
         let node = context.node
-        let isSolo = database?.isDurable != true && LoopRedis.of(context.loop).executor.coordinator.isSolo
-        let isDone = isSolo || context.isInTransaction ? await removeAtOnce(database, context) : false
+        let isAtOnce = context.coordinator.mayRunAtOnce(database ?? DatabaseID.zero)
+        let isDone = isAtOnce || context.isInTransaction ? await removeAtOnce(database, context) : false
         // A sweep would wait for the partitions that its own transaction has reserved.
         if !isDone, !context.isInTransaction {
             try await (database.map(PartitionSweep.database) ?? .cache).run(node, home: context.loop)

@@ -14,7 +14,7 @@ struct RandomKey {
 
     init(_ context: CommandContext) {
         self.context = context
-        isForwarded = context.node.isForwarded(context.database, home: context.loop)
+        isForwarded = context.coordinator.needsForwarder(context.database)
     }
 
     func find() async throws(WalkFault) -> [UInt8]? {

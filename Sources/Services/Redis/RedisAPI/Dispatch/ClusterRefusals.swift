@@ -39,8 +39,9 @@ extension CommandExecutor {
     func noteIfClusterWouldRefuse(
         _ command: Command, _ arguments: Arguments, in database: DatabaseID, isQueued: Bool = false
     ) {
-        guard command.keys.first != command.keys.last, !database.isGroup, command.isKeyed, !command.isScript,
-            !hasOthers, command.spread.joining == nil, isQueued || command.spread == .refuse,
+        guard command.keys.first != command.keys.last, command.isKeyed, !command.isScript,
+            coordinator.reachesByBeingAlone(database), command.spread.joining == nil,
+            isQueued || command.spread == .refuse,
             command.hasSeveralTags(arguments)
         else { return }
         redis.clusterRefusals.count(command)

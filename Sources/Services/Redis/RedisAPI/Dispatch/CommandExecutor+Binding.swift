@@ -29,8 +29,8 @@ extension CommandExecutor {
             return QueuedCommand(command: command, list: command.words(arguments, in: database), database: database)
         }
         let (source, target) = (transfer.source, transfer.target)
-        let isDurable = database.isDurable || DatabaseID(of: target.span).isDurable
-        let isApart = (hasOthers || isDurable) && shard.partition(of: source.span) != shard.partition(of: target.span)
+        let isForwarded = [database, DatabaseID(of: target.span)].contains(where: coordinator.needsForwarder)
+        let isApart = isForwarded && shard.partition(of: source.span) != shard.partition(of: target.span)
         return transfer.call(isApart ? TransferCommands.inSteps : TransferCommands.atOnce)
     }
 }

@@ -24,7 +24,7 @@ extension CommandExecutor {
             let work = CommandWork(command, list)
             submit(partition, isRead: isRead, work) { [self] ending in
                 let reply = Reply(ending)
-                if case .error(.replyExceedsMessage) = reply, !work.isChange, !hasOthers, !partition.isDurable {
+                if case .error(.replyExceedsMessage) = reply, !work.isChange, !coordinator.needsForwarder(partition) {
                     // A single node sends no message, so the limit does not apply.
                     return runOverLoops(command, list, completion: completion)
                 }
@@ -81,7 +81,7 @@ extension CommandExecutor {
     ) {
         let commands = commands.map { bind($0, requester.caller) }
         let isAboutKeys = !watched.isEmpty || commands.contains { $0.command.isKeyed || $0.command.asksEveryNode }
-        guard isAboutKeys, hasOthers || reachesDurableGroup(commands, watched) else {
+        guard isAboutKeys, needsForwarder(commands, watched) else {
             noteIfClusterWouldRefuse(bound: commands, watched)
             let work = Transaction(
                 commands, watched: watched, requester, executor: self,
@@ -96,23 +96,23 @@ extension CommandExecutor {
         }
     }
 
-    var hasOthers: Bool { !coordinator.replicas.isAlone }
+    var hasOthers: Bool { coordinator.hasOthers }
 
-    /// If so, a single node runs the transaction as a cluster does, since only the forwarder waits for the log.
-    private func reachesDurableGroup(_ bound: [QueuedCommand], _ watched: [WatchedKey]) -> Bool {
-        guard node.live.hasDurableGroups else { return false }
-        return watched.contains { Self.isDurable($0.key) }
+    /// A single node runs a transaction as a cluster does if any part of it reaches a durable database.
+    private func needsForwarder(_ bound: [QueuedCommand], _ watched: [WatchedKey]) -> Bool {
+        guard !hasOthers, node.live.hasDurableGroups else { return hasOthers }
+        return watched.contains { needsForwarder($0.key) }
             || bound.contains { queued in
                 let (command, list) = (queued.command, queued.list)
                 if command.name == "swapdb" {
                     return (1...2).contains { (try? list.arguments.database($0))?.isGroup == true }
                 }
                 return command.name == "flushall" || command === TransferCommands.inSteps
-                    || queued.database.isDurable && (command.isKeyed || command.asksEveryNode)
+                    || coordinator.needsForwarder(queued.database) && (command.isKeyed || command.asksEveryNode)
             }
     }
 
-    private static func isDurable(_ key: [UInt8]) -> Bool { DatabaseID(of: key.span).isDurable }
+    private func needsForwarder(_ key: [UInt8]) -> Bool { coordinator.needsForwarder(DatabaseID(of: key.span)) }
 
     /// Refuses a command that EXEC could not do, when it is queued. `watched`: any of the watched keys.
     func checkQueueing(_ bound: @autoclosure () -> QueuedCommand, watched: WatchedKey?) throws(CommandError) {
@@ -133,7 +133,7 @@ extension CommandExecutor {
         _ keys: [[UInt8]], watched: WatchedKey?,
         completion: @escaping @Sendable (Result<[WatchedKey], CommandError>) -> Void
     ) {
-        guard hasOthers || keys.contains(where: Self.isDurable) else {
+        guard keys.contains(where: needsForwarder) else {
             return versions(of: keys) { completion(.success($0)) }
         }
         let partitions = Set((keys + (watched.map { [$0.key] } ?? [])).map { shard.partition(of: $0.span) })

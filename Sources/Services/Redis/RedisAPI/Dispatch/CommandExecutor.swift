@@ -36,7 +36,7 @@ final class CommandExecutor: @unchecked Sendable {
     let latencyLog = LatencyLog()
     private(set) lazy var scripts = ScriptRunner(executor: self)
     /// One loop owns all keys.
-    let isAlone: Bool
+    let hasOneLoop: Bool
     /// Only tests replace these two, before the first command.
     var coordinator: Coordinator
     var commandPool: CommandPool
@@ -49,7 +49,7 @@ final class CommandExecutor: @unchecked Sendable {
         shard = cache.shards[loop.index]
         keyspace = shard.lendKeyspace()
         statistics = CommandStatistics(rows: table.rows.count)
-        isAlone = cache.shards.count == 1
+        hasOneLoop = cache.shards.count == 1
     }
 
     /// The one loop that owns every key of a command.
@@ -68,7 +68,7 @@ final class CommandExecutor: @unchecked Sendable {
         for index in keys {
             let key = arguments[index]
             guard CacheKey.fits(key) else { throw .keyTooLong }
-            guard !isAlone else { continue }
+            guard !hasOneLoop else { continue }
             let loop = cache.loopIndex(of: key)
             if let owner, owner != loop { isSpread = true }
             owner = loop
@@ -102,7 +102,7 @@ final class CommandExecutor: @unchecked Sendable {
         guard command.flags.contains(.readonly) else { return false }
         let partitions = keys.map { shard.partition(of: arguments[$0]) }
         let isWhole = command.spread.joining != nil || partitions.allSatisfy { $0 == partitions.first }
-        return (isWhole || coordinator.replicas.isAlone) && partitions.allSatisfy { coordinator.mayRead($0) }
+        return (isWhole || !hasOthers) && partitions.allSatisfy { coordinator.mayRead($0) }
     }
 
     /// Runs a command of the kinds that need no connection and calls `completion` here, now or later, once.
@@ -199,7 +199,7 @@ extension CommandExecutor {
     }
 }
 
-/// For whom commands are run. What he may was looked at; it is what some commands show him that depends on it.
+/// The client of a command. Access is already checked; some commands tailor their output to the caller.
 struct Requester: Sendable {
     /// Nil for a front that has no connections of its own.
     let client: ClientSession?

@@ -14,7 +14,7 @@ extension RESPConnection {
     /// which a copy would show as it stood before.
     @inline(never)
     func mayRunHere(_ plan: CommandPlan, _ partition: PartitionID) -> Bool {
-        guard isAlone || executor.cache.loopIndex(of: partition) == executor.loop.index else { return false }
+        guard hasOneLoop || executor.cache.loopIndex(of: partition) == executor.loop.index else { return false }
         return isSolo
             || plan.has(.readonly) && !hasWritesUnderWay && coordinator.mayRead(partition, isLocal: session.readsCopies)
     }

@@ -20,7 +20,7 @@ final class RESPConnection: ConnectionHandler, @unchecked Sendable {
     let executor: CommandExecutor
     private let table: CommandTable
     private let keyspace: ShardKeyspace
-    let isAlone: Bool
+    let hasOneLoop: Bool
     @safe @exclusivity(unchecked) var decoder: RESPDecoder
     /// What arrived and is not done with, and what it is charged.
     @safe @exclusivity(unchecked) private var input: [UInt8] = []
@@ -83,7 +83,7 @@ final class RESPConnection: ConnectionHandler, @unchecked Sendable {
         executor = server.executor
         table = executor.table
         keyspace = executor.keyspace
-        isAlone = executor.isAlone
+        hasOneLoop = executor.hasOneLoop
         decoder = RESPDecoder(limits: Self.limits(of: session, server))
         (coordinator, commandPool) = (executor.coordinator, executor.commandPool)
         primaryBatches = Array(repeating: nil, count: executor.cache.shards.count)
@@ -329,7 +329,7 @@ extension RESPConnection {
     /// The way of nearly every command: about one key, on a connection about which nothing is special.
     @inline(__always)
     private func runOnKey(_ plan: CommandPlan, _ place: Int, _ key: Span<UInt8>, _ arguments: Arguments) -> Bool {
-        if !isSolo || !isAlone {
+        if !isSolo || !hasOneLoop {
             let partition = executor.shard.partition(of: key)
             guard mayRunHere(plan, partition) else { return runAtPrimary(plan, place, partition, arguments) }
         }

@@ -82,7 +82,7 @@ final class ScriptRun {
         if isVoid { messages = [] }
         if needsAllLoops || isVoid {
             trace.forget()
-        } else if hasMadeUpKeys || !scope.database.isGroup && !executor.hasOthers && declaresSeveralTags {
+        } else if hasMadeUpKeys || executor.coordinator.reachesByBeingAlone(scope.database) && declaresSeveralTags {
             executor.redis.clusterRefusals.count(named: scope.isByName ? "evalsha" : "eval")
         }
         (hasMadeUpKeys, needsAllLoops) = (false, false)
@@ -173,10 +173,10 @@ final class ScriptRun {
     }
 
     private func shardsOfDatabase() throws(CommandError) -> [CacheShard] {
-        guard mayUseUndeclared, scope.database.isGroup || !executor.hasOthers else { throw .searchInScript }
+        guard mayUseUndeclared, executor.coordinator.reachesAllKeys(scope.database) else { throw .searchInScript }
         guard let partition = scope.database.partition else {
             hasMadeUpKeys = true
-            try reach(isOnThisLoop: executor.isAlone && !executor.keyspace.hasReservations)
+            try reach(isOnThisLoop: executor.hasOneLoop && !executor.keyspace.hasReservations)
             return executor.cache.shards
         }
         try reach(isOnThisLoop: true)
@@ -226,7 +226,7 @@ final class ScriptRun {
         guard mayUseUndeclared else { throw scope.isConfined ? CommandError.noPermissionForKey : .keyNotDeclared }
         if scope.database.isGroup { return try reach(isOnThisLoop: true) }
         if declares(tag: PartitionID.hashTag(of: name)) { return try reach(isOnThisLoop: true) }
-        guard !executor.hasOthers else { throw .keyNotDeclared }
+        guard executor.coordinator.reachesAllKeys(scope.database) else { throw .keyNotDeclared }
         hasMadeUpKeys = true
         let partition = executor.shard.partition(of: name)
         try reach(

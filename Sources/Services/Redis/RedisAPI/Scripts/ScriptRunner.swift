@@ -61,7 +61,7 @@ extension ScriptRunner {
         let script = try scope.isByName ? known(arguments[1]) : see(arguments[1])
         let declaresWrites = script.flags.contains(.hasHeader) && !script.flags.contains(.noWrites)
         guard !scope.isReadOnly || !declaresWrites else { throw .scriptMayWrite }
-        let isSpread = !scope.database.isGroup && !executor.isAlone && !executor.hasOthers
+        let isSpread = !executor.hasOneLoop && executor.coordinator.reachesByBeingAlone(scope.database)
         if isSpread, script.startsOnAllLoops, type(of: keyspace) != NodeKeyspace.self { throw .needsAllLoops }
         let lua = try state()
         run.begin(script.flags, scope, names: places, of: arguments, on: keyspace)
@@ -106,7 +106,7 @@ extension ScriptRunner {
 
     /// Whether a bound call of EVAL or one of its variants should skip the attempt on one loop.
     func startsOnAllLoops(_ command: Command, _ arguments: Arguments) -> Bool {
-        guard !executor.isAlone,
+        guard !executor.hasOneLoop,
             !command.keys.places(in: arguments).contains(where: { DatabaseID(of: arguments[$0]).isGroup })
         else { return false }
         let isByName = Self.commandsWithText[command.name] != nil

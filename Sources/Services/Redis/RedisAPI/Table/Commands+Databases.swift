@@ -34,7 +34,7 @@ enum DatabaseCommands {
                 throw .noSuchDatabase
             }
             guard first != second else { return completion(.ok) }
-            guard context.isInTransaction || executor.hasOthers || first.isDurable || second.isDurable else {
+            guard context.isInTransaction || [first, second].contains(where: executor.coordinator.needsForwarder) else {
                 // On a single node this comes back as a transaction with all keys reserved, which makes it atomic.
                 return executor.runOverLoops(try executor.table.resolve(list.arguments), list, completion: completion)
             }

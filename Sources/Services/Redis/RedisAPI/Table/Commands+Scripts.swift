@@ -92,7 +92,7 @@ enum ScriptCommands {
     /// This node comes first: the script may be blocking the loop that talks to the others.
     static let kill: NodeHandler = { context, _, completion in
         if context.node.redis.scripts.kill() { return completion(.ok) }
-        guard context.node.hasOthers(home: context.loop) else { return completion(.error(.notBusy)) }
+        guard context.coordinator.hasOthers else { return completion(.error(.notBusy)) }
         onService(context, completion) { service, done in service.killOnPeers { done($0 ? .ok : .error(.notBusy)) } }
     }
 

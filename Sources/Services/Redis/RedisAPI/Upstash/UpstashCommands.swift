@@ -48,7 +48,7 @@ extension UpstashFront {
         guard key.count <= CacheKey.lengthMax, !DatabaseID.isReserved(key), !executor.keyspace.isReserved(key) else {
             return false
         }
-        guard executor.isAlone || executor.cache.loopIndex(of: key) == executor.loop.index else { return false }
+        guard executor.hasOneLoop || executor.cache.loopIndex(of: key) == executor.loop.index else { return false }
         return executor.coordinator.mayRead(executor.shard.partition(of: key))
     }
 

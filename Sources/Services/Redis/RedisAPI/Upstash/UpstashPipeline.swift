@@ -87,7 +87,7 @@ final class UpstashPipeline: @unchecked Sendable {
         guard table.commands[place].isScript, arguments.count > 2 else { return .alone }
         if database.isDurable, ScriptBatch.takes(arguments) { return .durableScript }
         // On a single node and in a group a script can reach any key, and commands behind an EVAL may need its text.
-        guard executor.hasOthers, !database.isGroup, table.commands[place].name == "evalsha",
+        guard !executor.coordinator.reachesAllKeys(database), table.commands[place].name == "evalsha",
             let places = try? ScriptRunner.keyPlaces(arguments)
         else { return .alone }
         let tags = Set(places.map { [UInt8](span: PartitionID.hashTag(of: arguments[$0])) }).subtracting([[]])

@@ -1,0 +1,26 @@
+import CacheEngine
+package import Cluster
+import Replication
+
+// The way of a request depends on the number of nodes and on the kind of its database. Only this file combines the two.
+extension Coordinator {
+    /// Whether other nodes hold a part of the keys.
+    package var hasOthers: Bool { !replicas.isAlone }
+
+    /// Whether requests have to pass the forwarder. A durable database needs it on a single node too, because only the
+    /// forwarder waits for the log.
+    package func needsForwarder(_ database: DatabaseID) -> Bool { database.isDurable || hasOthers }
+
+    package func needsForwarder(_ partition: PartitionID) -> Bool { partition.isDurable || hasOthers }
+
+    /// Whether a write may run here and now. Stricter than `!needsForwarder`: see `isSolo`.
+    package func mayRunAtOnce(_ database: DatabaseID) -> Bool { !database.isDurable && isSolo }
+
+    package func mayRunAtOnce(_ partition: PartitionID) -> Bool { !partition.isDurable && isSolo }
+
+    /// Whether all keys of the database are on the node that runs a command, so that it may use keys it does not name.
+    package func reachesAllKeys(_ database: DatabaseID) -> Bool { database.isGroup || !hasOthers }
+
+    /// Whether `reachesAllKeys` holds only because there is no other node. The keys are then spread over its loops.
+    package func reachesByBeingAlone(_ database: DatabaseID) -> Bool { !database.isGroup && !hasOthers }
+}
