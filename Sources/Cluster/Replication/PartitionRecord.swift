@@ -1,12 +1,12 @@
 package import Cluster
 
-/// One node's time as primary of a partition. Of two the later has the higher number.
+/// One node's time as primary of a partition. A later reign has a higher number.
 package struct Reign: Hashable, Comparable, Sendable {
     package let rawValue: UInt64
 
-    /// Before the first.
+    /// Lower than any real reign.
     package static let none = Reign(rawValue: 0)
-    /// A record beyond this is refused: nobody could come after it.
+    /// A record with a higher reign is refused, because it would leave no room for successors.
     package static let highest = Reign(rawValue: UInt64.max / 2)
 
     package init(rawValue: UInt64) {
@@ -18,7 +18,7 @@ package struct Reign: Hashable, Comparable, Sendable {
     package static func < (left: Reign, right: Reign) -> Bool { left.rawValue < right.rawValue }
 }
 
-/// What a node holds of a partition since one start of its process: after the next start it holds nothing
+/// A node's copy of a partition during one run of its process. After a restart the copy no longer counts
 /// (Cache rule 3).
 package struct CopyID: Hashable, Comparable, Sendable {
     package let node: NodeID
@@ -34,7 +34,8 @@ package struct CopyID: Hashable, Comparable, Sendable {
     }
 }
 
-/// One edit of one reign's record. Two primaries may have begun a reign of the same number, on two sides of a split.
+/// Identifies one edit of one reign's record. It includes the primary because both sides of a split may begin a reign
+/// with the same number.
 package struct Edition: Hashable, Sendable {
     package var reign: Reign
     package var primary: CopyID
@@ -46,8 +47,8 @@ package struct Edition: Hashable, Sendable {
         self.edit = edit
     }
 
-    /// The higher reign; the earlier place in the order, a node that is not among it last; the later start; the higher
-    /// edit.
+    /// The higher reign wins; then the primary that is earlier in `order`, with unlisted nodes last; then the later
+    /// boot id; then the higher edit.
     func beats(_ other: Edition, order: [NodeID]) -> Bool {
         if reign != other.reign { return reign > other.reign }
         if primary.node != other.primary.node {
@@ -60,23 +61,25 @@ package struct Edition: Hashable, Sendable {
     }
 }
 
-/// Who reigns over a partition, and who holds all of it (Cache rule 1). Only the primary of a reign edits its record.
+/// Names a partition's primary and its complete copies (Cache rule 1). Only the primary of a reign edits its record.
 package struct PartitionRecord: Hashable, Sendable {
     package var reign: Reign
-    /// Rises with every edit within a reign. Zero is of whoever has handed it over: a primary that begins by itself
-    /// begins at 1, as its predecessor may just have named it under the same number.
+    /// Increases with every edit within a reign. Zero is reserved for the record that a predecessor publishes in a
+    /// handover. A primary that takes over by itself starts at 1, because its predecessor may have just named it under
+    /// the same reign number.
     package var edit: UInt32
     package var primary: CopyID
-    /// Copies known to hold everything acknowledged, the primary among them, sorted.
+    /// The copies known to hold every acknowledged write, including the primary. Sorted.
     package var complete: [CopyID]
-    /// Nodes that may hold what this reign has never seen, sorted. The reign is partial while there are any.
+    /// Nodes that may hold entries that this reign has never seen. Sorted. The reign is partial until this is empty.
     package var missed: [NodeID]
-    /// The last record of a whole reign that a partial one follows; nil: none that anybody knew, or this one is whole.
+    /// The last record of the whole reign that this partial one follows. Nil if this reign is whole, or if no earlier
+    /// whole reign was known.
     package var base: Edition?
 
-    /// A record beyond this is refused: it could not be edited for long.
+    /// A record with a higher edit is refused, because it would leave too little room for further edits.
     static let editMax = UInt32.max / 2
-    /// Names in `complete` and in `missed`, each.
+    /// The limit for each list: `complete.count <= namesMax` and `missed.count <= namesMax`.
     package static let namesMax = 255
 
     package init(
@@ -96,20 +99,20 @@ package struct PartitionRecord: Hashable, Sendable {
 
     package var edition: Edition { Edition(reign: reign, primary: primary, edit: edit) }
 
-    /// The last record of a whole reign that is behind this one, itself included.
+    /// The latest record of a whole reign: this record if it is whole, otherwise its base.
     var foundation: Edition? { isPartial ? base : edition }
 
-    /// Cache rule 2, as a total order for all who see the same nodes alive: the one whose foundation is the later; of
-    /// those with the same one, the whole record that it is **while one of its complete copies lives**; then the later
-    /// edition.
+    /// Resolves a conflict between records (Cache rule 2). The later foundation wins. With equal foundations, a whole
+    /// record beats a partial one **while one of its complete copies is alive**, and loses otherwise. Then the later
+    /// edition wins. This is a total order for nodes that agree on which nodes are alive.
     ///
-    /// Without `base` the comparison has cycles: a node that slept through a whole reign beats the partial one that
-    /// followed it, which beats that dead reign, which beats the sleeper. With the number of the reign alone it still
-    /// has: an edit that a dead primary's last one has struck copies from beats the partial reign that followed the
-    /// last one. See docs/internals/replication.md.
+    /// Without `base` the order would have cycles: the record of a node that slept through a whole reign beats the
+    /// partial reign that followed, which beats the dead whole reign, which beats the sleeper. A base with only the
+    /// reign number would still have cycles: if a dead primary's last edit struck some copies, an earlier edit that
+    /// lists them beats the partial reign that followed the last edit. See docs/internals/replication.md.
     ///
-    /// - Parameter isAlive: whether the node lives, in the same start.
-    /// - Parameter order: all roster nodes by placement; a node that is not among them comes last.
+    /// - Parameter isAlive: whether the copy's node is alive with the same boot id.
+    /// - Parameter order: all roster nodes in placement order. An unlisted node comes last.
     package func beats(_ other: PartitionRecord, order: [NodeID], isAlive: (CopyID) -> Bool) -> Bool {
         if foundation != other.foundation {
             guard let mine = foundation, let theirs = other.foundation else { return foundation != nil }
@@ -124,6 +127,6 @@ package struct PartitionRecord: Hashable, Sendable {
 
     func isComplete(_ copy: CopyID) -> Bool { complete.contains(copy) }
 
-    /// Whether both speak of one time of one primary.
+    /// Whether both records are edits of the same reign of the same primary.
     func isSameReign(as other: PartitionRecord) -> Bool { reign == other.reign && primary == other.primary }
 }

@@ -1,6 +1,6 @@
 import Cluster
 
-/// What comes from peers, and a copy's side of the sessions.
+/// Dispatches messages from peers, and handles a copy's side of a session.
 extension PartitionReplica {
     mutating func handle(_ message: ReplicationMessage, from copy: CopyID, _ store: inout some ReplicaStore & ~Copyable)
     {
@@ -38,7 +38,7 @@ extension PartitionReplica {
         }
     }
 
-    /// From the primary.
+    /// Handles a message from the primary.
     private mutating func obey(
         _ message: ReplicationMessage, _ copy: CopyID, _ store: inout some ReplicaStore & ~Copyable
     ) {
@@ -54,7 +54,7 @@ extension PartitionReplica {
         }
     }
 
-    /// By the primary.
+    /// Handles a copy's message on the primary.
     private mutating func hear(
         _ body: ReplicationMessage.Body, _ copy: CopyID, _ store: inout some ReplicaStore & ~Copyable
     ) {
@@ -110,7 +110,7 @@ extension PartitionReplica {
         send(.versions(versions), to: copy.node, over: .bulk, in: reign)
     }
 
-    /// What is held in the first buckets that differ from the primary's.
+    /// This copy's versions in the buckets that differ from the primary's, as many as fit in one message.
     private func differing(
         from buckets: [UInt64], _ store: borrowing some ReplicaStore & ~Copyable
     ) -> [ReplicationMessage.Versions.Part] {
@@ -125,7 +125,7 @@ extension PartitionReplica {
         return parts
     }
 
-    /// All that is held in a range, or in the first part of it.
+    /// This copy's versions in `range`. If they reach `countMax`, the part covers only the start of the range.
     private func part(
         _ range: ClosedRange<UInt64>, countMax: Int, _ store: borrowing some ReplicaStore & ~Copyable
     ) -> ReplicationMessage.Versions.Part {
@@ -134,7 +134,8 @@ extension PartitionReplica {
         return .init(from: range.lowerBound, through: isAll ? range.upperBound : held.last!.keyHash, held: held)
     }
 
-    /// Of the last session alone: what the primary had sent in an earlier one may have ended since, without a mark.
+    /// Applies the primary's entries and replies with those that it wants. Only the latest session counts: an entry
+    /// from an earlier one may have been removed since, without a tombstone.
     private mutating func take(
         _ exchange: ReplicationMessage.Exchange, from copy: CopyID, in reign: Reign,
         _ store: inout some ReplicaStore & ~Copyable

@@ -1,9 +1,9 @@
 import Cluster
 
-/// Who follows a primary: the owners, those who stand in for one that can't, and whoever is complete (Cache rules 7,
-/// 14).
+/// Chooses the primary's followers: the owners, stand-ins for owners that are away or lagging, and all complete copies
+/// (Cache rules 7, 14).
 extension PartitionReplica {
-    /// Cache rule 7: a copy with a new boot id, a broken link or an unreachable spell is no longer complete.
+    /// A copy is no longer complete once it has restarted, lost its link or been unreachable (Cache rule 7).
     mutating func reviewFollowers() {
         guard let reigning else { return }
         let view = self.view
@@ -51,8 +51,8 @@ extension PartitionReplica {
         }
     }
 
-    /// The record goes first, so that it knows whom it follows; then the stream, from the first
-    /// record whose answer waits.
+    /// Sends the partition's record first, so that the node knows its primary. The stream then starts at the oldest
+    /// write that is still pending.
     private mutating func admit(_ copy: CopyID, _ link: UInt64) {
         guard let record else { return }
         let start = writes.logStart
@@ -74,8 +74,8 @@ extension PartitionReplica {
         if holdsAll { tellMarks(to: copy.node) }
     }
 
-    /// In the order of placement: as many that keep up as there should be copies, and those on the way that do not;
-    /// then whoever is complete.
+    /// The nodes that should follow. Takes nodes in placement order until `view.copies` healthy ones are found,
+    /// including any lagging or suspect ones along the way. Then adds the remaining complete copies.
     private var targets: [NodeID] {
         var targets: [NodeID] = []
         var healthy = 0
@@ -85,7 +85,7 @@ extension PartitionReplica {
                 continue
             }
             guard let peer = view.peer(id), peer.isLinked, !peer.isLeaving, !hasDeclined(id) else { continue }
-            // Another stand-in would have to pull the same tree.
+            // A follower that is pulling a tree counts as healthy: a stand-in would have to pull the same tree.
             let follower = writes.followers.first { $0.copy.node == id }
             let isLagging =
                 follower.map { $0.isLagging && !$0.hasPulled(since: now - min(now, settings.sessionTime)) } ?? false
@@ -100,7 +100,7 @@ extension PartitionReplica {
 
     func hasDeclined(_ id: NodeID) -> Bool { now < (reigning?.declined[id] ?? 0) }
 
-    /// Once all owners are complete, nobody else needs to be.
+    /// Strikes all other copies once every owner is complete.
     private mutating func trim() {
         let owners = self.owners
         guard case .serving = reigning?.phase, let record, owners.contains(own.node),
@@ -109,18 +109,18 @@ extension PartitionReplica {
         strike(Set(record.complete.filter { !owners.contains($0.node) }))
     }
 
-    /// It is sent nothing more until it is admitted again.
+    /// Strikes the copy and stops its stream until it is admitted again.
     mutating func dismissFollower(_ copy: CopyID) {
         strike([copy])
         writes.followers.removeAll { $0.copy == copy }
         if let session = reigning?.sessions.first(where: { $0.peer == copy.node }) { end(session) }
     }
 
-    /// A copy has no room. It may hold what nobody else does, as after a split: that is fetched before it is dismissed
-    /// (Cache rules 18, 22).
+    /// Handles a copy whose node has no room for it. The copy may hold entries that no other node has, for example
+    /// after a split, so the primary pulls those before it dismisses the copy (Cache rules 18, 22).
     mutating func surrendered(_ copy: CopyID) {
         guard view.peer(copy.node)?.copy == copy else { return }
-        // It asks until it is dismissed, and reading it may take longer than that.
+        // The copy repeats its request until it is dismissed. A repeat must not restart a pull that is still running.
         if hasDeclined(copy.node), reigning?.session(with: copy.node) != nil { return }
         if case .yielding(copy, _, _) = reigning?.phase { keep() }
         dismissFollower(copy)

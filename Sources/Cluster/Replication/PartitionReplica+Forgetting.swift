@@ -1,11 +1,11 @@
 package import Cluster
 import DequeModule
 
-/// Entries of others, and marks of what has ended (Cache rules 18, 19).
+/// Drops copies that belong on other nodes, and forgets tombstones (Cache rules 18, 19).
 extension PartitionReplica {
     // MARK: Holders
 
-    /// A node that holds what is not its own says so, until it is dismissed.
+    /// A node with entries that it should not keep reminds the primary periodically, until it is dismissed.
     mutating func tellHolding(_ store: inout some ReplicaStore & ~Copyable) {
         guard reigning == nil, now >= nextHoldingAt, let record, !store.isVacant, !isReleased, !record.isComplete(own),
             isSurrendering || !owners.contains(own.node), view.isAlive(record.primary),
@@ -15,8 +15,9 @@ extension PartitionReplica {
         send(.holding, to: record.primary.node)
     }
 
-    /// The primary, that has had nothing to take from it: it may go if as many are complete as there should be copies,
-    /// and all of them have what had come when that was found. One without room goes once all have it that have room.
+    /// Called on the primary after a pull found nothing to take from `copy`. Dismisses the copy if there are as many
+    /// complete copies as owners, and all of them have acknowledged `sequence`, the stream's position at that finding.
+    /// For a copy without room, it is enough to have as many complete copies as the nodes with room can hold.
     mutating func dismissIfHeld(_ copy: CopyID, root: UInt64, sequence: UInt64) {
         guard let record, isPrimary, writes.follower(copy.node) == nil, !record.isComplete(copy) else { return }
         let complete = writes.followers.filter { record.isComplete($0.copy) }
@@ -39,11 +40,11 @@ extension PartitionReplica {
             return
         }
         dropAll(&store)
-        // They belong to what has gone. Whoever is to follow again is told again.
+        // These write marks belong to the dropped contents. The primary sends them again if this node follows again.
         marksAhead = [:]
     }
 
-    /// Copies that there can be, this one included, while those who have declined have no room.
+    /// The number of copies that are possible without the nodes that have declined, including this one.
     private var copiesWithRoom: Int {
         let others = view.order.count { id in
             view.peer(id).map { $0.isLinked && !$0.isLeaving } ?? false && !hasDeclined(id)
@@ -58,9 +59,10 @@ extension PartitionReplica {
         outbox.append(.dropped)
     }
 
-    // MARK: Marks
+    // MARK: Tombstones
 
-    /// Copies that count no longer may not have heard of the last writes. To be called while they still follow.
+    /// Notes the recent writes that these complete copies may have missed, as they are struck or lost. Call this while
+    /// they are still followers.
     mutating func noteUnheard(by copies: Set<CopyID>) {
         guard let record else { return }
         let followers = writes.followers.filter { copies.contains($0.copy) && record.isComplete($0.copy) }
@@ -71,8 +73,9 @@ extension PartitionReplica {
         }
     }
 
-    /// What expires or is evicted leaves no mark while all copies are to hear of it. With one that may not have, whose
-    /// value of the key is an older one, it does after all: that value would come back (Cache rule 19).
+    /// Adds tombstones for the `unheard` keys that are gone from the store. Expiry and eviction leave none while every
+    /// copy is expected to hear of the removal. But a copy that missed the write may hold an older value of the key,
+    /// and would bring it back (Cache rule 19).
     mutating func markUnheard(_ store: inout some ReplicaStore & ~Copyable) {
         guard let unheard = reigning?.unheard, !unheard.isEmpty else { return }
         reigning?.unheard = [:]
@@ -85,8 +88,9 @@ extension PartitionReplica {
         dropped(marks)
     }
 
-    /// Before digests are compared: what has expired is not to differ. Returns whether it has left marks, as it is to
-    /// at whom they are compared with. All followers do the same now: that may have changed by their next comparison.
+    /// Removes expired entries before digests are compared, so that they cause no difference. Returns whether expiry
+    /// leaves tombstones, because the other side must do the same. All followers are told to expire now too, since that
+    /// choice may have changed by their next comparison.
     mutating func expire(_ store: inout some ReplicaStore & ~Copyable) -> Bool {
         let leavesMarks = isPerhapsHeldElsewhere
         if store.expire(through: wall, leavesMarks: leavesMarks) > 0 {
@@ -97,7 +101,7 @@ extension PartitionReplica {
         return leavesMarks
     }
 
-    /// The primary forgets marks that every node of the roster has known of for long enough.
+    /// The primary forgets tombstones once every roster node has known of them for `markTime`.
     mutating func forgetMarksIfDue(_ store: inout some ReplicaStore & ~Copyable) {
         guard let reigning, case .serving = reigning.phase, store.markCount > 0 else { return }
         guard let forgetting = reigning.forgetting else {
@@ -111,12 +115,13 @@ extension PartitionReplica {
         }
     }
 
-    /// Whether all of them, but this node, have been found equal or empty since then.
+    /// Whether all of `nodes`, apart from this one, have been found equal or empty since `time`.
     private func areConfirmed(_ nodes: [NodeID], _ time: UInt64) -> Bool {
         nodes.allSatisfy { $0 == own.node || reigning?.confirmed[$0] ?? 0 >= time }
     }
 
-    /// A mark has come here from a copy, and is older than those that are to be forgotten: nobody else may know of it.
+    /// Restarts the round if a copy has supplied a tombstone old enough to be forgotten in it, because the other nodes
+    /// may not know of that tombstone yet.
     mutating func restartForgetting(for entry: ReplicaEntry) {
         guard entry.leavesMark, let forgetting = reigning?.forgetting, entry.version.time <= forgetting.time else {
             return
@@ -124,9 +129,10 @@ extension PartitionReplica {
         reigning?.forgetting = nil
     }
 
-    /// Past their share of the budget the marks go without waiting for absent nodes, once those that are there know of
-    /// them, who are asked at once: what the absent hold is void when they return, and what they wrote in isolation is
-    /// lost. To be called until there are few enough.
+    /// Forgets tombstones without waiting for absent nodes, when they exceed their share of the memory budget. The
+    /// present nodes must still know of them, and are compared right away. An absent node drops its copy when it
+    /// returns, and loses any writes that it took in isolation. Call this repeatedly until few enough tombstones
+    /// remain.
     package mutating func voidAbsent(_ store: inout some ReplicaStore & ~Copyable, at moment: Moment)
         -> [ReplicaDirective]
     {
@@ -153,14 +159,14 @@ extension PartitionReplica {
         floor = time
     }
 
-    /// This copy was away while marks went that it may not know of.
+    /// Drops this copy if, while it was away, the primary forgot tombstones that it may never have seen.
     mutating func voidIfForgotten(
         _ comparison: ReplicationMessage.Comparison, _ store: inout some ReplicaStore & ~Copyable
     ) {
         guard comparison.floor > floor else { return }
         if confirmedAt < comparison.floor, !store.isVacant {
             dropAll(&store)
-            // What was written here is nowhere now: it is done again where it is asked for again.
+            // The writes made here are lost, so a retry must run again instead of getting the remembered outcome.
             recent = RecentWrites()
         }
         forgetMarks(through: comparison.floor, &store)

@@ -1,10 +1,10 @@
-/// Between living nodes a reign moves only from the hand of its primary (Cache rule 6).
+/// Handover: between living nodes, only the primary can pass its role on (Cache rule 6).
 ///
-/// 1. The primary stamps nothing more, and waits until all that it has written is answered.
-/// 2. It offers its digest on the link of the stream, behind all that it wrote.
-/// 3. The heir, if it finds itself equal, says that it is ready, and waits.
-/// 4. The primary publishes the next reign in the heir's name. That is the handover: it stands, whether the heir hears
-///    of it or not, and ends like any lost primary. Until then the primary may change its mind, and does in time.
+/// 1. The primary stops taking writes, and waits until all pending ones are answered.
+/// 2. It sends the heir an offer with its digest, on the same link as the stream and behind all of its writes.
+/// 3. If the heir's digest is equal, the heir replies that it is ready, and waits.
+/// 4. The primary publishes the next reign in the heir's name. This is final, whether or not the heir hears of it; if
+///    the heir is lost, the usual takeover follows. Before this step the primary may cancel, and does so on a timeout.
 extension PartitionReplica {
     mutating func yieldIfDue(_ store: inout some ReplicaStore & ~Copyable) {
         switch reigning?.phase {
@@ -19,7 +19,8 @@ extension PartitionReplica {
         }
     }
 
-    /// The first owner, if it is complete and keeps up; a node that leaves yields to the first that does.
+    /// The first owner, if it is complete and keeps up. A primary that is leaving accepts the first such follower in
+    /// placement order that is not leaving too.
     private var heirToBe: CopyID? {
         guard let record, let first = owners.first, first != own.node else { return nil }
         for id in view.order {
@@ -44,7 +45,7 @@ extension PartitionReplica {
             to: heir.node)
     }
 
-    /// The reign stays here.
+    /// Cancels a handover, and backs off before the next attempt.
     mutating func keep() {
         guard case .yielding = reigning?.phase else { return }
         reigning?.phase = .serving
@@ -59,7 +60,7 @@ extension PartitionReplica {
         _ = store.expire(through: offer.time >> 16, leavesMarks: offer.leavesMarks)
         guard store.digestRoot == offer.root, source?.primary == primary, !isMistrusted else {
             send(.differs(session: offer.session), to: primary.node, in: reign)
-            // The start of the stream was lost. In an idle partition no write would bring that to light.
+            // The start of the stream was lost. In an idle partition, no write would reveal the gap.
             if source?.primary != primary { send(.gap, to: primary.node, in: reign) }
             return
         }
@@ -85,7 +86,7 @@ extension PartitionReplica {
         for follower in followers { send(.record(next), to: follower.copy.node) }
     }
 
-    /// The heir is not equal. False: this is no answer to an offer.
+    /// Cancels the handover because the heir's digest differs. Returns false if `session` is not the current offer.
     mutating func refusedOffer(_ session: UInt64, by copy: CopyID) -> Bool {
         guard case .yielding(let heir, let offer, _) = reigning?.phase, heir == copy, offer == session else {
             return false

@@ -1,18 +1,18 @@
-/// What a node has to do before it may be asked, and before it may go.
+/// Whether a node is ready to take requests, and whether it may leave.
 extension PartitionReplica {
-    /// The partition's home is here, and something of it may be missing.
+    /// Whether this node is a home owner of the partition, but may not have all of its contents.
     package var isLacking: Bool { view.homeOwners.contains(own.node) && !isWhole }
 
-    /// Whether something that was written would be lost, or have fewer copies than it can have, if this node were gone
-    /// (Cache rule 18): it reigns, or holds what is not known to be on all who are to have it. Where nobody stays
-    /// nobody waits: of a cluster that is stopped as a whole no node needs another.
+    /// Whether a write would be lost, or have fewer copies than it could, if this node left (Cache rule 18). That is
+    /// the case if it is the primary, or holds entries that are not known to be on enough other nodes. Returns false if
+    /// no other node is staying, so that nodes do not wait for each other when the whole cluster stops.
     package func isNeeded(_ store: borrowing some ReplicaStore & ~Copyable) -> Bool {
         let heirs = owners.filter { $0 != own.node }
         guard !heirs.isEmpty else { return false }
         if reigning != nil { return true }
         guard !store.isVacant, !isReleased else { return false }
         guard !isMistrusted, let record, record.isComplete(own) else { return true }
-        // Not these very ones: an owner without room is stood in for.
+        // Any complete copy counts, not only the heirs: an owner without room has a stand-in.
         let staying = record.complete.count { copy in
             copy != own && isAlive(copy) && !(view.peer(copy.node)?.isLeaving ?? true)
         }

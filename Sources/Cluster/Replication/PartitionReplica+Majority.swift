@@ -6,27 +6,30 @@ package enum StructureAccess: Hashable, Sendable {
     /// The primary has to ask other nodes first, which `wantStructures` makes it do.
     case soon
     case noMajority
-    /// The newest contents may be only on nodes that are away: on two, or on the last that stopped.
+    /// The newest contents may be only on absent nodes: two or more are missing, or the one that stopped last may be.
     case copiesMissing
 }
 
-/// Whether a primary may take its contents for the newest that the cluster will get (Cache rule 37).
+/// Whether a primary may assume that its contents are the newest that the cluster can recover (Cache rule 37).
 package enum ReignCertainty: Hashable, Sendable {
     case sure
-    /// `hasBase`: it follows a whole reign that this node knew of. Otherwise its contents may be from an old snapshot.
+    /// `hasBase` is true if the reign follows a whole reign that this node knew of. Otherwise the contents may come
+    /// from an old snapshot.
     case unsure(hasBase: Bool)
 }
 
-/// A primary's lease on the structures of its partition. Times of leases are milliseconds since 1970 by the clock of
-/// the primary that asked, which also stamps its writes.
+/// A primary's lease on the structures of its partition. Lease times are milliseconds since 1970 on the clock of the
+/// primary that asked, which is also the clock that stamps its writes.
 struct StructureLease: Sendable {
     struct Voter: Sendable {
         let copy: CopyID
-        /// Changes whenever the voter takes another node for the primary.
+        /// Changes whenever the voter recognises a different primary.
         let tenure: UInt64
-        /// A session with a higher number reads all that it got from other primaries.
+        /// Only a session with a higher number is sure to read everything that the voter got from other primaries.
         let readAfter: UInt64
+        /// Such a session has finished, so the voter's grant counts.
         var isRead = false
+        /// The end of the voter's latest grant. Zero if it has made none, or `endLease` has voided it.
         var grantedUntil: UInt64 = 0
     }
 
@@ -35,38 +38,41 @@ struct StructureLease: Sendable {
     var isCaughtUp = false
     /// The end of the last lease that any voter has granted to another primary.
     var othersUntil: UInt64 = 0
-    /// Polls up to this number were sent before a copy was struck.
+    /// Polls up to this number were sent before a copy was struck, so their votes grant nothing.
     var staleThrough: UInt64 = 0
-    /// Monotonic. Nobody is asked about a partition whose structures nobody changes.
+    /// The primary polls only while the lease is wanted, so a partition whose structures are idle costs nothing.
+    /// Monotonic milliseconds.
     var wantedUntil: UInt64 = 0
+    /// The earliest time for the next poll, in monotonic milliseconds.
     var nextPollAt: UInt64 = 0
+    /// When the primary stopped hearing from a majority, in monotonic milliseconds. Nil if it hears from one.
     var minoritySince: UInt64?
 }
 
 /// With three or more nodes, structures change only under a lease from a majority. The newest version of a structure
-/// replaces all others whole, so one push onto a stale list would undo every change that was acknowledged elsewhere,
+/// replaces all others entirely, so one push onto a stale list would undo every change that was acknowledged elsewhere,
 /// even if that push is never acknowledged itself.
 ///
-/// 1. The primary polls the other nodes. Each grants a lease for a second, if it takes the sender for the primary.
-/// 2. A grant counts once the primary has read what the voter holds. A voter that has followed another primary
-///    since then is read again.
+/// 1. The primary polls the other nodes. Each grants a lease for a second, if it recognises the sender as primary.
+/// 2. A grant counts once the primary has read the voter's contents. A voter that has followed another primary since
+///    then is read again.
 /// 3. A new primary reads all nodes that it can reach, and waits for the leases of its predecessor to end. So its
 ///    versions are newer than any that a deposed primary can still make.
 /// 4. Striking a copy ends the lease, so that a majority knows that this copy must not take over.
 ///
 /// Rejected: trusting the failure detector. A primary can lose its voters to a rival before it suspects anyone.
 extension PartitionReplica {
-    /// A majority that is lost for less than this many milliseconds is waited for.
+    /// Requests wait this many milliseconds for a lost majority to return, before access becomes `noMajority`.
     private static let minorityPatience: UInt64 = 1_000
 
     var needsMajority: Bool { view.order.count >= 3 }
 
-    /// It reigns although the newest contents may be only on nodes that are away.
+    /// Whether this node is primary although the newest contents may be only on absent nodes.
     package var isOrphan: Bool { isPrimary && awayCount > 0 }
 
     private var awayCount: Int { record?.missed.count { view.peer($0)?.isPresent != true } ?? 0 }
 
-    /// A request needs `structureAccess` to be open, or to stay open. True if a step has to follow.
+    /// Notes that a request needs access to structures to open, or to stay open. Returns true if a step is due.
     @discardableResult
     package mutating func wantStructures(at moment: Moment) -> Bool {
         guard needsMajority, isPrimary else { return false }
@@ -121,7 +127,7 @@ extension PartitionReplica {
 
     private func isRead(_ id: NodeID) -> Bool { reigning?.lease.voters[id]?.isRead ?? false }
 
-    /// A change is on two nodes, so one node can be left unread.
+    /// Every acknowledged change is on two nodes, so one node can be left unread.
     private func isCaughtUp(heard: [NodeID]) -> Bool {
         let unread = view.peers.filter { !isRead($0.id) }
         return leaseEnd > wall && heard.allSatisfy(isRead)
@@ -130,7 +136,7 @@ extension PartitionReplica {
 
     private var leaseStart: UInt64 { max(reigning?.lease.othersUntil ?? 0, grantedToOthersUntil) }
 
-    /// The time until which a majority has granted it.
+    /// The time until which a majority has granted the lease.
     private var leaseEnd: UInt64 {
         guard let voters = reigning?.lease.voters, !voters.isEmpty else { return 0 }
         let ends = view.order.map { id -> UInt64 in
@@ -155,7 +161,8 @@ extension PartitionReplica {
         }
     }
 
-    /// The voter's side. A clock that is far ahead must not hold up the next primary.
+    /// The voter's side of a poll. The lease is capped, so that a clock that is far ahead cannot delay the next
+    /// primary.
     mutating func grant(_ number: UInt64, until: UInt64, to id: NodeID, in reign: Reign) {
         let until = min(until, wall + settings.leaseTime + HybridClock.aheadMax)
         grantedUntil = max(grantedUntil, until)
@@ -177,17 +184,18 @@ extension PartitionReplica {
         reigning?.lease.voters[id]?.grantedUntil = max(lease.voters[id]?.grantedUntil ?? 0, vote.until)
     }
 
-    /// Another primary may have had a majority, so only voters that have just answered are known to be loyal.
+    /// Another primary may have had a majority, so voters that were read and whose grants have expired must be read
+    /// again.
     private mutating func rereadVoters() {
         guard let lease = reigning?.lease, lease.isCaughtUp else { return }
         reigning?.lease.isCaughtUp = false
         reigning?.lease.voters = lease.voters.filter { !$0.value.isRead || $0.value.grantedUntil > wall }
     }
 
-    /// Whether a session should read this node for the sake of the lease.
+    /// Whether the lease needs a session to read this node.
     func isUnread(_ id: NodeID) -> Bool { reigning?.lease.voters[id]?.isRead == false && isLeaseWanted }
 
-    /// Ends sessions that would not count as a reading, or only after they have filled a copy.
+    /// Ends sessions with unread voters that began too early to count as a read, or that must first fill a whole copy.
     mutating func makeWayForReading() {
         guard let reigning, reigning.phase == .serving else { return }
         for session in reigning.sessions where isUnread(session.peer) {
@@ -212,6 +220,7 @@ extension PartitionReplica {
 package struct StructureGrant: Hashable, Sendable {
     /// Access is open before this time, in milliseconds since 1970.
     var until: UInt64 = 0
+    /// The access from `until` on.
     var otherwise = StructureAccess.soon
     package internal(set) var certainty = ReignCertainty.sure
 

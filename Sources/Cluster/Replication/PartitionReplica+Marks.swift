@@ -1,10 +1,11 @@
 import Cluster
 
-/// Which writes were executed of late, as others tell it (Cache rule 16).
+/// Write marks from other nodes: the outcomes of recent writes, which answer retries (Cache rule 16).
 ///
-/// A mark that comes with its write counts at once. The others come by themselves, to who follows and to who takes
-/// over, and count when what they wrote is here too: before, a request that is sent again would be told of copies that
-/// do not hold it. That is when all is here that their sender holds, or the one key that a mark names.
+/// A mark that arrives with its write counts immediately. Other marks are sent separately, to followers and to new
+/// primaries, and wait in `marksAhead` until their writes have arrived too. Otherwise a retry would be told of copies
+/// that do not hold the write. A write has arrived once this node has all of the sender's contents, or the one key that
+/// the mark names.
 extension PartitionReplica {
     mutating func heard(_ marks: [WriteMark], of copy: CopyID) {
         marksAhead[copy.node, default: []].append(contentsOf: marks)
@@ -13,12 +14,12 @@ extension PartitionReplica {
         countMarksOfPrimary()
     }
 
-    /// All that the node holds is here.
+    /// Accepts all marks from a node. Call this once all of that node's contents are here.
     mutating func countMarks(of id: NodeID) {
         if let marks = marksAhead.removeValue(forKey: id) { count(marks) }
     }
 
-    /// Entries of the node are here now, as new as it has them.
+    /// Accepts a node's marks for the keys of `entries`, which are now at least as new here as on that node.
     mutating func countMarks(of id: NodeID, touching entries: [ReplicaEntry]) {
         guard let marks = marksAhead[id], !marks.isEmpty else { return }
         let keys = Set(entries.map(\.keyHash))
@@ -26,7 +27,8 @@ extension PartitionReplica {
         marksAhead[id] = marks.filter { !keys.contains($0.touched.rawValue) }
     }
 
-    /// Those who follow get the entries by the stream, and have to know of the writes before one of them takes over.
+    /// Remembers new marks and passes them on. Followers get the entries through the stream, but also need the marks in
+    /// case one of them takes over.
     private mutating func count(_ marks: [WriteMark]) {
         let news = marks.filter { recent.touched(by: $0.id) == nil }
         guard !news.isEmpty else { return }
@@ -37,26 +39,27 @@ extension PartitionReplica {
         for follower in followers { send(news, to: follower.copy.node, over: .control) }
     }
 
-    /// What a follower has to know before it is complete: once on each link. Not with its first record, for then a node
-    /// that comes back would get those of all partitions at once.
+    /// Sends a follower the recent marks, once per stream; it needs them before it becomes complete. They do not go
+    /// with the first record, because a returning node would then get the marks of all partitions at once.
     mutating func tellMarks(to id: NodeID) {
         guard let index = writes.follower(id), !writes.followers[index].knowsMarks else { return }
         writes.followers[index].knowsMarks = true
         sendMarks(to: id, over: .control)
     }
 
-    /// A copy that is complete holds all that its primary does.
+    /// A complete copy has all of its primary's contents, so the primary's marks count.
     mutating func countMarksOfPrimary() {
         if let record, reigning == nil, record.isComplete(own) { countMarks(of: record.primary.node) }
     }
 
-    /// Those of nodes that are no longer linked will come again, if they are wanted.
+    /// Drops the waiting marks of nodes that are no longer linked. They are sent again if they are needed.
     mutating func forgetMarksAhead() {
         guard !marksAhead.isEmpty else { return }
         marksAhead = marksAhead.filter { view.peer($0.key)?.isLinked ?? false }
     }
 
-    /// Whether something may be known here that the primary does not know: since it reigns all has come from it.
+    /// Whether this node may have marks that the primary lacks. Only marks from before the last change of primary can
+    /// be such, and they expire after `memoryTime`.
     var mayKnowMore: Bool { now < ruledSince + settings.memoryTime }
 
     mutating func sendMarks(to id: NodeID, over lane: LinkKind) { send(recent.all, to: id, over: lane) }

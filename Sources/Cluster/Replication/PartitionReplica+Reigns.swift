@@ -1,30 +1,30 @@
 import Cluster
 import DequeModule
 
-/// Whose record is in force, and how a reign begins and ends (Cache rules 1 to 5, 17).
+/// Chooses between records, and begins and ends reigns (Cache rules 1 to 5, 17).
 extension PartitionReplica {
-    /// - Parameter sender: who has sent it to this node, to be answered if it is behind.
+    /// - Parameter sender: the node that sent the record, or nil for gossip. If its record loses, it is sent ours.
     mutating func learn(_ other: PartitionRecord, from sender: NodeID?) {
         let isNew = other.reign > highest
         highest = max(highest, other.reign)
         guard let record else { return adopt(other, isNew: isNew) }
         guard other != record else { return }
         if other.beats(record, order: view.order, isAlive: isAlive) { return adopt(other, isNew: isNew) }
-        // One of our own, on its way round.
+        // An older edit of this reign's own record, which gossip has brought back.
         if reigning != nil, other.isSameReign(as: record), other.edit < record.edit { return }
-        // A record that loses here may win where other nodes are seen alive. Above it, ours wins everywhere.
+        // A record that loses here may win where different nodes seem alive. A higher reign makes ours win everywhere.
         if reigning != nil, !isMistrusted, other.reign >= record.reign { raise() }
         if let sender { answerRecord(to: sender) }
     }
 
-    /// Sends what is in force to a node that spoke in the name of something else.
+    /// Sends the current record to a node whose message was based on a different one.
     mutating func answerRecord(to id: NodeID) {
         guard let record, now >= (answeredAt[id] ?? 0) else { return }
         answeredAt[id] = now + Self.answerInterval
         send(.record(record), to: id)
     }
 
-    /// - Parameter isNew: no reign of its number, or a higher one, was heard of before.
+    /// - Parameter isNew: whether the record's reign is higher than any that this node had heard of.
     private mutating func adopt(_ new: PartitionRecord, isNew: Bool) {
         let isReady = source?.isReady ?? false
         if record?.primary != new.primary { (source, backlogs) = (nil, [:]) }
@@ -35,12 +35,13 @@ extension PartitionReplica {
         if new.primary == own { beginInherited(isReady: isReady, isNew: isNew) }
     }
 
-    /// The answers that wait go to the new primary to be asked again (Cache rule 11).
+    /// Refuses the pending writes, so that they are retried at the new primary (Cache rule 11).
     private mutating func stepDown() {
         for write in writes.pending { outbox.append(.refuse(write.token, .reignLost)) }
         (reigning, writes) = (nil, WriteStream())
     }
 
+    /// Continues the reign under a number above all known ones.
     private mutating func raise() {
         guard var record else { return }
         record.reign = highest.next
@@ -59,7 +60,7 @@ extension PartitionReplica {
         put(record)
     }
 
-    /// Followers learn it before whatever is sent after it.
+    /// Stores and publishes the record. Followers get it directly, ahead of any message that depends on it.
     private mutating func put(_ new: PartitionRecord) {
         highest = max(highest, new.reign)
         record = new
@@ -83,7 +84,8 @@ extension PartitionReplica {
         claim(living: living)
     }
 
-    /// Cache rule 4. With no complete copy alive the reign is partial until all that may hold something were asked.
+    /// Takes over (Cache rule 4). If no complete copy is alive, the reign is partial until the primary has read every
+    /// node that may hold entries.
     private mutating func claim(living: [CopyID]) {
         var missed = Set(record?.missed ?? [])
         if living.isEmpty {
@@ -102,12 +104,12 @@ extension PartitionReplica {
         beginFetching()
     }
 
-    /// Another has handed the reign over, or says that it is ours.
+    /// Begins a reign that another node has handed over, or that a received record assigns to this node.
     ///
-    /// Its number may be one under which this node has reigned before: on another side of a split, of which the other
-    /// knew nothing. What was said to this node then would count now. So it reigns under the next number.
+    /// This node may have reigned under the same number before, on another side of a split and unknown to the sender.
+    /// Replies from that reign would then count in this one. So unless the number is new, it uses the next one.
     ///
-    /// - Parameter isReady: this node had found itself equal, and nothing has changed since.
+    /// - Parameter isReady: whether this node matched the offer's digest, and nothing has changed since.
     private mutating func beginInherited(isReady: Bool, isNew: Bool) {
         begin(since: isNew ? highest : highest.next)
         if isReady, isNew {
@@ -118,7 +120,7 @@ extension PartitionReplica {
         }
     }
 
-    /// What was begun under a number that was used before goes on under a new one, as soon as this node may say so.
+    /// Renumbers a reign that was inherited under a used number. This has to wait until the node trusts its state.
     mutating func raiseIfUsed() {
         if let reigning, let record, record.reign < reigning.since { raise() }
     }
@@ -137,7 +139,7 @@ extension PartitionReplica {
         reigning?.phase = .fetching(until: now + settings.fetchTime, waiting: Set(asked).sorted())
     }
 
-    /// Cache rule 5: all have answered, or it is time.
+    /// Starts serving once all present nodes that were asked have been read, or the time is up (Cache rule 5).
     mutating func endFetchingIfDue() {
         guard case .fetching(let until, let waiting) = reigning?.phase else { return }
         let present = waiting.filter { view.peer($0)?.isPresent ?? false }

@@ -1,23 +1,23 @@
 package import Cluster
 
-/// Where a request goes (Cache rules 7, 9, 11, 12).
+/// Routes requests (Cache rules 7, 9, 11, 12).
 extension PartitionReplica {
-    /// A request passes at most so many nodes on its way to the primary.
+    /// The most times that a request is forwarded on its way to the primary.
     package static var hopsMax: Int { 2 }
 
-    /// Whether it may stamp changes of the partition now.
+    /// Whether this node may stamp writes to the partition now.
     package var isServing: Bool { !isMistrusted && isInServingPhase }
 
-    // Pattern matches, because `==` would copy the whole of `reigning`.
+    // These use pattern matching, because `==` would copy all of `reigning`.
     package var isPrimary: Bool { if case .some = reigning { true } else { false } }
     var isInServingPhase: Bool { if case .serving? = reigning?.phase { true } else { false } }
 
-    /// Whether it serves with no other node to tell, so that writes need neither a record nor a mark.
+    /// Whether this node serves without any peers, so that writes need neither a record nor a mark.
     package var isSolo: Bool {
         isServing && view.peers.isEmpty && writes.followers.isEmpty && record?.complete.count == 1
     }
 
-    /// Whether everything that was acknowledged is here: it serves, or is a complete copy.
+    /// Whether this node has every acknowledged write: it is serving, or is a complete copy.
     package var isWhole: Bool {
         isServing || !isMistrusted && reigning == nil && source != nil && record?.isComplete(own) ?? false
     }
@@ -29,11 +29,12 @@ extension PartitionReplica {
         recent.answer(to: id, issuedAt: issuedAt)
     }
 
-    /// Whether it remembers a request.
+    /// Whether this node remembers that the request was executed.
     package func knows(_ id: WriteID) -> Bool { recent.touched(by: id) != nil }
 
-    /// For the answer to a request that was executed before, perhaps in another reign: what it has changed, as that is
-    /// now, to be sent once more. So a copy that has just begun to follow counts too. Nil: that is not known.
+    /// The record to stream for a retry of a request that already ran, perhaps in another reign. It has the current
+    /// state of the key that the request changed, so that a new follower counts as a copy too. Nil if the request is
+    /// unknown, or its changes cannot be traced to a single key.
     package func repetition(of id: WriteID, _ store: borrowing some ReplicaStore & ~Copyable) -> ReplicaRecord? {
         switch recent.touched(by: id) {
         case nil, .several: nil
@@ -42,7 +43,7 @@ extension PartitionReplica {
         }
     }
 
-    /// - Parameter hops: how many nodes have forwarded it already.
+    /// - Parameter hops: how many nodes have already forwarded the request.
     package func route(isRead: Bool, hops: Int = 0) -> ReplicaRoute {
         guard !isMistrusted else { return .wait }
         if isInServingPhase { return isRead || !isFull ? .execute : .full }
@@ -62,7 +63,7 @@ extension PartitionReplica {
         return relays.isEmpty ? .wait : .forward(relays)
     }
 
-    /// The route of all reads and writes of clients, if only a review or a stall can change it.
+    /// The route for all client reads and writes, if only a review or a stall can change it. Nil otherwise.
     package var steadyRoute: ReplicaRoute? {
         guard !isPrimary, let primary = record?.primary.node, view.peer(primary)?.suspectSince == nil else {
             return nil
@@ -70,7 +71,8 @@ extension PartitionReplica {
         return route(isRead: false)
     }
 
-    /// Those that can be asked, the heir first: complete copies, then the rest, each in the order of placement.
+    /// The linked peers that are not suspect, with the likely heir first: complete copies, then the rest, each in
+    /// placement order.
     private func others(than primary: NodeID) -> [NodeID] {
         let linked = view.peers.filter { $0.isLinked && $0.id != primary && $0.suspectSince == nil }
         let complete = linked.filter { peer in peer.copy.map { record?.isComplete($0) ?? false } ?? false }

@@ -1,15 +1,15 @@
 package import Cluster
 
-/// Comparing what two nodes hold, from the primary's side (Cache rules 5, 7, 17, 20, 21).
+/// The primary's side of a session, which compares its contents with another node's (Cache rules 5, 7, 17, 20, 21).
 ///
-///     compare(root)          →  equal | differs                    equalise: begins with roots alone
-///     compare(buckets)       →  equal | versions of some that differ
-///     compare(cursor)        →  equal | versions from there on     pull
-///     exchange(newer, wanted) →  exchanged(what was wanted)        then compare again
+///     compare(root)          →  equal | differs                    equalise: starts with root digests only
+///     compare(buckets)       →  equal | versions in differing buckets
+///     compare(cursor)        →  equal | versions from the cursor   pull
+///     exchange(newer, wanted) →  exchanged(wanted entries)         then compare again
 ///
-/// The questions go behind the stream, so `equal` speaks of the moment when they were asked.
+/// Each `compare` travels behind the stream, so `equal` refers to the primary's contents at the time it was sent.
 extension PartitionReplica {
-    /// Begins the comparisons that are due, and gives up those that are stuck.
+    /// Starts the sessions that are due, and abandons those that have timed out.
     mutating func planSessions(_ store: inout some ReplicaStore & ~Copyable) {
         guard let reigning, !isYielding else { return }
         for session in reigning.sessions where now >= session.heardAt + session.patience {
@@ -29,10 +29,10 @@ extension PartitionReplica {
         }
     }
 
-    /// Who is being compared with, each list sorted.
+    /// The peers that have a session in progress. Both lists are sorted.
     package struct Compared: Hashable, Sendable {
         package let all: [NodeID]
-        /// Who was found to differ, and is being sent what it lacks.
+        /// The peers in `all` that were found to differ, and are being sent the entries that they lack.
         package let filled: [NodeID]
 
         package init(_ all: [NodeID] = [], filled: [NodeID] = []) {
@@ -50,7 +50,7 @@ extension PartitionReplica {
         if case .yielding = reigning?.phase { true } else { false }
     }
 
-    /// How a node is to be compared with now; nil: it need not be.
+    /// The kind of session that is due with this node. Nil if none is.
     private func modeDue(_ id: NodeID, _ markCount: Int) -> SessionMode? {
         guard let reigning, let record else { return nil }
         let follower = writes.followers.first { $0.copy.node == id }
@@ -73,8 +73,8 @@ extension PartitionReplica {
         return markCount > 0 ? .pull : nil
     }
 
-    /// Whether it holds the partition once all nodes that do not leave are back: others stand in for a time. Who has no
-    /// room does not come back to it soon.
+    /// Whether the node will be an owner once all absent nodes are back, as opposed to a temporary stand-in. Leaving
+    /// nodes are skipped, and so are nodes without room, which will not take the partition back soon.
     private func isToStay(_ id: NodeID) -> Bool {
         var before = 0
         for node in view.order where before < view.copies {
@@ -93,7 +93,7 @@ extension PartitionReplica {
         lastNumber += 1
         reigning?.volunteers.remove(peer.id)
         if writes.follower(peer.id) == nil { send(.record(record), to: peer.id) }
-        // A complete copy got all that it knows from here.
+        // A complete copy got all of its write marks from this primary, so only a takeover needs to ask for them.
         let isComplete = record.complete.contains { $0.node == peer.id }
         let session = SyncSession(
             number: lastNumber, peer: peer.id, link: link, mode: mode,
@@ -138,7 +138,7 @@ extension PartitionReplica {
         reigning?.sessions.contains { $0.peer == id && $0.number == number } ?? false
     }
 
-    /// The session that an answer belongs to; it goes on.
+    /// The index of the session that a reply belongs to, or nil if the reply is stale. Restarts the session's timeout.
     private mutating func current(_ number: UInt64, _ copy: CopyID) -> Int? {
         guard let index = reigning?.session(with: copy.node), reigning?.sessions[index].number == number,
             view.peer(copy.node)?.copy == copy
@@ -169,7 +169,7 @@ extension PartitionReplica {
         guard let index = current(number, copy), reigning != nil else { return }
         reigning?.sessions[index].isDetailed = true
         if reigning?.phase == .serving, let follower = writes.follower(copy.node) {
-            // It has all of its stream, and perhaps not what was there before.
+            // The follower has its whole stream, but may lack earlier contents.
             writes.followers[follower].base = writes.followers[follower].start
             strike([copy])
         }
@@ -180,7 +180,7 @@ extension PartitionReplica {
         _ versions: ReplicationMessage.Versions, _ copy: CopyID, _ store: inout some ReplicaStore & ~Copyable
     ) {
         guard let index = current(versions.session, copy), let session = reigning?.sessions[index] else { return }
-        // It names marks that have been forgotten since.
+        // The reply may list tombstones that the primary has forgotten since it asked.
         guard session.floor == floor else { return ask(index, &store) }
         var difference = VersionDifference(voidThrough: store.clearedThrough)
         for part in versions.parts {
@@ -202,7 +202,8 @@ extension PartitionReplica {
         send(.exchange(.init(session: session.number, entries: entries, wanted: wanted)), to: copy.node, over: .bulk)
     }
 
-    /// False, and the end: several rounds in a row have found the same difference. One of the two does not take it.
+    /// Ends the session and returns false if several rounds in a row have found the same difference, which means that
+    /// one side keeps rejecting the entries.
     private mutating func isMoving(_ index: Int, _ firsts: [UInt64?]) -> Bool {
         guard var session = reigning?.sessions[index] else { return false }
         session.idleRounds = session.lastFirsts == firsts ? session.idleRounds + 1 : 0
@@ -213,7 +214,7 @@ extension PartitionReplica {
         return false
     }
 
-    /// A `pull` has nothing to take from this page any more.
+    /// Moves a `pull` to its next page, or finishes it, once the current page has nothing more to take.
     private mutating func turnPage(
         _ index: Int, _ versions: ReplicationMessage.Versions, _ copy: CopyID,
         _ store: inout some ReplicaStore & ~Copyable
@@ -239,7 +240,8 @@ extension PartitionReplica {
         _ number: UInt64, _ entries: [ReplicaEntry], _ copy: CopyID, _ store: inout some ReplicaStore & ~Copyable
     ) {
         guard let index = current(number, copy), let session = reigning?.sessions[index] else { return }
-        // What has been forgotten since is not to come back; a mark that others lack is found again.
+        // If tombstones were forgotten since the request, skip those in the reply so that they do not come back. The
+        // next round finds again any that are still needed.
         let entries = session.floor == floor ? entries : entries.filter { !$0.leavesMark }
         for entry in entries where store.apply(entry) {
             append(ReplicaRecord(entries: [entry]))
@@ -253,8 +255,9 @@ extension PartitionReplica {
 
     // MARK: Ends
 
-    /// Cache rule 7: equality behind a stream that has not broken since makes complete, once what was answered in the
-    /// meantime is acknowledged. Answers wait for it from the moment of its equality, so that this comes.
+    /// Makes a follower complete (Cache rule 7). It must have been found equal, with an unbroken stream since, and have
+    /// acknowledged every write answered in the meantime. New writes wait for it from the moment it is found equal, so
+    /// it is sure to catch up.
     mutating func grantIfHeld(_ index: Int) {
         let follower = writes.followers[index]
         guard follower.base == nil, !follower.isLagging, follower.acknowledged >= writes.released else { return }
@@ -271,13 +274,13 @@ extension PartitionReplica {
         if writes.follower(session.peer) == nil { reigning?.vacant[session.peer] = session.link }
     }
 
-    /// The node held nothing, when it was last asked, that is not here.
+    /// Notes that the peer was equal or empty as of the session's last `compare`.
     private mutating func confirm(_ session: SyncSession) {
         let before = reigning?.confirmed[session.peer] ?? 0
         reigning?.confirmed[session.peer] = max(before, session.time)
     }
 
-    /// All that the node holds is here.
+    /// Finishes a session after which the primary has everything that the peer holds.
     private mutating func converged(_ session: SyncSession) {
         countMarks(of: session.peer)
         noteRead(in: session)

@@ -1,25 +1,29 @@
 import Cluster
 import Structures
 
-/// The messages of one node that wait for trees which this node lacks.
+/// Messages from one sender that are held back until this node has pulled the trees that they need.
 struct Backlog: Sendable {
     let sender: CopyID
     let link: UInt64
     var messages: [ReplicationMessage] = []
+    /// The approximate size of `messages`: `byteCount <= ReplicationLimits.backlogBytesMax` between steps.
     var byteCount = 0
-    /// By key hash. They enter the store together with the messages.
+    /// The finished pulls, by key hash. Their trees enter the store together with the messages.
     var pulled: [UInt64: Pulled] = [:]
     /// The key hashes still to be pulled. The last one is under way.
     var wanted: [UInt64] = []
+    /// Identifies the current pull, so that parts of an earlier one are ignored.
     var pullNumber: UInt64 = 0
     /// The newest version that the sender had named when this pull began.
     var namedVersion = Version.zero
+    /// The parts of the current pull that have arrived so far.
     var draft: (any ReplicaTree)?
+    /// When the current pull began or last received a part, in monotonic milliseconds.
     var heardAt: UInt64
 
     struct Pulled: Sendable {
         let version: Version
-        /// Nil: the sender no longer has a tree under this key.
+        /// Nil if the sender no longer has a tree under this key.
         let tree: (any ReplicaTree)?
     }
 
@@ -29,11 +33,12 @@ struct Backlog: Sendable {
     }
 }
 
-/// A tree that is held still while one node pulls it.
+/// A fixed version of a tree, kept while one node pulls it.
 struct LentTree: Sendable {
     let pullNumber: UInt64
     let version: Version
     let tree: any ReplicaTree
+    /// When the node last asked for a part, in monotonic milliseconds. The tree is dropped `partTime` later.
     var askedAt: UInt64
 }
 
@@ -59,7 +64,7 @@ extension PartitionReplica {
             if case .edit(let base, _) = entry.content, let tree = bases[base] {
                 _ = store.install(tree, as: entry)
             } else if !store.apply(entry), entry.needsTree, store.version(of: entry.keyHash) ?? .zero < entry.version {
-                // The tree had ended before it was pulled, so any older value here is obsolete.
+                // The tree was removed before it could be pulled, so any older value here is obsolete.
                 let drop = ReplicaEntry.Content.drop(.deleted, leavesMark: false)
                 _ = store.apply(ReplicaEntry(keyHash: entry.keyHash, version: entry.version, content: drop))
             }
@@ -71,7 +76,7 @@ extension PartitionReplica {
         _ records: some Sequence<[ReplicaEntry]>, pulled: [UInt64: Backlog.Pulled] = [:],
         _ store: borrowing some ReplicaStore & ~Copyable
     ) -> [UInt64] {
-        // The versions that keys would have by then, and whether a tree would be there.
+        // Each key's version after the records so far, and whether it would hold a tree.
         var known = pulled.mapValues { (version: $0.version, isTree: $0.tree != nil) }
         var lacking: Set<UInt64> = []
         for entries in records {
@@ -95,7 +100,8 @@ extension PartitionReplica {
 
     // MARK: Holding back
 
-    /// Adds the message to its sender's backlog, if there is one or the message needs one.
+    /// Adds the message to its sender's backlog, if there is one or the message needs one. Returns false if the caller
+    /// should handle the message now.
     mutating func holdBack(
         _ message: ReplicationMessage, from sender: CopyID, _ store: inout some ReplicaStore & ~Copyable
     ) -> Bool {
@@ -178,7 +184,7 @@ extension PartitionReplica {
         }
     }
 
-    /// A follower has then missed a part of its stream.
+    /// Discards the backlog. If it came from the primary, this follower now has a gap in its stream and reports it.
     private mutating func giveUpBacklog(of id: NodeID) {
         backlogs[id] = nil
         isReviewDue = true
@@ -203,7 +209,8 @@ extension PartitionReplica {
 
     // MARK: Lending
 
-    /// Answers over the control link, behind the stream: the node then has every record up to the tree's version.
+    /// Sends one part of a tree. It goes over the control link, behind the stream, so the receiver already has every
+    /// record up to the tree's version.
     mutating func lend(
         _ keyHash: UInt64, from start: Int, pullNumber: UInt64, to id: NodeID,
         _ store: inout some ReplicaStore & ~Copyable
@@ -233,7 +240,7 @@ extension PartitionReplica {
 }
 
 extension ReplicationMessage.Body {
-    /// Its entries, in groups that are applied as one.
+    /// The message's entries, in groups that are applied atomically.
     fileprivate var records: [[ReplicaEntry]] {
         if case .replicate(let batch) = self { return batch.records.map(\.entries) }
         if case .exchange(let exchange) = self { return [exchange.entries] }

@@ -1,14 +1,15 @@
 package import Cluster
 import DequeModule
 
-/// The way of a write: executed by the layer above, numbered, sent to all who follow, answered (Cache rules 8, 13, 14).
+/// The write path: the layer above executes a write, and the replica numbers it, streams it to all followers and
+/// releases its answer (Cache rules 8, 13, 14).
 extension PartitionReplica {
-    /// What the primary has executed. Only while `route` says `execute`.
+    /// Replicates a write that the primary has executed. Call this only while `route` returns `execute`.
     ///
     /// - Parameters:
-    ///   - record: what changed, or the `repetition` of what was executed before; nil: that is not known, and only
+    ///   - record: the write's changes, or their `repetition` for a retry. Nil if the changes are unknown; then only
     ///     copies that hold everything count.
-    ///   - entries: what else changed, and is too much for one record: it goes before it.
+    ///   - entries: further changes that do not fit in `record`. They are streamed before it.
     package mutating func wrote(
         _ record: ReplicaRecord?, behind entries: [ReplicaEntry] = [], token: WriteToken, demand: AckDemand = .usual,
         at moment: Moment
@@ -28,24 +29,24 @@ extension PartitionReplica {
                 isRepeated: record == nil, demand: demand, patientUntil: now + settings.acknowledgeTime))
     }
 
-    /// The same without an answer, and on a node that may serve no longer.
+    /// Like `wrote`, but no answer waits, and the node may have stopped serving.
     package mutating func executed(_ record: ReplicaRecord?, behind entries: [ReplicaEntry]) {
         dropped(entries)
         if let record { append(record) }
     }
 
-    /// What ended by itself: expired, evicted, invalidated. Nobody waits for it; it leaves with the next `flush`, in as
-    /// many records as it takes.
+    /// Replicates removals by expiry, eviction or invalidation. No answer waits for them. They go out with the next
+    /// `flush`, in as many records as needed.
     package mutating func dropped(_ entries: [ReplicaEntry]) {
         guard !entries.isEmpty, isPrimary else { return }
         for piece in ReplicaRecord.pieces(of: entries) { append(ReplicaRecord(entries: piece)) }
     }
 
-    /// How many copies a write can ask for at most: to be looked at before it is executed (Cache rule 14).
+    /// The most copies that a write can ask for. Check this before executing the write (Cache rule 14).
     package var copiesMax: Int { view.peers.count { $0.isPresent } }
 
-    /// Whether some other node may hold what ends here, or an older value of its key, and bring that back. Not
-    /// complete copies, which hear of the end in the stream, nor those that were found to hold nothing.
+    /// Whether another node may hold an entry that is removed here, or an older value of its key, and could bring it
+    /// back. Complete copies cannot, because the stream tells them of the removal. Neither can nodes found empty.
     var isPerhapsHeldElsewhere: Bool {
         guard let reigning, let record else { return true }
         func isAccountedFor(_ id: NodeID) -> Bool {
@@ -55,7 +56,7 @@ extension PartitionReplica {
             }
             return reigning.equal.contains(id) && record.isComplete(writes.followers[index].copy)
         }
-        // Those that the roster no longer has still hold what they held.
+        // Nodes that were removed from the roster still have their entries.
         return !view.order.allSatisfy(isAccountedFor) || view.peers.contains { $0.isLeaving && !isAccountedFor($0.id) }
     }
 
@@ -76,7 +77,7 @@ extension PartitionReplica {
         }
     }
 
-    /// Tells all followers, after what was streamed to them.
+    /// Sends `upkeep` to all followers, behind the records already streamed to them.
     mutating func stream(_ upkeep: ReplicationMessage.Upkeep) {
         for index in writes.followers.indices { stream([], first: writes.sequence + 1, upkeep, to: index) }
     }
@@ -93,8 +94,8 @@ extension PartitionReplica {
         send(.replicate(batch), to: follower.copy.node)
     }
 
-    /// A follower gets what the primary writes. With a part of its stream missing it is incomplete, whatever the record
-    /// says.
+    /// Applies a batch of the primary's stream. A follower that has missed part of the stream is incomplete, even if
+    /// the record still lists it.
     mutating func follow(
         _ batch: ReplicationMessage.Batch, from primary: CopyID, in reign: Reign,
         _ store: inout some ReplicaStore & ~Copyable
@@ -144,7 +145,7 @@ extension PartitionReplica {
 
     // MARK: Answers
 
-    /// Answers all writes that can be answered; strikes the copies that hold them up too long.
+    /// Answers every write that is ready, and strikes the copies that have delayed a write for too long.
     mutating func settlePending() {
         guard !isMistrusted, let first = writes.pending.first else { return }
         if first.patientUntil <= now { strikeLate() }
@@ -154,14 +155,14 @@ extension PartitionReplica {
             patience: settings.acknowledgeTime, into: &outbox)
     }
 
-    /// Cache rule 8: before a write is answered without a copy, the record no longer counts that one.
+    /// Removes late copies from the record before a write is answered without them (Cache rule 8).
     private mutating func strikeLate() {
         guard let late = writes.pending.last(where: { $0.patientUntil <= now })?.sequence else { return }
         var struck: Set<CopyID> = []
         for (index, follower) in writes.followers.enumerated() where follower.acknowledged < late {
-            // A stand-in that came while a write was overdue has not had its time yet.
+            // A stand-in that was admitted while a write was overdue gets its own full time to acknowledge.
             if follower.base != nil, now < follower.since + settings.acknowledgeTime, writes.hasSecond { continue }
-            // Another is to stand in.
+            // The review admits a stand-in for this follower.
             if !follower.isLagging { isReviewDue = true }
             writes.followers[index].catchesUpAt = writes.sequence
             struck.insert(follower.copy)

@@ -1,31 +1,34 @@
 package import Cluster
 
-/// One partition on one node: its primary, one of its copies, or a node that holds something of it by accident.
+/// One partition on one node. The node is its primary, a follower, or a holder of entries that belong elsewhere.
 ///
-/// **Primary** (`reigning`) is whoever the record in force names, in this start of its process. It begins by fetching
-/// what others hold (rule 5), then serves; it yields by an offer that its heir must find equal (rule 6), or ends when a
-/// better record comes (rules 2, 17). All who should hold the partition *follow*: every write goes to them in one
-/// numbered stream on an ordered link, from the moment they are linked. A follower becomes *complete* when it has once
-/// found its digest equal to the primary's: the question travels behind the stream, so equality then and an unbroken
-/// stream since are equality now (rule 7). A write is answered when every complete copy holds it or is struck from the
-/// record, and enough hold it in all (rules 8, 14).
+/// The **primary** (`reigning`) is the node and boot id that the current record names. It first fetches the entries
+/// that it lacks (rule 5), then serves. Its reign ends with a handover to an heir whose contents are equal (rule 6), or
+/// when a better record arrives (rules 2, 17). Each node that should hold the partition is a **follower**: once linked,
+/// it gets every write in one numbered stream on an ordered link. A follower becomes *complete* when its digest matches
+/// the primary's. The comparison travels behind the stream, so the two stay equal while the stream is unbroken
+/// (rule 7). A write is answered once every complete copy has it or is struck from the record, and enough copies have
+/// it in total (rules 8, 14).
 ///
-/// **Sessions** are the one way in which contents are compared, always asked by the primary: `equalise` for takeover,
-/// completeness, migration and anti-entropy, `pull` for nodes that are to keep nothing (rules 5, 17, 18, 20, 21).
+/// **Sessions** compare and repair contents, and only the primary starts them. `equalise` works in both directions, for
+/// takeover, completeness, migration and anti-entropy; `pull` only reads the other node (rules 5, 17, 18, 20, 21).
 ///
-/// Everybody else waits: for a primary to vanish (rule 4), or to be rid of what it holds (rule 18). After a stall, and
-/// after its start, a node mistrusts what it knows: it takes no reign, answers nothing, releases nothing (rule 11).
+/// Other nodes wait to take over from a lost primary (rule 4), or for permission to drop their entries (rule 18). After
+/// its start or a stall, a node distrusts its state: it does not take over, answer or release anything (rule 11).
 ///
-/// No directive leaves a step before all of it is done; the stream is cut into batches there. Rejected: copies that ask
-/// by themselves (two sides that decide), acknowledgements per write (cumulative ones cost less and say the same).
+/// A step returns its directives only when it has finished, and cuts the stream into batches at that point. Rejected:
+/// copies that start sessions (two sides would decide), and acknowledging each write (cumulative acknowledgements say
+/// the same for less). In identifiers, a *mark* is either a tombstone or a `WriteMark`, the outcome of a write.
 package struct PartitionReplica: Sendable {
     package let partition: PartitionID
     let own: CopyID
     let settings: ReplicationSettings
+    /// Monotonic milliseconds; never decreases. Deadlines use this clock unless they say otherwise.
     var now: UInt64
+    /// Milliseconds since 1970. `wall << 16` is the same moment on the hybrid clock.
     var wall: UInt64
     var view: ReplicaView
-    /// The best that is known here. Nil: none yet.
+    /// The best record that this node knows (Cache rule 2). Nil if it knows none yet.
     package internal(set) var record: PartitionRecord? {
         didSet {
             guard let primary = record?.primary, primary != oldValue?.primary else { return }
@@ -36,81 +39,91 @@ package struct PartitionReplica: Sendable {
     }
     /// Kept so that `route` allocates nothing.
     private(set) var routeToPrimary = ReplicaRoute.wait
-    /// When the primary became another one, as far as this node knows: monotonic.
+    /// When this node last saw the primary change, in monotonic milliseconds. Every change increases it.
     private(set) var ruledSince: UInt64
-    /// The highest reign that was ever heard of; the next one is above it.
+    /// The highest reign that this node has heard of: `record.reign <= highest`. A new reign is numbered above it.
     var highest = Reign.none
-    /// What this node does as primary; nil: it is not.
+    /// The primary's state. Nil if this node is not the primary.
     var reigning: Reigning?
     var writes = WriteStream()
-    /// Nothing is stamped, released or taken over. Ends by `trusted`.
+    /// True from the start or a stall until `trusted` is called. Meanwhile this node stamps no writes, releases nothing
+    /// and does not take over (Cache rule 11).
     var isMistrusted = true
+    /// The outcomes of recent writes, for answering retries (Cache rule 16).
     package internal(set) var recent = RecentWrites()
-    /// Marks of writes that are perhaps not here yet, by who told them.
+    /// Write marks whose writes may not have arrived yet, by sender; see `+Marks`.
     var marksAhead: [NodeID: [WriteMark]] = [:]
-    /// What has come of the primary's stream.
+    /// This follower's position in the primary's stream. Nil if no stream has started, or it has broken.
     var source: Source?
-    /// By sender; see `+Trees`.
+    /// Messages that wait for trees, by sender; see `+Trees`.
     var backlogs: [NodeID: Backlog] = [:]
+    /// True while a backlog is being applied, so that its messages are not held back again.
     var isReplaying = false
-    /// By the node that pulls them.
+    /// Trees that other nodes are pulling from this one, by pulling node.
     var lent: [NodeID: LentTree] = [:]
     /// See `+Majority`.
     package internal(set) var structureGrant = StructureGrant()
-    /// Until then every node is waited for, unless a whole reign is known (Cache rule 38). Monotonic.
+    /// Until this time the lease needs every missed node, unless an earlier whole reign is known (Cache rule 38). Zero
+    /// if the node did not start from the snapshot of a clean stop.
     let reunionEnd: UInt64
-    /// The end of the last lease that this node has granted to any primary, and to those before the present one.
+    /// The end of the last lease that this node granted to any primary, in milliseconds since 1970.
     var grantedUntil: UInt64 = 0
+    /// The same for primaries before the current one: `grantedToOthersUntil <= grantedUntil`.
     var grantedToOthersUntil: UInt64 = 0
-    /// The last time at which this copy held nothing that the primary did not know of: a time of the hybrid clock.
+    /// The last time at which the primary knew of everything in this copy, on the hybrid clock.
     var confirmedAt: UInt64
-    /// Marks up to this time are forgotten.
+    /// Tombstones up to this time of the hybrid clock have been forgotten.
     var floor: UInt64 = 0
-    /// What is held was read from a disk after a crash: see `judgeOvertaken`.
+    /// The contents were loaded from a snapshot after a crash, and may be out of date; see `judgeOvertaken`.
     var isOvertaken = false
-    /// Of the last stream, session or offer of this node, in all its reigns: an answer names what it is about by it.
+    /// The last number given to a stream, session, offer, pull or poll. Replies quote it, so it is never reset.
     var lastNumber: UInt64 = 0
-    /// The session in which this copy was last asked.
+    /// The session of the last comparison that this copy received.
     var askedSession: UInt64 = 0
-    /// When the primary is next told that this node holds what is not its own.
+    /// The earliest time for the next `holding` message, which tells the primary that this node has entries to give up.
     var nextHoldingAt: UInt64 = 0
-    /// This copy has no room here: it may be dismissed though it is an owner.
+    /// This node has no room for the copy, so the primary may dismiss it even if it is an owner.
     var isSurrendering = false
     /// This copy was dismissed while its node stops. No peer needs it; it stays for the last snapshot (Cache rule 34).
     var isReleased = false
-    /// Nodes that as many other partitions of this loop are being compared with as may be (Cache rule 21): but for a
-    /// takeover, which is not to wait, no comparison with them begins. Set by the shell before a step.
+    /// Peers that have no capacity for another comparison from this loop (Cache rule 21). No session with them starts,
+    /// except for a takeover or a lease, which must not wait. The shell sets this before a step.
     package var busy: Set<NodeID> = []
-    /// Those of them that a comparison was due with, as of the last step. The shell has it tick when they have room.
+    /// The busy peers with which a session was due in the last step. The shell calls `tick` when one has capacity.
     package internal(set) var postponed: Set<NodeID> = []
-    /// To whom a record was sent in answer, and when: two that see different nodes alive would go on for ever.
+    /// The earliest time at which `answerRecord` may reply to each peer again. Without this limit, two nodes that
+    /// disagree on which nodes are alive would trade records forever.
     var answeredAt: [NodeID: UInt64] = [:]
-    /// Something has changed on which it depends who reigns, who follows and who is compared with. Writes and their
-    /// acknowledgements, which are most of what comes, change nothing of that.
+    /// Set by any change that may affect the primary, the followers or the sessions. Most inputs are writes and
+    /// acknowledgements, which normally affect none of these and so skip `review`.
     var isReviewDue = true
     /// Rises with each review and stall. Other steps change neither the reign nor the comparisons.
     package private(set) var revision: UInt64 = 0
-    /// When time has changed it: the next deadline but for those of writes.
+    /// When a deadline next calls for a review. The deadlines of pending writes are not included.
     private var reviewAt: UInt64 = 0
-    /// Whether what expires or is evicted has to leave a mark (Cache rule 19), as of the last step.
+    /// Whether expiry and eviction must leave tombstones (Cache rule 19), as of the last step.
     package private(set) var dropsLeaveMarks = true
-    /// What `route` said last of a read and of a write.
+    /// The routes for a read and a write at the last `routeChanged`.
     private var lastRoutes: [ReplicaRoute] = []
+    /// `structureGrant` at the last call of `noteRoute`.
     private var lastGrant = StructureGrant()
+    /// Whether the write route in `lastRoutes` is `full`.
     private var wasFull = false
     var outbox: [ReplicaDirective] = []
 
     struct Source: Hashable {
         let primary: CopyID
         let link: UInt64
+        /// The sequence number of the last record applied.
         var last: UInt64
-        /// An offer was found equal, and nothing has come since.
+        /// This copy matched the digest of a handover offer, and has received no entries since.
         var isReady = false
     }
 
+    /// The minimum milliseconds between two replies of `answerRecord` to one peer.
     static let answerInterval: UInt64 = 100
 
-    /// - Parameter standing: of what the store holds already; nil: it is empty.
+    /// - Parameter standing: the state that was saved with the store's contents, or nil if the store is empty.
     package init(
         partition: PartitionID, own: CopyID, view: ReplicaView, settings: ReplicationSettings = .init(),
         standing: ReplicaStanding? = nil, at moment: Moment
@@ -128,7 +141,7 @@ package struct PartitionReplica: Sendable {
         isOvertaken = standing?.isOvertaken ?? false
     }
 
-    /// Takes an empty array for the directives of the next step, which then allocates none.
+    /// Takes an empty array to reuse for the next step's directives, which saves an allocation.
     package mutating func borrow(outbox spare: inout [ReplicaDirective]) { if outbox.isEmpty { swap(&outbox, &spare) } }
 
     // MARK: Inputs
@@ -146,7 +159,7 @@ package struct PartitionReplica: Sendable {
         return finish(&store)
     }
 
-    /// A record of the partition that is told among members.
+    /// A record of the partition has arrived by gossip.
     package mutating func learnt(
         _ record: PartitionRecord, _ store: inout some ReplicaStore & ~Copyable, at moment: Moment
     ) -> [ReplicaDirective] {
@@ -171,13 +184,13 @@ package struct PartitionReplica: Sendable {
         return flush(&store, at: moment)
     }
 
-    /// Sends what was written since, and answers what can be: at the end of a turn of the loop.
+    /// Sends new writes to the followers and answers those that are ready. Called at the end of a turn of the loop.
     package mutating func flush(_ store: inout some ReplicaStore & ~Copyable, at moment: Moment) -> [ReplicaDirective] {
         advance(to: moment)
         return finish(&store)
     }
 
-    /// The node's loop stood still: what it knows may be old (Cache rule 11). Before any other input is handled.
+    /// The node's loop has stalled, so its state may be out of date (Cache rule 11). Call this before any other input.
     package mutating func stalled(at moment: Moment) -> [ReplicaDirective] {
         advance(to: moment)
         isMistrusted = true
@@ -186,7 +199,7 @@ package struct PartitionReplica: Sendable {
         return take()
     }
 
-    /// Every linked peer has said what it knows, or the time for that is over.
+    /// Ends the distrust: every linked peer has reported its state, or the wait for that has timed out.
     package mutating func trusted(_ store: inout some ReplicaStore & ~Copyable, at moment: Moment) -> [ReplicaDirective]
     {
         advance(to: moment)
@@ -198,8 +211,8 @@ package struct PartitionReplica: Sendable {
         return finish(&store)
     }
 
-    /// The node's memory is used up far beyond its budget: this copy is to go (Cache rule 22), once its primary has
-    /// dismissed it.
+    /// Asks the primary to dismiss this copy, because the node is far over its memory budget (Cache rule 22). The copy
+    /// stays until it is dismissed.
     package mutating func surrender(_ store: inout some ReplicaStore & ~Copyable, at moment: Moment)
         -> [ReplicaDirective]
     {
@@ -212,15 +225,15 @@ package struct PartitionReplica: Sendable {
         return finish(&store)
     }
 
-    /// When `tick` has something to do that no other input brings about, monotonic milliseconds.
+    /// When to call `tick` if no other input arrives first, in monotonic milliseconds.
     package var nextDeadline: UInt64 {
         if isMistrusted { return now + settings.compareInterval }
-        // What the last step has changed, a copy that it struck for one, may call for more.
+        // A change in the last step, such as striking a copy, may need another review right away.
         return min(isReviewDue ? now + 1 : max(reviewAt, now + 1), writes.answerAt(now))
     }
 
-    /// When `review` has something to do that no input brings about. Deadlines that have passed were met by the last
-    /// one, or wait for another.
+    /// When `review` must run if no input triggers it first. Past deadlines are skipped: the last review either handled
+    /// them or found them blocked by something else.
     private var nextReview: UInt64 {
         var next = now + settings.compareInterval
         func note(_ time: UInt64?) { if let time, time > now { next = min(next, time) } }
@@ -256,10 +269,10 @@ package struct PartitionReplica: Sendable {
         if !postponed.isEmpty { postponed = [] }
     }
 
-    /// All that may follow from an input, in the order in which one thing allows the next.
+    /// Ends a step by doing all the work that the input made possible. Each stage may enable the next.
     private mutating func finish(_ store: inout some ReplicaStore & ~Copyable) -> [ReplicaDirective] {
         recent.forget(before: now - min(now, settings.memoryTime))
-        // A handover waits for answers, and marks have to be forgotten.
+        // Any step may settle the writes that a handover waits for, or leave new tombstones to forget.
         if isPrimary, !isInServingPhase || store.markCount > 0 && reigning?.forgetting == nil { isReviewDue = true }
         if now >= reviewAt { isReviewDue = true }
         if !isReviewDue { settlePending() }
@@ -293,8 +306,8 @@ package struct PartitionReplica: Sendable {
         noteRoute()
     }
 
-    /// - Parameter reign: of the question that is answered, so that an answer to a former reign counts in no later one;
-    ///   nil: the record's.
+    /// - Parameter reign: for a reply, the reign of the request, so that the reply cannot count in a later reign.
+    ///   Defaults to the current record's reign.
     mutating func send(
         _ body: ReplicationMessage.Body, to id: NodeID, over kind: LinkKind = .control, in reign: Reign? = nil
     ) {
@@ -304,7 +317,8 @@ package struct PartitionReplica: Sendable {
 
     func isAlive(_ copy: CopyID) -> Bool { copy == own || view.isAlive(copy) }
 
-    /// Those that should hold the partition while who is there is there: the first of the order that live and stay.
+    /// The nodes that should hold the partition now: the first `view.copies` in placement order that are present and
+    /// not leaving.
     var owners: [NodeID] {
         var owners: [NodeID] = []
         for id in view.order where owners.count < view.copies {

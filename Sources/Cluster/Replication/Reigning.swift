@@ -1,38 +1,42 @@
 import Cluster
 
-/// What a primary keeps for the time of its reign.
+/// The state that a primary keeps during its reign. Times are monotonic milliseconds unless noted.
 struct Reigning: Sendable {
     enum Phase: Hashable, Sendable {
-        /// Until all of `waiting` have told what they hold (Cache rule 5).
+        /// The new primary reads the nodes in `waiting` before it serves, until `until` at the latest (Cache rule 5).
         case fetching(until: UInt64, waiting: [NodeID])
         case serving
-        /// Nothing is stamped any more: `heir` is to take over (Cache rule 6). `offer`: it has been asked.
+        /// The primary takes no more writes, so that `heir` can take over (Cache rule 6). `offer` is the number of the
+        /// offer, or nil if it has not been sent yet.
         case yielding(heir: CopyID, offer: UInt64?, until: UInt64)
     }
 
     var phase = Phase.fetching(until: 0, waiting: [])
-    /// The first number of this reign; raising it does not begin another. This start of the node has not used it
-    /// before, nor a higher one: an answer with a lower number is none to what was asked in this reign.
+    /// The first number of this reign; `raise` renumbers a reign without beginning a new one. This process has never
+    /// reigned under this number or a higher one before, so a reply with a lower number belongs to an earlier reign.
     let since: Reign
-    /// Sorted by node; one for each.
+    /// Sorted by peer, with at most one session per peer.
     var sessions: [SyncSession] = []
-    /// Who was found to hold exactly what is held here, in this reign and on this link.
+    /// Peers whose contents were found equal to the primary's, in this reign and on their current link.
     var equal: Set<NodeID> = []
-    /// When a node was last found to hold nothing that is not held here: a time of the hybrid clock.
+    /// When each peer was last found equal or empty, on the hybrid clock.
     var confirmed: [NodeID: UInt64] = [:]
-    /// Who holds what is not its own, and wants to be rid of it.
+    /// Peers that hold entries which they should not keep, and wait to be read and dismissed.
     var volunteers: Set<NodeID> = []
-    /// Who was found to hold nothing on this link, and has not followed since.
+    /// Peers that were found empty and have not followed since. The value is the link on which that was found; the
+    /// finding is void on any other link.
     var vacant: [NodeID: UInt64] = [:]
-    /// When somebody may be compared with again.
+    /// The backoff after an unfinished session: the earliest time for the next one with each peer.
     var retryAt: [NodeID: UInt64] = [:]
+    /// When the next periodic comparison with each peer is due. A peer without an entry is due now.
     var comparedAt: [NodeID: UInt64] = [:]
-    /// How long an answer may take of somebody whose last one did not come in time.
+    /// The session timeout for each peer whose last session timed out. It doubles each time, up to `sessionTimeMax`.
     var patience: [NodeID: UInt64] = [:]
-    /// Who has no room for this partition, until then.
+    /// Peers that have no room for this partition, and until when they are passed over as followers.
     var declined: [NodeID: UInt64] = [:]
-    /// By key hash the last writes that copies which no longer count may not have heard of.
+    /// The versions of recent writes that struck or lost copies may have missed, by key hash; see `markUnheard`.
     var unheard: [UInt64: Version] = [:]
+    /// The backoff after a cancelled handover: the earliest time for the next attempt.
     var nextYieldAt: UInt64 = 0
     var forgetting: Forgetting?
     var lease = StructureLease()
@@ -44,11 +48,11 @@ struct Reigning: Sendable {
     func session(with id: NodeID) -> Int? { sessions.firstIndex { $0.peer == id } }
 }
 
-/// Marks on their way out (Cache rule 19).
+/// One round of forgetting tombstones (Cache rule 19).
 struct Forgetting: Hashable, Sendable {
-    /// All marks with a version up to here, a time of the hybrid clock, were here when this began.
+    /// The round covers tombstones up to this time of the hybrid clock. The primary had all of them when it began.
     let time: UInt64
-    /// Since when every node of the roster knows of them, monotonic milliseconds; nil: not all do.
+    /// Since when every roster node has known of these tombstones, in monotonic milliseconds. Nil if some may not yet.
     var knownSince: UInt64?
 }
 
@@ -58,27 +62,33 @@ struct SyncSession: Hashable, Sendable {
     let peer: NodeID
     let link: UInt64
     let mode: SessionMode
-    /// When and behind which record the last question went out, and what was held here then.
+    /// When the last `compare` was sent, on the hybrid clock.
     var time: UInt64 = 0
+    /// The stream's sequence number at that time.
     var sequence: UInt64 = 0
+    /// The primary's root digest at that time.
     var root: UInt64 = 0
+    /// Whether the primary's store was empty at that time.
     var wasVacant = false
-    /// Up to where marks were forgotten when it went out.
+    /// The primary's `floor` at that time. If it has risen since, the reply may name forgotten tombstones.
     var floor: UInt64 = 0
-    /// A question about buckets, not about the root alone.
+    /// The root digests differed, so further rounds compare buckets.
     var isDetailed = false
-    /// Write marks are asked for, with the first question.
+    /// Whether to ask the peer for its write marks. Only the first `compare` does.
     var wantsMarks: Bool
-    /// Where a `pull` goes on.
+    /// The key hash at which the current page of a `pull` starts.
     var cursor: UInt64 = 0
+    /// The start of the following page. Nil if the current page is the last, or none has arrived yet.
     var next: UInt64?
+    /// The number of entries that the primary has taken from the peer in this session.
     var pulled = 0
-    /// Rounds in a row that found the same difference, and the first key hashes in it.
+    /// The number of consecutive rounds that found the same difference as the round before.
     var idleRounds = 0
+    /// Identifies the last round's difference: the first key hash that was newer here, and the first newer at the peer.
     var lastFirsts: [UInt64?] = []
-    /// When something was last heard.
+    /// When the session last heard from the peer, in monotonic milliseconds.
     var heardAt: UInt64
-    /// After that without an answer it is given up.
+    /// The session is abandoned after this many milliseconds without a reply.
     let patience: UInt64
 
     static let idleRoundsMax = 3

@@ -1,6 +1,6 @@
 package import Cluster
 
-/// The number that the layer above gives a write whose answer waits for copies.
+/// Identifies a write whose answer waits for copies. The layer above chooses the number.
 package struct WriteToken: Hashable, Sendable {
     package let rawValue: UInt64
 
@@ -11,46 +11,49 @@ package struct WriteToken: Hashable, Sendable {
 
 /// How many copies beyond the primary a write asks for (Cache rule 14).
 package enum AckDemand: Hashable, Sendable {
-    /// One, if anybody else lives; fewer rather than a failure.
+    /// One, if another node is alive. The write succeeds with fewer copies rather than fail.
     case usual
-    /// So many, until `deadline` (monotonic milliseconds).
+    /// At least this many. The write is refused if it does not have them by `deadline` (monotonic milliseconds).
     case copies(Int, deadline: UInt64)
-    /// A change of a structure: one, until `deadline`, if the roster has three or more nodes (Cache rule 31).
+    /// One, by `deadline`, for a change of a structure (Cache rule 31). Treated as `usual` if the roster has fewer than
+    /// three nodes, or the partition is to have only one copy.
     case second(deadline: UInt64)
 }
 
 package enum WriteRefusal: CaseIterable, Sendable {
-    /// The write may stand.
+    /// Too few copies confirmed the write. It may still have taken effect.
     case notEnoughCopies
-    /// Somebody else reigns: ask there, with the same id. The write may stand.
+    /// Another node is primary: retry there with the same id. The write may still have taken effect.
     case reignLost
 }
 
-/// What may be done with a request for the partition, here and now.
+/// How this node should handle a request for the partition right now.
 package enum ReplicaRoute: Hashable, Sendable {
     case execute
-    /// Reads alone, by a complete copy while the primary is suspect (Cache rule 12).
+    /// For reads only: this complete copy answers, because the primary is suspect (Cache rule 12).
     case read
     case wait
-    /// To the first of them that takes it. The first is the primary if there is a link to it (Cache rule 9).
+    /// Send it to the first of these nodes that accepts it: the primary if there is a link to it, otherwise relays
+    /// (Cache rule 9) or complete copies.
     case forward([NodeID])
-    /// As many writes wait for copies as may.
+    /// The number of writes that wait for copies has reached `ReplicationLimits.pendingMax`.
     case full
 }
 
-/// What a replica wants done, in this order.
+/// Work that a replica asks of its shell, to be done in the order given.
 package enum ReplicaDirective: Hashable, Sendable {
-    /// What is short goes over the control link, and in its order; `bulk` holds up nobody.
+    /// Short messages go over the control link, in order. Long ones go over the bulk link, where they do not delay the
+    /// short ones.
     case send(ReplicationMessage, to: NodeID, over: LinkKind)
-    /// All members are to know.
+    /// Gossip the record to all members.
     indirect case publish(PartitionRecord)
-    /// What `route` says has changed: requests that wait may go on.
+    /// The result of `route` has changed, so waiting requests may be able to proceed.
     case routeChanged
-    /// Answer it: so many nodes hold the write, this one included.
+    /// Answer the write. `copies` nodes hold it, including this one.
     case release(WriteToken, copies: Int)
     case refuse(WriteToken, WriteRefusal)
-    /// Stamps from elsewhere, for the node's hybrid clock (Cache rule 15).
+    /// Merge another node's timestamp into this node's hybrid clock (Cache rule 15).
     case merge(time: UInt64)
-    /// All entries of the partition have gone from here.
+    /// This node has dropped all of its entries of the partition.
     case dropped
 }

@@ -1,8 +1,8 @@
-/// How it stands with what a node holds, in numbers of partitions.
+/// Counts the partitions that a node has yet to receive, and those that still depend on it.
 package struct ReplicaHoldings: Equatable, Sendable {
-    /// Their home is here, and something of them may be missing.
+    /// Partitions that have their home on this node, but whose contents here may be incomplete.
     package var lacking = 0
-    /// They would lose something, or a copy that they can have, if this node were gone.
+    /// Partitions that would lose data, or have fewer copies than they could, if this node left.
     package var needing = 0
 
     package init(lacking: Int = 0, needing: Int = 0) {

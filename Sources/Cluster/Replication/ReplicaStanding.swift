@@ -1,11 +1,11 @@
-/// How far a replica had come: what is kept of a partition beside its contents, to go on with them after a restart.
+/// The replica state that a snapshot saves with a partition's contents, so that they can be used after a restart.
 package struct ReplicaStanding: Hashable, Sendable {
-    /// The last time at which it held nothing that the primary did not know of: a time of the hybrid clock.
+    /// The last time at which the primary knew of everything in this copy, on the hybrid clock.
     package let confirmedAt: UInt64
-    /// Marks up to this time were forgotten.
+    /// Tombstones up to this time of the hybrid clock had been forgotten.
     package let floor: UInt64
-    /// The contents are not the last that the process held: it went on, and ended without notice. Others may have
-    /// counted on what it held later, and have forgotten since what ended what is here.
+    /// The process kept running after it saved these contents, and then crashed. Other nodes may have relied on its
+    /// later state, and forgotten the tombstones for entries that are still in the snapshot.
     package let isOvertaken: Bool
 
     package init(confirmedAt: UInt64, floor: UInt64, isOvertaken: Bool = false) {
@@ -20,8 +20,8 @@ extension PartitionReplica {
         ReplicaStanding(confirmedAt: confirmedAt, floor: floor, isOvertaken: isOvertaken)
     }
 
-    /// Overtaken contents are for when nobody has better ones: all nodes have ended, or those who held the partition.
-    /// Where somebody has reigned all the time and misses nothing from this node, they go.
+    /// Overtaken contents are a last resort, for when all nodes, or all that held the partition, have gone down. They
+    /// are dropped if another node is primary and its record lists this node as neither missed nor complete.
     mutating func judgeOvertaken(_ store: inout some ReplicaStore & ~Copyable) {
         guard isOvertaken, let record else { return }
         if record.primary == own {

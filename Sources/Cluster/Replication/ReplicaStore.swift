@@ -1,69 +1,71 @@
 package import Cluster
 
-/// What a node holds of one partition: entries, and marks of those that ended.
+/// A node's contents for one partition: entries, and tombstones (*marks*) for entries that were removed.
 ///
-/// **Of each key hash there is one thing at most**, the newest: an entry, or a mark. So any two stores that were told
-/// the same, in whatever order, hold the same. Of two keys that share a hash the later written one ends the other;
-/// among ten million keys there is such a pair once in 400,000 clusters.
+/// **Each key hash has at most one item**, the newest entry or tombstone. So two stores that receive the same changes,
+/// in any order, end up equal. If two keys share a hash, the one written later replaces the other. With ten million
+/// keys, one cluster in 400,000 has such a pair.
 ///
-/// A digest is the XOR of one word per entry **and per mark** over (key hash, version, which of the two it is), in 256
-/// buckets by the upper eight bits of the key hash (Cache rule 20).
+/// A digest is the XOR of one word per entry **and per tombstone**, computed from the key hash, the version, and which
+/// of the two it is. There are 256 buckets, chosen by the top eight bits of the key hash (Cache rule 20).
 ///
-/// That all was cleared is a mark under the key hash zero, which no key has. Everything held has a later version. So it
-/// comes first wherever contents are compared, and ends what else would differ.
+/// Clearing the partition leaves one tombstone under key hash zero, which no key has. Every other item has a later
+/// version. This tombstone sorts first in every comparison, and so removes old entries that would otherwise differ.
 package protocol ReplicaStore: ~Copyable {
-    /// All buckets in one.
+    /// The digest of all buckets together.
     var digestRoot: UInt64 { get }
     func digest(of bucket: Int) -> UInt64
 
-    /// What is held with a key hash in `range`, sorted by key hash: the first `countMax`. It may cost a walk over the
-    /// partition.
+    /// The first `countMax` items with a key hash in `range`, sorted by key hash. This may scan the whole partition.
     func versions(in range: ClosedRange<UInt64>, countMax: Int) -> [HeldVersion]
 
-    /// What is held of these key hashes, in their order, until `bytesMax` is passed.
+    /// The entries and tombstones for these key hashes, in the given order. Stops once `bytesMax` is exceeded.
     func entries(of keyHashes: [UInt64], bytesMax: Int) -> [ReplicaEntry]
 
-    /// Whether it was newer than what was here. Of two values of one version the one with the higher hash is; a mark
-    /// is newer than the entry of its version, which it ends. A drop without a mark takes an entry that is not newer,
-    /// and leaves nothing. An edit applies only if its base is here under its own key, and a stub never.
+    /// Applies the entry if it is newer than the stored item, and returns whether it did. Between two values of the
+    /// same version, the one with the higher hash wins. A tombstone beats the entry of its own version. A drop without
+    /// a tombstone removes an entry that is not newer, and leaves nothing. An edit applies only if its base is stored
+    /// under the same key. A stub never applies.
     mutating func apply(_ entry: ReplicaEntry) -> Bool
 
-    /// The version of the entry or mark with this key hash.
+    /// The version of the entry or tombstone with this key hash.
     func version(of keyHash: UInt64) -> Version?
 
-    /// The tree with this key hash, which later changes of the store leave as it is. Nil for anything else.
+    /// The tree with this key hash, unaffected by later changes to the store. Nil if there is no tree under it.
     func tree(of keyHash: UInt64) -> (any ReplicaTree)?
 
     /// A tree to add parts to.
     func emptyTree() -> any ReplicaTree
 
-    /// Stores the tree as the value of a stub, or after an edit as the value of that. False unless that is newer.
+    /// Stores the tree as the value of `entry`, which is a stub or an edit. An edit is first applied to the tree.
+    /// Returns false if nothing was stored, for example because the entry is not newer.
     mutating func install(_ tree: any ReplicaTree, as entry: ReplicaEntry) -> Bool
 
-    /// Ends what has expired by then, milliseconds since 1970; with marks where an owner is missing (Cache rule 19).
-    /// Returns how many entries.
+    /// Removes the entries that have expired by `wall`, in milliseconds since 1970, and returns their number.
+    /// `leavesMarks` asks for tombstones, because another node may hold older values (Cache rule 19).
     mutating func expire(through wall: UInt64, leavesMarks: Bool) -> Int
 
-    /// Marks whose version has no later time are forgotten (Cache rule 19).
+    /// Forgets the tombstones whose version's time is at most `time` (Cache rule 19).
     mutating func forgetMarks(through time: UInt64)
 
     mutating func dropAll()
 
-    /// The version of the last `clear` that is remembered; zero: there is none.
+    /// The version of the last `clear`. Zero if there was none, or its tombstone has been forgotten.
     var clearedThrough: Version { get }
 
     var entryCount: Int { get }
     var markCount: Int { get }
-    /// How full the node's memory is, percent of its budget.
+    /// The node's memory use, in percent of its budget.
     var pressure: UInt8 { get }
 }
 
 /// A long structure outside of a store.
 package protocol ReplicaTree: Sendable {
-    /// Its elements from `start` on, never empty, and the start of the next part if there is one.
+    /// Encodes the elements from `start` on. `bytes` is never empty. `next` is the start of the next part, or nil if
+    /// this part is the last.
     func part(from start: Int, bytesMax: Int) -> (bytes: [UInt8], next: Int?)
 
-    /// False if it is not the next part.
+    /// Appends the next part. Returns false if the part does not fit this tree.
     mutating func add(part: Span<UInt8>) -> Bool
 }
 

@@ -1,27 +1,27 @@
 package import Cluster
 
-/// What a node knows of the others, as far as it concerns one partition.
+/// A node's view of the cluster, for one partition.
 package struct ReplicaView: Hashable, Sendable {
-    /// All nodes of the roster, by placement.
+    /// All roster nodes, in placement order.
     package var order: [NodeID]
-    /// Copies in all, the primary included.
+    /// The number of copies that the partition should have, including the primary.
     package var copies: Int
-    /// Everybody but this node, sorted by id.
+    /// All nodes except this one, sorted by id.
     package var peers: [Peer]
-    /// This node is being drained: it holds what it must and owns nothing.
+    /// This node is being drained: it owns nothing, and keeps entries only while they are needed.
     package var isLeaving: Bool
     /// This node leaves because its process stops, so it keeps its copy for the last snapshot (Cache rule 34).
     package var isStopping: Bool
 
     package struct Peer: Hashable, Sendable {
         package let id: NodeID
-        /// Nil: it was never heard.
+        /// Nil if this node has never heard from the peer.
         package var boot: BootID?
         /// Alive or suspect.
         package var isPresent: Bool
-        /// Since when it is suspect, monotonic milliseconds.
+        /// When the peer became suspect, in monotonic milliseconds. Nil if it is not suspect.
         package var suspectSince: UInt64?
-        /// The number of the link to it, another after each break; nil: there is none.
+        /// Identifies the current link to the peer, and changes with each reconnect. Nil if there is no link.
         package var link: UInt64?
         package var isLeaving: Bool
 
@@ -53,16 +53,17 @@ package struct ReplicaView: Hashable, Sendable {
 
     package func peer(_ id: NodeID) -> Peer? { peers.first { $0.id == id } }
 
-    /// Cache rule 3: another start of the node is another copy.
+    /// A node that has restarted counts as a different copy (Cache rule 3).
     func isAlive(_ copy: CopyID) -> Bool {
         guard let peer = peer(copy.node) else { return false }
         return peer.isPresent && peer.boot == copy.boot
     }
 
-    /// Whether the roster has the node, or it is still on its way out of it.
+    /// Whether the node is in the roster, or was removed from it and is still leaving.
     func isKnown(_ id: NodeID) -> Bool { order.contains(id) || peer(id) != nil }
 
     func place(of id: NodeID) -> Int { order.firstIndex(of: id) ?? order.count }
 
+    /// The nodes that own the partition when all nodes are present and none is leaving.
     var homeOwners: ArraySlice<NodeID> { order.prefix(copies) }
 }

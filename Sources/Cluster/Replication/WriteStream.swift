@@ -1,32 +1,33 @@
 import Cluster
 import DequeModule
 
-/// A primary's numbered stream of writes: the records, how far each follower has come, and the answers that wait for
-/// acknowledgements (Cache rules 8, 14). It is empty on any other node, and starts again with each reign.
+/// A primary's numbered stream of writes: the records, each follower's progress, and the writes that wait for
+/// acknowledgements (Cache rules 8, 14). It is empty on other nodes, and starts over with each reign.
 struct WriteStream: Sendable {
     /// Sorted by node.
     var followers: [Follower] = []
-    /// The number of the last record.
+    /// The sequence number of the last record. The first record has number 1.
     private(set) var sequence: UInt64 = 0
-    /// The last records, up to `sequence`: those not sent yet, and those that a new follower needs because an answer
-    /// still waits for copies of them.
+    /// The records after `logStart`, up to `sequence`. A record stays until it is sent and no pending write needs it,
+    /// because a new follower may have to supply the copy that such a write waits for.
     private(set) var log: Deque<ReplicaRecord> = []
-    /// The highest number that was answered.
+    /// The highest sequence number of an acknowledged write: `released <= sequence`.
     private(set) var released: UInt64 = 0
-    /// Writes whose answers wait, in their order.
+    /// Writes that have not been answered yet, in sequence order.
     private(set) var pending: Deque<PendingWrite> = []
-    /// The last expiry that followers were told of while `log` had records, which it may concern.
+    /// The last expiry that was streamed while `log` had records. It may apply to those records, so a new follower gets
+    /// it after them.
     var expiryInLog: ReplicationMessage.Upkeep?
-    /// Pending writes that ask for a number of copies.
+    /// The number of pending writes with a `copies` demand.
     private var demandCount = 0
-    /// Pending changes of structures.
+    /// The number of pending writes with a `second` demand: `demandCount + secondCount <= pending.count`.
     private var secondCount = 0
-    /// Overdue ones are looked at every so many milliseconds.
+    /// The milliseconds between checks of overdue changes of structures.
     private static let overdueInterval: UInt64 = 50
 
     var hasSecond: Bool { secondCount > 0 }
 
-    /// The number before the first of the log.
+    /// The sequence number just before the first record in `log`.
     var logStart: UInt64 { sequence - UInt64(log.count) }
 
     func follower(_ id: NodeID) -> Int? { followers.firstIndex { $0.copy.node == id } }
@@ -45,7 +46,7 @@ struct WriteStream: Sendable {
         pending.append(write)
     }
 
-    /// The next records that a follower lacks, as many as fit one message. Nil if it was sent everything.
+    /// The next records to send to a follower, as many as fit in one message. Nil if it has been sent everything.
     func unsent(to index: Int) -> (records: [ReplicaRecord], first: UInt64)? {
         let sent = max(followers[index].sent, logStart)
         guard sent < sequence else { return nil }
@@ -64,8 +65,8 @@ struct WriteStream: Sendable {
     /// Releases or refuses every write that need not wait any longer.
     ///
     /// - Parameters:
-    ///   - others: other nodes that are alive.
-    ///   - wantsCopy: whether a write that demands nothing waits for one copy.
+    ///   - others: the number of other nodes that are alive.
+    ///   - wantsCopy: whether a write with the `usual` demand waits for one follower.
     ///   - hasLease: whether changes of structures may be answered (Cache rule 30).
     ///   - patience: the time from a write to its `patientUntil`.
     mutating func settle(
@@ -105,8 +106,9 @@ struct WriteStream: Sendable {
         if !waiting.isEmpty { pending.prepend(contentsOf: waiting) }
     }
 
-    /// Cache rule 31: a follower that is still pulling after the write will get it, but a pop must not wait for a long
-    /// pull. A repeated write has waited for its second node before.
+    /// Whether a change of a structure may be answered without a second node (Cache rule 31). A follower that is still
+    /// pulling a tree will get the write eventually, and a pop must not wait for a long pull. A repeated write has
+    /// already waited for its second node once.
     private func mayGoAlone(_ write: PendingWrite, now: UInt64, patience: UInt64) -> Bool {
         guard now >= write.patientUntil else { return false }
         return write.isRepeated
@@ -116,7 +118,7 @@ struct WriteStream: Sendable {
             }
     }
 
-    /// When a pending write has to be looked at even if no acknowledgement comes.
+    /// When to check the pending writes again if no acknowledgement arrives first.
     func answerAt(_ now: UInt64) -> UInt64 {
         guard !pending.isEmpty else { return .max }
         var patience = pending.first { $0.patientUntil > now }?.patientUntil ?? .max
@@ -127,7 +129,7 @@ struct WriteStream: Sendable {
         }
     }
 
-    /// Drops the records that no answer waits for. All followers must have been sent them.
+    /// Drops the records that no pending write needs. They must already have been sent to all followers.
     mutating func trimLog() {
         let needed = pending.first.map { max($0.first, 1) - 1 } ?? sequence
         guard needed > logStart else { return }
@@ -136,38 +138,43 @@ struct WriteStream: Sendable {
     }
 }
 
-/// A node that gets every write of the reign from some number on.
+/// The primary's state for a node that receives every write after some sequence number. Times are monotonic
+/// milliseconds.
 struct Follower: Hashable, Sendable {
     let copy: CopyID
     let link: UInt64
+    /// Changes each time the node is admitted, so that acknowledgements of an earlier stream are ignored.
     let stream: UInt64
-    /// When it began to follow.
+    /// When the follower was admitted.
     let since: UInt64
-    /// The number before the first that it was sent.
+    /// The sequence number just before the first record of its stream.
     let start: UInt64
-    /// What came up to this number it need not hold; nil: it holds all.
+    /// The follower may lack writes up to this sequence number: `base == start`. Nil if it has all earlier contents.
     var base: UInt64?
+    /// The sequence number of the last record sent to the follower.
     var sent: UInt64
+    /// The last sequence number that it has confirmed: `start <= acknowledged <= sent <= WriteStream.sequence`.
     var acknowledged: UInt64
+    /// The first batch, which carries `isStart`, has been sent.
     var hasStarted = false
-    /// It was told what has been executed of late. The stream has the rest.
+    /// The follower has been sent the recent write marks. Later ones reach it with the stream.
     var knowsMarks = false
-    /// It did not acknowledge in time, and is not waited for until it has acknowledged this. Not the last that it was
-    /// sent: under load there is always one more on the way.
+    /// After the follower was late, writes do not wait for it while `acknowledged < catchesUpAt`. The target is a fixed
+    /// number rather than `sent`, because under load another record is always in flight.
     var catchesUpAt: UInt64 = 0
-    /// How full its node's memory is, percent.
+    /// The memory use of the follower's node, in percent of its budget.
     var pressure: UInt8 = 0
 
-    /// When it last asked for a part of a tree.
+    /// When the follower last asked for a part of a tree.
     var pulledAt: UInt64 = 0
-    /// When it first did since its last acknowledgement.
+    /// When it first asked for a part after its last acknowledgement. Nil if it has not asked since.
     var pullingSince: UInt64?
 
     func hasPulled(since time: UInt64) -> Bool { pulledAt > time }
 
     var isPressed: Bool { pressure > 100 }
 
-    /// Another node stands in.
+    /// Whether the follower was late and has not caught up yet. Another node stands in for it meanwhile.
     var isLagging: Bool { acknowledged < catchesUpAt }
 
     func holds(_ sequence: UInt64) -> Bool {
@@ -181,12 +188,13 @@ struct Follower: Hashable, Sendable {
 
 struct PendingWrite: Hashable, Sendable {
     let token: WriteToken
-    /// Its records are those from `first` to `sequence`.
+    /// The write's records are numbered from `first` through `sequence`: `first <= sequence`.
     let first: UInt64
     let sequence: UInt64
-    /// It was executed before, perhaps in another reign: only who holds all is known to hold it.
+    /// The write is a retry whose changes could not be streamed again. It ran earlier, perhaps in another reign, so
+    /// only a follower with all contents is known to have it.
     let isRepeated: Bool
     let demand: AckDemand
-    /// Until then complete copies are waited for.
+    /// The write waits for complete copies until this time. After that, late copies are struck (Cache rule 8).
     let patientUntil: UInt64
 }
