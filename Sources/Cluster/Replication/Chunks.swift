@@ -1,6 +1,6 @@
 extension Sequence {
-    /// In their order, as few pieces as fit: each of at most `countMax` elements and `bytesMax` bytes, unless a single
-    /// element is longer. No piece is empty.
+    /// Splits the sequence, in order, into as few chunks as possible. Each has at most `countMax` elements and
+    /// `bytesMax` bytes, unless a single element is longer. No chunk is empty.
     func chunks(countMax: Int, bytesMax: Int, byteCount: (Element) -> Int) -> [[Element]] {
         var chunks: [[Element]] = []
         var chunk: [Element] = []

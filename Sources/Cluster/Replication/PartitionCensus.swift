@@ -1,13 +1,13 @@
 package import Cluster
 
-/// How many partitions each node has, and how many are not yet where they belong.
+/// Counts the partitions on each node, and those that are not yet where they belong.
 package struct PartitionCensus: Equatable, Sendable {
     package struct Share: Equatable, Sendable {
-        /// Whose writes it stamps.
+        /// Partitions of which the node is primary.
         package var primaries = 0
-        /// Of which it holds all besides.
+        /// Other partitions of which it holds a complete copy.
         package var copies = 0
-        /// Which it is to hold, and does not yet.
+        /// Partitions that it owns but does not hold completely yet.
         package var unfilled = 0
 
         package init(primaries: Int = 0, copies: Int = 0, unfilled: Int = 0) {
@@ -17,14 +17,16 @@ package struct PartitionCensus: Equatable, Sendable {
         }
     }
 
-    /// Of those that have any.
+    /// Nodes whose counts are all zero are left out.
     package private(set) var shares: [NodeID: Share] = [:]
+    /// The number of partitions for which `PartitionState.isMoving` is true.
     package private(set) var moving = 0
 
     package init() {}
 
-    /// Makes the census of `before` that of `states`. Only what differs is counted: while some partitions move a node
-    /// does this ten times a second, and its clients wait as long. `before` nil: this is of nothing yet.
+    /// Updates a census of `before` to one of `states`. If the view is the same, only partitions whose record has
+    /// changed are recounted: a node does this ten times a second while partitions move, and its clients wait
+    /// meanwhile. Pass nil as `before` for the first count.
     package mutating func update(from before: PartitionStates?, to states: PartitionStates) {
         let known = before.flatMap { $0.hasView(of: states) ? $0 : nil }
         if known == nil { self = PartitionCensus() }
@@ -39,7 +41,7 @@ package struct PartitionCensus: Equatable, Sendable {
         shares = shares.filter { $0.value != Share() }
     }
 
-    /// Adds a state, or takes one away that was added: 1 or -1.
+    /// Adds a state to the counts if `change` is 1, or removes one that was added if it is -1.
     mutating func count(_ state: PartitionState, _ change: Int) {
         if let primary = state.primary { shares[primary, default: Share()].primaries += change }
         for id in state.complete where id != state.primary { shares[id, default: Share()].copies += change }

@@ -1,15 +1,15 @@
 package import Cluster
 
-/// Who has a partition now.
+/// The nodes that hold a partition now, and those that should.
 package struct PartitionState: Hashable, Sendable {
-    /// Nil: nobody that lives reigns.
+    /// Nil if the partition has no living primary.
     package let primary: NodeID?
-    /// None: nobody ever reigned.
+    /// `.none` if the partition has never had a primary.
     package let reign: Reign
-    /// Who holds all of it, in the order of placement, then those that the roster no longer has; nobody that is not
-    /// there.
+    /// The living nodes with a complete copy: first in placement order, then those that the roster no longer lists.
     package let complete: [NodeID]
-    /// Who is to have it, the first of them as primary: the first of the order that are there and stay.
+    /// The nodes that should hold it: the first in placement order that are present and not leaving. The first of them
+    /// should be primary.
     package let owners: [NodeID]
 
     package init(primary: NodeID?, reign: Reign, complete: [NodeID], owners: [NodeID]) {
@@ -19,13 +19,14 @@ package struct PartitionState: Hashable, Sendable {
         self.owners = owners
     }
 
-    /// It is not yet, or no longer, where it belongs. While all nodes leave there is no such place, and nothing moves.
+    /// Whether the primary or the complete copies differ from the owners. False while all nodes are leaving, because
+    /// the partition then has nowhere to go.
     package var isMoving: Bool {
         guard let first = owners.first else { return false }
         return primary != first || complete.count != owners.count || !complete.allSatisfy(owners.contains)
     }
 
-    /// Who holds it or is to hold it, the primary first.
+    /// The nodes that hold it or should hold it, the primary first.
     package var copies: [NodeID] {
         var copies = primary.map { [$0] } ?? []
         for id in owners + complete where !copies.contains(id) { copies.append(id) }
@@ -33,15 +34,15 @@ package struct PartitionState: Hashable, Sendable {
     }
 }
 
-/// Who has each partition, as the records in force tell it: a value, to be read on any loop.
+/// The state of every partition according to the records in force. It is a value, so any loop can read it.
 package struct PartitionStates: Sendable {
     private let view: ReplicationView
     private let records: RecordTable
-    /// By the places of `view.order`: this is asked for a thousand partitions at a time.
+    /// Indexed like `view.order.nodes`. Precomputed, because callers ask for a thousand partitions at a time.
     private let standings: [Standing]
 
     private struct Standing {
-        /// In this start of the node; nil: it is not there.
+        /// The node with its current boot id. Nil if it is not present.
         let copy: CopyID?
         let stays: Bool
     }

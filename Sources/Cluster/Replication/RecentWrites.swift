@@ -1,48 +1,56 @@
 package import Cluster
 import DequeModule
 
-/// What became of the writes of the last seconds, so that one that is sent again is answered and not repeated
-/// (Cache rule 16). Primaries and copies know the same: a mark comes with its record.
+/// The outcomes of a partition's writes in the last few seconds, so that a retry gets the first answer and does not run
+/// again (Cache rule 16). Followers know the same outcomes as the primary, because a write mark travels with its
+/// record.
 ///
-/// Not one mark per entry but all of the partition in one table: an entry that is overwritten, evicted or deleted would
-/// take its marks along. There are as many as writes in `ReplicationSettings.memoryTime`, 600,000 at 100,000 a second,
-/// so they lie side by side: 48 bytes, the outcome, and a slot of four bytes by which they are found.
+/// The marks have a table of their own. If they were kept with the entries, overwriting, evicting or deleting an entry
+/// would lose them. A node keeps up to one per write in `ReplicationSettings.memoryTime`, which is 600,000 at 100,000
+/// writes a second. So they are packed: each takes a 48-byte head, its outcome, and a four-byte slot in a hash index.
 package struct RecentWrites: Sendable {
     package enum Answer: Equatable, Sendable {
         case unknown
         case done(outcome: [UInt8])
-        /// It may have been executed: the table was full since then.
+        /// The write may have run, but the table has overflowed since and dropped marks early.
         case forgotten
     }
 
     private struct Head: Sendable {
         let id: WriteID
+        /// Milliseconds since 1970, by the clock of the primary that ran the write.
         let executedAt: UInt64
-        /// Monotonic.
+        /// When the mark was inserted here, in monotonic milliseconds.
         let arrivedAt: UInt64
-        /// Where its outcome ends, counted from the first that ever was; it begins where the last one ended.
+        /// The end offset of its outcome among all outcome bytes ever stored. It starts at the previous head's `end`.
         let end: UInt64
         let touched: TouchedKey
     }
 
+    /// Beyond this many marks, those older than `ReplicationLimits.markTimeMin` are dropped early.
     private let countUsual: Int
+    /// The hard limit: `heads.count <= countMax`.
     private let countMax: Int
-    /// In the order of arrival, for forgetting.
+    /// In order of arrival, so that the oldest is forgotten first.
     private var heads: Deque<Head> = []
+    /// The short outcomes, back to back in the order of `heads`.
     private var outcomes: Deque<UInt8> = []
+    /// The capacity reserved for `outcomes`: `outcomes.count <= outcomeRoom`.
     private var outcomeRoom = 0
-    /// Outcomes over `WriteMark.outcomeBytesMax`, the oldest first. Their heads have an empty one, which stays when
-    /// the long one has to go.
+    /// The writes whose outcome exceeds `WriteMark.outcomeBytesMax`, oldest first. Their heads have an empty outcome,
+    /// which remains if the long one is dropped early.
     private var longIDs: Deque<WriteID> = []
     private var longOutcomes: [WriteID: [UInt8]] = [:]
+    /// The total size of `longOutcomes`: `longBytes <= ReplicationLimits.longOutcomesBytesMax`.
     private var longBytes = 0
-    /// Heads that have gone, and bytes of their outcomes.
+    /// The number of heads removed so far, modulo 2^31.
     private var goneCount: UInt32 = 0
+    /// The total size of the outcomes removed from the front of `outcomes`.
     private var goneBytes: UInt64 = 0
-    /// The number of a head, from 1 on, at the first free slot behind its hash. Zero: free. A power of two, at most
-    /// three quarters full.
+    /// A hash index with linear probing. A slot holds the number of a head, starting at 1, or zero if it is free. The
+    /// size is a power of two, and `heads.count * 4 <= slots.count * 3`.
     private var slots: [UInt32] = []
-    /// Marks of writes executed up to then may have gone before their time.
+    /// The latest `executedAt` of any mark that was dropped early, or zero if none was.
     private var forgottenThrough: UInt64 = 0
 
     package init(countUsual: Int = ReplicationLimits.marksUsual, countMax: Int = ReplicationLimits.marksMax) {
@@ -52,23 +60,23 @@ package struct RecentWrites: Sendable {
 
     package var count: Int { heads.count }
 
-    /// About a request that may have been sent before.
+    /// Looks up a request that may have run before.
     ///
-    /// - Parameter issuedAt: when it was first taken, milliseconds since 1970 by a clock that is at most
-    ///   `HybridClock.aheadMax` ahead of that of the node that executed it, if one did.
+    /// - Parameter issuedAt: when a node first took the request from its client, in milliseconds since 1970. That
+    ///   node's clock is at most `HybridClock.aheadMax` ahead of the clock of any node that ran the request.
     package func answer(to id: WriteID, issuedAt: UInt64) -> Answer {
         if let slot = slot(of: id), slots[slot] != 0 { return .done(outcome: outcome(at: place(slots[slot]))) }
         let isAfter = issuedAt > forgottenThrough + HybridClock.aheadMax || forgottenThrough == 0
         return isAfter ? .unknown : .forgotten
     }
 
-    /// What a request has changed that was executed; nil: it is not known of.
+    /// The key that a write changed. Nil if the write is not remembered.
     func touched(by id: WriteID) -> TouchedKey? {
         guard let slot = slot(of: id), slots[slot] != 0 else { return nil }
         return heads[place(slots[slot])].touched
     }
 
-    /// `now`: monotonic. The first outcome of an id stands.
+    /// Remembers a mark, unless its id is already known. `now` is in monotonic milliseconds.
     package mutating func insert(_ mark: WriteMark, now: UInt64) {
         if let slot = slot(of: mark.id), slots[slot] != 0 { return }
         while heads.count == countMax
@@ -85,7 +93,7 @@ package struct RecentWrites: Sendable {
             while longBytes > ReplicationLimits.longOutcomesBytesMax { removeFirstLong() }
             return
         }
-        // By itself the queue would grow by half.
+        // Grows by an eighth, because the deque on its own would grow by half.
         let bytes = outcomes.count + mark.outcome.count
         if bytes > outcomeRoom {
             outcomeRoom = bytes + bytes / 8 + 16
@@ -100,14 +108,14 @@ package struct RecentWrites: Sendable {
         slots[slot] = number(heads.count - 1)
     }
 
-    /// Those that came before `time` are no longer needed.
+    /// Drops the marks that arrived before `time`, in monotonic milliseconds.
     package mutating func forget(before time: UInt64) {
         guard let first = heads.first, first.arrivedAt < time else { return }
         while let oldest = heads.first, oldest.arrivedAt < time { removeFirst() }
         if heads.count * 8 < slots.count { shrink() }
     }
 
-    /// The oldest first.
+    /// All marks, oldest first.
     var all: [WriteMark] {
         heads.indices.map { place in
             WriteMark(
@@ -149,7 +157,7 @@ package struct RecentWrites: Sendable {
         Int(truncatingIfNeeded: ((id.low ^ id.high) &* 0x9E37_79B9_7F4A_7C15) >> 32) & (slots.count - 1)
     }
 
-    /// Where the id is, or would be; nil: there are no slots.
+    /// The slot that holds the id, or else the free slot where it would go. Nil if there are no slots.
     private func slot(of id: WriteID) -> Int? {
         guard !slots.isEmpty else { return nil }
         var slot = home(id)
@@ -157,7 +165,7 @@ package struct RecentWrites: Sendable {
         return slot
     }
 
-    /// What stands behind moves up, unless it stands where it belongs.
+    /// Backward-shift deletion: later slots of the run move into the gap, unless that would put them before their home.
     private mutating func free(_ slot: Int) {
         let mask = slots.count - 1
         var free = slot

@@ -1,6 +1,6 @@
 package import Cluster
 
-/// What members tell each other about records, in frames of the type `records` on the control link.
+/// Gossip about partition records, sent in frames of type `records` on the control link.
 ///
 ///     told    0 | count 2 | partition 2, record: as in `ReplicationCodec`
 ///     hashes  1 | 32 x 8
@@ -20,7 +20,7 @@ package enum RecordMessage: Hashable, Sendable {
     }
 
     package static let toldMax = PartitionID.count
-    /// Of one message, so that it fits a frame of the control link.
+    /// Bytes of records in one message, so that it fits a frame of the control link.
     package static let bytesMax = 60 << 10
 
     package func encoded() -> [UInt8] {

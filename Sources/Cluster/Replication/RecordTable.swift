@@ -1,29 +1,29 @@
 package import Cluster
 import Reactor
 
-/// The records of all partitions as a node knows them, and how they spread (Cache rule 1).
+/// A node's copy of the records of all partitions, and the gossip that spreads them (Cache rule 1).
 ///
-/// What is new is told to every linked member at once, by whoever it is new to: a flood, whose cost is bounded because
-/// a record that is not new goes no further. What a lost link has swallowed is found by comparing hashes of groups of
-/// partitions: after each reconnect, when a member comes or goes (rule 2 depends on who lives, so what lost before may
-/// win now), and every now and then.
+/// A node that learns a new record sends it to every linked member at once. The cost of this flood is bounded, because
+/// a known record is not passed on. Records that were lost with a link are found by comparing hashes over groups of
+/// partitions. That happens after each reconnect, periodically, and when a member comes or goes: rule 2 depends on
+/// which nodes are alive, so a losing record may now win.
 package struct RecordTable: Sendable {
     package static let groupCount = 32
     private static let groupSize = PartitionID.count / groupCount
 
     private var records: [PartitionRecord?] = Array(repeating: nil, count: PartitionID.count)
-    /// Of each record, zero where there is none.
+    /// The hash of each partition's record, or zero if it has none.
     private var recordHashes = [UInt64](repeating: 0, count: PartitionID.count)
-    /// All of a group, one over the other: they are compared far more often than records change.
+    /// The XOR of `recordHashes` over each group. Cached, because it is compared far more often than records change.
     private var groupHashes = [UInt64](repeating: 0, count: groupCount)
-    /// What has not been told, sorted: at most one entry for each partition.
+    /// The partitions whose record has changed and has not been sent yet. Sorted, without duplicates.
     private var untold: [PartitionID] = []
 
     package init() {}
 
     package subscript(partition: PartitionID) -> PartitionRecord? { records[Int(partition.rawValue)] }
 
-    /// A primary of this node has edited its record.
+    /// Stores a record without checking it against the current one, and queues it for `news`.
     package mutating func publish(_ record: PartitionRecord, of partition: PartitionID) {
         guard self[partition] != record else { return }
         let number = Int(partition.rawValue)
@@ -35,9 +35,9 @@ package struct RecordTable: Sendable {
         if place == untold.count || untold[place] != partition { untold.insert(partition, at: place) }
     }
 
-    /// Takes over what wins by rule 2. The rest is what this node has to tell the sender.
+    /// Adopts the records that win by Cache rule 2, and ignores the rest.
     ///
-    /// - Returns: the partitions whose record is another one now.
+    /// - Returns: the partitions whose record has changed.
     package mutating func learn(
         _ told: [RecordMessage.Told], order: (PartitionID) -> [NodeID], isAlive: (CopyID) -> Bool
     ) -> [PartitionID] {
@@ -56,7 +56,7 @@ package struct RecordTable: Sendable {
 
     // MARK: Telling
 
-    /// What is new since the last call, for all linked members; nil: nothing is. More may be left.
+    /// Returns the next batch of changed records, for all linked members. Call it until it returns nil.
     package mutating func news() -> RecordMessage? {
         guard !untold.isEmpty else { return nil }
         var told: [RecordMessage.Told] = []
@@ -71,10 +71,10 @@ package struct RecordTable: Sendable {
         return .told(told)
     }
 
-    /// One word per group of 32 partitions: equal words, equal records.
+    /// One hash per group of 32 partitions. Equal hashes mean equal records.
     package var hashes: RecordMessage { .hashes(groupHashes) }
 
-    /// What a member with these hashes may lack, in as many messages as it takes.
+    /// The records that a member with these hashes may lack, split into as many messages as needed.
     package func difference(to hashes: [UInt64]) -> [RecordMessage] {
         precondition(hashes.count == Self.groupCount)
         var messages: [RecordMessage] = []
@@ -93,7 +93,7 @@ package struct RecordTable: Sendable {
         return told.isEmpty ? messages : messages + [.told(told)]
     }
 
-    /// XXH3 over the record as it is written, seeded with its partition.
+    /// XXH3 of the encoded record, seeded with its partition.
     private static func hash(_ record: PartitionRecord, of partition: PartitionID) -> UInt64 {
         var writer = WireWriter(capacity: record.lengthMax)
         ReplicationCodec.write(record, to: &writer)
@@ -102,6 +102,6 @@ package struct RecordTable: Sendable {
 }
 
 extension PartitionRecord {
-    /// Bytes of it in a message, at most.
+    /// An upper bound on the record's size in a message, in bytes.
     var lengthMax: Int { 32 + 41 * (complete.count + 2) + 33 * missed.count }
 }

@@ -1,18 +1,18 @@
 package import Cluster
 package import Structures
 
-/// What a write has changed, in one word: most change one key.
+/// The key that a write changed. One word is enough, because most writes change a single key.
 package struct TouchedKey: RawRepresentable, Hashable, Sendable {
     /// The hash of the key.
     package let rawValue: UInt64
 
     package static let none = Self(rawValue: 0)
-    /// Several, or it is not known which.
+    /// The write changed several keys, or its keys are unknown.
     package static let several = Self(rawValue: .max)
 
     package init(rawValue: UInt64) { self.rawValue = rawValue }
 
-    /// - Parameter entries: all that it has written.
+    /// - Parameter entries: all entries that the write produced.
     package init(_ entries: [ReplicaEntry]) {
         switch entries.count {
         case 0: self = .none
@@ -22,20 +22,21 @@ package struct TouchedKey: RawRepresentable, Hashable, Sendable {
     }
 }
 
-/// What became of a write, to be answered again if it is asked again (Cache rule 16).
+/// The remembered outcome of a write, with which a retry is answered (Cache rule 16). The code also says "mark" for a
+/// tombstone, which is unrelated.
 package struct WriteMark: Hashable, Sendable {
     package let id: WriteID
     /// Milliseconds since 1970 by the clock of the primary that executed it.
     package let executedAt: UInt64
-    /// The answer, as the layer above writes it.
+    /// The answer, as the layer above encodes it.
     package let outcome: [UInt8]
     package let touched: TouchedKey
 
     package static let outcomeBytesMax = 1 << 10
-    /// For a change of a structure: a popped element is nowhere else (Cache rule 32).
+    /// The limit for a change of a structure, because a popped element exists nowhere else (Cache rule 32).
     package static let longOutcomeBytesMax = 1 << 20
 
-    /// As it is written.
+    /// The encoded size, not counting the four extra length bytes of a long outcome.
     var byteCount: Int { 34 + outcome.count }
 
     package init(id: WriteID, executedAt: UInt64, outcome: [UInt8], touched: TouchedKey = .several) {
@@ -47,29 +48,29 @@ package struct WriteMark: Hashable, Sendable {
     }
 }
 
-/// One entry of a partition, or the end of one, as it goes from copy to copy. It is applied where it is newer than what
-/// is there, so it may come twice and in any order (Cache rule 13).
+/// An entry of a partition, or its removal, as it travels between copies. A copy applies it only if it is newer than
+/// the version held, so it may arrive twice and in any order (Cache rule 13).
 package struct ReplicaEntry: Hashable, Sendable {
-    /// XXH3 of the key under the cluster's seed; of a `clear` zero.
+    /// XXH3 of the key under the cluster's seed. Zero for a `clear`.
     package let keyHash: UInt64
     package let version: Version
     package let content: Content
 
     package enum Content: Hashable, Sendable {
-        /// Key, value and all that belongs to it, as the store writes it; this layer does not look inside.
+        /// The key, value and metadata, as the store encodes them. This layer does not look inside.
         case put([UInt8])
-        /// It ended. `leavesMark`: its version is remembered, so that an older one does not come back (Cache rule 19).
+        /// The entry was removed. With `leavesMark`, a tombstone keeps older versions from coming back (Cache rule 19).
         case drop(DropReason, leavesMark: Bool)
-        /// All that the partition held ended: every entry and every mark up to this version is void. It is kept and
-        /// forgotten as a mark is, the latest alone (Cache rule 24).
+        /// The partition was cleared: every entry and tombstone up to this version is void. Only the latest clear is
+        /// kept, and it is forgotten like a tombstone (Cache rule 19).
         case clear
-        /// A tree as its changes since `base`, which the store has written (Cache rule 26).
+        /// The changes to a tree since `base`, as the store encodes them (Cache rule 26).
         indirect case edit(base: Journal.Base, [UInt8])
         /// A tree that has to be pulled (Cache rule 28).
         case stub
     }
 
-    /// The end of everything up to `version`.
+    /// An entry that voids everything up to `version`.
     package static func clear(through version: Version) -> ReplicaEntry {
         ReplicaEntry(keyHash: 0, version: version, content: .clear)
     }
@@ -80,7 +81,7 @@ package struct ReplicaEntry: Hashable, Sendable {
         self.content = content
     }
 
-    /// Whether its version is remembered although nothing is there.
+    /// Whether applying it leaves a tombstone.
     var leavesMark: Bool {
         switch content {
         case .put, .edit, .stub, .drop(_, leavesMark: false): false
@@ -96,7 +97,7 @@ package struct ReplicaEntry: Hashable, Sendable {
         }
     }
 
-    /// As it is written.
+    /// The encoded size.
     var byteCount: Int {
         switch content {
         case .put(let bytes): 23 + bytes.count
@@ -107,20 +108,20 @@ package struct ReplicaEntry: Hashable, Sendable {
     }
 }
 
-/// Why an entry ended.
+/// Why an entry was removed.
 package enum DropReason: UInt8, CaseIterable, Sendable {
     case deleted = 0
     case expired = 1
     /// Only a primary evicts (Cache rule 22).
     case evicted = 2
-    /// One of its tags was.
+    /// One of its tags was invalidated.
     case invalidated = 3
 }
 
-/// What one request changed: one record, applied as one (EXEC and MSET on one primary, Cache rule 16).
+/// The changes of one request, which a copy applies atomically (EXEC and MSET on one primary, Cache rule 16).
 package struct ReplicaRecord: Hashable, Sendable {
     package let entries: [ReplicaEntry]
-    /// Nil: no request did it, or one that needs no memory of it.
+    /// Nil if no request caused the changes, or if its outcome need not be remembered.
     package let mark: WriteMark?
 
     package static let entriesMax = 1 << 12
@@ -131,19 +132,19 @@ package struct ReplicaRecord: Hashable, Sendable {
         self.mark = mark
     }
 
-    /// Of the entries of one record, unless a single one is longer: well below what a message may have.
+    /// Bytes of entries in one record, well below the limit for a message. A single entry may be longer.
     package static let bytesMax = 16 << 20
 
-    /// Entries in their order, in as few pieces as there have to be for one record each.
+    /// Splits entries, in order, into as few pieces as possible that each fit one record.
     package static func pieces(of entries: [ReplicaEntry]) -> [[ReplicaEntry]] {
         entries.chunks(countMax: entriesMax, bytesMax: bytesMax) { $0.byteCount }
     }
 
-    /// As it is written.
+    /// The encoded size.
     var byteCount: Int { entries.reduce(3 + (mark?.byteCount ?? 0)) { $0 + $1.byteCount } }
 }
 
-/// That a copy holds a version of a key, or remembers that it ended with it.
+/// The version that a copy holds of a key. `isMark` says that it is a tombstone.
 package struct HeldVersion: Hashable, Sendable {
     package let keyHash: UInt64
     package let version: Version

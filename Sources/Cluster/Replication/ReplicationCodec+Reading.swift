@@ -2,7 +2,7 @@ package import Cluster
 import Structures
 
 extension ReplicationCodec {
-    /// The partition that a message is about, for who hands it on and does not read it; nil: it is no message.
+    /// Reads only the partition, for a caller that routes a message without decoding it. Nil if the header is invalid.
     package static func partition(of bytes: Span<UInt8>) -> PartitionID? {
         var reader = WireReader(bytes)
         guard (try? reader.word(Kind.self)) != nil else { return nil }
@@ -96,7 +96,7 @@ extension ReplicationCodec {
         return count
     }
 
-    /// What is read is sorted and has its primary among the complete copies, as what is written.
+    /// Accepts only records that the encoder can produce: sorted lists, with the primary among the complete copies.
     static func record(_ reader: inout WireReader) throws(WireFault) -> PartitionRecord {
         let reign = try reign(&reader)
         let edit = try reader.number(UInt32.self)

@@ -1,8 +1,8 @@
 package import Cluster
 import Structures
 
-/// Messages of replication as bytes. The payload of a frame of the type `replication` is one or more of them, each with
-/// its length (4) before it.
+/// Encodes and decodes replication messages. The payload of a frame of type `replication` holds one or more messages,
+/// each preceded by its length (4 bytes).
 ///
 ///     message     kind 1 | partition 2 | reign 8 | body
 ///     record      reign 8 | edit 4 | primary | count 1, complete | count 1, missed: ids
@@ -24,8 +24,11 @@ import Structures
 ///     exchange    session 8 | count 4 | entries | count 4 | key hashes
 ///     exchanged   session 8 | count 4 | entries
 ///     offer       session 8 | root 8 | time 8 | leaves marks 1
+///     acknowledge stream 8 | sequence 8 | pressure 1
+///     marks       count 2 | marks
 ///
-/// The rest are single numbers. Numbers are little-endian; there is one form of each message.
+/// The body of `equal`, `differs`, `ready` and `dismiss` is one 8-byte number; `gap`, `holding` and `surrender` have
+/// none. Numbers are little-endian, and each message has exactly one encoding.
 package enum ReplicationCodec {
     enum Kind: UInt8 {
         case record = 0
@@ -70,14 +73,14 @@ package enum ReplicationCodec {
             PeerMessage(.replication, payload(message), to: peer, over: kind, isAskedForAgain: message.isAskedForAgain))
     }
 
-    /// A payload of this message alone.
+    /// A payload that holds only this message.
     package static func payload(_ message: ReplicationMessage) -> [UInt8] {
         var writer = WireWriter(capacity: 192)
         writer.append(sized: { write(message, to: &$0) })
         return writer.bytes
     }
 
-    /// Where the messages of a payload lie. Bytes behind the last that is whole are none.
+    /// The byte ranges of the messages in a payload. Bytes after the last whole message are ignored.
     package static func messages(in payload: Span<UInt8>) -> [Range<Int>] {
         var reader = WireReader(payload)
         var messages: [Range<Int>] = []

@@ -1,28 +1,28 @@
 package import Cluster
 
-/// What concerns all partitions of a node: what it knows of the others, whose records are in force, and whether it may
-/// trust either. Its replicas may live on several loops; whoever drives it hands them what it says.
+/// The replication state that all partitions of a node share: its view of the peers, the partition records in force,
+/// and whether it may trust either. The replicas may live on several loops, so the shell relays the directives.
 ///
-/// - **Views**: what a node knows of the others is made once, here, for all replicas.
-/// - **Records**: all that members tell comes together in one `RecordTable`; what wins there is shown to the replica,
-///   and told to the members that are linked. What a lost link has swallowed is found by comparing hashes: with a
-///   member whose link has come up, with all when one comes or goes (who lives decides which record wins, so all of
-///   them are shown to the replicas again then), and every now and then.
-/// - **Tags**: when they were invalidated is compared on the same occasions.
-/// - **Trust**: one `StallGate`. A node that others refuse trusts nothing until one of them takes it: what it served
-///   alone would take the place of what all others hold.
+/// - **Views**: the view of the peers is built once, here, for all replicas.
+/// - **Records**: records from all members meet in one `RecordTable`. A record that wins there is shown to its replica
+///   and sent to the linked members. Comparing hashes finds the records that were lost with a link. The node compares
+///   with a member whose link has come up, with all members when one comes or goes, and periodically. When a member
+///   comes or goes, the replicas are also shown all records again, because liveness decides which record wins.
+/// - **Tags**: tag stamps are compared on each new link, periodically, and after a stall.
+/// - **Trust**: one `StallGate` decides. A node that its peers refuse trusts nothing until one of them accepts it,
+///   because writes that it served alone would replace the data that all the others hold.
 package struct ReplicationCore: Sendable {
     package enum Directive: Sendable {
-        /// For every replica.
+        /// Give every replica this view.
         case view(ReplicationView)
-        /// The records of these partitions in `table`, for their replicas.
+        /// Give the replicas of these partitions their records from `table`.
         case show([PartitionID])
-        /// For every replica: what it knows may be old.
+        /// Tell every replica that its state may be out of date.
         case mistrust
-        /// For every replica: no longer.
+        /// Tell every replica that it may trust its state again.
         case trust
         case send(PeerMessage)
-        /// The tag stamps of this node and that one are to be compared; `readTags` when they are.
+        /// Compare tag stamps with this peer, and call `readTags(of:)` when that is done.
         case readTags(of: NodeID)
     }
 
@@ -32,26 +32,30 @@ package struct ReplicationCore: Sendable {
     private var now: UInt64 { moment.monotonic }
     private var watch: StallWatch
 
-    /// Nil: the cluster was not seen yet.
+    /// Nil until the first cluster snapshot arrives.
     package private(set) var view: ReplicationView?
     private var snapshot: ClusterSnapshot?
+    /// When each peer that is now suspect became so, in monotonic milliseconds.
     private var suspectSince: [NodeID: UInt64] = [:]
+    /// This node is draining. `isStopping` adds that its process is about to end.
     private var isLeaving = false
     private var isStopping = false
-    /// Members that are being drained, each in that start of it.
+    /// Members that have said they are draining. An entry lapses when its member restarts.
     private var leaving: Set<CopyID> = []
-    /// The links on which hashes were sent.
+    /// For each linked peer, the link on which it was sent the first hashes.
     private var greeted: [NodeID: UInt64] = [:]
 
     package private(set) var table = RecordTable()
+    /// When the next periodic comparison is due, in monotonic milliseconds.
     private var nextHashesAt: UInt64
 
     private var gate: StallGate
+    /// The peers that were asked for their state in the gate's current round.
     private var asked: [NodeID: Question] = [:]
-    /// What peers have answered whose tag stamps are still being read.
+    /// Answers that the gate has not seen yet, because the peer's tag stamps are still being read.
     private var answers: [NodeID: Answer] = [:]
 
-    /// Of this round.
+    /// A `StateMessage.ask` that was sent in the current round.
     private struct Question {
         let link: UInt64
         /// Milliseconds since 1970.
@@ -75,10 +79,10 @@ package struct ReplicationCore: Sendable {
         nextHashesAt = moment.monotonic + settings.compareInterval
     }
 
-    /// This node trusts what it knows.
+    /// Whether this node trusts its view and its records (Cache rule 11).
     package var isTrusted: Bool { gate.isOpen }
 
-    /// When `tick` has something to do, monotonic milliseconds.
+    /// When `tick` next has work to do, in monotonic milliseconds.
     package var nextDeadline: UInt64 {
         let opensAt = view?.isRefused ?? false ? nil : gate.deadline
         return min(nextHashesAt, opensAt ?? .max)
@@ -93,7 +97,7 @@ package struct ReplicationCore: Sendable {
 // MARK: - Time
 
 extension ReplicationCore {
-    /// Before anything else, whatever has come: the loop may have stood still (Cache rule 11).
+    /// Checks whether the loop has stalled (Cache rule 11). Call this before every other input.
     package mutating func look(at moment: Moment) -> [Directive] {
         let idle = watch.idle(at: moment)
         self.moment = moment
@@ -103,14 +107,14 @@ extension ReplicationCore {
         return take()
     }
 
-    /// Another of the node's loops has stood still, and its replicas know it.
+    /// Another loop of this node has stalled. Its replicas already mistrust their state.
     package mutating func loopStalled() -> [Directive] {
         beginRound()
         return take()
     }
 
     package mutating func tick() -> [Directive] {
-        // Until its clock is right.
+        // A node whose clock is astray keeps asking until the clock is right.
         if gate.isAstray, gate.isOverdue(now: now) { beginRound() }
         openGate()
         guard now >= nextHashesAt, let view else { return take() }
@@ -123,14 +127,14 @@ extension ReplicationCore {
 // MARK: - Views
 
 extension ReplicationCore {
-    /// Members, links, roster, placement or conditions have changed.
+    /// Takes a new snapshot after members, links, roster, placement or conditions have changed.
     package mutating func adopt(_ snapshot: ClusterSnapshot) -> [Directive] {
         self.snapshot = snapshot
         changeView()
         return take()
     }
 
-    /// This node is being drained: it is to hold what it must and to own nothing. Or it is so no longer.
+    /// Starts or cancels a drain. A draining node owns no partition, and keeps data only until others have it.
     package mutating func setLeaving(_ isLeaving: Bool) -> [Directive] {
         guard self.isLeaving != isLeaving else { return [] }
         self.isLeaving = isLeaving
@@ -140,7 +144,7 @@ extension ReplicationCore {
     }
 
     /// The process is about to end: the node leaves, but keeps its copies (Cache rule 34). A node that was drained or
-    /// removed before still drops them. Peers hear only that it leaves.
+    /// removed earlier still drops them. Peers are only told that it is leaving.
     package mutating func beginStopping() -> [Directive] {
         guard !isLeaving else { return [] }
         isStopping = true
@@ -172,7 +176,7 @@ extension ReplicationCore {
         openGate()
     }
 
-    /// Those whose link has come up, or is another one than before.
+    /// Starts a comparison with each peer whose link is new or has been replaced.
     private mutating func greet(_ view: ReplicationView) {
         let before = greeted
         greeted = [:]
@@ -188,7 +192,7 @@ extension ReplicationCore {
 // MARK: - Records
 
 extension ReplicationCore {
-    /// A replica of this node has edited its record.
+    /// Takes a record that a replica on this node has edited.
     package mutating func publish(_ record: PartitionRecord, of partition: PartitionID) {
         table.publish(record, of: partition)
     }
@@ -204,7 +208,7 @@ extension ReplicationCore {
         return take()
     }
 
-    /// What is new in the table, for all linked members: at the end of a turn.
+    /// Returns messages that carry the table's new records to all linked members. Call this at the end of a turn.
     package mutating func news() -> [PeerMessage] {
         var messages: [PeerMessage] = []
         while let news = table.news() {
@@ -214,7 +218,7 @@ extension ReplicationCore {
         return messages
     }
 
-    /// With each new link, and now and then, as a message may not have left for want of room.
+    /// Runs for each new link, and also periodically, because a full send buffer may have dropped a message.
     private mutating func compare(with ids: [NodeID]) {
         tellHashes(to: ids)
         for id in ids {
@@ -257,7 +261,7 @@ extension ReplicationCore {
         return take()
     }
 
-    /// No tag stamps of that node are being read: what it has answered is all that it knows.
+    /// No tag stamps are being read from this peer, so its answer is complete and the gate may count it.
     package mutating func readTags(of id: NodeID) -> [Directive] {
         guard let answer = answers.removeValue(forKey: id) else { return [] }
         gate.answered(by: id, round: answer.round, isSound: answer.isSound, answer.difference)
@@ -272,7 +276,7 @@ extension ReplicationCore {
         openGate()
     }
 
-    /// Every linked peer, once in a round; anew when its link is another one.
+    /// Asks every linked peer once per round, and again if its link is replaced.
     private mutating func askState() {
         guard !gate.isOpen, let view else { return }
         for peer in view.peers {

@@ -1,11 +1,11 @@
 package import Cluster
 
-/// What two nodes tell each other about one partition, in frames of the type `replication`.
+/// A message between two nodes about one partition, sent in frames of type `replication`.
 ///
-/// The primary speaks in the name of its reign; whoever holds another record answers with that.
+/// The primary labels its messages with its reign. A receiver whose record disagrees answers with that record.
 package struct ReplicationMessage: Hashable, Sendable {
     package let partition: PartitionID
-    /// Of the primary that sends it or that it is sent to.
+    /// The reign of the primary that sends or receives the message.
     package let reign: Reign
     package let body: Body
 
@@ -15,7 +15,7 @@ package struct ReplicationMessage: Hashable, Sendable {
         self.body = body
     }
 
-    /// Whether nothing is missing without it but time: the next comparison finds the same difference.
+    /// Whether losing the message only costs time, because the next comparison finds the same difference.
     package var isAskedForAgain: Bool {
         switch body {
         case .exchange, .exchanged: true
@@ -26,12 +26,13 @@ package struct ReplicationMessage: Hashable, Sendable {
     }
 
     package enum Body: Hashable, Sendable {
-        /// A record of the partition: to followers before what depends on it, and to whoever holds a lesser one.
+        /// The partition's record. It goes to followers before any message that depends on it, and to any node that
+        /// holds a losing record.
         indirect case record(PartitionRecord)
         case replicate(Batch)
-        /// All of the stream up to `sequence` is held. `pressure`: how full the node's memory is, percent.
+        /// The sender holds the stream up to `sequence`. `pressure` is its memory use, as a percentage of its budget.
         case acknowledge(stream: UInt64, sequence: UInt64, pressure: UInt8)
-        /// Something of the stream is missing: the sender counts as incomplete from now on.
+        /// The sender has missed part of the stream, and is no longer a complete copy.
         case gap
         indirect case compare(Comparison)
         /// The copy holds exactly what the primary held when it asked.
@@ -40,16 +41,16 @@ package struct ReplicationMessage: Hashable, Sendable {
         case versions(Versions)
         case exchange(Exchange)
         case exchanged(session: UInt64, [ReplicaEntry])
-        /// What was executed of late, to be known before the receiver may be asked again (Cache rule 16).
+        /// Marks of recent writes, which the receiver must know before a retry can reach it (Cache rule 16).
         case marks([WriteMark])
-        /// The sender holds entries of a partition that is not its own (Cache rule 18).
+        /// The sender holds entries of a partition that it does not own (Cache rule 18).
         case holding
-        /// They are held by enough others; the holder may drop them if its digest is still this one.
+        /// Enough other nodes have the holder's entries. It may drop them if its digest is still `root`.
         case dismiss(root: UInt64)
-        /// "I stamp no more; are you ready to, with this digest?" (Cache rule 6).
+        /// "I have stopped taking writes. Do you have this digest, and are you ready to take over?" (Cache rule 6).
         case offer(Offer)
         case ready(session: UInt64)
-        /// The sender can't go on holding this partition (Cache rule 22).
+        /// The sender has no memory left for its copy of this partition (Cache rule 22).
         case surrender
         /// Asks for a tree's elements from `start` on (Cache rule 28).
         case pull(number: UInt64, keyHash: UInt64, start: Int)
@@ -61,9 +62,13 @@ package struct ReplicationMessage: Hashable, Sendable {
 
     /// Grants a lease: see `StructureLease`.
     package struct Vote: Hashable, Sendable {
+        /// The number of the poll that this answers.
         package var number: UInt64
+        /// The end of the lease, in milliseconds since 1970. It is no later than the poll asked for.
         package var until: UInt64
+        /// Changes whenever the voter recognises a different primary.
         package var tenure: UInt64
+        /// The end of the last lease that the voter granted to an earlier primary.
         package var othersUntil: UInt64
     }
 
@@ -71,30 +76,30 @@ package struct ReplicationMessage: Hashable, Sendable {
     package struct Part: Hashable, Sendable {
         package var number: UInt64
         package var version: Version
-        /// Empty: the sender has no such tree.
+        /// Empty if the sender has no such tree.
         package var bytes: [UInt8]
-        /// The start of the next part; nil: this is the last.
+        /// The start of the next part. Nil if this is the last.
         package var next: Int?
     }
 
-    /// What the primary does with all that it holds, and the others with it, so that their marks stay the same.
+    /// Maintenance that the primary runs on the whole partition. Followers repeat it to keep the same tombstones.
     package enum Upkeep: Hashable, Sendable {
-        /// What has expired by then (milliseconds since 1970) ends, and leaves marks or not.
+        /// Removes the entries that have expired by `through`, in milliseconds since 1970, with or without tombstones.
         case expire(through: UInt64, leavesMarks: Bool)
-        /// Marks whose version has no later time go.
+        /// Drops the tombstones whose version has a time at or before `through`.
         case forget(through: UInt64)
     }
 
     /// Records in the order in which they were executed.
     package struct Batch: Hashable, Sendable {
-        /// Another whenever a node begins to follow: what it held of an earlier one it may have dropped since.
+        /// Changes each time a node starts to follow, because it may since have dropped the data of an earlier stream.
         package var stream: UInt64
-        /// Number of the first record in the reign.
+        /// The sequence number of the first record, counted within the reign: `first >= 1`.
         package var first: UInt64
-        /// Nothing came before it on this link: the receiver takes any number.
+        /// This batch opens the stream on this link, so the receiver accepts any `first`.
         package var isStart: Bool
         package var records: [ReplicaRecord]
-        /// After the records.
+        /// Applied after the records.
         package var upkeep: Upkeep?
 
         package init(
@@ -112,22 +117,24 @@ package struct ReplicationMessage: Hashable, Sendable {
         package static let recordsMax = 1 << 10
     }
 
-    /// A step of a session in which the primary compares what it holds with what the receiver holds.
+    /// One step of a session, in which the primary compares its contents with the receiver's.
     package struct Comparison: Hashable, Sendable {
         package var session: UInt64
         package var mode: SessionMode
-        /// The primary's hybrid clock, and the time to which both expire first.
+        /// The primary's time, in the format of the hybrid clock. Both sides expire entries up to it before comparing.
         package var time: UInt64
-        /// Marks up to here are forgotten: a copy that was not confirmed since must not bring back what they ended.
+        /// The primary has forgotten tombstones up to this time. A copy that has not been confirmed since then must not
+        /// bring back the entries that they deleted.
         package var floor: UInt64
+        /// The digest of the primary's whole partition.
         package var root: UInt64
-        /// Empty in the first step, which compares roots alone. 256, or none.
+        /// The 256 bucket digests. Empty in a `pull`, and in the first step, which compares only roots.
         package var buckets: [UInt64]
-        /// Where a `pull` goes on, by key hash.
+        /// The key hash at which a `pull` continues.
         package var cursor: UInt64
-        /// What the receiver has of late seen executed is to come before its answer.
+        /// Asks the receiver to send its recent write marks before its answer.
         package var wantsMarks: Bool
-        /// What expires for this leaves marks: it did so at the primary.
+        /// Whether entries that expire for this comparison leave tombstones, as they did at the primary.
         package var leavesMarks: Bool
 
         package init(
@@ -146,17 +153,20 @@ package struct ReplicationMessage: Hashable, Sendable {
         }
     }
 
-    /// What the receiver of a comparison holds in parts of the space of key hashes, all of it in each part.
+    /// The answer to a comparison: the versions that a copy holds in some ranges of key hashes. Each part lists
+    /// everything in its range.
     package struct Versions: Hashable, Sendable {
         package var session: UInt64
         package var parts: [Part]
-        /// Of all that it holds.
+        /// The digest of the sender's whole copy.
         package var root: UInt64
+        /// The sender holds neither entries nor tombstones.
         package var isVacant: Bool
 
         package struct Part: Hashable, Sendable {
             package var from: UInt64
             package var through: UInt64
+            /// Sorted by key hash, with `from <= keyHash <= through`.
             package var held: [HeldVersion]
 
             package init(from: UInt64, through: UInt64, held: [HeldVersion]) {
@@ -180,9 +190,9 @@ package struct ReplicationMessage: Hashable, Sendable {
     package struct Offer: Hashable, Sendable {
         package var session: UInt64
         package var root: UInt64
-        /// To which both expire first.
+        /// Both sides expire entries up to this time of the hybrid clock before comparing.
         package var time: UInt64
-        /// What expires for this leaves marks.
+        /// Whether entries that expire for this offer leave tombstones.
         package var leavesMarks: Bool
 
         package init(session: UInt64, root: UInt64, time: UInt64, leavesMarks: Bool) {
@@ -193,7 +203,7 @@ package struct ReplicationMessage: Hashable, Sendable {
         }
     }
 
-    /// Newer entries for the receiver, and the key hashes of those that it is asked for.
+    /// Entries that are newer than the receiver's, and the key hashes of the entries that it should send back.
     package struct Exchange: Hashable, Sendable {
         package var session: UInt64
         package var entries: [ReplicaEntry]
@@ -210,8 +220,8 @@ package struct ReplicationMessage: Hashable, Sendable {
 }
 
 package enum SessionMode: UInt8, CaseIterable, Sendable {
-    /// Until both hold the same.
+    /// Runs until both sides hold the same.
     case equalise = 0
-    /// Until the primary holds all that the other does.
+    /// Runs until the primary has everything that the other node holds.
     case pull = 1
 }

@@ -1,32 +1,34 @@
-/// Times of replication, in milliseconds.
+/// The timeouts and intervals of replication, in milliseconds.
 package struct ReplicationSettings: Hashable, Sendable {
-    /// What a new primary waits at most for what others hold (Cache rule 5).
+    /// The longest that a new primary waits to fetch data from other nodes (Cache rule 5).
     package var fetchTime: UInt64 = 250
-    /// A write that nobody has asked copies for is answered after this with those that there are (Cache rule 14).
+    /// A write that demands no number of copies is answered after this long, with the copies it has (Cache rule 14).
     package var acknowledgeTime: UInt64 = 250
-    /// What an heir has to say that it is ready.
+    /// How long the heir in a handover has to confirm that it is ready.
     package var offerTime: UInt64 = 250
-    /// Until a stand-in is given what is older than its time (Cache rule 14).
+    /// How long a stand-in follows before it is also sent the older data (Cache rule 14).
     package var fillAfter: UInt64 = 30_000
-    /// Between two comparisons of a copy (Cache rule 20).
+    /// The interval between two comparisons of a copy (Cache rule 20).
     package var compareInterval: UInt64 = 10_000
-    /// A session in which nothing comes for so long is given up.
+    /// A session that hears nothing for this long is abandoned.
     package var sessionTime: UInt64 = 2_000
-    /// Entries may be long and the link slow: the next one has twice as long, up to this.
+    /// After a session times out, the next one waits twice as long, up to this. Entries may be large and the link slow.
     package var sessionTimeMax: UInt64 = 60_000
     /// A lease on structures lasts this long, and is renewed halfway (Cache rule 30).
     package var leaseTime: UInt64 = 1_000
-    /// A pull in which no part comes for so long is given up.
+    /// A pull that receives no part for this long is abandoned.
     package var partTime: UInt64 = 10_000
-    /// A session is begun again after this.
+    /// The delay before a session is retried, or a poll for a lease is repeated.
     package var retryTime: UInt64 = 100
-    /// Marks of what ended stay for so long after all nodes know of them (Cache rule 19).
+    /// Tombstones are kept for this long after all nodes know of them (Cache rule 19). A node that surrenders its copy
+    /// is also passed over for this long.
     package var markTime: UInt64 = 60_000
-    /// A primary may be suspect for so long before others answer reads (Cache rule 12).
+    /// How long a primary may be suspect before complete copies answer reads (Cache rule 12).
     package var suspectReadTime: UInt64 = 50
-    /// How long the outcome of a write is known: a second longer than it may be tried again (Cache rule 16).
+    /// How long a write's outcome is remembered: a second longer than the write may be retried (Cache rule 16).
     package var memoryTime: UInt64 = ForwardDeadline.changeTimeMax + 1_000
-    /// A new node waits this long for somebody who knows more, and one that stalled to be told (Cache rule 11).
+    /// How long a node that has started or stalled waits for its peers' state (Cache rule 11). Also the delay before a
+    /// failed handover is retried.
     package var mistrustTime: UInt64 = 1_000
     /// After a stop of all nodes, a node waits this long for every other one (Cache rule 38).
     package var reunionTime: UInt64 = 60_000
@@ -36,25 +38,26 @@ package struct ReplicationSettings: Hashable, Sendable {
     package init() {}
 }
 
-/// How much of everything there may be, for one partition on one node.
+/// Limits for one partition on one node.
 package enum ReplicationLimits {
-    /// Writes whose answers wait for copies. A primary that has so many takes no more.
+    /// Writes whose answers wait for copies. At this limit the primary takes no more.
     package static let pendingMax = 1 << 12
-    /// Nodes that are compared with at a takeover: the first that live.
+    /// A new primary fetches from the complete copies, and from this many living nodes in placement order.
     package static let fetchPeersMax = 16
-    /// Outcomes that a partition remembers. Past `marksUsual` the oldest go, and a retry from before them is refused.
+    /// Outcomes that a partition usually remembers. Beyond this the oldest are dropped, and a retry of a write from
+    /// that time is refused.
     package static let marksUsual = 1 << 16
-    /// Milliseconds for which an outcome stays all the same, up to `marksMax`. A peer's first try looks like a retry
-    /// and clocks may differ by half a second, so a shorter memory would refuse the first tries of a hot key.
+    /// The minimum time that an outcome is kept, in milliseconds, unless `marksMax` is reached. A peer's first try
+    /// looks like a retry and clocks may differ by half a second, so less would refuse first tries on a hot key.
     package static let markTimeMin: UInt64 = 1_500
     package static let marksMax = 1 << 20
     package static let marksPerMessage = 1 << 10
-    /// Of what goes over the control link in one message, unless a single record is longer: one frame.
+    /// Bytes in one message on the control link, so that it fits one frame. A single record may be longer.
     package static let controlBytes = 60 << 10
-    /// Of entries in one message over the bulk link, unless a single one is longer.
+    /// Bytes of entries in one message on the bulk link. A single entry may be longer.
     package static let bulkBytes = 256 << 10
-    /// Messages that wait for trees. A follower with more gives up its stream.
+    /// Bytes of messages that wait for trees to be pulled. A follower that exceeds this gives up its stream.
     package static let backlogBytesMax = 256 << 20
-    /// Long outcomes that a partition remembers, the newest.
+    /// Bytes of long outcomes that a partition remembers. The oldest are dropped first.
     package static let longOutcomesBytesMax = 8 << 20
 }

@@ -1,19 +1,19 @@
 package import Cluster
 
-/// What a node knows of the others, for all of its partitions: `ReplicaView` says it for one. Replaced as a whole.
+/// A node's view of its peers, shared by all partitions and replaced as a whole. `ReplicaView` covers one partition.
 package struct ReplicationView: Equatable, Sendable {
     package let own: CopyID
     package let order: PlacementOrder
-    /// Copies in all, the primary included, that are asked for.
+    /// The configured number of copies, including the primary.
     package let copies: Int
-    /// Everybody but this node, sorted by id.
+    /// All other nodes, sorted by id.
     package let peers: [ReplicaView.Peer]
-    /// This node is being drained.
+    /// This node is draining, or the roster no longer lists it.
     package let isLeaving: Bool
     /// See `ReplicaView.isStopping`.
     package let isStopping: Bool
-    /// This node is not of the cluster, or its clock is not: what it did alone would take the place of what others
-    /// hold.
+    /// The cluster does not accept this node, or its clock is astray. It must not serve, because writes that it took
+    /// alone would replace the data that the others hold.
     package let isRefused: Bool
 
     package init(
@@ -30,8 +30,8 @@ package struct ReplicationView: Equatable, Sendable {
     }
 
     /// - Parameters:
-    ///   - suspectSince: of those that were suspect before, monotonic milliseconds.
-    ///   - leaving: who has said that it is being drained.
+    ///   - suspectSince: when each peer that was already suspect became so, in monotonic milliseconds.
+    ///   - leaving: the peers that have said they are draining.
     package init(
         _ snapshot: ClusterSnapshot, suspectSince: [NodeID: UInt64], leaving: Set<NodeID>, isLeaving: Bool,
         isStopping: Bool = false, now: UInt64
@@ -61,7 +61,7 @@ package struct ReplicationView: Equatable, Sendable {
 
     package func peer(_ id: NodeID) -> ReplicaView.Peer? { peers.first { $0.id == id } }
 
-    /// Who can be sent to.
+    /// The peers to which this node has a link.
     package var linked: [NodeID] { peers.filter { $0.link != nil }.map(\.id) }
 
     package var isAlone: Bool { peers.isEmpty }
@@ -70,12 +70,12 @@ package struct ReplicationView: Equatable, Sendable {
         copy == own || peer(copy.node).map { $0.isPresent && $0.boot == copy.boot } ?? false
     }
 
-    /// Whether the node is there and does not leave.
+    /// Whether the node is present and not leaving.
     package func stays(_ id: NodeID) -> Bool {
         id == own.node ? !isLeaving : peer(id).map { $0.isPresent && !$0.isLeaving } ?? false
     }
 
-    /// Those that count as there, each in this start of it.
+    /// The peers that count as present, with their current boot ids.
     package var present: Set<CopyID> {
         Set(
             peers.compactMap { peer in

@@ -6,11 +6,12 @@ package struct StaleWindow: Sendable {
     /// Requests that are read this soon after a stall count as sent during it.
     private static let length: UInt64 = 100
 
+    /// The window lasts until this time, and beyond it while the node mistrusts itself. Nil if there is no window.
     private var end: UInt64?
 
     package init() {}
 
-    /// `wasTrusted`: the node had recovered from its previous stall.
+    /// - Parameter wasTrusted: the node had recovered from its previous stall.
     package mutating func stalled(for idle: UInt64, at now: UInt64, isAlone: Bool, wasTrusted: Bool) {
         if idle > Self.stallMax, !isAlone {
             end = now + Self.length
@@ -19,5 +20,6 @@ package struct StaleWindow: Sendable {
         }
     }
 
+    /// Whether changes are refused now.
     package func isOpen(at now: UInt64, isTrusted: Bool) -> Bool { end.map { !isTrusted || now < $0 } ?? false }
 }

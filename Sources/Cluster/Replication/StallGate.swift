@@ -1,43 +1,49 @@
 package import Cluster
 
-/// Whether a node may trust what it knows (Cache rule 11).
+/// Decides whether a node may trust its view and its records (Cache rule 11).
 ///
-/// A node whose loop stood still, or that has just started, does not know what was decided without it. It asks every
-/// linked peer what that holds (`RecordTable`), and trusts itself when all have answered and one of them was not itself
-/// in that state; or when `mistrustTime` is over. It trusts nothing while its clock is not that of most who have
-/// answered (rule 15): the stall may have been none, but the clock set. No open link does not mean that it is alone:
-/// links that broke in the meantime are dialled anew, and it waits for them, or for the time.
+/// A node that has stalled or just started does not know what was decided without it. It asks every linked peer for its
+/// records (`RecordTable`). The gate opens when all have answered and at least one of them trusts itself, or when
+/// `mistrustTime` is over. It stays shut while the node's clock disagrees with most of those that answered (rule 15),
+/// because the apparent stall may have been a clock change.
+///
+/// A node without open links does not assume that it is alone. Links that broke during the stall are being redialled,
+/// so it waits for them or for the timeout.
 package struct StallGate: Sendable {
-    /// A loop that stood still for longer has stalled, milliseconds.
+    /// A loop that does not run for longer than this has stalled, in milliseconds.
     package static let stallMax: UInt64 = 500
 
-    /// Of the time between two looks so much counts at most: a loop that seldom gets to run has heard little in a
-    /// second, and its dials have got nowhere.
+    /// The most that the time between two calls of `opens` counts towards the timeout, in milliseconds. A loop that
+    /// rarely gets to run has heard little in a second, and its dials have made no progress.
     private static let lookMax: UInt64 = 100
 
     private let mistrustTime: UInt64
-    /// Nil: it trusts itself.
+    /// Nil while the gate is open.
     private var wait: Wait?
-    /// The number of the last stall, for the question and its answers.
+    /// Numbers the stalls, so that an answer to an earlier question is ignored.
     package private(set) var round: UInt64 = 0
+    /// The peers that have answered in this round, and how their clocks compare.
     private var answered: [NodeID: ClockDifference] = [:]
+    /// At least one peer that answered in this round trusts itself.
     private var hasSoundAnswer = false
 
     private struct Wait {
+        /// When the round began, in monotonic milliseconds. `since <= lookedAt`.
         let since: UInt64
         var lookedAt: UInt64
-        /// What still has to pass.
+        /// Milliseconds of the timeout that remain: `left <= mistrustTime`.
         var left: UInt64
     }
 
-    /// Of a peer's clock from this node's.
+    /// How a peer's clock compares with this node's.
     package enum ClockDifference: Sendable {
         case ahead
         case behind
-        /// No more than `HybridClock.aheadMax`.
+        /// The clocks differ by at most `HybridClock.aheadMax`.
         case none
 
-        /// - Parameters: milliseconds since 1970: when the peer was asked, what it said, and when that came.
+        /// Takes the time of the question, the time in the peer's answer, and the time at which the answer arrived, all
+        /// in milliseconds since 1970.
         package init(askedAt: UInt64, answer: UInt64, now: UInt64) {
             if answer > now + HybridClock.aheadMax {
                 self = .ahead
@@ -49,7 +55,7 @@ package struct StallGate: Sendable {
         }
     }
 
-    /// The state after a start is that after a stall.
+    /// The gate starts shut, as after a stall.
     package init(now: UInt64, settings: ReplicationSettings = .init()) {
         mistrustTime = settings.mistrustTime
         stalled(now: now)
@@ -57,10 +63,10 @@ package struct StallGate: Sendable {
 
     package var isOpen: Bool { wait == nil }
 
-    /// When to look again if nothing comes; nil: not at all.
+    /// When to call `opens` again if no input arrives. Nil while the gate is open.
     package var deadline: UInt64? { wait.map { $0.lookedAt + min(max($0.left, 1), Self.lookMax) } }
 
-    /// Whether to ask again: nobody has told it enough for `mistrustTime`.
+    /// Whether the gate is still shut after `mistrustTime`, so that the peers should be asked again.
     package func isOverdue(now: UInt64) -> Bool { wait.map { now >= $0.since + mistrustTime } ?? false }
 
     package mutating func stalled(now: UInt64) {
@@ -79,16 +85,16 @@ package struct StallGate: Sendable {
         if isSound { hasSoundAnswer = true }
     }
 
-    /// Whether this node's clock is not that of most who have answered.
+    /// Whether this node's clock disagrees with most of the peers that have answered.
     package var isAstray: Bool {
         ClockVerdict.isAstray(
             findingItAhead: answered.values.count { $0 == .behind }, foundAhead: answered.values.count { $0 == .ahead },
             of: answered.count + 1)
     }
 
-    /// Whether trust has come back with this call.
+    /// Opens the gate if it can. Returns true only from the call that opens it.
     ///
-    /// - Parameter isAlone: the roster has no other node; nobody can know more.
+    /// - Parameter isAlone: the roster has no other node, so there is no peer to wait for.
     package mutating func opens(linked: [NodeID], isAlone: Bool = false, now: UInt64) -> Bool {
         guard var wait, now >= wait.lookedAt else { return false }
         wait.left -= min(now - wait.lookedAt, Self.lookMax, wait.left)
@@ -101,8 +107,8 @@ package struct StallGate: Sendable {
     }
 }
 
-/// When a loop last ran, by two clocks, for neither sees everything: the monotonic one stands while the machine is
-/// suspended, and the wall clock may be set. A stall that was none costs a question to each peer.
+/// Measures how long a loop has not run. It reads both clocks, because neither is enough: the monotonic clock stops
+/// while the machine is suspended, and the wall clock can be set. A false alarm costs only one question to each peer.
 package struct StallWatch: Sendable {
     private var last: Moment
 
@@ -110,7 +116,7 @@ package struct StallWatch: Sendable {
         last = moment
     }
 
-    /// Milliseconds since the last call, or since the beginning, by the clock that has them.
+    /// Milliseconds since the last call or `init`, by the clock that moved more, even backwards for the wall clock.
     package mutating func idle(at moment: Moment) -> UInt64 {
         defer { last = moment }
         return max(
@@ -119,25 +125,27 @@ package struct StallWatch: Sendable {
     }
 }
 
-/// Cache rule 10: a request that its coordinator may give up is not begun.
+/// Keeps a request from starting once its coordinator may have given up on it (Cache rule 10).
 package enum ForwardDeadline {
-    /// How long before the deadline a forward is dropped: as far apart as two clocks may be (Cache rule 15).
+    /// A forwarded request is dropped this long before its deadline: the most that clocks may differ (Cache rule 15).
     package static let margin = HybridClock.aheadMax
 
-    /// From the first try of a change to its last, milliseconds. What became of it is known for a second longer
-    /// (`ReplicationSettings.memoryTime`), so a later try could be executed a second time (Cache rule 16).
+    /// The longest time from the first try of a change to its last, in milliseconds. Its outcome is remembered for only
+    /// a second longer (`ReplicationSettings.memoryTime`), so a later try could run it twice (Cache rule 16).
     package static let changeTimeMax: UInt64 = 5_000
 
+    /// Whether a request may still start.
+    ///
     /// - Parameters:
     ///   - deadline: milliseconds since 1970, by the coordinator's clock.
-    ///   - now: the same by the clock of whoever is to begin it. The coordinator needs no margin, but has to look: its
-    ///     monotonic clock stands while the machine is suspended.
-    ///   - hops: how often it was sent.
+    ///   - now: milliseconds since 1970, by the clock of the node that would run it. The coordinator needs no margin,
+    ///     but must still check, because its monotonic clock stops while the machine is suspended.
+    ///   - hops: how many times the request has been forwarded.
     package static func allows(_ deadline: UInt64, now: UInt64, hops: UInt8) -> Bool {
         now + (hops > 0 ? margin : 0) < deadline
     }
 
-    /// Whether a change may be done that is waited for until then: not if it may come again when nobody knows of it.
+    /// Whether a change with this deadline may run. Returns false if a retry could come after its outcome is gone.
     package static func allowsChange(_ deadline: UInt64, now: UInt64) -> Bool {
         deadline <= now + changeTimeMax + HybridClock.aheadMax
     }

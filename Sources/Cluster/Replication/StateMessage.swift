@@ -1,17 +1,18 @@
 package import Cluster
 
-/// What a node asks its peers after a stall, and after its start (Cache rule 11), in frames of the type `state` on the
-/// control link. The records that the asker lacks go before the answer, in frames of the type `records`.
+/// The question that a node asks its peers after a stall or a start (Cache rule 11), their answer, and the notice of a
+/// drain. Sent in frames of type `state` on the control link. Records that the asker lacks are sent before the answer,
+/// in frames of type `records`.
 ///
 ///     ask     0 | round 8 | hashes of records 32 x 8
 ///     answer  1 | round 8 | is sound 1 | time 8
 ///     leaving 2 | is leaving 1
 package enum StateMessage: Hashable, Sendable {
-    /// "I have stalled, for the so many-th time; these are my hashes."
+    /// "I have stalled; these are the hashes of my records." `round` numbers the sender's stalls.
     case ask(round: UInt64, hashes: [UInt64])
-    /// `isSound`: the sender trusts what it knows. `time`: by its clock, milliseconds since 1970.
+    /// `isSound` says that the sender trusts its own state. `time` is its clock, in milliseconds since 1970.
     case answer(round: UInt64, isSound: Bool, time: UInt64)
-    /// The sender is being drained: it holds what it must, and wants to own nothing.
+    /// Whether the sender is draining: it wants to own no partition, and keeps data only until others have it.
     case leaving(Bool)
 
     package func encoded() -> [UInt8] {

@@ -1,6 +1,6 @@
 package import Cluster
 
-/// When a tag was last invalidated, as nodes tell each other: a time of the hybrid clock.
+/// The time at which a tag was last invalidated, by the hybrid clock.
 package struct TagStamp: Hashable, Sendable {
     package let tag: UInt64
     package var time: UInt64
@@ -11,10 +11,11 @@ package struct TagStamp: Hashable, Sendable {
     }
 }
 
-/// What two nodes compare of their tag stamps: one word for each group of tags, and the floor.
+/// A summary of a node's tag stamps, for comparison with a peer: one hash per group of tags, and the floor.
 package struct TagDigest: Hashable, Sendable {
     package static let groupCount = 256
 
+    /// Every tagged entry written at or before this time is void, whatever its tags.
     package let floor: UInt64
     package let words: [UInt64]
 
@@ -24,16 +25,16 @@ package struct TagDigest: Hashable, Sendable {
         self.words = words
     }
 
-    /// Ids of tags are hashes: their first eight bits.
+    /// A tag id is already a hash, so its top eight bits choose the group.
     package static func group(of tag: UInt64) -> Int { Int(tag >> 56) }
 }
 
-/// Tag stamps of some groups that another node lacks.
+/// The tag stamps that another node may lack, for some of the groups.
 package struct TagExcerpt: Hashable, Sendable {
-    /// Of one message, unless a single group has more.
+    /// Stamps in one message. A single group may have more.
     package static let countMax = 8_192
 
-    /// The first group that was not looked at yet; `groupCount`: all were.
+    /// The first group that has not been examined yet, or `TagDigest.groupCount` if all have.
     package let next: Int
     package let floor: UInt64
     package let stamps: [TagStamp]
@@ -44,20 +45,20 @@ package struct TagExcerpt: Hashable, Sendable {
         self.stamps = stamps
     }
 
-    /// What of it is not later than that, in milliseconds since 1970.
+    /// The excerpt without any stamp or floor that is later than `milliseconds` since 1970.
     package func upTo(milliseconds: UInt64) -> TagExcerpt {
         let isKnown = { (time: UInt64) in time >> 16 <= milliseconds }
         return TagExcerpt(next: next, floor: isKnown(floor) ? floor : 0, stamps: stamps.filter { isKnown($0.time) })
     }
 }
 
-/// What members tell each other about invalidated tags that one of them may have missed (Cache rule 24), in frames of
-/// the type `tags`. Whoever asks goes on asking until all groups were looked at, so one message is under way at a time.
+/// Lets a member catch up on tag invalidations that it may have missed (Cache rule 24). Sent in frames of type `tags`.
+/// The asker keeps asking until all groups are covered, so only one message is in flight at a time.
 ///
 ///     ask   0 | round 4 | first group 2 | floor 8 | words 256 x 8
 ///     told  1 | round 4 | next group 2 | floor 8 | count 4 | tag 8, time 8
 package enum TagMessage: Hashable, Sendable {
-    /// "This is my digest; tell me what I lack of the groups from `first` on."
+    /// "This is my digest; send me the stamps that I lack, from group `first` on."
     case ask(round: UInt32, first: Int, TagDigest)
     case told(round: UInt32, TagExcerpt)
 

@@ -1,14 +1,14 @@
 import Cluster
 
-/// Which key hashes are newer on which side: what both hold of one range, laid side by side.
+/// Compares the versions that two copies hold in a range of key hashes, and lists those that are newer on each side.
 struct VersionDifference {
-    /// What they hold up to this version is void here, and is not missed.
+    /// A `clear` has voided everything up to this version here, so the other side's versions up to it are ignored.
     var voidThrough = Version.zero
     var newerHere: [UInt64] = []
     var newerThere: [UInt64] = []
 
-    /// Both sorted by key hash, of which each side holds one thing at most. Newer here is what the other side's
-    /// `ReplicaStore.apply` takes, and nothing else: or a session would send it for ever.
+    /// Both lists are sorted by key hash and hold each hash at most once. `newerHere` must list exactly the entries
+    /// that the other side's `ReplicaStore.apply` accepts, or a session would resend them forever.
     mutating func add(mine: [HeldVersion], theirs: [HeldVersion]) {
         let theirs = voidThrough == .zero ? theirs : theirs.filter { $0.version > voidThrough }
         var (left, right) = (0, 0)
@@ -28,7 +28,7 @@ struct VersionDifference {
 }
 
 extension HeldVersion {
-    /// Of one version the mark is the newer: it ends the entry.
+    /// At the same version the tombstone is newer, because it ends the entry.
     fileprivate func isNewer(than other: HeldVersion) -> Bool {
         version == other.version ? isMark && !other.isMark : version > other.version
     }

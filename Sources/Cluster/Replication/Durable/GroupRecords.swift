@@ -1,22 +1,22 @@
 package import Cluster
 import Reactor
 
-// A lane of a durable group's log. Entries and marks are in `ReplicationCodec`'s bytes:
+// The format of a lane in a durable group's log. Entries and write marks are encoded by `ReplicationCodec`:
 //
 //     record  length 4 | has mark 1 | mark | entries up to the end
 
-/// Collects records, and gives them out in chunks.
+/// Encodes records, and hands out their bytes in chunks.
 package struct GroupRecordWriter: Sendable {
     private var writer = WireWriter()
-    /// Bytes at the front of `writer` that were taken.
+    /// Bytes at the front of `writer` that were already taken: `skipped <= untaken` between calls.
     private var skipped = 0
-    /// Bytes that were ever taken.
+    /// The total number of bytes taken.
     package private(set) var taken = 0
 
     package init() {}
 
     package var untaken: Int { writer.bytes.count - skipped }
-    /// Bytes that were ever added.
+    /// The total number of bytes added.
     package var end: Int { taken + untaken }
 
     package mutating func add(_ entries: [ReplicaEntry], mark: WriteMark? = nil) {
@@ -41,10 +41,12 @@ package struct GroupRecordWriter: Sendable {
     }
 }
 
-/// Puts records together from chunks.
+/// Reassembles records from chunks.
 package struct GroupRecordReader: Sendable {
     private var bytes: [UInt8] = []
+    /// The offset of the next record in `bytes`: `place <= bytes.count`.
     private var place = 0
+    /// The epoch of the last chunk added.
     private var epoch: UInt64 = 0
 
     package init() {}
@@ -56,7 +58,7 @@ package struct GroupRecordReader: Sendable {
         (place, epoch) = (0, chunk.epoch)
     }
 
-    /// Nil: the next record is not whole yet.
+    /// Returns nil if the next record has not fully arrived.
     package mutating func next() throws(WireFault) -> (entries: [ReplicaEntry], mark: WriteMark?)? {
         let bytes = bytes
         var rest = WireReader(bytes.span.extracting(droppingFirst: place))

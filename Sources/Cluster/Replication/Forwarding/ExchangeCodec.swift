@@ -16,15 +16,16 @@ package struct ExchangeMessage: Hashable, Sendable {
     package var body: Body
     /// The position of the whole message in the payload.
     package let range: Range<Int>
+    /// The position of the work or the outcome, at the end of `range`. Empty for other messages.
     package let content: Range<Int>
 }
 
 /// Encodes forwarded requests and their answers; docs/internals/peer-protocol.md has the layout. A frame holds any
 /// number of them.
 ///
-/// Any bytes decode to messages or to a fault.
+/// Decoding never traps: any input yields messages or a fault.
 package enum ExchangeCodec {
-    /// Bytes of what a request or an answer carries: the largest value, and what may be around it.
+    /// The most bytes that a request or an answer carries: the largest value, plus room for the data around it.
     package static let bodyMax = 64 << 20 | 32 << 10
 
     private enum Kind: UInt8 {
@@ -113,7 +114,7 @@ package enum ExchangeCodec {
         }
     }
 
-    /// Milliseconds that can be added to and compared.
+    /// Reads a time in milliseconds. The bound keeps later arithmetic on it from overflowing.
     private static func time(_ reader: inout WireReader) throws(WireFault) -> UInt64 {
         let time = try reader.number(UInt64.self)
         guard time < 1 << 48 else { throw .invalid }

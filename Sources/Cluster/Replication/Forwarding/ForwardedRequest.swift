@@ -1,6 +1,6 @@
 package import Cluster
 
-/// The number of a request on its way, given by the node that sends it: it names the loop that waits for the answer.
+/// Identifies a request in flight. The sender assigns it; its top 16 bits name the loop that awaits the answer.
 @usableFromInline  // Lets dictionaries in other targets hash and compare it without dynamic dispatch.
 package struct ForwardNumber: Hashable, Comparable, Sendable {
     package let rawValue: UInt64
@@ -9,7 +9,7 @@ package struct ForwardNumber: Hashable, Comparable, Sendable {
         self.rawValue = rawValue
     }
 
-    /// The `count`th of a loop.
+    /// The number of a loop's `count`th request.
     package init(loop: Int, count: UInt64) {
         precondition(loop >= 0 && loop < 1 << 16 && count < 1 << 48, "request \(count) of loop \(loop)")
         rawValue = UInt64(loop) << 48 | count
@@ -21,20 +21,20 @@ package struct ForwardNumber: Hashable, Comparable, Sendable {
     package static func < (left: ForwardNumber, right: ForwardNumber) -> Bool { left.rawValue < right.rawValue }
 }
 
-/// What a request is about, apart from what is to be done.
+/// The header of a request: everything except the work itself.
 package struct RequestHead: Hashable, Sendable {
     package let partition: PartitionID
-    /// Drawn by the node that took the request from its client; the same when it is sent again (Cache rule 16).
+    /// Assigned by the node that took the request from its client. Retries keep the same id (Cache rule 16).
     package let id: WriteID
-    /// When that node took it, milliseconds since 1970.
+    /// When that node took the request, in milliseconds since 1970.
     package let issuedAt: UInt64
-    /// When it is no longer waited for, milliseconds since 1970 by the clock of that node (Cache rule 10).
+    /// When that node stops waiting, in milliseconds since 1970 by its clock (Cache rule 10).
     package var deadline: UInt64
-    /// It changes nothing, and a complete copy may answer it while the primary is suspect (Cache rule 12).
+    /// The request changes nothing, so a complete copy may answer it while the primary is suspect (Cache rule 12).
     package let isRead: Bool
-    /// Copies beyond the primary that it asks for; nil: as many as usual (Cache rule 14).
+    /// The copies beyond the primary that the client demands. Nil for the default (Cache rule 14).
     package var acks: UInt8?
-    /// Nodes that have forwarded it.
+    /// How many nodes have forwarded the request: `hops <= PartitionReplica.hopsMax`.
     package var hops: UInt8 = 0
 
     package init(
@@ -51,7 +51,7 @@ package struct RequestHead: Hashable, Sendable {
     }
 }
 
-/// What is to be done, as it is written: what its kind makes of it.
+/// The encoded work of a request. `kind` says how to decode `bytes`.
 package struct ForwardedWork: Hashable, Sendable {
     package enum Kind: UInt8, CaseIterable, Sendable {
         /// `CommandWork`, `KeyCommand`
@@ -77,19 +77,19 @@ package struct ForwardedWork: Hashable, Sendable {
 
 package enum ForwardResult: Hashable, Sendable {
     case done(WorkOutcome)
-    /// Somebody else is asked to do it: nothing was done here, or the reign was lost in which it was.
+    /// The sender should try another node. Either nothing was done here, or the reign in which it ran was lost.
     case reroute
     case refused(ForwardRefusal)
 }
 
-/// What came of a request at its primary.
+/// The result of a request that ran, usually at its primary.
 package struct WorkOutcome: Hashable, Sendable {
-    /// As the kind of the work writes it.
+    /// The answer, in the encoding of the work's kind.
     package var bytes: [UInt8]
-    /// Nodes that hold what was written, and how many ought to.
+    /// How many nodes hold the write, and how many should.
     package var holding: UInt8 = 1
     package var wanted: UInt8 = 1
-    /// Not every node that may hold something newer could be asked (Cache rule 16).
+    /// The reign is partial: a node that may hold newer data could not be asked (Cache rule 4).
     package var isPartial = false
 
     package init(bytes: [UInt8], holding: UInt8 = 1, wanted: UInt8 = 1, isPartial: Bool = false) {
@@ -101,18 +101,19 @@ package struct WorkOutcome: Hashable, Sendable {
 }
 
 package enum ForwardRefusal: UInt8, CaseIterable, Sendable {
-    /// Fewer nodes than it asked for have confirmed the write, which may stand.
+    /// Fewer nodes than demanded have confirmed the write. It may still have taken effect.
     case notEnoughCopies = 1
-    /// It asks for more copies than there are other living nodes. Nothing was done.
+    /// The request demands more copies than there are other living nodes. Nothing was done.
     case tooFewNodes = 2
-    /// It may have been done before; by whom and with which result is not known any more.
+    /// The request may have run before, but its outcome is no longer remembered.
     case forgotten = 3
-    /// It came so late that whoever asked may have given up. Nothing was done.
+    /// The request came so late that its sender may have given up, or it needs a lease that the primary cannot get
+    /// (Cache rule 37). Nothing was done.
     case late = 4
-    /// As many requests are under way there as may be. Nothing was done.
+    /// The receiver has too many requests under way. Nothing was done.
     case full = 5
-    /// It cannot be read: of a later version, perhaps. Nothing was done.
+    /// The receiver cannot decode the request, perhaps because a later version wrote it. Nothing was done.
     case unreadable = 6
-    /// It is longer than what goes from node to node. Nothing was done.
+    /// The request is too long to send between nodes. Nothing was done.
     case tooLong = 7
 }

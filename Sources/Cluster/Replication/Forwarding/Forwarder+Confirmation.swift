@@ -1,5 +1,5 @@
 extension Forwarder.Ending {
-    /// A change that ends like this may have been made, and may exist on one node only.
+    /// Whether a change with this ending may have been made, yet exist on only one node.
     var isUnconfirmed: Bool {
         switch self {
         case .answered(.done(let outcome)): outcome.holding < 2

@@ -3,35 +3,35 @@ import Cluster
 extension Forwarder {
     package enum Ending: Equatable, Sendable {
         case answered(ForwardResult)
-        /// No node answered in time. `mayStand`: one may have run it all the same.
+        /// No node answered in time. `mayStand` says that a node may have made the change anyway.
         case unanswered(mayStand: Bool)
         /// Too many requests are under way, on this loop or for the partition. It did not run.
         case full
         /// It may have waited in its socket during a stall. It did not run (Cache rule 11).
         case stale
-        /// The other nodes have excluded this one. It did not run.
+        /// The other nodes have excluded this one, or its clock is astray. The request did not run.
         case outside
     }
 
     package enum Limits {
-        /// Unanswered requests of one loop, and their bytes.
+        /// The most unanswered requests that one loop holds, and the most bytes in them.
         package static let requestsMax = 1 << 16
         package static let bytesMax = 256 << 20
-        /// A peer's request is given back after being parked for this long (ms).
+        /// A peer's request is handed back after being parked for this long (ms).
         package static let parkTime: UInt64 = 200
-        /// Between two tries of a parked request (ms), unless the route changes first.
+        /// The interval between two tries of a parked request (ms), unless the route changes first.
         package static let retryTime: UInt64 = 20
         /// A request gets at least this long (ms), because peers drop it `ForwardDeadline.margin` before its deadline.
         package static let timeMin: UInt64 = 1_000
-        /// Heavy work that was sent longer ago (ms) may be the reason that its node is lost.
+        /// If a node is lost more than this long (ms) after it was sent heavy work, that work may be the cause.
         package static let heavyTime: UInt64 = 500
-        /// A peer's request is kept no longer (ms), whatever it says: the longest wait of a client, and a margin.
+        /// Caps the deadline of a peer's request (ms): the longest that a client can wait, plus a margin.
         static let timeMax: UInt64 = 120_000
         /// Once peers have read this many bytes in a turn, their other reads wait. A short request can ask for a lot.
         static let bytesReadMax = 16 << 20
     }
 
-    /// Milliseconds. Deadlines are met to this precision.
+    /// In milliseconds. Deadlines are met to this precision.
     package static let tickInterval: UInt64 = 20
 
     enum State: Equatable {
@@ -58,17 +58,18 @@ extension Forwarder {
         let origin: (peer: NodeID, number: ForwardNumber)?
         /// Monotonic milliseconds, as are `parkedAt`, `sentAt` and `cut`.
         var deadline: UInt64
-        /// Taken off the deadline of a change at its first try.
+        /// How much the deadline of a change was shortened at its first try, to fit `ForwardDeadline.changeTimeMax`.
         var cut: UInt64 = 0
         var parkedAt: UInt64 = 0
         var sentAt: UInt64 = 0
         var state = State.new
+        /// The request has been in a state other than `new` and `parked`.
         var hasBegun = false
         /// A peer's request has run here in a durable group that was then unloaded.
         var wasUnloaded = false
-        /// How often it was sent, or ran in a reign that was lost.
+        /// How many times it was sent, or ran here in a reign that was then lost.
         var tries = 0
-        /// Kept while it waits for copies, or for its log.
+        /// The result of the work, kept while the request waits for copies or for its log.
         var outcome: [UInt8] = []
 
         init(
@@ -81,8 +82,9 @@ extension Forwarder {
 
         var isOwn: Bool { head.hops == 0 }
         var orderedKey: UInt64? { isOwn ? traits.orderedKey : nil }
+        /// Whether a try may already have made the change.
         var mayStand: Bool { tries > 0 && !head.isRead }
-        /// Not counting the try that is under way.
+        /// Whether there was a try before the current one.
         var wasTriedBefore: Bool { tries > (state == .executing ? 0 : 1) }
     }
 }

@@ -71,8 +71,8 @@ extension Forwarder {
         }
     }
 
-    /// A primary keeps the requests that wait for its lease or for a load: later ones would overtake any that it gave
-    /// back.
+    /// Whether a request has passed its deadline, or is a peer's and has been parked too long. A primary keeps requests
+    /// that wait for its lease or for a load, because later ones would overtake any that it handed back.
     func isOverdue(_ request: Request) -> Bool {
         guard now < request.deadline else { return true }
         guard !request.isOwn, request.state == .parked, now >= request.parkedAt + Limits.parkTime else { return false }

@@ -2,47 +2,55 @@ package import Cluster
 import DequeModule
 import Reactor
 
-/// Takes each request of one loop to the primary of its partition, and its answer back (Cache rules 9 to 12, 16). This
-/// file has the whole way of a write: `submit`, `dispatch`, `send`; at the primary `take`, `execute`, `ran`, then the
-/// partition's `WriteStream`, `ended`, `finish`; and back here `answered`.
+/// Carries each request of one loop to the primary of its partition, and the answer back (Cache rules 9 to 12, 16).
+/// This file has the whole path of a write: `submit`, `dispatch`, `send`; at the primary `take`, `execute`, `ran`, then
+/// the partition's `WriteStream`, `ended`, `finish`; and back here `answered`.
 ///
-/// A client's request is retried under the same id, until its deadline, whenever its node is lost or turns it away. A
-/// peer's request is run here, relayed once, or soon given back: the node with the client knows best where to try next.
+/// A client's request is retried under the same id, until its deadline, whenever the node it went to is lost or turns
+/// it away. A peer's request is run here, relayed once, or soon handed back, because the client's node knows best where
+/// to try next.
 ///
-/// Requests for one partition begin in their order. While one is parked, later ones are parked behind it. A read is
-/// sent again when its partition moves, and must not then show a later change by the same client: so a pipelined change
-/// waits while reads of its key are at other nodes.
+/// Requests for one partition start in order of arrival. While one is parked, later ones are parked behind it. A read
+/// is sent again when its partition moves, and must not then see a later change by the same client. So a pipelined
+/// change waits while reads of its key are at other nodes.
 ///
 /// All decisions are made here, and clocks, shard and links are behind `ForwarderHost`, so the simulator runs this
-/// class unchanged. It calls its host directly because lists of directives cost more than the decisions did.
+/// class unchanged. It calls its host directly, because lists of directives would cost more than the decisions.
 package final class Forwarder: ReplicaObserver {
     struct Queue {
-        /// In the order of their numbers.
+        /// Sorted by request number.
         var requests: Deque<Request> = []
+        /// When to dispatch the first request again, in monotonic milliseconds. `.max` if no retry is scheduled.
         var retryAt = UInt64.max
     }
 
-    // Set by `connect`. Both own the forwarder.
+    // Set by `connect`. Unowned, because both own the forwarder.
     @safe @exclusivity(unchecked) private unowned var host: (any ForwarderHost)!
     @safe @exclusivity(unchecked) private(set) unowned var replicas: (any ReplicaService)!
+    /// The high half of every `WriteID` issued here. The low half is the request's number.
     private let idHigh: UInt64
     @safe @exclusivity(unchecked) private var slots: RequestSlots<Request>
+    /// The sum of `traits.byteCount` over the requests in `slots`.
     @safe @exclusivity(unchecked) private var bytes = 0
+    /// The parked requests of each partition. No queue is empty.
     @safe @exclusivity(unchecked) var parked: [PartitionID: Queue] = [:]
-    /// No queue is due before this time.
+    /// No queue is due before this time: `nextRetryAt <= retryAt` for every queue in `parked`.
     var nextRetryAt = UInt64.max
-    /// By partition: the keys of pipelined reads that are at other nodes.
+    /// For each partition, the key hashes of pipelined reads that may have to run again (`State.isAway`).
     @safe @exclusivity(unchecked) var readsAway = [[UInt64]](repeating: [], count: PartitionID.durable.upperBound)
-    /// Reads for congested peers. They count as executing, so nothing is parked behind them.
+    /// Reads held back for congested peers. They count as executing, so nothing is parked behind them.
     var heldReads: [Request] = []
+    /// Bytes that peers' reads have returned in this turn. See `Limits.bytesReadMax`.
     private var bytesRead = 0
     @safe @exclusivity(unchecked) private var outbox = PeerOutbox(.exchange, linkForLong: .bulk)
-    /// Work is finished only when the outermost call ends, because it may submit more.
+    /// Work that awaits its `finish`. That runs only when the outermost call ends, because it may submit more work.
     @safe @exclusivity(unchecked) private var endings: Deque<(work: any Work, ending: Ending)> = []
     private var isInCall = false
     private var willFlush = false
     private var isTicking = false
+    /// Monotonic milliseconds, read at the start of the outermost call. Never decreases.
     @safe @exclusivity(unchecked) private(set) var now: UInt64 = 0
+    /// Milliseconds since 1970, read together with `now`.
     private var wall: UInt64 = 0
     /// When a client's change last ended without a second node known to have it. Monotonic milliseconds.
     @safe @exclusivity(unchecked) package private(set) var lastUnconfirmedAt: UInt64 = 0
@@ -53,7 +61,7 @@ package final class Forwarder: ReplicaObserver {
         slots = RequestSlots(loop: loop, after: firstID.low)
     }
 
-    /// Once, before any input.
+    /// Call this once, before any input.
     package func connect(host: any ForwarderHost, replicas: any ReplicaService) {
         self.host = host
         self.replicas = replicas
@@ -61,7 +69,7 @@ package final class Forwarder: ReplicaObserver {
     }
 
     package var isEmpty: Bool { slots.count == 0 && bytes == 0 }
-    /// Not counting requests for durable groups, which nothing can overtake.
+    /// Whether any request is parked, not counting those for durable groups, which nothing can overtake.
     package var hasParked: Bool { !parked.isEmpty && parked.keys.contains { !$0.isDurable } }
 
     /// Whether a read may skip the forwarder and run here at once.
@@ -84,7 +92,7 @@ extension Forwarder {
     /// - Parameters:
     ///   - isRead: a complete copy may run it while the primary is suspect.
     ///   - acks: the copies beyond the primary that the client demands.
-    ///   - time: milliseconds that the client waits.
+    ///   - time: how long the client waits, in milliseconds.
     package func submit(_ partition: PartitionID, isRead: Bool, acks: UInt8? = nil, time: UInt64, _ work: any Work) {
         call {
             let (traits, time) = (work.traits, max(time, Limits.timeMin))
@@ -129,7 +137,7 @@ extension Forwarder {
         }
     }
 
-    /// In place of `ran`: the work did nothing, and waits for `StructureAccess`.
+    /// Called instead of `ran` if the work did nothing and must wait for `StructureAccess`.
     package func postpone(_ number: ForwardNumber) {
         call { if let request = slots[number], request.state == .executing { parkAndRetry(request) } }
     }
@@ -145,7 +153,7 @@ extension Forwarder {
             case .held(let copies): settle(request, done(request, request.outcome, copies: copies))
             case .refused(.notEnoughCopies): settle(request, .refused(.notEnoughCopies))
             case .refused(.reignLost) where request.head.partition.isDurable && !request.isOwn:
-                // Kept, because the requests that are on their way here would overtake it.
+                // Keep it here: if it were handed back, requests already on their way here would overtake it.
                 request.wasUnloaded = true
                 parkAndRetry(request)
             case .refused(.reignLost): settle(request, .reroute)
@@ -169,7 +177,7 @@ extension Forwarder {
         }
     }
 
-    /// These requests never left for `peer`.
+    /// Reroutes requests that could not be sent to `peer`. The failed send does not count as a try.
     package func unsent(_ numbers: [ForwardNumber], to peer: NodeID) {
         call {
             for number in numbers {
@@ -180,7 +188,8 @@ extension Forwarder {
         }
     }
 
-    /// Takes back requests that went the old way, before any new one can overtake them. Heavy ones stay.
+    /// Takes back requests that were sent along an old route, before a new request can overtake them. Heavy requests
+    /// stay where they are (Cache rule 39).
     package func routesChanged(_ partitions: [PartitionID]) {
         guard slots.count > 0 else { return }
         call {
@@ -211,14 +220,14 @@ extension Forwarder {
         return isTicking
     }
 
-    /// The frames of this turn.
+    /// Returns the frames of this turn.
     package func takeOutput() -> [PeerMessage] {
         (willFlush, bytesRead) = (false, 0)
         return outbox.take()
     }
 
-    /// Wraps every input. The outermost one reads the clock, and ends with parked requests that are due and with the
-    /// work that has finished.
+    /// Wraps every input. The outermost call reads the clock first. At its end it resumes the parked requests that are
+    /// due, and calls `finish` on work that has ended.
     @inline(__always)
     private func call(_ body: () -> Void) {
         guard !isInCall else { return body() }
@@ -279,7 +288,7 @@ extension Forwarder {
     func dispatch(_ request: Request) {
         // A loop that was late may come here before `tick`.
         guard now < request.deadline else { return finish(request, .unanswered(mayStand: request.mayStand)) }
-        // Once a change has begun, any read that is away was asked after it.
+        // Only a change that has not begun waits: once it has, any read that is away was submitted after it.
         if request.traits.isChange, !request.hasBegun, let key = request.orderedKey,
             readsAway[Int(request.head.partition.rawValue)].contains(key)
         {
@@ -352,7 +361,7 @@ extension Forwarder {
         return replicas.structureAccess(of: partition)
     }
 
-    /// A remembered outcome begins with one of these bytes. Of one that is too long only the byte is remembered.
+    /// A remembered outcome starts with one of these tag bytes. If the outcome is too long, only the tag is kept.
     private static var wholeOutcome: UInt8 { 0 }
     private static var lostOutcome: UInt8 { 1 }
     private static var structureOutcome: UInt8 { 2 }
@@ -365,7 +374,7 @@ extension Forwarder {
         if isShort { remembered.replaceSubrange(1..., with: outcome) }
         var demand = AckDemand.usual
         if isStructure || request.head.acks ?? 0 > 0 {
-            // Demanded copies are awaited for as long as the client can still be told.
+            // Wait for demanded copies as long as the answer can still reach the client in time.
             let margin = request.isOwn ? 2 * Self.tickInterval : ForwardDeadline.margin
             let deadline = max(now + 1, request.deadline - min(request.deadline, margin))
             demand =
@@ -384,7 +393,7 @@ extension Forwarder {
                 isPartial: replicas.isPartial(request.head.partition)))
     }
 
-    /// Ignores an answer that is no longer awaited, or not from this peer.
+    /// Ignores an answer that is no longer awaited, or that comes from the wrong peer.
     private func answered(_ number: ForwardNumber, _ result: ForwardResult, by peer: NodeID) {
         guard let request = slots[number], request.state == .sent(to: peer) else { return }
         settle(request, result)
@@ -412,9 +421,9 @@ extension Forwarder {
         slots.remove(request.number)
         bytes -= request.traits.byteCount
         if request.isOwn, request.traits.isChange, ending.isUnconfirmed { lastUnconfirmedAt = now }
-        // A peer that has given up is told nothing.
+        // A peer whose deadline has passed gets no answer.
         if let origin = request.origin, case .answered(let result) = ending {
-            // These two say that nothing was done.
+            // These two refusals promise that nothing was done, which is untrue if the request ran before an unload.
             let isUntrue = request.wasUnloaded && (result == .refused(.late) || result == .refused(.full))
             answer(origin.number, isUntrue ? .reroute : result, to: origin.peer)
         }

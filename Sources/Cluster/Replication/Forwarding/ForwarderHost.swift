@@ -11,7 +11,7 @@ package protocol ForwarderHost: AnyObject {
     /// partition is free.
     func awaitsReservation(of partition: PartitionID) -> Bool
 
-    /// Whether the peer reads its answers more slowly than it asks.
+    /// Whether the peer sends requests faster than it reads the answers.
     func isCongested(_ peer: NodeID) -> Bool
 
     /// Asks for one call of `Forwarder.takeOutput` at the end of the turn.
@@ -33,8 +33,8 @@ package protocol Work: AnyObject {
 
     func write(to writer: inout WireWriter)
 
-    /// Runs on the local shard and reports to `Forwarder.ran`. A change has to report within this call, so that the
-    /// shard's changes are its own.
+    /// Runs on the local shard and reports to `Forwarder.ran`. A change must report within this call, so that the
+    /// shard's pending changes belong to it alone.
     func run(as number: ForwardNumber)
 
     /// Whether its result would do harm if this node lacked the newest contents: a counter that starts again, a lock
@@ -44,10 +44,11 @@ package protocol Work: AnyObject {
     /// The last call. The forwarder itself answers a peer's request.
     func finish(_ ending: Forwarder.Ending)
 
-    /// The peer that sent this work no longer waits for it.
+    /// Tells the work that the peer which sent it is no longer waiting.
     func withdraw()
 
-    /// A peer could not read it. True: it is written in an older form from now on, and is sent again under its id.
+    /// Called when a peer could not decode the work. Returns true if it has switched to an older encoding, and should
+    /// be sent again under the same id.
     func fallBack() -> Bool
 }
 
@@ -61,7 +62,7 @@ extension Work {
 package struct WorkTraits {
     /// It may change entries, so its answer waits for copies and is remembered for retries.
     package let isChange: Bool
-    /// About the memory that it holds.
+    /// Roughly how much memory the work holds.
     let byteCount: Int
     /// The hash of its only key, if its client pipelines requests.
     let orderedKey: UInt64?
@@ -75,18 +76,18 @@ package struct WorkTraits {
 
 /// The replicas of one loop's partitions, as requests see them: a `ReplicaHost`, or a stand-in in tests.
 package protocol ReplicaService: AnyObject {
-    /// - Parameter hops: nodes that have forwarded the request.
+    /// - Parameter hops: how many nodes have forwarded the request.
     func route(_ partition: PartitionID, isRead: Bool, hops: Int) -> ReplicaRoute
 
     /// Looks up a request that may have run before.
     func answer(to id: WriteID, issuedAt: UInt64, _ partition: PartitionID) -> RecentWrites.Answer
 
     /// Replicates the changes that a request has just made to the shard, and later reports `token` to the observer.
-    /// Only while `route` says `execute`. `outcome` is remembered for retries.
+    /// Call this only while `route` says `execute`. `outcome` is remembered for retries.
     func commit(_ partition: PartitionID, id: WriteID, outcome: [UInt8], demand: AckDemand, token: WriteToken)
 
-    /// A read of a durable group has run, and holds so many bytes. Reports `token` once all that it saw is stored and
-    /// no other node has taken over.
+    /// Confirms a read of a durable group, whose reply holds `bytes` bytes. Reports `token` once everything that the
+    /// read saw is stored, and no other node has taken over.
     func confirm(_ partition: PartitionID, bytes: Int, token: WriteToken)
 
     /// Replicates changes that no request waits for, such as entries that reads found expired.
@@ -95,22 +96,22 @@ package protocol ReplicaService: AnyObject {
     /// Whether clients' requests may have waited in their sockets during a long stall (Cache rule 11).
     var isStale: Bool { get }
 
-    /// Whether the other nodes have excluded this one.
+    /// Whether the other nodes have excluded this one, or its clock is astray.
     var isOutside: Bool { get }
 
     /// Whether the roster has no other node.
     var isAlone: Bool { get }
 
-    /// Whether this loop serves all its partitions with no other node to tell.
+    /// Whether this loop serves all its partitions, with no other node to replicate to.
     var isSolo: Bool { get }
 
-    /// Whether this node has all of the partition: `consistency=local`.
+    /// Whether this node has a complete copy of the partition, as `consistency=local` requires.
     func holds(_ partition: PartitionID) -> Bool
 
-    /// Copies that there ought to be, the primary included.
+    /// The configured number of copies, including the primary.
     var copiesWanted: Int { get }
 
-    /// The most copies that a write can ask for beyond the primary: other nodes that are alive.
+    /// The most copies beyond the primary that a write can demand: the number of other living nodes.
     func copiesMax(_ partition: PartitionID) -> Int
 
     func isPartial(_ partition: PartitionID) -> Bool
@@ -118,23 +119,23 @@ package protocol ReplicaService: AnyObject {
     /// Cheap. Only meaningful while `route` says `execute`.
     func structureAccess(of partition: PartitionID) -> StructureAccess
 
-    /// Cheap. Sure unless this node is the primary.
+    /// Cheap. Always `.sure` on a node that is not the primary.
     func certainty(of partition: PartitionID) -> ReignCertainty
 
-    /// Has the primary work towards open access. The observer is told of a change as of a new route.
+    /// Asks the primary to get or keep its lease. The observer hears of a change in access through `routesChanged`.
     func wantStructures(in partition: PartitionID)
 
     var observer: (any ReplicaObserver)? { get set }
 }
 
-/// Receives the replicas' news, never from within a call to them.
+/// Receives events from the replicas, never from within a call to them.
 package protocol ReplicaObserver: AnyObject {
     func ended(_ token: WriteToken, _ end: WriteEnd)
     func routesChanged(_ partitions: [PartitionID])
 }
 
 package enum WriteEnd: Hashable, Sendable {
-    /// So many nodes hold the write, this one included.
+    /// This many nodes hold the write, including this one.
     case held(copies: Int)
     case refused(WriteRefusal)
 }

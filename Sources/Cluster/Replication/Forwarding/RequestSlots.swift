@@ -2,6 +2,7 @@
 /// whose slot is taken are skipped. Numbers rise, so they also give the order of the requests.
 struct RequestSlots<Request: AnyObject> {
     private let loop: Int
+    /// The count in the last number that was issued or skipped.
     private var last: UInt64
     /// A power of two in size, and at most half full.
     private var ring = [(number: ForwardNumber, request: Request)?](repeating: nil, count: sizeMin)
@@ -39,7 +40,7 @@ struct RequestSlots<Request: AnyObject> {
         return slot.request
     }
 
-    /// In the order of their numbers.
+    /// The matching requests, sorted by number.
     func all(where isIncluded: (Request) -> Bool) -> [Request] {
         guard count > 0 else { return [] }
         return ring.compactMap { $0.flatMap { isIncluded($0.request) ? $0 : nil } }
