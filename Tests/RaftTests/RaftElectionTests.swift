@@ -179,7 +179,6 @@ struct RaftElectionTests {
         #expect(bench.leaders == ["n2"])
     }
 
-    /// FAILURES, job plane, 8.
     @Test func messagesOfAnotherLogAreIgnored() {
         var bench = RaftBench(voters: ["n1", "n2", "n3"])
         let other = RaftMessage(log: 2, term: Term(rawValue: 9), .ask(RaftAsk(.vote, last: .zero)))

@@ -68,7 +68,7 @@ struct RaftMembershipTests {
         #expect(bench["n1"].core?.committed == LogIndex(rawValue: 4))
     }
 
-    /// FAILURES, job plane, 9: under its old name it would have two votes in a term.
+    /// Under its old identity, a wiped node could vote twice in one term.
     @Test func aWipedNodeIsAnotherMember() {
         var bench = RaftBench.led(by: "n1")
         bench.run(200)
@@ -135,7 +135,7 @@ struct RaftMembershipTests {
         #expect(bench["n1"].core?.members.text == "n1")
     }
 
-    /// FAILURES, job plane, 6: a majority must be there to agree to the change, and to all that follows.
+    /// A majority must be available to agree to the change, and to everything after it.
     @Test func noChangeIsMadeThatWouldLeaveNoMajority() {
         var bench = RaftBench.led(by: "n1")
         bench.run(200)

@@ -25,7 +25,7 @@ struct RaftReadTests {
         #expect(bench["n1"].reads.map(\.through) == [1, 3])
     }
 
-    /// etcd #7331 and #20418: FAILURES, job plane, 12.
+    /// A paused leader that has been replaced would return stale data (etcd #7331 and #20418).
     @Test func aLeaderThatHasASuccessorAnswersNoRead() {
         var bench = RaftBench.led(by: "n1")
         bench.run(200)

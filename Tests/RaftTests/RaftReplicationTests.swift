@@ -25,7 +25,6 @@ struct RaftReplicationTests {
         #expect(bench["n1"].store.last.index == index(1))
     }
 
-    /// FAILURES, job plane, 1.
     @Test func noFollowerAcknowledgesWhatItsDiskHasNotGot() {
         var bench = RaftBench.led(by: "n1")
         for name in ["n2", "n3"] { bench[name].isSlow = true }
@@ -37,7 +36,7 @@ struct RaftReplicationTests {
         #expect(bench["n1"].core?.committed == index(2))
     }
 
-    /// FAILURES, job plane, 10. The machine applies the entry in the transaction that keeps it.
+    /// The machine applies the entry in the same transaction that stores it.
     @Test func aSingleVoterAcknowledgesNothingBeforeItsWriteIsDone() {
         var bench = RaftBench(voters: ["n1"])
         bench["n1"].isSlow = true
@@ -165,7 +164,7 @@ struct RaftReplicationTests {
         #expect(bench["n1"].core?.committed == index(3), "the link did")
     }
 
-    /// FAILURES, job plane, 2 and 3: its disk has forgotten what it had synced, so it may forget a vote too.
+    /// The node's disk has lost data that it had synced, so it may have lost a vote too.
     @Test func whoReturnsWithLessThanItAcknowledgedVotesOnlyOnceItHasAllAgain() {
         var bench = RaftBench.led(by: "n1")
         bench.run(200)

@@ -123,7 +123,7 @@ struct ReplicationCoreTests {
         #expect(words(core.readTags(of: peer.node)) == ["trust"])
     }
 
-    /// FAILURES: one bad clock pins a key for ever.
+    /// A version from a clock that is far ahead would beat every later write to its key.
     @Test func whoseClockIsSetAnHourAheadStampsNothing() {
         var core = makeCore()
         _ = core.adopt(Self.snapshot(linked: [1, 2]))

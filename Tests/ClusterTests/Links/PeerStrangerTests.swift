@@ -6,7 +6,7 @@ import Testing
 private let old = "an old secret of the cluster"
 private let new = "a new secret of the cluster"
 
-/// SECURITY S5 and S6: what somebody gets who has no secret, or the wrong one.
+/// A caller on the peer port with no secret, or the wrong one, gets nothing but a TLS handshake.
 struct PeerStrangerTests {
     /// A TLS record of one of these types may leave before a peer has proved anything: handshake, the change of ciphers
     /// that TLS 1.3 keeps for appearance, and an alert.

@@ -323,7 +323,7 @@ struct MembershipRuleTests {
 
     // MARK: A node that is itself slow
 
-    /// FAILURES, the Lifeguard paper; ARCHITECTURE §4.
+    /// A slow node must not blame healthy peers for its own delay (the Lifeguard paper).
     @Test(arguments: [501, 900, 3_000, 60_000] as [UInt64]) func nodeThatStalledAccusesNobodyForIt(stall: UInt64) {
         var subject = Subject()
         subject.tick(1_250)

@@ -3,7 +3,7 @@ import Testing
 
 /// How news reaches everybody.
 struct MembershipRumourTests {
-    /// FAILURES, memberlist in small clusters: random choice of peers misses nodes.
+    /// In small clusters a random choice of peers, as in memberlist, misses nodes.
     ///
     /// The news is a claim that one node alone was told. A round is one interval of heartbeats.
     @Test(arguments: [2, 3, 4, 5, 6, 7, 50]) func rumourReachesAllWithinABoundedNumberOfRounds(count: Int) {

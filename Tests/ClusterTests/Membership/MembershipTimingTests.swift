@@ -57,7 +57,7 @@ struct MembershipTimingTests {
         #expect(!network.has(.suspect, after: woken) && !network.has(.unreachable, after: woken))
     }
 
-    /// FAILURES, ScyllaDB #5677 and Aerospike 6504.
+    /// A short pause must not cause a failover (ScyllaDB #5677, Aerospike 6504).
     @Test(arguments: [3, 5]) func pausesOfOneSecondMakeNobodyUnreachable(count: Int) {
         let network = Self.started(count, seed: 3)
         for pause in 0..<50 {

@@ -8,8 +8,8 @@ import Testing
 @testable import RedisAPI
 @testable import Web
 
-/// SECURITY S2 and S3 over the Redis protocol and the Upstash front: every command of the table, without a token and
-/// with one of each role.
+/// Checks tokens and roles over the Redis protocol and the Upstash front: every command of the table, without a token
+/// and with one of each role.
 @Suite struct CommandAccessTests {
     private static let node = TestNode.start(loops: 2, tokens: TestTokens.ofEachRole)
 

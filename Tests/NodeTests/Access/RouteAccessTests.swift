@@ -6,7 +6,8 @@ import Testing
 @testable import Node
 @testable import Web
 
-/// SECURITY S2 and S3 over HTTP: every route of the table with every method, without a token and with one of each role.
+/// Checks tokens and roles over HTTP: every route of the table with every method, without a token and with one of each
+/// role.
 @Suite struct RouteAccessTests {
     private static let node = TestNode.start(loops: 2, tokens: TestTokens.ofEachRole)
     private static let streams = ["/v1/events", "/v1/breakers/stream", "/v1/metrics/stream"]

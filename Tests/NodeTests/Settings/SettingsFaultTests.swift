@@ -219,7 +219,7 @@ import Testing
     }
 }
 
-/// SECURITY S1: who listens beyond loopback has tokens, and its peers a secret, or says that it wants neither.
+/// A node that listens beyond loopback needs tokens and a secret for its peers, unless `insecure` is set.
 @Suite struct SettingsOpennessTests {
     @Test(
         arguments: [

@@ -96,8 +96,9 @@ package struct SettingsChange: Sendable {
         }
     }
 
-    /// SECURITY S1, for as long as the node runs: where it listens and `insecure` wait for a restart, so what lets it
-    /// listen beyond loopback stays until then, whatever the new addresses allow.
+    /// A node that listens beyond loopback must keep its tokens and secret for as long as it runs. Changes to its
+    /// addresses and to `insecure` wait for a restart, so both files stay required until then, whatever the new
+    /// addresses allow.
     private mutating func checkOpenness(
         _ reading: SettingsReading, _ current: NodeSettings, _ sources: SettingsSources
     ) {

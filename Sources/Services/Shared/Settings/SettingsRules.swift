@@ -140,7 +140,7 @@ struct SettingsRules {
 
     // MARK: Who may connect
 
-    /// SECURITY S1: beyond loopback a node has tokens, and its peers a secret, or says that it wants neither.
+    /// A node that listens beyond loopback needs tokens and a secret for its peers, unless `insecure` is set.
     private mutating func checkOpenness(_ root: JSONValue?) {
         guard !settings.insecure else { return }
         guard root != nil else { return checkOpenAddresses() }
