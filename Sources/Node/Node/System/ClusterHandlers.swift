@@ -72,12 +72,10 @@ enum ClusterHandlers {
     ) {
         switch answer {
         case .done:
-            var json = JSONWriter()
-            json.object { json in
+            exchange.answer { json in
                 json.member("id", id.text)
                 json.member("draining", isLeaving)
             }
-            self.answer(exchange, json.span)
         case .alone: exchange.respond(.conflict, "No other node could take over the data of \(id).")
         case .onlyCopies:
             exchange.respond(

@@ -1,5 +1,5 @@
 import BreakerEngine
-package import Reactor
+import Reactor
 package import Web
 
 extension BreakerRegistry {

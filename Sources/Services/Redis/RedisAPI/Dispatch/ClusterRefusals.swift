@@ -1,3 +1,4 @@
+import CacheAPI
 import CacheEngine
 import Cluster
 import Reactor

@@ -1,3 +1,4 @@
+import CacheAPI
 import Cluster
 import Reactor
 import RedisCommands
