@@ -26,10 +26,8 @@ THREE_NODES = "3-nodes"
 DURABLE = {"durable-alone": (1, 3), f"durable-{THREE_NODES}": (3, 1)}
 # `--quick` keeps the configuration with several loops, which has the ways within a loop and between loops.
 OTHER_CONFIGURATIONS = {"1-loop", THREE_NODES}
-# `--quick` starts with these files, so that no worker is left with one of them when the others have finished.
-LONG_FILES = {f"test_{name}.py" for name in (
-    "alerts", "cluster_drain", "groups", "jobs_clocks", "jobs_detours", "jobs_push", "jobs_splits", "shop", "shop_day",
-    "typescript_logic", "typescript_real_world", "typescript_services")}
+# `--quick` starts with this file, so that no worker is left with it when the others have finished.
+LONGEST_FILE = "test_groups.py"
 
 
 def pytest_addoption(parser):
@@ -37,7 +35,7 @@ def pytest_addoption(parser):
 
 
 def pytest_configure(config):
-    config.addinivalue_line("markers", "full: needs a browser, packages or the optimised build; not with --quick")
+    config.addinivalue_line("markers", "full: is slow, or needs a browser or packages; not with --quick")
     config.addinivalue_line("markers", "clustered: these tests run against three nodes too (of a file: pytestmark)")
     config.addinivalue_line("markers", "alone: but not this one, for the reason it gives")
     config.addinivalue_line("markers", "grouped: these tests run with durable groups too")
@@ -52,7 +50,7 @@ def pytest_collection_modifyitems(config, items):
     if config.getoption("--quick"):
         config.hook.pytest_deselected(items=[item for item in items if not is_quick(item)])
         items[:] = [item for item in items if is_quick(item)]
-        items.sort(key=lambda item: item.path.name not in LONG_FILES)
+        items.sort(key=lambda item: item.path.name != LONGEST_FILE)
 
 
 def is_quick(item) -> bool:

@@ -13,6 +13,8 @@ from job_client import enqueue, lease, new_queue, settle
 from job_groups import wait_until_settled
 from waiting import wait_until
 
+pytestmark = pytest.mark.full
+
 ALERTS = "/api/admin/alerts"
 
 

@@ -101,17 +101,18 @@ def test_writes_by_each_front_are_seen_by_each_front(cluster):
 def test_a_pipeline_over_http_keeps_the_order_of_each_key(cluster):
     """Its commands are at several nodes at the same time; a long one and one over many keys wait for the others."""
     long = "v" * 40_000
-    commands, expected = [], []
+    # A request for each turn, so that a slow machine keeps each within its deadline.
     for turn in range(10):
+        commands, expected = [], []
         for key in (f"piped-{number}" for number in range(20)):
             commands += [["SET", key, turn], ["INCRBY", key, 100], ["GET", key], ["SET", key, long], ["STRLEN", key],
                          ["GETDEL", key], ["EXISTS", key]]
             expected += ["OK", turn + 100, str(turn + 100), "OK", len(long), long, 0]
         commands += [["SET", "piped-0", "a"], ["MGET", "piped-0", "piped-1"], ["DEL", "piped-0", "piped-1"], ["NOSUCH"]]
         expected += ["OK", ["a", None], 1, None]
-    for node in cluster.nodes:
-        answers = http(node, "POST", "/pipeline", json.dumps(commands).encode()).json()
-        assert [answer.get("result") for answer in answers] == expected
+        for node in cluster.nodes:
+            answers = http(node, "POST", "/pipeline", json.dumps(commands).encode()).json()
+            assert [answer.get("result") for answer in answers] == expected
 
 
 @pytest.mark.heavy

@@ -13,6 +13,8 @@ from resp_client import OK, RESPConnection
 from servers import TRIBE
 from waiting import wait_until
 
+pytestmark = pytest.mark.full
+
 KEYS = [f"key{number}" for number in range(2_000)]
 EXIT_SECONDS = 40
 

@@ -19,6 +19,8 @@ from job_groups import wait_until_settled
 from test_cluster_jobs import lease
 from waiting import wait_until
 
+pytestmark = pytest.mark.full
+
 
 @pytest.fixture(scope="module")
 def ahead(tmp_path_factory):

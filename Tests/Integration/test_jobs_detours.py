@@ -26,6 +26,8 @@ from test_cluster_jobs import enqueue, lease, post
 from test_jobs_membership import set_roster
 from waiting import wait_until
 
+pytestmark = pytest.mark.full
+
 
 @pytest.mark.parametrize("restarted, late", [
     ("n1", None), ("n2+n3", None), ("n2+n3", "n3"), ("n1+n2+n3", None), ("n1+n2+n3", "n3")])

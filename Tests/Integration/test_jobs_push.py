@@ -26,6 +26,8 @@ from receiver import Receiver, Reply, send
 from standardwebhooks import Webhook
 from waiting import wait_until
 
+pytestmark = pytest.mark.full
+
 SECRET = "hunter2hunter2"
 
 

@@ -22,6 +22,8 @@ from job_groups import groups, wait_until_settled
 from test_jobs_membership import set_roster
 from waiting import wait_until
 
+pytestmark = pytest.mark.full
+
 
 def wait_for_leaders(node):
     wait_until(lambda: groups(node) and all(group["leader"] for group in groups(node)), "all have leaders", 30)

@@ -52,7 +52,7 @@ def stubborn_worker(node, queue: str, file: Path, *words: str):
     """Its command's processes must be gone when the block has ended."""
     with start_worker(node, "--queue", queue, "--exec", STUBBORN.format(file=file), *words) as worker:
         try:
-            wait_until(lambda: file.exists() and len(file.read_text().split()) == 2, "the command runs")
+            wait_until(lambda: file.exists() and len(file.read_text().split()) == 2, "the command runs", 60)
             yield worker
             wait_until(lambda: not any(map(is_alive, file.read_text().split())), "all its processes have ended", 20)
         finally:

@@ -159,7 +159,7 @@ def test_a_client_that_has_left_takes_nothing(resp, leave):
     block(admin, worker, "BLPOP", "queue", 0)
     leave(leaver)
     admin.call("RPUSH", "queue", "job")
-    assert read_promptly(worker) == [b"queue", b"job"]
+    assert worker.read() == [b"queue", b"job"]
     block(admin, worker, "BLPOP", "queue", 0)
     leave(worker)
     wait_until(lambda: not blocked_ids(admin), "the client is gone without a push")

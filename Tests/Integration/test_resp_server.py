@@ -259,16 +259,17 @@ def test_the_slow_log_keeps_the_newest_of_all_loops(redis, node, slow_log, key):
 def test_a_command_that_sleeps_is_slow_and_holds_up_nobody(start_node, loops):
     node = start_node(loops=loops)
     with RESPConnection(node.resp_port) as redis:
-        redis.call("SLOWLOG", "RESET")
-        sleeper = threading.Thread(target=lambda: RESPConnection(node.resp_port).call("DEBUG", "SLEEP", "0.3"))
+        # Far above what the other commands take, even on a busy machine.
+        assert redis.call("CONFIG", "SET", "slowlog-log-slower-than", 2_000_000) == OK
+        sleeper = threading.Thread(target=lambda: RESPConnection(node.resp_port).call("DEBUG", "SLEEP", "3"))
         sleeper.start()
         wait_until(lambda: b"blocked_clients:1\r" in redis.call("INFO", "clients"), "somebody sleeps")
         assert redis.call("PING") == Status(b"PONG")
         assert sleeper.is_alive()
         sleeper.join()
         entries = redis.call("SLOWLOG", "GET")
-        assert [entry[3] for entry in entries] == [[b"DEBUG", b"SLEEP", b"0.3"]]
-        assert entries[0][2] >= 290_000
+        assert [entry[3] for entry in entries] == [[b"DEBUG", b"SLEEP", b"3"]]
+        assert entries[0][2] >= 2_990_000
 
 
 def test_stalls_of_a_loop_are_kept(start_node):

@@ -14,6 +14,8 @@ from pushing import pushing
 from servers import REPOSITORY, Server
 from waiting import wait_until
 
+pytestmark = pytest.mark.full
+
 ROUTES = ["/api/health", "/api/admin/metrics", "/api/admin/circuit-breakers"]
 
 

@@ -16,6 +16,8 @@ from test_alerts import Recorder
 from test_shop import Shop, ask
 from waiting import wait_until
 
+pytestmark = pytest.mark.full
+
 PAUSE = 0.6
 BOOKINGS_OF_A_DAY = 500
 

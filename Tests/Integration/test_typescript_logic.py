@@ -1,7 +1,10 @@
 """The own tests of the client for web applications, against servers that answer as each test says."""
 import subprocess
 
+import pytest
 from servers import REPOSITORY
+
+pytestmark = pytest.mark.full
 
 
 def test_the_clients_own_tests_pass():

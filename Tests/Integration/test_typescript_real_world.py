@@ -8,7 +8,8 @@ from job_groups import wait_until_settled
 from test_alerts import ask
 from waiting import wait_until
 
-pytestmark = [pytest.mark.usefixtures("way"), pytest.mark.parametrize("way", ["near", "far"], indirect=True)]
+pytestmark = [
+    pytest.mark.full, pytest.mark.usefixtures("way"), pytest.mark.parametrize("way", ["near", "far"], indirect=True)]
 
 # Work that takes so many milliseconds.
 SLOW = "const slowWork = time => new Promise(resolve => setTimeout(resolve, time));"

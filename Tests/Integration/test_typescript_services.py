@@ -5,7 +5,7 @@ from cluster import Cluster
 from expectations import is_served
 from waiting import wait_until
 
-pytestmark = pytest.mark.usefixtures("way")
+pytestmark = [pytest.mark.full, pytest.mark.usefixtures("way")]
 
 
 @pytest.fixture
