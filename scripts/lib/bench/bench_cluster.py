@@ -1,14 +1,16 @@
-"""Three nodes of tribe beside Redis Cluster 7, three masters and three replicas: any node's reads, writes held twice.
+"""Three nodes of tribe beside Redis Cluster 7 with as many copies and a slot-aware client: commands per CPU second.
 
-Both clusters run the whole time and one is loaded at a time, in rounds that visit each kind of load, so that a slow
-minute of the machine hits all alike. With fewer than four cores all processes of a cluster share one, and the load
-generator has another; else each node of tribe, and each master with a replica of another, has its own.
+Only one cluster runs at a time, because an idle one uses the processor too. Each round starts, fills, loads and ends
+first the one and then the other, so that a slow minute of the machine hits both. With fewer than four cores all
+processes of a cluster share one, and the load generator has another; else each node of tribe, and each master with its
+share of the replicas, has its own.
 """
 import argparse
 import binascii
 import os
 import subprocess
 import sys
+import tempfile
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -25,6 +27,9 @@ VALUE_BYTES = 100
 KEYS_COUNT = 100_000
 BATCH = 1_000
 NODES = 3
+# What `tribe init` writes for three nodes. The goals are for this number.
+REPLICAS = 3
+DEPTH = 32
 SLOTS = 16_384
 SOURCE = Path(__file__).parent / "cluster_load/cluster_load.c"
 # The port for other nodes is so much above that for clients.
@@ -45,7 +50,6 @@ class Load:
     busy: float
     median_ms: float
     p99_ms: float
-    redirected: float
     # Errors and misses, of which there may be none.
     wrong: int
 
@@ -53,6 +57,8 @@ class Load:
 def add_arguments(parser: argparse.ArgumentParser):
     parser.add_argument("--runs", type=int, default=5, help="rounds; the result is their median (5)")
     parser.add_argument("--seconds", type=float, default=5, help="of each run (5)")
+    parser.add_argument("--replicas", type=int, choices=(2, 3), default=REPLICAS,
+                        help=f"copies of each key in both clusters, the first included ({REPLICAS})")
 
 
 def core(number: int) -> str:
@@ -62,16 +68,20 @@ def core(number: int) -> str:
 
 class TribeCluster:
     name = "tribe"
+    # A SET waits for its copies without a WAIT.
+    wait_replicas = 0
 
-    def __init__(self, loops: int = 1):
-        self.cluster = Cluster(NODES, {"cache": {"memory": "256MiB"}, "replicas": 2, "loops": loops})
+    def __init__(self, loops: int = 1, replicas: int = 2, is_durable: bool = False):
+        self.replicas = replicas
+        self.cluster = Cluster(NODES, {"cache": {"memory": "256MiB"}, "replicas": replicas, "loops": loops,
+                                       "groups": {"durable": is_durable}})
         for number, node in enumerate(self.cluster.nodes):
             node.cores = core(number)
 
     def __enter__(self):
         try:
             self.cluster.start()
-            self.cluster.wait_until_copied()
+            self.cluster.wait_until_copied(copies=self.replicas)
         except BaseException:
             self.cluster.end()
             raise
@@ -95,13 +105,15 @@ class TribeCluster:
 
 
 class RedisCluster:
-    """Masters first; the replica of each has the core of another."""
+    """Masters first, then their replicas. `replicas` counts the master too, as tribe's setting does."""
 
     name = "redis"
 
-    def __init__(self):
-        options = {"cluster-enabled": "yes", "cluster-config-file": "nodes.conf", "maxmemory": "256mb"}
-        self.servers = [Redis(core(number + number // NODES), options) for number in range(2 * NODES)]
+    def __init__(self, replicas: int):
+        self.wait_replicas = replicas - 1
+        options = {"cluster-enabled": "yes", "cluster-config-file": "nodes.conf", "maxmemory": "256mb",
+                   "repl-diskless-sync-delay": "0"}
+        self.servers = [Redis(core(number + number // NODES), options) for number in range(replicas * NODES)]
         for server in self.servers:
             while server.port + REDIS_PORT_GAP > 65_535 or not take_port(server.port + REDIS_PORT_GAP):
                 server.port = free_port()
@@ -119,7 +131,8 @@ class RedisCluster:
 
     def _join(self):
         addresses = [f"127.0.0.1:{server.port}" for server in self.servers]
-        command = ["redis-cli", "--cluster", "create", *addresses, "--cluster-replicas", "1", "--cluster-yes"]
+        command = ["redis-cli", "--cluster", "create", *addresses, "--cluster-replicas", str(self.wait_replicas),
+                   "--cluster-yes"]
         result = subprocess.run(command, capture_output=True, text=True, timeout=60)
         if result.returncode != 0:
             raise BenchmarkError(f"redis-cli --cluster create: {result.stdout[-1_000:]}{result.stderr}")
@@ -136,7 +149,8 @@ class RedisCluster:
                 if b"cluster_state:ok" not in client.call("CLUSTER", "INFO"):
                     return False
                 replication = client.call("INFO", "replication")
-                if b"connected_slaves:1" not in replication and b"master_link_status:up" not in replication:
+                if (replication.count(b"state=online") != self.wait_replicas
+                        and b"master_link_status:up" not in replication):
                     return False
         return True
 
@@ -160,35 +174,50 @@ class RedisCluster:
         return self.owners[binascii.crc_hqx(key.encode(), 0) % SLOTS]
 
 
-# Name in the table, cluster, mode of the load generator.
-KINDS = [
-    ("tribe GET, any node", "tribe", "get"),
-    ("tribe GET, any node, READONLY", "tribe", "get-copies"),
-    ("redis GET, any node, follows MOVED", "redis", "get-moved"),
-    ("redis GET, slot-aware", "redis", "get-slots"),
-    ("tribe SET, any node, acks=1", "tribe", "set"),
-    ("redis SET and WAIT 1, slot-aware", "redis", "set-wait-slots"),
-]
+@dataclass(frozen=True)
+class Work:
+    name: str
+    depth: int = 1
+    write_percent: int = 0
+    # The least for tribe / redis, in commands per CPU second.
+    goal: float | None = None
+
+
+GET = Work("GET", goal=1.0)
+WORKS = [GET, Work(f"GET, depth {DEPTH}", depth=DEPTH, goal=1.1), Work("9 GET to 1 SET", write_percent=10),
+         Work("SET", write_percent=100, goal=0.7)]
+# By cluster: name in the table, client of the load generator, work.
+KINDS = {
+    "tribe": [("tribe GET, READONLY", "readonly", GET), *((f"tribe {work.name}", "any", work) for work in WORKS)],
+    "redis": [(f"redis {work.name}", "slots", work) for work in WORKS],
+}
 
 
 def measure(arguments: argparse.Namespace) -> tuple[str, list[Target]]:
-    loads: dict[str, list[Load]] = {name: [] for name, _, _ in KINDS}
-    with TribeCluster() as tribe, RedisCluster() as redis:
-        generator = build(tribe.cluster.nodes[0].folder)
-        clusters = {"tribe": tribe, "redis": redis}
-        for each in clusters.values():
-            fill(each)
-        copies = copies_of_a_write(tribe)
-        for index in range(arguments.runs):
-            for name, which, mode in KINDS:
-                load = run(generator, clusters[which], mode, arguments.seconds, index + 1)
-                loads[name].append(load)
-                print(f"round {index + 1}: {name} {load.rate:,.0f}/s, {load.cpu_microseconds:.2f} µs, "
-                      f"{load.busy:.2f} cores, {load.wrong} wrong", file=sys.stderr)
+    loads: dict[str, list[Load]] = {name: [] for kinds in KINDS.values() for name, _, _ in kinds}
+    replicas = copies = arguments.replicas
+
+    def visit(each: TribeCluster | RedisCluster, number: int):
+        fill(each)
+        for name, client, work in KINDS[each.name]:
+            load = run(generator, each, client, work, arguments.seconds, number)
+            loads[name].append(load)
+            print(f"round {number}: {name} {load.rate:,.0f}/s, {load.cpu_microseconds:.2f} µs, "
+                  f"{load.busy:.2f} cores, {load.wrong} wrong", file=sys.stderr)
+
+    with tempfile.TemporaryDirectory(prefix="tribe-load-") as folder:
+        generator = build(Path(folder))
+        for number in range(1, arguments.runs + 1):
+            with TribeCluster(replicas=replicas, is_durable=True) as tribe:
+                visit(tribe, number)
+                copies = min(copies, copies_of_a_write(tribe))
+            with RedisCluster(replicas) as redis:
+                visit(redis, number)
     place = "each node on a core of its own" if HAS_CORES else "all of a cluster's processes on core 0"
-    heading = (f"{CONNECTIONS} connections, values of {VALUE_BYTES} bytes, {KEYS_COUNT:,} keys at random; {place}, the "
-               f"load generator on core {CLIENT_CORE}:")
-    return f"{heading}\n\n{result_table(loads)}", targets(loads, copies)
+    heading = (f"{replicas} copies, {CONNECTIONS} connections, values of {VALUE_BYTES} bytes, {KEYS_COUNT:,} keys at "
+               f"random; {place}, the load generator on core {CLIENT_CORE}. Tribe is asked at any node. Redis' client "
+               f"knows the slots, and sends `WAIT {replicas - 1}` with each SET:")
+    return f"{heading}\n\n{result_table(loads)}\n\n{ratio_table(loads)}", targets(loads, copies, replicas)
 
 
 def build(folder: Path) -> Path:
@@ -221,29 +250,42 @@ def copies_of_a_write(tribe: TribeCluster) -> int:
     return min(named)
 
 
-def run(generator: Path, each: TribeCluster | RedisCluster, mode: str, seconds: float, seed: int) -> Load:
-    command = [str(generator), mode, str(CONNECTIONS), str(seconds), str(KEYS_COUNT), str(VALUE_BYTES), str(seed)]
+def run(generator: Path, each: TribeCluster | RedisCluster, client: str, work: Work, seconds: float, seed: int) -> Load:
+    command = [generator, client, work.depth, work.write_percent, each.wait_replicas, CONNECTIONS, seconds, KEYS_COUNT,
+               VALUE_BYTES, seed, *each.ports]
     before = each.cpu_seconds()
-    result = subprocess.run(pinned([*command, *map(str, each.ports)], CLIENT_CORE), input=each.slots(),
+    result = subprocess.run(pinned(list(map(str, command)), CLIENT_CORE), input=each.slots(),
                             capture_output=True, text=True, timeout=seconds + 60)
     cpu = each.cpu_seconds() - before
     if result.returncode != 0:
-        raise BenchmarkError(f"{each.name}, {mode}: {result.stderr}")
-    counted, measured, total, redirected, errors, misses, middle, p99 = map(float, result.stdout.split())
+        raise BenchmarkError(f"{each.name}, {work.name}: {result.stderr}")
+    counted, measured, total, errors, misses, middle, p99 = map(float, result.stdout.split())
     rate = counted / measured
-    return Load(rate, cpu / total * 1e6, cpu / (total / rate), middle / 1_000, p99 / 1_000, redirected / total,
-                int(errors + misses))
+    return Load(rate, cpu / total * 1e6, cpu / (total / rate), middle / 1_000, p99 / 1_000, int(errors + misses))
 
 
-def targets(loads: dict[str, list[Load]], copies: int) -> list[Target]:
-    rates = {mode: median([load.rate for load in loads[name]]) for name, _, mode in KINDS}
+def per_cpu_second(runs: list[Load]) -> float:
+    return 1e6 / median([load.cpu_microseconds for load in runs])
+
+
+def ratio(loads: dict[str, list[Load]], work: Work) -> float:
+    return per_cpu_second(loads[f"tribe {work.name}"]) / per_cpu_second(loads[f"redis {work.name}"])
+
+
+def targets(loads: dict[str, list[Load]], copies: int, replicas: int) -> list[Target]:
     wrong = sum(load.wrong for runs in loads.values() for load in runs)
     return [
-        Target("reads, tribe at any node / redis at any node", rates["get"] / rates["get-moved"], 1),
-        Target("writes held twice, tribe / redis", rates["set"] / rates["set-wait-slots"], 1),
-        Target("copies of a write at tribe", copies, 2),
+        *(Target(f"{work.name}, tribe / redis per CPU second", ratio(loads, work), work.goal)
+          for work in WORKS if work.goal is not None and replicas == REPLICAS),
+        Target("copies of a write at tribe", copies, replicas),
         Target("errors and misses", wrong, 0, True),
     ]
+
+
+def ratio_table(loads: dict[str, list[Load]]) -> str:
+    rows = [[work.name, *(f"{per_cpu_second(loads[f'{name} {work.name}']):,.0f}" for name in KINDS),
+             f"{ratio(loads, work):.2f}"] for work in WORKS]
+    return report.table(["commands per CPU second", *KINDS, "tribe / redis"], rows)
 
 
 def result_table(loads: dict[str, list[Load]]) -> str:
@@ -253,7 +295,6 @@ def result_table(loads: dict[str, list[Load]]) -> str:
         rows.append([
             name, f"{median(rates):,.0f}", f"{min(rates):,.0f} to {max(rates):,.0f}",
             f"{median([load.cpu_microseconds for load in runs]):.2f}", f"{median([load.busy for load in runs]):.2f}",
-            f"{median([load.median_ms for load in runs]):.2f}", f"{median([load.p99_ms for load in runs]):.2f}",
-            f"{median([load.redirected for load in runs]):.2f}"])
-    head = ["", "commands/s", "range", "CPU µs/command", "cores busy", "median ms", "p99 ms", "redirected"]
+            f"{median([load.median_ms for load in runs]):.2f}", f"{median([load.p99_ms for load in runs]):.2f}"])
+    head = ["", "commands/s", "range", "CPU µs/command", "cores busy", "median ms", "p99 ms"]
     return report.table(head, rows)

@@ -109,14 +109,15 @@ class Cluster:
         """Until every running node sees all nodes of the roster alive."""
         wait_until(self.is_well, "all members see each other alive", seconds)
 
-    def wait_until_copied(self, seconds: float = 120) -> None:
-        """Until every running node knows two complete copies of each partition, and nothing moves."""
+    def wait_until_copied(self, seconds: float = 120, copies: int = 2) -> None:
+        """Until every running node knows so many complete copies of each partition, and nothing moves."""
 
         def is_copied(node: ClusterMember) -> bool:
             partitions = node.get("/v1/cluster/partitions")["partitions"]
-            return all(len(partition["complete"]) >= 2 and not partition["moving"] for partition in partitions)
+            return all(len(partition["complete"]) >= copies and not partition["moving"] for partition in partitions)
 
-        wait_until(lambda: all(map(is_copied, self.running())), "two copies of everything", seconds, interval=0.3)
+        wait_until(lambda: all(map(is_copied, self.running())), f"{copies} copies of everything", seconds,
+                   interval=0.3)
 
     def is_well(self) -> bool:
         try:

@@ -1,20 +1,18 @@
-// The load generator of scripts/bench cluster: many clients with one command under way each, over a fixed number of
-// connections, on one thread with one epoll.
+// The load generator of scripts/bench cluster: a fixed number of connections, on one thread with one epoll. Each sends
+// DEPTH commands in one write, and the next ones when all of them are answered.
 //
-//     cluster_load MODE CONNECTIONS SECONDS KEYS VALUE_BYTES SEED PORT...
+//     cluster_load CLIENT DEPTH WRITE_PERCENT WAIT CONNECTIONS SECONDS KEYS VALUE_BYTES SEED PORT...
 //
-// MODE is how a client gets to the node that has its key:
-//     get, set          asks the node of its own connection for any key: every node answers for all
-//     get-copies        get after READONLY, which lets a node answer from a copy that it has
-//     get-moved         the same, and follows -MOVED to the node that it names
-//     get-slots         asks its node only for keys whose slots that node has, as standard input tells them
-//     set-wait-slots    so too, SET and WAIT 1 in one write
+// Connection i is to node i % nodes. CLIENT says which keys it asks for:
+//     any         any key: every node answers for all
+//     readonly    the same after READONLY, which lets a node answer from a copy that it has
+//     slots       only keys whose slots its node has, as standard input tells them
 //
-// Connection i is to node i % nodes, and client i begins on it. A client that is sent elsewhere goes on with the
-// connection to that node whose number is next to its own, behind whatever is under way there: connections and commands
-// under way are as many in each mode. A line of figures ends the run: operations after the warm-up, seconds, operations
-// in all, hops that were redirected, errors, misses, and the latencies of the median and the 99th percentile in
-// microseconds.
+// WRITE_PERCENT of the commands are SET, at random, and the others GET. If WAIT is above 0, each SET is followed in the
+// same write by a WAIT for so many replicas, and the two count as one operation.
+//
+// A line of figures ends the run: operations after the warm-up, seconds, operations in all, errors, misses, and the
+// latencies of the median and the 99th percentile in microseconds.
 #define _GNU_SOURCE
 #include <arpa/inet.h>
 #include <errno.h>
@@ -29,16 +27,13 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { NODES_MAX = 16, CONNECTIONS_MAX = 1024, SLOTS = 16384, BUFFER = 1 << 16, QUEUE = 4096, VALUE_MAX = 4096 };
+enum { NODES_MAX = 16, CONNECTIONS_MAX = 1024, SLOTS = 16384, BUFFER = 1 << 16, DEPTH_MAX = 64, VALUE_MAX = 4096 };
 enum { LATENCIES_MAX = 1000000 };
 static const uint64_t WARM_UP_NS = 500000000;
 
 typedef struct {
-    int client;
-    // What is still to be answered of it here: 2 for SET and WAIT.
+    // What is still to be answered of it: 2 for SET and WAIT.
     int replies;
-    bool moved;
-    int target;
     bool failed;
     bool missed;
 } Pending;
@@ -49,24 +44,19 @@ typedef struct {
     int length;
     char *out;
     int out_length, out_sent, out_room;
-    // First in, first out: the order of replies.
-    Pending queue[QUEUE];
-    unsigned head, tail;
+    // The commands of the last write, in the order of their replies.
+    Pending batch[DEPTH_MAX];
+    int sent, answered;
+    uint64_t started;
 } Connection;
 
-typedef struct {
-    int key;
-    uint64_t started;
-} Client;
-
-static int ports[NODES_MAX], nodes, connection_count, key_count, value_bytes;
-static bool is_set, waits, follows, knows_slots, reads_copies;
+static int ports[NODES_MAX], nodes, depth, write_percent, wait_replicas, connection_count, key_count, value_bytes;
+static bool knows_slots, reads_copies;
 static Connection *connections;
-static Client clients[CONNECTIONS_MAX];
 static uint8_t owner[SLOTS];
 static int *keys_of[NODES_MAX], keys_of_count[NODES_MAX];
 static char value[VALUE_MAX];
-static uint64_t seed, begun, ends, operations, total, redirected, errors, misses, latency_count;
+static uint64_t seed, begun, ends, operations, total, errors, misses, latency_count;
 static uint32_t *latencies;
 
 static void fail(const char *what) {
@@ -144,9 +134,12 @@ static void push_out(Connection *c, const char *data, int length) {
     c->out_length += length;
 }
 
-static void ask(int client, Connection *c) {
+static Pending ask(Connection *c) {
+    int number = knows_slots ? keys_of[c->node][draw() % (uint64_t)keys_of_count[c->node]]
+                             : (int)(draw() % (uint64_t)key_count);
+    bool is_set = (int)(draw() % 100) < write_percent, waits = is_set && wait_replicas > 0;
     char key[32], text[256];
-    int key_length = key_text(key, clients[client].key);
+    int key_length = key_text(key, number);
     if (is_set) {
         push_out(c, text, sprintf(text, "*3\r\n$3\r\nSET\r\n$%d\r\n%s\r\n$%d\r\n", key_length, key, value_bytes));
         push_out(c, value, value_bytes);
@@ -154,29 +147,19 @@ static void ask(int client, Connection *c) {
     } else {
         push_out(c, text, sprintf(text, "*2\r\n$3\r\nGET\r\n$%d\r\n%s\r\n", key_length, key));
     }
-    if (waits) push_out(c, text, sprintf(text, "*3\r\n$4\r\nWAIT\r\n$1\r\n1\r\n$4\r\n1000\r\n"));
-    if (c->tail - c->head == QUEUE) fail("too much under way on one connection");
-    c->queue[c->tail++ % QUEUE] = (Pending){.client = client, .replies = waits ? 2 : 1};
+    if (waits) push_out(c, text, sprintf(text, "*3\r\n$4\r\nWAIT\r\n$1\r\n%d\r\n$4\r\n1000\r\n", wait_replicas));
+    return (Pending){.replies = waits ? 2 : 1};
 }
 
-static void begin(int client) {
-    Connection *c = &connections[client];
-    if (now_ns() >= ends) return;
-    clients[client].key = knows_slots ? keys_of[c->node][draw() % (uint64_t)keys_of_count[c->node]]
-                                      : (int)(draw() % (uint64_t)key_count);
-    clients[client].started = now_ns();
-    ask(client, c);
+static void begin(Connection *c) {
+    c->started = now_ns();
+    if (c->started >= ends) return;
+    c->answered = 0;
+    for (c->sent = 0; c->sent < depth; c->sent++) c->batch[c->sent] = ask(c);
 }
 
-static void finished(Pending *p) {
-    if (p->moved) {
-        redirected++;
-        // The connection to that node beside the client's own.
-        int group = p->client / nodes;
-        ask(p->client, &connections[group * nodes + p->target]);
-        return;
-    }
-    uint64_t now = now_ns(), started = clients[p->client].started;
+static void finished(Connection *c, const Pending *p) {
+    uint64_t now = now_ns(), started = c->started;
     total++;
     errors += p->failed;
     misses += p->missed;
@@ -185,7 +168,7 @@ static void finished(Pending *p) {
         // The first million are sample enough: the rate does not change.
         if (latency_count < LATENCIES_MAX) latencies[latency_count++] = (uint32_t)((now - started) / 1000);
     }
-    begin(p->client);
+    if (++c->answered == c->sent) begin(c);
 }
 
 // The length of the reply at the start of what was received, 0 while it is not all there. Only what the commands here
@@ -200,17 +183,13 @@ static int reply_length(const char *data, int length) {
 }
 
 static void take(Pending *p, const char *reply) {
-    if (strncmp(reply, "-MOVED ", 7) == 0 && follows) {
-        p->moved = true;
-        const char *colon = memchr(reply, ':', 64);
-        p->target = node_of_port(colon ? atoi(colon + 1) : 0);
-    } else if (reply[0] == '-') {
+    if (reply[0] == '-') {
         p->failed = true;
     } else if (reply[0] == '$') {
         p->missed |= reply[1] == '-';
-    } else if (reply[0] == ':' && !p->moved) {
+    } else if (reply[0] == ':') {
         // WAIT: how many replicas have it.
-        p->failed |= atoi(reply + 1) < 1;
+        p->failed |= atoi(reply + 1) < wait_replicas;
     }
     p->replies--;
 }
@@ -224,15 +203,11 @@ static void receive(Connection *c) {
     int at = 0, whole;
     while (at < c->length && (whole = reply_length(c->in + at, c->length - at)) > 0) {
         errno = 0;
-        if (c->head == c->tail) fail("a reply that nobody asked for");
-        Pending *p = &c->queue[c->head % QUEUE];
+        if (c->answered == c->sent) fail("a reply that nobody asked for");
+        Pending *p = &c->batch[c->answered];
         take(p, c->in + at);
         at += whole;
-        if (p->replies == 0) {
-            Pending done = *p;
-            c->head++;
-            finished(&done);
-        }
+        if (p->replies == 0) finished(c, p);
     }
     memmove(c->in, c->in + at, (size_t)(c->length - at));
     c->length -= at;
@@ -250,7 +225,7 @@ static void flush_out(Connection *c) {
 
 static bool is_idle(void) {
     for (int i = 0; i < connection_count; i++)
-        if (connections[i].head != connections[i].tail) return false;
+        if (connections[i].answered != connections[i].sent) return false;
     return true;
 }
 
@@ -270,7 +245,7 @@ static void run(double seconds) {
     }
     begun = now_ns();
     ends = begun + WARM_UP_NS + (uint64_t)(seconds * 1e9);
-    for (int i = 0; i < connection_count; i++) begin(i);
+    for (int i = 0; i < connection_count; i++) begin(&connections[i]);
     while (!is_idle()) {
         for (int i = 0; i < connection_count; i++)
             if (connections[i].out_length > 0) flush_out(&connections[i]);
@@ -282,31 +257,31 @@ static void run(double seconds) {
 }
 
 int main(int argc, char **argv) {
-    if (argc < 8) fail("usage: MODE CONNECTIONS SECONDS KEYS VALUE_BYTES SEED PORT...");
-    const char *mode = argv[1];
-    is_set = strncmp(mode, "set", 3) == 0;
-    waits = strstr(mode, "wait") != NULL;
-    follows = strstr(mode, "moved") != NULL;
-    reads_copies = strstr(mode, "copies") != NULL;
-    knows_slots = strstr(mode, "slots") != NULL;
-    connection_count = atoi(argv[2]);
-    key_count = atoi(argv[4]);
-    value_bytes = atoi(argv[5]);
-    seed = strtoull(argv[6], NULL, 10) | 1;
-    nodes = argc - 7;
+    if (argc < 11) fail("usage: CLIENT DEPTH WRITE_PERCENT WAIT CONNECTIONS SECONDS KEYS VALUE_BYTES SEED PORT...");
+    reads_copies = strcmp(argv[1], "readonly") == 0;
+    knows_slots = strcmp(argv[1], "slots") == 0;
+    depth = atoi(argv[2]);
+    write_percent = atoi(argv[3]);
+    wait_replicas = atoi(argv[4]);
+    connection_count = atoi(argv[5]);
+    double seconds = atof(argv[6]);
+    key_count = atoi(argv[7]);
+    value_bytes = atoi(argv[8]);
+    seed = 2 * strtoull(argv[9], NULL, 10) + 1;
+    nodes = argc - 10;
+    if (depth < 1 || depth > DEPTH_MAX || wait_replicas > 9) fail("a depth or a WAIT that is out of range");
     if (nodes > NODES_MAX || connection_count > CONNECTIONS_MAX || connection_count % nodes || value_bytes > VALUE_MAX)
         fail("too many, or connections that are no multiple of the nodes");
-    for (int n = 0; n < nodes; n++) ports[n] = atoi(argv[7 + n]);
+    for (int n = 0; n < nodes; n++) ports[n] = atoi(argv[10 + n]);
     memset(value, 'x', sizeof value);
     connections = calloc((size_t)connection_count, sizeof(Connection));
     latencies = malloc(sizeof(uint32_t) * LATENCIES_MAX);
     if (connections == NULL || latencies == NULL) fail("memory");
     if (knows_slots) read_slots();
-    double seconds = atof(argv[3]);
     run(seconds);
     qsort(latencies, latency_count, sizeof *latencies, ascending);
     uint32_t p50 = latency_count ? latencies[latency_count / 2] : 0;
     uint32_t p99 = latency_count ? latencies[latency_count * 99 / 100] : 0;
-    printf("%lu %.3f %lu %lu %lu %lu %u %u\n", operations, seconds, total, redirected, errors, misses, p50, p99);
+    printf("%lu %.3f %lu %lu %lu %u %u\n", operations, seconds, total, errors, misses, p50, p99);
     return 0;
 }
