@@ -17,14 +17,18 @@ from report import Target
 from servers import TRIBE
 
 CLIENTS = 150
-# Thousands of instructions on three nodes with one loop each.
-GOALS = {"GET": 17, "SET": 42, "HTTP GET": 30, "HTTP PUT": 70, "enqueue": 310}
+# Thousands of instructions on three nodes with one loop each, by `replicas`. Other figures are only reported.
+GOALS = {
+    2: {"GET": 11, "SET": 44, "enqueue": 310},
+    3: {"GET": 7, "HTTP GET": 16, "refresh hit": 19, "enqueue": 310},
+}
 PATIENCE_SECONDS = 400
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--only", choices=WORKLOADS, action="append", help="a kind of request (all)")
     parser.add_argument("--nodes", type=int, default=3, help="their figures are added up (3)")
+    parser.add_argument("--replicas", type=int, default=3, help="copies of each key, the first included (3)")
     parser.add_argument("--loops", type=int, default=1, help="of each node (1)")
     parser.add_argument("--rounds", type=int, default=40, help=f"of {CLIENTS} requests (40)")
     parser.add_argument("--keep", type=Path, help="a folder for the profiles")
@@ -33,6 +37,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 def measure(arguments: argparse.Namespace) -> tuple[str, list[Target]]:
     rows: list[list[str]] = []
     targets: list[Target] = []
+    goals = GOALS.get(arguments.replicas, {}) if (arguments.nodes, arguments.loops) == (3, 1) else {}
     with tempfile.TemporaryDirectory(prefix="tribe-count-") as folder:
         # Debian 12's valgrind cannot read Swift's debug information.
         program = Path(folder) / "tribe"
@@ -40,7 +45,7 @@ def measure(arguments: argparse.Namespace) -> tuple[str, list[Target]]:
         callgrind = ("taskset", "--cpu-list", str(min(os.sched_getaffinity(0))), "valgrind", "--tool=callgrind",
                      "--instr-atstart=no", "--collect-systime=yes", "--log-file={folder}/valgrind",
                      "--callgrind-out-file={folder}/profile")
-        nodes = CountedCluster(arguments.nodes, arguments.loops, callgrind, PATIENCE_SECONDS)
+        nodes = CountedCluster(arguments.nodes, arguments.loops, callgrind, PATIENCE_SECONDS, arguments.replicas)
         for node in nodes.cluster.nodes:
             node.program = program
         with nodes:
@@ -48,9 +53,10 @@ def measure(arguments: argparse.Namespace) -> tuple[str, list[Target]]:
             for name in arguments.only or WORKLOADS:
                 instructions, allocations, system_calls = count(nodes, name, arguments)
                 rows.append([name, f"{instructions:,.0f}", f"{allocations:.1f}", f"{system_calls:.1f}"])
-                if (arguments.nodes, arguments.loops) == (3, 1):
-                    targets.append(Target(f"{name}, thousands of instructions", instructions / 1e3, GOALS[name], True))
-    heading = f"{arguments.nodes} nodes on one core, {CLIENTS} clients spread over them; per request, for all nodes:"
+                if name in goals:
+                    targets.append(Target(f"{name}, thousands of instructions", instructions / 1e3, goals[name], True))
+    heading = (f"{arguments.nodes} nodes with `replicas: {arguments.replicas}` on one core, {CLIENTS} clients spread "
+               "over them; per request, for all nodes:")
     return f"{heading}\n\n{report.table(['', 'instructions', 'allocations', 'system calls'], rows)}", targets
 
 

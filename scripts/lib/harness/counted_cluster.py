@@ -48,6 +48,8 @@ WORKLOADS = {
     "GET": Workload(lambda key: encode("GET", key), VALUE),
     "SET": Workload(lambda key: encode("SET", key, VALUE), OK),
     "HTTP GET": Workload(lambda key: http("GET", f"/v1/cache/{key}"), 200),
+    # The first question of the client's `cacheWithRefresh`. The value is fresh, so no lease is granted.
+    "refresh hit": Workload(lambda key: http("GET", f"/v1/cache/{key}?refresh=20s"), 200),
     "HTTP PUT": Workload(lambda key: http("PUT", f"/v1/cache/{key}", VALUE), 204),
     "enqueue": Workload(lambda _: http("POST", "/v1/jobs", JOB), 202),
 }
@@ -56,8 +58,10 @@ WORKLOADS = {
 class CountedCluster:
     """Use with `with`. `prefix` goes before each node's command, and `{folder}` in it stands for the node's folder."""
 
-    def __init__(self, count: int, loops: int = 1, prefix: tuple[str, ...] = (), patience: float = 120) -> None:
-        self.cluster = Cluster(count, {"loops": loops, "cache": {"memory": "64MiB"}})
+    def __init__(self, count: int, loops: int = 1, prefix: tuple[str, ...] = (), patience: float = 120,
+                 replicas: int = 2) -> None:
+        self.cluster = Cluster(count, {"loops": loops, "replicas": replicas, "cache": {"memory": "64MiB"}})
+        self.replicas = replicas
         self.prefix = prefix
         self.patience = patience
         self.keys = itertools.cycle(f"key:{number:012}" for number in range(KEYS_COUNT))
@@ -89,7 +93,7 @@ class CountedCluster:
         self.stack.close()
 
     def _is_settled(self) -> bool:
-        copies = min(2, len(self.cluster.nodes))
+        copies = min(self.replicas, len(self.cluster.nodes))
         return all(
             all(len(each["complete"]) == copies and not each["moving"] for each in seen["partitions"])
             and seen["jobs"] and all(each["state"] == "ok" and not each["moving"] for each in seen["jobs"])
