@@ -1,7 +1,7 @@
 """scripts/chaos [NAME...] [--short]: plays scenarios on real nodes and judges what a recording client was answered.
 
-Without a name all of them. Results are printed and, without --short, noted in docs/internals/chaos.md. Exits with 1 if
-a check failed; what this machine does not allow is reported as not shown.
+Without a name all of them. Results are printed and, without --short and with two copies, noted in
+docs/internals/chaos.md. Exits with 1 if a check failed; what this machine does not allow is reported as not shown.
 """
 import argparse
 import importlib
@@ -11,7 +11,7 @@ import traceback
 
 import report
 from chaos.results import Failed, told
-from chaos.stage import say
+from chaos.stage import REPLICAS, say
 from servers import raise_descriptor_limit
 
 # The name of a scenario, its module and its function.
@@ -35,22 +35,29 @@ SCENARIOS = {
     "structures": "structures.run",
     "groups": "groups.run",
 }
+# The scenarios that take --replicas.
+WITH_REPLICAS = ("kill", "split")
 
 
 def parse_arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="scripts/chaos", description=__doc__.partition("\n")[0])
     parser.add_argument("names", nargs="*", metavar="NAME", help=f"scenarios, of {', '.join(SCENARIOS)} (all)")
     parser.add_argument("--short", action="store_true", help="fewer rounds; docs/internals/chaos.md stays as it is")
+    parser.add_argument("--replicas", type=int, choices=(2, 3), default=REPLICAS,
+                        help=f"copies of each key, only for {' and '.join(WITH_REPLICAS)} ({REPLICAS})")
     arguments = parser.parse_args()
     if unknown := set(arguments.names) - SCENARIOS.keys():
         parser.error(f"no such scenario: {', '.join(sorted(unknown))} (there are {', '.join(SCENARIOS)})")
+    if arguments.replicas != REPLICAS and set(arguments.names or SCENARIOS) - set(WITH_REPLICAS):
+        parser.error(f"--replicas is only for {' and '.join(WITH_REPLICAS)}: name one or both, and no others")
     return arguments
 
 
-def play(name: str, is_short: bool) -> tuple[str, bool]:
+def play(name: str, is_short: bool, replicas: int) -> tuple[str, bool]:
     module, function = SCENARIOS[name].split(".")
+    options = {"replicas": replicas} if name in WITH_REPLICAS else {}
     try:
-        return getattr(importlib.import_module(f"chaos.{module}"), function)(is_short)
+        return getattr(importlib.import_module(f"chaos.{module}"), function)(is_short, **options)
     except Exception as error:
         # A node that does not start, a client that cannot go on: the scenario has shown nothing.
         traceback.print_exc()
@@ -61,14 +68,17 @@ def main() -> int:
     arguments = parse_arguments()
     raise_descriptor_limit()
     verdicts = {}
+    options = " --short" if arguments.short else ""
+    if arguments.replicas != REPLICAS:
+        options += f" --replicas {arguments.replicas}"
     for name in arguments.names or SCENARIOS:
         say(f"== {name}")
         began = time.monotonic()
-        text, verdicts[name] = play(name, arguments.short)
-        section = report.section(f"scripts/chaos {name}{' --short' if arguments.short else ''}", text)
+        text, verdicts[name] = play(name, arguments.short, arguments.replicas)
+        section = report.section(f"scripts/chaos {name}{options}", text)
         verdict = "passed" if verdicts[name] else "FAILED"
         print(f"== {name}: {verdict} in {time.monotonic() - began:.0f} s\n\n{section}\n", flush=True)
-        if not arguments.short:
+        if not options:
             report.write_result("internals/chaos.md", name, verdicts[name], text)
     return 0 if all(verdicts.values()) else 1
 

@@ -22,21 +22,22 @@ LOSS_PERCENT = 5
 DELAY_MILLISECONDS = 50
 
 
-def in_a_network(what: str, play, prepare=lambda network: None) -> tuple[str, bool]:
+def in_a_network(what: str, play, prepare=lambda network: None, replicas: int = REPLICAS) -> tuple[str, bool]:
     """Plays on three hosts of their own, or says that this machine has none. `prepare`: before any node starts."""
     fault = network_fault()
     if fault is not None:
         return results.told([NotShown(what, fault)])
     with Network(3) as network:
         prepare(network)
-        with Stage(network) as stage:
+        with Stage(network, replicas=replicas) as stage:
             return play(stage, network)
 
 
 # 2|1
 
-def run_split(is_short: bool) -> tuple[str, bool]:
-    return in_a_network("a split", lambda stage, network: split(stage, network, 9 if is_short else 20))
+def run_split(is_short: bool, replicas: int = REPLICAS) -> tuple[str, bool]:
+    return in_a_network("a split", lambda stage, network: split(stage, network, 9 if is_short else 20),
+                        replicas=replicas)
 
 
 def split(stage: Stage, network: Network, seconds: int) -> tuple[str, bool]:
@@ -60,7 +61,7 @@ def split(stage: Stage, network: Network, seconds: int) -> tuple[str, bool]:
             network.heal(host, 3)
     healed = time.monotonic()
     recording.extend(under)
-    rules = Rules([], REPLICAS, are_reads_checked=False)
+    rules = Rules([], stage.replicas, are_reads_checked=False)
     keys = before.all_keys()
 
     def are_equal() -> bool:

@@ -12,7 +12,7 @@ from network import Network
 from report import Target
 
 REPLICAS = 2
-SETTINGS = {"insecure": True, "cache": {"memory": "256MiB"}, "replicas": REPLICAS}
+SETTINGS = {"insecure": True, "cache": {"memory": "256MiB"}}
 # What a cluster may take until all is where it belongs; the checks that are about that have limits of their own.
 SETTLE_SECONDS = 60
 LOOK_SECONDS = 0.1
@@ -21,8 +21,9 @@ LOOK_SECONDS = 0.1
 class Stage:
     """`with Stage() as stage`: the nodes run, and are ended at the end whatever has become of them."""
 
-    def __init__(self, network: Network | None = None, settings: dict | None = None):
-        self.cluster = Cluster(0, SETTINGS | (settings or {}))
+    def __init__(self, network: Network | None = None, settings: dict | None = None, replicas: int = REPLICAS):
+        self.replicas = replicas
+        self.cluster = Cluster(0, SETTINGS | {"replicas": replicas} | (settings or {}))
         for number in (1, 2, 3):
             if network is None:
                 self.cluster.nodes.append(ClusterMember(f"n{number}"))
@@ -71,10 +72,10 @@ class Stage:
 
     def until_whole(self, what: str, seconds: float, since: float | None = None) -> Check:
         running = self.cluster.running()
-        return self.until(lambda: view.are_whole(running, REPLICAS), what, seconds, since)
+        return self.until(lambda: view.are_whole(running, self.replicas), what, seconds, since)
 
     def until_home(self, what: str, seconds: float = SETTLE_SECONDS, since: float | None = None) -> Check:
-        owners = view.home(self.nodes, REPLICAS)
+        owners = view.home(self.nodes, self.replicas)
         return self.until(lambda: view.are_home(self.nodes, owners), what, seconds, since)
 
 
