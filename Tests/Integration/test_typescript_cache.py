@@ -1,4 +1,6 @@
 """The cache of the client for web applications, on real nodes."""
+import gzip
+
 import pytest
 from application import Application, JavaScriptError
 from expectations import expect_value, is_served
@@ -89,6 +91,23 @@ def test_dates_and_large_integers_survive(application, key):
 def test_no_key_makes_a_page_fail(application, key):
     assert application.run("return tribe.cacheWithRefresh(key, () => 5)", key=key) == 5
     application.run("return [await tribe.get(key), await tribe.del(key)]", key=key)
+
+
+def test_keys_that_are_read_together_give_what_they_give_singly(application, client, key):
+    for name, headers, body in [
+            ("bytes", {}, b"\xff\x00\xc3"), ("mark", {}, b"\xef\xbb\xbf[1]"), ("empty", {}, b""),
+            ("packed", {"Content-Encoding": "gzip"}, gzip.compress(b"[2]"))]:
+        assert client.request("PUT", f"/v1/cache/{key}{name}", headers, body).status == 201
+    together, singly = application.run("""
+        const own = ['a/b?c%41', 'é €😀', '\\ud83d'].map(name => key + name)
+        for (const each of own) await tribe.set(each, [each], { ttl: 300 })
+        const others = ['bytes', 'mark', 'empty', 'packed', 'missing', 'é'.repeat(300)].map(name => key + name)
+        const keys = [...own, ...others, '', '.', '..']
+        const singly = []
+        for (const each of keys) singly.push(await tribe.get(each))
+        return [await Promise.all(keys.map(tribe.createTribe().get)), singly]""", key=key)
+    assert together == singly
+    assert together[3:8] == ["\ufffd\x00\ufffd", [1], "", [2], None]
 
 
 def test_a_page_never_fails_though_nodes_are_killed(cluster):

@@ -576,6 +576,17 @@ function variable(name: string, isNeeded = false): string | undefined {
 const randomName = () => globalThis.crypto?.randomUUID?.()
   ?? [Date.now(), Math.random(), Math.random()].map(number => number.toString(36).replace('0.', '')).join('-')
 
+/** The request that the caller serves, where Next.js or Vercel tells. */
+function currentRequest(): Pick<Settings, 'waitUntil'> | undefined {
+  type Context = { get?(): Pick<Settings, 'waitUntil'> | undefined }
+  const platform = globalThis as unknown as Record<symbol, Context | undefined>
+  try {
+    return (platform[Symbol.for('@next/request-context')] ?? platform[Symbol.for('@vercel/request-context')])?.get?.()
+  } catch {
+    return undefined
+  }
+}
+
 function platformOf(settings: Settings) {
   const warned = new Set<string>()
 
@@ -605,12 +616,9 @@ function platformOf(settings: Settings) {
   /** Lets work go on that nobody waits for, and keeps a serverless function alive until it has ended. */
   function inBackground(work: Promise<unknown>) {
     const quiet = work.catch(error => warnOfError('work in the background failed', error)).catch(() => undefined)
-    type Context = { get?(): { waitUntil?: Settings['waitUntil'] } | undefined }
-    const platform = globalThis as unknown as Record<symbol, Context | undefined>
     try {
-      const context = platform[Symbol.for('@next/request-context')] ?? platform[Symbol.for('@vercel/request-context')]
       if (settings.waitUntil) settings.waitUntil(quiet)
-      else context?.get?.()?.waitUntil?.(quiet)
+      else currentRequest()?.waitUntil?.(quiet)
     } catch {
       // Outside a request there is nothing to keep alive.
     }
@@ -871,6 +879,104 @@ function problemOf({ status, text }: Answer): TribeError {
   return new TribeError(`${status} ${title}: ${faults.join('; ') || detail}`, status, code)
 }
 
+// ---- Reading several keys in one request ----
+
+/** Keys in one batch. A node takes 1,000, but all of them wait for the slowest. */
+const batchKeysMax = 100
+/** Bytes of a key. A node refuses the whole batch if one key is longer. */
+const keyBytesMax = 512
+/**
+ * How long a node may wait for other nodes during a batch. A single read lets it wait for 200 of the 250 ms that it
+ * has, so a batch that fails and the read after it fit into one time-out together.
+ */
+const batchTime = '50ms'
+/** After a node has failed a batch, keys are read singly for this long. */
+const batchPause = 10_000
+
+/** What a node says of one `get` in a batch. */
+interface BatchResult {
+  status: number
+  /** Base64. */
+  value: string
+  contentEncoding?: string
+  ttl: TimeSpan | null
+}
+
+interface Batch {
+  keys: string[]
+  /** In the order of the keys; empty if the batch was not sent, or has failed. */
+  results: Promise<BatchResult[]>
+}
+
+/** The key that a node reads from the path of a single read. Undefined if the node finds no valid key there. */
+function keyInBatch(key: string): string | undefined {
+  const path = segment(key)
+  const isValid = !/^\.{0,2}$/.test(path) && path.replace(/%../g, '%').length <= keyBytesMax
+  return isValid ? decodeURIComponent(path) : undefined
+}
+
+/** Decodes UTF-8 as `Response.text` does. */
+function textFromBase64(base64: string): string {
+  const binary = atob(base64)
+  if (!/[\x80-\xff]/.test(binary)) return binary
+  const bytes = new Uint8Array(binary.length)
+  for (let index = 0; index < bytes.length; index++) bytes[index] = binary.charCodeAt(index)
+  return new TextDecoder().decode(bytes)
+}
+
+/** The answer that a single read gets for this hit. */
+function answerOfHit({ value, ttl }: BatchResult): Answer {
+  const left = ttl === null ? '' : `; ttl=${Math.floor(inMilliseconds(ttl, 'ttl') / 1000)}`
+  return { status: 200, headers: new Headers({ 'Cache-Status': `tribe; hit${left}` }), text: textFromBase64(value) }
+}
+
+function readsOver({ ask }: Connection) {
+  /** The batch that still takes keys, for each request of the platform: no request depends on another's `fetch`. */
+  const gathering = new Map<unknown, Batch>()
+  let pausedUntil = 0
+
+  /** A node that does not answer is marked as failing here, once, so the single reads do not wait for it again. */
+  async function send(keys: string[]): Promise<BatchResult[]> {
+    const { status, text } = await ask('POST', '/v1/cache/batch', {
+      body: JSON.stringify({ operations: keys.map(key => ({ op: 'get', key })) }),
+      headers: { 'X-Request-Timeout': batchTime },
+    })
+    if (status === 200) return JSON.parse(text).results
+    pausedUntil = clock() + batchPause
+    return []
+  }
+
+  /** The batch closes before it is sent, so a read never joins a request that is older than the read. */
+  function begin(request: unknown): Batch {
+    const keys: string[] = []
+    const results = Promise.resolve().then(() => {
+      gathering.delete(request)
+      return keys.length > 1 ? send(keys) : []
+    })
+    const batch = { keys, results }
+    gathering.set(request, batch)
+    return batch
+  }
+
+  /** A fresh hit, read together with the other keys of this microtask turn. Undefined: the caller reads by itself. */
+  return async function readTogether(key: string): Promise<Answer | undefined> {
+    const name = keyInBatch(key)
+    if (name === undefined || clock() < pausedUntil) return undefined
+    const request = currentRequest()
+    const open = gathering.get(request)
+    const { keys, results } = open && open.keys.length < batchKeysMax ? open : begin(request)
+    const index = keys.push(name) - 1
+    try {
+      const result = (await results)[index]
+      // Only `fetch` unpacks a compressed value.
+      return result?.status === 200 && !result.contentEncoding ? answerOfHit(result) : undefined
+    } catch {
+      // The single read brings the warning, or the signal of Next.js, to the caller that it is meant for.
+      return undefined
+    }
+  }
+}
+
 // ---- The cache ----
 
 const leaseField = 'X-Tribe-Refresh'
@@ -880,6 +986,8 @@ const loadTime = 20_000
 const memoryMax = 8_000_000
 /** What was changed elsewhere is not heard of during an outage, so a remembered value counts for a minute at most. */
 const memoryTime = 60_000
+/** Characters of a value beyond which decoding it from a batch costs more than a request of its own. */
+const batchValueMax = 16_000
 
 /** How a value is stored: for how many milliseconds, and the query of its PUT. */
 interface Storing {
@@ -890,7 +998,9 @@ interface Storing {
 /** Gives every caller a copy of its own: a miss and a hit return the same, and nobody changes another's value. */
 type Found = Promise<() => unknown>
 
-function cacheOver({ tryToAsk, inBackground, hasNodes, warn, checkOptions }: Connection) {
+function cacheOver(connection: Connection) {
+  const { tryToAsk, inBackground, hasNodes, warn, checkOptions } = connection
+  const readTogether = readsOver(connection)
   const memory = new Map<string, { text: string; until: number }>()
   let memorySize = 0
   const loading = new Map<string, { found: Found; until: number }>()
@@ -921,6 +1031,10 @@ function cacheOver({ tryToAsk, inBackground, hasNodes, warn, checkOptions }: Con
     const ttl = /ttl=(-?\d+)/.exec(headers.get('Cache-Status') ?? '')?.[1]
     remember(key, text, ttl === undefined ? Infinity : Number(ttl) * 1000)
   }
+
+  /** A fresh hit from a batch. Undefined: the caller reads by itself, as it does if the last value was long. */
+  const freshHit = (key: string) =>
+    (memory.get(key)?.text.length ?? 0) > batchValueMax ? undefined : readTogether(key)
 
   /** Undefined, after a warning: nothing can be stored with these options. */
   function readOptions(call: string, options: CacheOptions): Storing | undefined {
@@ -1006,7 +1120,7 @@ function cacheOver({ tryToAsk, inBackground, hasNodes, warn, checkOptions }: Con
     // One caller gets the lease and loads; the others ask again and wait for the value. The first question finds out,
     // without that wait, whether the node hangs.
     const path = `/v1/cache/${segment(key)}?refresh=${spanText(loadTime)}`
-    let answer = await tryToAsk('GET', path, { onGivenUp })
+    let answer = await freshHit(key) ?? await tryToAsk('GET', path, { onGivenUp })
     if (answer?.status === 404 && !answer.headers.has(leaseField) && !mayHoldLease) {
       answer = await tryToAsk('GET', `${path}&wait=${spanText(loadTime)}`, { wait: loadTime, onGivenUp })
     }
@@ -1058,7 +1172,7 @@ function cacheOver({ tryToAsk, inBackground, hasNodes, warn, checkOptions }: Con
     },
 
     async get<Value>(key: string) {
-      const answer = await tryToAsk('GET', `/v1/cache/${segment(key)}`)
+      const answer = await freshHit(key) ?? await tryToAsk('GET', `/v1/cache/${segment(key)}`)
       if (answer?.status === 200) rememberAnswer(key, answer)
       else if (answer) forget(key)
       const text = answer?.status === 200 ? answer.text : recall(key)

@@ -1,6 +1,7 @@
 import type { CacheOptions } from './api.js'
 import type { Answer, Connection } from './connection.js'
 import { describe, isNotFound, isSignal, returnedError, statusOf } from './failures.js'
+import { readsOver } from './reads.js'
 import { clock, inMilliseconds, spanText, within } from './time.js'
 import { decode, encode, segment } from './values.js'
 
@@ -13,6 +14,8 @@ const loadTime = 20_000
 const memoryMax = 8_000_000
 /** What was changed elsewhere is not heard of during an outage, so a remembered value counts for a minute at most. */
 const memoryTime = 60_000
+/** Characters of a value beyond which decoding it from a batch costs more than a request of its own. */
+const batchValueMax = 16_000
 
 /** How a value is stored: for how many milliseconds, and the query of its PUT. */
 interface Storing {
@@ -23,7 +26,9 @@ interface Storing {
 /** Gives every caller a copy of its own: a miss and a hit return the same, and nobody changes another's value. */
 type Found = Promise<() => unknown>
 
-export function cacheOver({ tryToAsk, inBackground, hasNodes, warn, checkOptions }: Connection) {
+export function cacheOver(connection: Connection) {
+  const { tryToAsk, inBackground, hasNodes, warn, checkOptions } = connection
+  const readTogether = readsOver(connection)
   const memory = new Map<string, { text: string; until: number }>()
   let memorySize = 0
   const loading = new Map<string, { found: Found; until: number }>()
@@ -54,6 +59,10 @@ export function cacheOver({ tryToAsk, inBackground, hasNodes, warn, checkOptions
     const ttl = /ttl=(-?\d+)/.exec(headers.get('Cache-Status') ?? '')?.[1]
     remember(key, text, ttl === undefined ? Infinity : Number(ttl) * 1000)
   }
+
+  /** A fresh hit from a batch. Undefined: the caller reads by itself, as it does if the last value was long. */
+  const freshHit = (key: string) =>
+    (memory.get(key)?.text.length ?? 0) > batchValueMax ? undefined : readTogether(key)
 
   /** Undefined, after a warning: nothing can be stored with these options. */
   function readOptions(call: string, options: CacheOptions): Storing | undefined {
@@ -139,7 +148,7 @@ export function cacheOver({ tryToAsk, inBackground, hasNodes, warn, checkOptions
     // One caller gets the lease and loads; the others ask again and wait for the value. The first question finds out,
     // without that wait, whether the node hangs.
     const path = `/v1/cache/${segment(key)}?refresh=${spanText(loadTime)}`
-    let answer = await tryToAsk('GET', path, { onGivenUp })
+    let answer = await freshHit(key) ?? await tryToAsk('GET', path, { onGivenUp })
     if (answer?.status === 404 && !answer.headers.has(leaseField) && !mayHoldLease) {
       answer = await tryToAsk('GET', `${path}&wait=${spanText(loadTime)}`, { wait: loadTime, onGivenUp })
     }
@@ -191,7 +200,7 @@ export function cacheOver({ tryToAsk, inBackground, hasNodes, warn, checkOptions
     },
 
     async get<Value>(key: string) {
-      const answer = await tryToAsk('GET', `/v1/cache/${segment(key)}`)
+      const answer = await freshHit(key) ?? await tryToAsk('GET', `/v1/cache/${segment(key)}`)
       if (answer?.status === 200) rememberAnswer(key, answer)
       else if (answer) forget(key)
       const text = answer?.status === 200 ? answer.text : recall(key)

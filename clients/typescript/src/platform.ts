@@ -22,6 +22,17 @@ export function variable(name: string, isNeeded = false): string | undefined {
 export const randomName = () => globalThis.crypto?.randomUUID?.()
   ?? [Date.now(), Math.random(), Math.random()].map(number => number.toString(36).replace('0.', '')).join('-')
 
+/** The request that the caller serves, where Next.js or Vercel tells. */
+export function currentRequest(): Pick<Settings, 'waitUntil'> | undefined {
+  type Context = { get?(): Pick<Settings, 'waitUntil'> | undefined }
+  const platform = globalThis as unknown as Record<symbol, Context | undefined>
+  try {
+    return (platform[Symbol.for('@next/request-context')] ?? platform[Symbol.for('@vercel/request-context')])?.get?.()
+  } catch {
+    return undefined
+  }
+}
+
 export function platformOf(settings: Settings) {
   const warned = new Set<string>()
 
@@ -51,12 +62,9 @@ export function platformOf(settings: Settings) {
   /** Lets work go on that nobody waits for, and keeps a serverless function alive until it has ended. */
   function inBackground(work: Promise<unknown>) {
     const quiet = work.catch(error => warnOfError('work in the background failed', error)).catch(() => undefined)
-    type Context = { get?(): { waitUntil?: Settings['waitUntil'] } | undefined }
-    const platform = globalThis as unknown as Record<symbol, Context | undefined>
     try {
-      const context = platform[Symbol.for('@next/request-context')] ?? platform[Symbol.for('@vercel/request-context')]
       if (settings.waitUntil) settings.waitUntil(quiet)
-      else context?.get?.()?.waitUntil?.(quiet)
+      else currentRequest()?.waitUntil?.(quiet)
     } catch {
       // Outside a request there is nothing to keep alive.
     }

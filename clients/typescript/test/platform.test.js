@@ -8,7 +8,7 @@ test('after a pause, and beside a running request, there is time for a new conne
   const node = await startNode(test, () => ({ body: 'value' }))
   const { get } = connect(node)
   await get('first')
-  await Promise.all([get('again'), get('beside')])
+  await Promise.all([get('again'), Promise.resolve('beside').then(get)])
   passTime(test, 6000)
   await get('later')
   assert.deepEqual(Object.fromEntries(node.requests.map(({ path, headers }) => [path.slice(10), headers['x-request-timeout']])),
