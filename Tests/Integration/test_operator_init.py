@@ -36,6 +36,7 @@ def test_a_server_that_joins_gets_the_same_private_files(tmp_path):
     assert len(modes) == 4 and set(modes.values()) <= {0o600, 0o440}
     settings = json.loads((second / "cluster.json").read_text())
     assert settings["groups"]["durable"] and settings["cache"]["snapshot"] and settings["listen"] == "::"
+    assert settings["replicas"] == 3
     Certificate(second)
     assert tribe("config", "check", str(second / "cluster.json"), "--node", "n2").returncode == 0
 

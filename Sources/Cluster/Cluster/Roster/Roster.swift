@@ -18,6 +18,8 @@ package struct Roster: Hashable, Sendable {
     package static let nodesMax = 1_000
     package static let generationMax = Int(UInt32.max)
     package static let copies = 1...5
+    /// New clusters of this size keep a copy on every node, so that no read needs a hop.
+    package static let fullyReplicatedCount = 3
     package static let clusterLengthMax = 64
 
     /// `nodes` in any order, their ids unique.

@@ -22,7 +22,7 @@ package struct NodeSettings: Sendable {
 
     // MARK: The node itself
 
-    package var loops = HostProcess.coreCount
+    package var loops = Self.defaultLoops(cores: HostProcess.coreCount)
     /// Nil: nothing is written to disk.
     package var dataDir: String?
     package var secretFile: String?
@@ -73,6 +73,9 @@ package struct NodeSettings: Sendable {
     package var breakersMax = 10_000
     package var seriesMax = 2_000
     package var alerts = AlertSettings()
+
+    /// A request that crosses loops costs twice the CPU, so a second loop pays only with cores to spare.
+    package static func defaultLoops(cores: Int) -> Int { cores <= 4 ? 1 : min(cores / 2, loopsMax) }
 
     static let loopsMax = 256
     /// Less than this holds the tables of the partitions and little else.

@@ -57,8 +57,9 @@ package struct SettingsTable: Sendable {
             "dataDir", \.dataDir, .optionalPath, .restart, default: "`data/{id}`; none with `tribe dev`",
             "Folder for the node's identity, its jobs and its cache on disk. Created with mode 0700."),
         Setting(
-            "loops", \.loops, .number(1...NodeSettings.loopsMax), .restart, default: "one per core",
-            "Event loops, one thread each. More than one per core does not help."),
+            "loops", \.loops, .number(1...NodeSettings.loopsMax), .restart,
+            default: "1 up to four cores, half the cores above",
+            "Event loops, one thread each. Each request costs more with several, so add one only if a loop is busy."),
     ]
 
     private static let security: [Setting] = [

@@ -148,7 +148,8 @@ struct DemoCommand: ParsableCommand {
         do {
             let key = PushKeys.random().texts[0] + "\n"
             try HostFile.replace(HostFile.folder(of: file) + "/" + DemoPlan.keysFile, with: Array(key.utf8))
-            try HostFile.replace(file, with: plan.settings(loops: max(1, HostProcess.coreCount / plan.nodes.count)))
+            let loops = NodeSettings.defaultLoops(cores: HostProcess.coreCount / plan.nodes.count)
+            try HostFile.replace(file, with: plan.settings(loops: loops))
         } catch {
             throw CommandFailure(kind: .negative, message: "\(error)")
         }

@@ -48,10 +48,11 @@ struct DemoPlan: Equatable {
             "resp": \(node.resp)}
             """
         }
+        let replicas = nodes.count == Roster.fullyReplicatedCount ? "\n    \"replicas\": \(nodes.count)," : ""
         let text = """
             {
                 "cluster": "demo",
-                "generation": 1,
+                "generation": 1,\(replicas)
                 "nodes": [
             \(lines.joined(separator: ",\n"))
                 ],

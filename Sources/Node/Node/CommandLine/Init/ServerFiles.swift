@@ -1,4 +1,5 @@
 import Client
+import Cluster
 import JobsAPI
 import Reactor
 import Web
@@ -87,6 +88,7 @@ struct ServerFiles {
             // The package's single node has run with generation 1, and n1 may find its roster on the disk.
             #""generation": 2"#,
             "\"nodes\": [\n\(nodes.joined(separator: ",\n"))\n    ]",
+            hosts.count == Roster.fullyReplicatedCount ? #""replicas": \#(hosts.count)"# : nil,
             listen.map { #""listen": \#(quoted($0))"# },
             #""secretFile": "secret""#,
             #""tokensFile": "tokens.json""#,
