@@ -437,6 +437,7 @@ extension HTTPConnection {
             receiver.beginWindow(now: now)
         case .idle(let since, let isFirst):
             guard !hasKept else { return expireKept(now: now) }
+            if now > since + HTTPFieldMemo.idleTime { decoder.forgetFields() }
             let time = server.isDraining ? limits.drainIdleTime : isFirst ? limits.headerTime : limits.idleTime
             if now > since + time { end() }
         case .head(let since):

@@ -56,6 +56,19 @@ extension HTTPRequestDecoder {
         /// Reads a head that the gate has passed, out of the copy that `head` holds of it, and writes its fields there.
         /// False: the two do not agree.
         mutating func readHead(_ head: HTTPRequestHead, passedBy gate: HTTPGate) -> Bool {
+            guard let report = read(head, passedBy: gate) else { return false }
+            return isFramed(gate.body) && report.fieldCount == Int(gate.fieldCount)
+                && report.isComplete == (gate.body == .none)
+        }
+
+        /// The same for a gate that has read only the request line.
+        mutating func readRequestLine(_ head: HTTPRequestHead, passedBy gate: HTTPGate) -> Bool {
+            read(head, passedBy: gate) != nil
+        }
+
+        /// Reads as far as the gate has. Nil if the two disagree about the request line.
+        @inline(__always)
+        private mutating func read(_ head: HTTPRequestHead, passedBy gate: HTTPGate) -> Report? {
             unsafe http_parser_init(&raw, HTTP_REQUEST)
             var report = Report()
             unsafe report.fields = head.fields
@@ -65,10 +78,10 @@ extension HTTPRequestDecoder {
                 unsafe report.base = UnsafePointer(base)
                 return unsafe run(base, gate.length, Self.headSettings, &report)
             }
-            return consumed == gate.length
-                && isVersion(gate.versionMinor) && isMethod(gate.method) && isFramed(gate.body)
+            let agrees =
+                consumed == gate.length && isVersion(gate.versionMinor) && isMethod(gate.method)
                 && report.targetStart == Int(gate.targetStart) && report.targetEnd == Int(gate.targetEnd)
-                && report.fieldCount == Int(gate.fieldCount) && report.isComplete == (gate.body == .none)
+            return agrees ? report : nil
         }
 
         /// Reads a chunk-size line. False: it does not begin a chunk of `size` bytes.

@@ -35,6 +35,10 @@ package struct HTTPRequestDecoder: ~Copyable {
     private var gate: HTTPGate
     private var parser = Parser()
     private var phase = Phase.idle
+    private var memo: HTTPFieldMemo?
+    /// How many heads in a row could have matched a memo, and did not.
+    private var memoMisses: UInt8 = 0
+    private var hasReadHead = false
 
     /// `isSecure`: the connection speaks TLS.
     package init(limits: HTTPLimits, isSecure: Bool = false) {
@@ -48,6 +52,12 @@ package struct HTTPRequestDecoder: ~Copyable {
         case .head, .length, .chunkSize, .chunk, .chunkEnd, .trailers, .failed: true
         }
     }
+
+    /// Frees the memo of an idle connection.
+    package mutating func forgetFields() { (memo, memoMisses) = (nil, 0) }
+
+    /// Whether the fields of the last request are remembered.
+    package var remembersFields: Bool { memo != nil }
 
     /// Decodes the next event at the start of `input`.
     ///
@@ -90,6 +100,10 @@ package struct HTTPRequestDecoder: ~Copyable {
         _ input: Span<UInt8>, from start: Int, into head: HTTPRequestHead
     ) throws(HTTPFault) -> (event: Event, consumed: Int) {
         let bytes = input.extracting(droppingFirst: start)
+        if gate.length == 0, let memo, let length = try readRepeatedHead(bytes, memo, into: head) {
+            (phase, memoMisses) = (.idle, 0)
+            return (.head, start + length)
+        }
         guard try gate.advance(over: bytes) else { return (.incomplete, start) }
         let passed = gate
         gate = passed.forNextHead
@@ -98,11 +112,40 @@ package struct HTTPRequestDecoder: ~Copyable {
         head.index()
         head.place(passed)
         switch passed.body {
-        case .none: phase = .idle
+        case .none:
+            phase = .idle
+            remember(head, passedBy: passed)
         case .length(let length): phase = .length(length)
         case .chunked: phase = .chunkSize
         }
         return (.head, start + passed.length)
+    }
+
+    /// Returns the length of the head, or nil if it has to be read in full.
+    private mutating func readRepeatedHead(
+        _ input: Span<UInt8>, _ memo: HTTPFieldMemo, into head: HTTPRequestHead
+    ) throws(HTTPFault) -> Int? {
+        let bytes = input.extracting(first: gate.limits.headerMax)
+        guard let lineFeed = bytes.firstIndex(of: .lineFeed), memo.isPrefix(of: bytes.extracting((lineFeed + 1)...))
+        else { return nil }
+        var line = gate
+        _ = try line.advance(over: bytes.extracting(first: lineFeed + 1))
+        // The rules for fields depend on the version, and an absolute target has to match `Host`.
+        guard line.state == .line, line.versionMinor == 1, line.authorityStart == 0 else { return nil }
+        let length = line.length + memo.lines.count
+        head.load(bytes.extracting(first: length), fieldCount: memo.fields.count)
+        guard parser.readRequestLine(head, passedBy: line) else { throw .readingsDiffer }
+        head.recall(memo, behind: line)
+        return length
+    }
+
+    /// A connection's first request is not remembered, because many connections have no second.
+    private mutating func remember(_ head: HTTPRequestHead, passedBy gate: HTTPGate) {
+        if memo != nil { memoMisses += 1 }
+        let isWanted = hasReadHead && memoMisses < HTTPFieldMemo.missesMax
+        hasReadHead = true
+        let isFit = gate.seen == .host && gate.versionMinor == 1 && gate.length <= HTTPFieldMemo.headMax
+        memo = isWanted && isFit ? head.memo(from: Int(gate.targetEnd) + " HTTP/1.1\r\n".utf8.count) : nil
     }
 
     private mutating func readLength(

@@ -219,14 +219,33 @@ extension HTTPRequestHead {
     }
 
     /// Takes what the gate understood of the request line and the framing, and splits the target.
-    func place(_ gate: HTTPGate) {
+    func place(_ gate: HTTPGate) { place(gate, keepAlive: keepsAlive(versionMinor: gate.versionMinor)) }
+
+    /// The fields of this head, whose field lines begin at `start`.
+    func memo(from start: Int) -> HTTPFieldMemo {
+        HTTPFieldMemo(
+            lines: [UInt8](span: readable(UInt16(start), UInt16(byteCount))),
+            fields: (0..<fieldCount).map { field(at: $0).moved(by: 0 &- UInt16(start)) }, firsts: firsts,
+            counts: counts, keepAlive: line.keepAlive)
+    }
+
+    /// Replaces all steps after `load`, for a head whose field lines match `memo`. `gate` has read its request line.
+    func recall(_ memo: HTTPFieldMemo, behind gate: HTTPGate) {
+        let (known, fields, start) = (memo.fields, unsafe fields, UInt16(gate.length))
+        precondition(known.count == fieldCount, "\(known.count) fields in room for \(fieldCount)")
+        for position in known.indices { unsafe fields[position] = known[position].moved(by: start) }
+        (firsts, counts) = (memo.firsts, memo.counts)
+        place(gate, keepAlive: memo.keepAlive)
+    }
+
+    private func place(_ gate: HTTPGate, keepAlive: Bool) {
         var line = Line()
         line.method = gate.method
         line.versionMinor = gate.versionMinor
         line.body = gate.body
         // RFC 9110 §10.1.1: there is nothing to hold back without a body, and HTTP/1.0 knows no 100.
         line.expectsContinue = gate.seen.contains(.expectation) && gate.versionMinor > 0 && gate.body != .none
-        line.keepAlive = keepsAlive(versionMinor: gate.versionMinor)
+        line.keepAlive = keepAlive
         line.targetStart = gate.targetStart
         line.targetEnd = gate.targetEnd
         line.pathStart = gate.authorityStart > 0 ? gate.authorityEnd : gate.targetStart
