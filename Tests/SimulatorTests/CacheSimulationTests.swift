@@ -31,4 +31,19 @@ struct CacheSimulationTests {
         let outcomes = (1...40).lazy.map { ClusterSimulation(seed: $0, plane: .structures, mutant: mutant).run() }
         #expect(outcomes.contains { $0.violation != nil })
     }
+
+    /// These seeds have `FaultSchedule.slowCopy`, with three copies and with two by turns.
+    @Test(arguments: [Mutant.strikeWithoutWait, .reignWithoutWait])
+    func aPrimaryThatDoesNotWaitForReadLeasesIsFound(_ mutant: Mutant) {
+        let seeds = stride(from: 6 as UInt64, to: 400, by: 10)
+        let outcomes = seeds.lazy.map { ClusterSimulation(seed: $0, plane: .cache, mutant: mutant).run() }
+        #expect(outcomes.contains { $0.violation?.invariant == .freshCopies })
+    }
+
+    @Test func aLeaseThatIsCountedFromItsGrantIsFound() {
+        let outcomes = (1...40).lazy.map {
+            ClusterSimulation(seed: $0, plane: .cache, families: [.delay], mutant: .leaseFromGrant).run()
+        }
+        #expect(outcomes.contains { $0.violation?.invariant == .freshCopies })
+    }
 }

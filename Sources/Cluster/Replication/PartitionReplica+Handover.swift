@@ -9,7 +9,7 @@ extension PartitionReplica {
     mutating func yieldIfDue(_ store: inout some ReplicaStore & ~Copyable) {
         switch reigning?.phase {
         case .serving:
-            guard let heir = heirToBe, now >= (reigning?.nextYieldAt ?? 0) else { return }
+            guard !hasUnawareCopies, let heir = heirToBe, now >= (reigning?.nextYieldAt ?? 0) else { return }
             reigning?.phase = .yielding(heir: heir, offer: nil, until: now + settings.offerTime)
             offerIfSettled(heir, &store)
         case .yielding(let heir, let offer, let until):
@@ -73,7 +73,7 @@ extension PartitionReplica {
         guard case .yielding(let heir, let offer, _) = reigning?.phase, heir == copy, offer == session,
             let record, !isMistrusted
         else { return }
-        guard record.isComplete(copy) else { return keep() }
+        guard record.isComplete(copy), !hasUnawareCopies else { return keep() }
         let followers = writes.followers
         (reigning, writes) = (nil, WriteStream())
         highest = highest.next

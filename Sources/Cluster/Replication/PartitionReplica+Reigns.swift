@@ -29,14 +29,16 @@ extension PartitionReplica {
         let isReady = source?.isReady ?? false
         if record?.primary != new.primary { (source, backlogs) = (nil, [:]) }
         record = new
-        if reigning != nil { stepDown() }
+        if reigning != nil { stepDown(for: new) }
         countMarksOfPrimary()
         nextHoldingAt = min(nextHoldingAt, now)
         if new.primary == own { beginInherited(isReady: isReady, isNew: isNew) }
     }
 
-    /// Refuses the pending writes, so that they are retried at the new primary (Cache rule 11).
-    private mutating func stepDown() {
+    /// Refuses the pending writes, so that they are retried at the new primary (Cache rule 11). The followers get the
+    /// record that won, because this loop goes on granting read leases for its other partitions.
+    private mutating func stepDown(for winner: PartitionRecord) {
+        for follower in writes.followers { send(.record(winner), to: follower.copy.node) }
         for write in writes.pending { outbox.append(.refuse(write.token, .reignLost)) }
         (reigning, writes) = (nil, WriteStream())
     }
@@ -55,6 +57,7 @@ extension PartitionReplica {
         let old = record
         change(&record)
         guard record != old else { return }
+        noteUnaware(struckFrom: old, in: record)
         record.edit += 1
         if !record.isPartial { record.base = nil }
         put(record)

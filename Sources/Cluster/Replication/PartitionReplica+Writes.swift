@@ -118,6 +118,7 @@ extension PartitionReplica {
                 for entry in record.entries { _ = store.apply(entry) }
             }
             if let mark = record.mark { recent.insert(mark, now: now) }
+            noteTear(after: record)
         }
         switch batch.upkeep {
         case .expire(let wall, let leavesMarks): _ = store.expire(through: wall, leavesMarks: leavesMarks)
@@ -149,6 +150,7 @@ extension PartitionReplica {
     mutating func settlePending() {
         guard !isMistrusted, let first = writes.pending.first else { return }
         if first.patientUntil <= now { strikeLate() }
+        guard !hasUnawareCopies else { return }
         let others = copiesMax
         writes.settle(
             now: now, others: others, wantsCopy: others > 0 && view.copies > 1, hasLease: wall < structureGrant.until,

@@ -89,6 +89,12 @@ package struct PartitionReplica: Sendable {
     /// Peers that have no capacity for another comparison from this loop (Cache rule 21). No session with them starts,
     /// except for a takeover or a lease, which must not wait. The shell sets this before a step.
     package var busy: Set<NodeID> = []
+    /// The loop's `ReadLeases.granted`. The shell sets this before a step.
+    package var readLeasesGranted: [NodeID: UInt64] = [:]
+    /// Until then this copy may hold only a part of a write; see `noteTear`.
+    var tornUntil: UInt64 = 0
+    /// `isBehind` at the last review.
+    private var wasBehind = false
     /// The busy peers with which a session was due in the last step. The shell calls `tick` when one has capacity.
     package internal(set) var postponed: Set<NodeID> = []
     /// The earliest time at which `answerRecord` may reply to each peer again. Without this limit, two nodes that
@@ -239,6 +245,7 @@ package struct PartitionReplica: Sendable {
         func note(_ time: UInt64?) { if let time, time > now { next = min(next, time) } }
         guard let reigning else {
             note(nextHoldingAt)
+            note(tornUntil)
             for backlog in backlogs.values { note(backlog.heardAt + settings.partTime) }
             if let record, let since = view.peer(record.primary.node)?.suspectSince {
                 note(since + settings.suspectReadTime)
@@ -246,6 +253,7 @@ package struct PartitionReplica: Sendable {
             return next
         }
         note(reigning.nextYieldAt)
+        for copy in reigning.unaware { note(copy.until) }
         for time in leaseTimes { note(time) }
         if record?.foundation == nil { note(reunionEnd) }
         switch reigning.phase {
@@ -274,7 +282,7 @@ package struct PartitionReplica: Sendable {
         recent.forget(before: now - min(now, settings.memoryTime))
         // Any step may settle the writes that a handover waits for, or leave new tombstones to forget.
         if isPrimary, !isInServingPhase || store.markCount > 0 && reigning?.forgetting == nil { isReviewDue = true }
-        if now >= reviewAt { isReviewDue = true }
+        if now >= reviewAt || wasBehind != isBehind { isReviewDue = true }
         if !isReviewDue { settlePending() }
         if isReviewDue { review(&store) }
         flush()
@@ -288,6 +296,7 @@ package struct PartitionReplica: Sendable {
         revision += 1
         judgeOvertaken(&store)
         reviewTrees()
+        forgetUnaware()
         if !isMistrusted {
             raiseIfUsed()
             takeOverIfDue()
@@ -302,6 +311,7 @@ package struct PartitionReplica: Sendable {
             tellHolding(&store)
         }
         dropsLeaveMarks = isPerhapsHeldElsewhere
+        wasBehind = isBehind
         reviewAt = nextReview
         noteRoute()
     }

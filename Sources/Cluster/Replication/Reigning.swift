@@ -40,6 +40,13 @@ struct Reigning: Sendable {
     var nextYieldAt: UInt64 = 0
     var forgetting: Forgetting?
     var lease = StructureLease()
+    /// Copies that were struck, and may answer reads under a lease until they learn of it (Cache rule 40).
+    var unaware: [Unaware] = []
+
+    struct Unaware: Sendable {
+        let copy: CopyID
+        let until: UInt64
+    }
 
     init(since: Reign) {
         self.since = since

@@ -89,6 +89,14 @@ package struct ReplicaEntry: Hashable, Sendable {
         }
     }
 
+    /// Whether a command made this change, as opposed to expiry, eviction or invalidation.
+    package var isWritten: Bool {
+        switch content {
+        case .put, .edit, .stub, .drop(.deleted, _), .clear: true
+        case .drop: false
+        }
+    }
+
     /// Whether it can be applied only with a tree that it does not carry.
     var needsTree: Bool {
         switch content {

@@ -25,6 +25,14 @@ package struct ReplicationSettings: Hashable, Sendable {
     package var markTime: UInt64 = 60_000
     /// How long a primary may be suspect before complete copies answer reads (Cache rule 12).
     package var suspectReadTime: UInt64 = 50
+    /// A read lease ends this long after it was asked for (Cache rule 40).
+    package var readLeaseTime: UInt64 = 200
+    /// The primary waits this long after a grant, which allows for clocks that run at different speeds.
+    package var readLeaseWait: UInt64 = 205
+    /// The same from the start of a reign, for the grants of the last primary.
+    package var inheritedLeaseWait: UInt64 = 205
+    /// The longest that a copy answers no reads while it waits for the rest of a large write.
+    package var tornTime: UInt64 = 1_000
     /// How long a write's outcome is remembered: a second longer than the write may be retried (Cache rule 16).
     package var memoryTime: UInt64 = ForwardDeadline.changeTimeMax + 1_000
     /// How long a node that has started or stalled waits for its peers' state (Cache rule 11). Also the delay before a

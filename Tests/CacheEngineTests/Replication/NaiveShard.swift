@@ -36,6 +36,7 @@ final class NaiveShard: ReplicaShard, @unchecked Sendable {
 
     func evict(upTo count: Int, of partitions: Set<PartitionID>) -> Int { 0 }
 
+    var isOverfull: Bool { false }
     func takeOverfull() -> [PartitionID] { [] }
 
     var hasTooManyMarks = false

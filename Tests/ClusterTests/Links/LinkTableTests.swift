@@ -52,7 +52,28 @@ struct LinkTableTests {
             _ = table.step(.accepted(ConnectionID(rawValue: number), claimed: nil), at: moment, using: &random)
             _ = table.step(.received(ConnectionID(rawValue: number), hello.frame), at: moment, using: &random)
         }
-        #expect(table.version(of: b) == 5 && table.version(of: c) == nil && table.versions == 5...5)
+        #expect(table.version(of: b) == 5 && table.version(of: c) == nil && table.versions == 5...6)
+    }
+
+    @Test(arguments: [0, Hello.versionWithGate])
+    func theGateWaitsForEveryPeerAndThenRefusesOlderOnes(required: UInt16) {
+        var random = SeededRandom(seed: 1)
+        let (roster, moment) = (LinkNetwork.roster(["a", "b", "c"]), Moment(monotonic: 1_000, wall: 1_000))
+        var table = LinkTable(own: LinkNetwork.identity(a), roster: roster)
+        table.versionRequired = required
+        func greet(_ id: NodeID, _ number: UInt64, _ versions: ClosedRange<UInt16>) {
+            let hello = Hello(
+                versions: versions, cluster: "test", identity: LinkNetwork.identity(id), kind: .control,
+                round: UInt32(number), roster: roster.mark)
+            _ = table.step(.accepted(ConnectionID(rawValue: number), claimed: nil), at: moment, using: &random)
+            _ = table.step(.received(ConnectionID(rawValue: number), hello.frame), at: moment, using: &random)
+        }
+        greet(b, 2, 4...6)
+        greet(c, 4, 4...5)
+        #expect(table.version(of: c) == (required == 0 ? 5 : nil) && !table.hasMetAll(at: 6))
+        _ = table.closeLinks(to: b, at: moment)
+        greet(c, 6, 4...6)
+        #expect(table.hasMetAll(at: 6) && table.versions == 4...6)
     }
 
     /// The secret of a link goes, at one end or at both at once.
@@ -188,7 +209,7 @@ struct LinkTableTests {
             ("x", "test", 1...4, LinkKind.control, nil, GoodbyeReason.notInRoster),
             ("a", "other", 1...4, .control, nil, .wrongCluster),
             ("a", "test", 1...3, .control, nil, .version),
-            ("a", "test", 6...7, .control, nil, .version),
+            ("a", "test", 7...8, .control, nil, .version),
             ("a", "test", 1...4, .bulk, nil, .noControl),
             ("a", "test", 1...4, .control, "c", .wrongIdentity),
             ("b", "test", 1...4, .control, nil, .wrongIdentity),

@@ -194,6 +194,7 @@ final class BoardReplicas: ReplicaService {
 
     var isOutside: Bool { board.state.withLock { $0.outside.contains(own) } }
 
+    func holdsReadLease(_ partition: PartitionID) -> Bool { false }
     func holds(_ partition: PartitionID) -> Bool { true }
 
     var copiesWanted: Int { 2 }

@@ -190,6 +190,7 @@ final class ForwarderBench: ForwarderHost, ReplicaService {
     func wantStructures(in partition: PartitionID) { isLeaseWanted = true }
     func commitDrops() {}
     func confirm(_ partition: PartitionID, bytes: Int, token: WriteToken) {}
+    func holdsReadLease(_ partition: PartitionID) -> Bool { false }
     func holds(_ partition: PartitionID) -> Bool { true }
     func copiesMax(_ partition: PartitionID) -> Int { 2 }
     func isPartial(_ partition: PartitionID) -> Bool { false }

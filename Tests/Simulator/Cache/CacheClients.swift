@@ -59,6 +59,22 @@ final class CacheClients {
         world.schedule(at: SimulatedTime(milliseconds: Self.beginning)) { self.goOn($0) }
     }
 
+    /// Read leases lapse between sparse requests, and matter only just after a strike. So wherever a fault begins or
+    /// ends, all nodes read without a pause, and requests come faster.
+    func rush(around schedule: FaultSchedule, in world: CacheWorld) {
+        let times = Set(schedule.faults.flatMap { [$0.start, $0.start + $0.duration] })
+        let steps = Set(times.flatMap { ($0 - Self.rushLead) / Self.rushStep...($0 + Self.rushTime) / Self.rushStep })
+        for step in steps.sorted() {
+            world.schedule(at: SimulatedTime(milliseconds: step * Self.rushStep)) { world in
+                for machine in world.machines where machine.isInService { _ = world.ask(machine.index, []) }
+                self.ask(world)
+            }
+        }
+    }
+
+    /// Milliseconds.
+    private static let (rushLead, rushTime, rushStep): (UInt64, UInt64, UInt64) = (100, 1_200, 25)
+
     private func goOn(_ world: CacheWorld) {
         ask(world)
         // Bursts, and time between them.

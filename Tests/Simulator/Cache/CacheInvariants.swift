@@ -31,6 +31,8 @@ final class CacheInvariants {
     /// When a node last gave up a copy for want of memory: it takes none of that partition for a minute.
     private(set) var surrenderedAt: SimulatedTime?
     private var takeovers: Takeovers
+    /// By place: the last primary that handed over, and the record with which it did.
+    private(set) var handovers: [Int: (from: CopyID, record: PartitionRecord)] = [:]
     /// Of each operation that changed something: the version that it wrote last.
     private var executions: [UInt64: Version] = [:]
     /// Since when two nodes both serve a partition that hear each other.
@@ -74,6 +76,7 @@ final class CacheInvariants {
                 checkExecution(number, deadline, version, before, machine, world)
             case .held(let number, let version, let copies):
                 checkHolders(number, version, copies, world)
+                checkCopies(number, version, machine, cache, world)
                 lists.acknowledged(number, version, copies: copies, world)
             case .listsChanged(let number, let versions, let hearsMajority):
                 lists.changed(number, versions, hearsMajority: hearsMajority, world)
@@ -85,6 +88,7 @@ final class CacheInvariants {
                     "\(partition.rawValue): \(record.text)")
                 if record.isPartial { partials[place(of: partition)].append(world.now) }
                 reigned[place(of: partition)].append((world.now, ClusterLayout.machine(of: record.primary.node)))
+                if record.primary != cache.own { handovers[place(of: partition)] = (cache.own, record) }
                 takeovers.note(record, at: place(of: partition), by: cache.own)
             case .serves(let partition, let waited):
                 checkTakeover(place(of: partition), waited, machine, cache, world)

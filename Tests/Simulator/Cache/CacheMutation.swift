@@ -19,6 +19,8 @@ struct CacheMutation {
     var answersAtOnce: Bool { mutant == .answerUnheld }
     var letsChangesPass: Bool { mutant == .letChangesPass }
 
+    var forgetsGrants: Bool { mutant == .strikeWithoutWait }
+
     var changesInMinority: Bool { mutant == .changeInMinority }
 
     func demand(_ demand: AckDemand) -> AckDemand {
@@ -45,7 +47,13 @@ struct CacheMutation {
     var settings: ReplicationSettings {
         var settings = ReplicationSettings()
         if mutant == .skipFetch || mutant == .ignoreBoots { settings.fetchTime = 0 }
+        if mutant == .reignWithoutWait { settings.inheritedLeaseWait = 0 }
         return settings
+    }
+
+    func incoming(_ message: ReadLeaseMessage, at moment: Moment) -> ReadLeaseMessage {
+        guard mutant == .leaseFromGrant, case .grant(let ask, let loop, let count) = message else { return message }
+        return .grant(ReadLeaseMessage.Ask(loop: ask.loop, at: moment), loop: loop, loopCount: count)
     }
 
     /// When a forwarded request is given up, as the one who does it understands it.

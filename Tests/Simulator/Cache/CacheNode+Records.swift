@@ -23,6 +23,10 @@ extension CacheNode {
         switch type {
         case .replication:
             for range in ReplicationCodec.messages(in: payload.span) {
+                if let lease = ReplicationCodec.readLease(in: payload.span.extracting(range)) {
+                    received(lease, from: sender)
+                    continue
+                }
                 guard let sent = try? ReplicationCodec.decode(payload.span.extracting(range)), !replicas.isEmpty,
                     let message = mutation.incoming(sent, own: own), let place = place(of: message.partition)
                 else { continue }
@@ -62,6 +66,7 @@ extension CacheNode {
     }
 
     private func adopt(_ view: ReplicationView) {
+        readLeases.viewChanged(view, now: now)
         guard !replicas.isEmpty else { return begin(view) }
         let moment = moment
         for place in replicas.indices {

@@ -9,6 +9,7 @@ import Replication
 ///
 /// - `+Records`: what concerns all partitions: views, records, stalls.
 /// - `+Requests`: the forwarder's host.
+/// - `+Reads`: read leases.
 final class CacheNode {
     let own: CopyID
     let partitions: [PartitionID]
@@ -56,6 +57,9 @@ final class CacheNode {
     var pulledAt: [Int: UInt64] = [:]
     var lastPull: (keyHash: UInt64, start: Int) = (0, 0)
 
+    // See `+Reads`.
+    var readLeases: ReadLeases
+
     /// For other nodes, in their order.
     var outbox = PeerOutbox(.replication, linkForLong: .control)
     var news: [CacheNews] = []
@@ -76,6 +80,7 @@ final class CacheNode {
         self.partitions = partitions
         self.moment = moment
         core = ReplicationCore(own: own, settings: mutation.settings, at: moment)
+        readLeases = ReadLeases(loop: 0, loopCount: 1, settings: mutation.settings)
         stores = partitions.map { _ in NaiveReplicaStore() }
         clock = HybridClock(node: UInt16(ClusterLayout.machine(of: own.node) + 1))
         deadlines = partitions.map { _ in .max }
@@ -108,6 +113,7 @@ final class CacheNode {
     func step(
         _ place: Int, _ body: (inout PartitionReplica, inout NaiveReplicaStore) -> [ReplicaDirective]
     ) {
+        if !mutation.forgetsGrants { replicas[place].readLeasesGranted = readLeases.granted }
         for directive in body(&replicas[place], &stores[place]) { perform(directive, at: place) }
         deadlines[place] = replicas[place].nextDeadline
         noteServing(at: place)

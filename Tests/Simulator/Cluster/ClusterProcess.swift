@@ -123,6 +123,7 @@ package struct ClusterProcess: SimulatedProcess {
         case .terminate:
             cache?.setLeaving(true)
             leavesBy = moment.monotonic + (cache == nil ? 0 : Self.drainTime)
+        case .asked([]): runningCache?.renewReadLeases()
         case .asked(let bytes):
             if let operation = try? CacheOperation(bytes) { runningCache?.submit(operation) }
         }

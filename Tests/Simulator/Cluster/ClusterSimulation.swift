@@ -43,6 +43,7 @@ package struct ClusterSimulation {
             let isCalm = seed % Self.calmEvery == 0 && families == Fault.Family.allCases
             schedule =
                 isCalm ? .shortPauses(seed: seed, machines: self.nodes) : schedule.withCloseClocks()
+            if seed % 10 == 6, self.nodes == 3, families == Fault.Family.allCases { schedule = .slowCopy(seed: seed) }
         case .jobs: schedule = .forGroups(seed: seed, machines: self.nodes, families: families)
         }
     }
@@ -104,7 +105,7 @@ package struct ClusterSimulation {
     private func runCluster() -> Outcome {
         let machines = nodes + Self.spares
         var shape = SeededRandom(seed: seed, for: .shape)
-        let roster = ClusterLayout.roster(0..<nodes)
+        let roster = ClusterLayout.roster(0..<nodes, replicas: plane != .membership && seed % 4 == 2 ? 3 : 2)
         var configuration = ClusterConfiguration(roster: roster, mutant: mutant, membership: settings)
         if plane != .membership {
             configuration.partitions = CacheLayout.partitions(of: roster, using: &shape)
@@ -151,6 +152,7 @@ package struct ClusterSimulation {
             partitions: partitions, clients: clients, cluster: invariants, schedule: schedule)
         world.afterProcess = { world, machine in cache.ended(machine, in: world) }
         clients.start(in: world)
+        clients.rush(around: schedule, in: world)
         let (beginning, end) = (CacheClients.beginning, FaultSchedule.end)
         for time in stride(from: beginning, to: end, by: Int(ClusterInvariants.samplingInterval)) {
             world.schedule(at: SimulatedTime(milliseconds: time)) { cache.sample($0) }

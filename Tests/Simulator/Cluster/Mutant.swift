@@ -82,6 +82,12 @@ package enum Mutant: String, CaseIterable, Sendable {
     case forgetMissed = "forget-missed"
     /// Changes do not wait for reads that were asked before them.
     case letChangesPass = "let-changes-pass"
+    /// A primary that strikes a copy does not wait for the read lease that it has granted.
+    case strikeWithoutWait = "strike-without-wait"
+    /// A new primary does not wait for the read leases of the last one.
+    case reignWithoutWait = "reign-without-wait"
+    /// A read lease is counted from the arrival of its grant.
+    case leaseFromGrant = "lease-from-grant"
 
     // Of structures.
 
@@ -145,7 +151,8 @@ package enum Mutant: String, CaseIterable, Sendable {
             .membership
         case .promoteIncomplete, .skipFetch, .dropMarksEarly, .forgetDeadlines, .stampUnmerged, .letCopiesEvict,
             .answerUnheld, .acknowledgeUnapplied, .ignoreGaps, .forgetEdits, .ignoreBoots, .forgetRequests,
-            .trustAfterStall, .compareNothing, .keepForeign, .claimEquality, .forgetMissed, .letChangesPass:
+            .trustAfterStall, .compareNothing, .keepForeign, .claimEquality, .forgetMissed, .letChangesPass,
+            .strikeWithoutWait, .reignWithoutWait, .leaseFromGrant:
             .cache
         case .editAnyBase, .lendLiveTree, .skipLacking, .changeInMinority, .answerAlone: .structures
         case .answerBeforeSync, .forgetVote, .countOldTerms, .refuseAsLearner, .keepIdentity, .readAtOnce, .cutLogEarly,

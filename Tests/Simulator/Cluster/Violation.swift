@@ -49,6 +49,7 @@ package enum Invariant: String, CaseIterable, Sendable {
     case doneOnce = "what is asked again is not done again"
     case countedCopies = "who is counted holds what was written"
     case freshReads = "a read sees what was acknowledged before it"
+    case freshCopies = "a copy with a read lease has every answered write"
     case orderedReads = "a read does not see what its node was asked after it"
     case answers = "a client is answered in time"
     case movesAreFew = "what is moved is bounded"

@@ -51,6 +51,22 @@ package struct FaultSchedule: Sendable {
             })
     }
 
+    /// Handovers that one of three nodes hears of late, so that it is struck while its read lease holds. Its paths
+    /// are slow, but fast enough for a lease. For the second half it cannot reach one of the others at all.
+    static func slowCopy(seed: UInt64) -> FaultSchedule {
+        var random = SeededRandom(seed: seed, for: .schedule)
+        let order = [0, 1, 2].shuffled(using: &random)
+        let (slow, middle, duration) = (order[0], (beginning + healing) / 2, healing - beginning)
+        let delays = order[1...].map { other in
+            Fault(start: beginning, duration: duration, kind: .delay(Fault.Pair(slow, other), milliseconds: 60))
+        }
+        let cut = Fault(start: middle, duration: healing - middle, kind: .cutLink(Fault.Pair(slow, order[1])))
+        let stops = stride(from: beginning + 5_000, to: healing - 10_000, by: 12_000).map { start in
+            Fault(start: start + .random(in: 0...1_000, using: &random), duration: 5_000, kind: .stop(order[2]))
+        }
+        return FaultSchedule((delays + [cut] + stops).sorted { $0.start < $1.start })
+    }
+
     /// The same with clocks that are never further apart than nodes take for possible (Cache rule 15): beyond it who
     /// writes last is decided by the clocks.
     func withCloseClocks() -> FaultSchedule {

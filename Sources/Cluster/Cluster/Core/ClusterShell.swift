@@ -62,6 +62,12 @@ package final class ClusterShell: PeerRequests, @unchecked Sendable {
         set { core.links.versionMin = max(core.links.versionMin, newValue) }
     }
 
+    /// Refuses nodes that do not speak this version, without changing the versions that this node offers.
+    package func require(version: UInt16) { core.links.versionRequired = version }
+
+    /// See `LinkTable.hasMetAll`.
+    package func hasMetAll(at version: UInt16) -> Bool { core.links.hasMetAll(at: version) }
+
     /// The roster no longer has this node, and nobody needs what it holds.
     package func depart() { take(.depart) }
 

@@ -26,9 +26,12 @@ package struct Hello: Hashable, Sendable {
         self.roster = roster
     }
 
-    /// Those that this program speaks. Version 4 is that of release 3039966; version 5 adds durable groups.
-    package static let versionsSpoken: ClosedRange<UInt16> = 4...5
+    /// Those that this program speaks. Version 4 is that of release 3039966; version 5 adds durable groups, and
+    /// version 6 everything behind the protocol gate. Never raise the lower bound: a peer takes a bound of 5 or more to
+    /// mean that the cluster has switched to durable groups.
+    package static let versionsSpoken: ClosedRange<UInt16> = 4...6
     package static let versionWithGroups: UInt16 = 5
+    package static let versionWithGate: UInt16 = 6
 
     /// Nobody could dial for long beyond this.
     private static let roundMax = UInt32.max / 2

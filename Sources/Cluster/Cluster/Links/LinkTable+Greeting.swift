@@ -54,6 +54,9 @@ extension LinkTable {
             let advice = isTooOld ? ": upgrade all nodes to 0.1.0 (3039966) before any to this release" : ""
             return (.version, "it speaks versions \(hello.versions)" + advice)
         }
+        guard hello.versions.upperBound >= versionRequired else {
+            return (.version, "it speaks versions \(hello.versions), and this cluster needs 0.3.0 or later: upgrade it")
+        }
         guard peer.id != own.id else { return (.wrongIdentity, "\(peer.id) is this node's own id") }
         guard let place = place(of: peer.id) else {
             let isBehind = hello.roster.generation > roster.generation
@@ -98,6 +101,7 @@ extension LinkTable {
         if kind == .control {
             revision += 1
             peers[place].obstacle = nil
+            peers[place].lastVersion = session.version
         }
         if isNew {
             peers[place][kind].statistics.connects += 1

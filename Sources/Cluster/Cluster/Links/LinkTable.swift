@@ -34,6 +34,8 @@ package struct LinkTable: Sendable {
     /// The oldest version of the protocol that is still offered. It rises to that of any peer (Cache rule 33).
     var versionMin = Hello.versionsSpoken.lowerBound
     var versions: ClosedRange<UInt16> { versionMin...Hello.versionsSpoken.upperBound }
+    /// Peers whose highest version is lower are refused. Unlike `versionMin`, HELLO does not show it.
+    var versionRequired: UInt16 = 0
     var lastDialled: UInt64 = 0
     var isLeaving = false
     var outbox: [LinkDirective] = []
@@ -43,6 +45,8 @@ package struct LinkTable: Sendable {
         var node: RosterNode
         /// What kept the latest attempt at a control link from succeeding; nil: nothing yet, or the link came up.
         var obstacle: LinkObstacle?
+        /// The version of the latest link, even if that is down. Zero if there has been none.
+        var lastVersion: UInt16 = 0
         var control = Way()
         var bulk = Way()
 
@@ -148,6 +152,9 @@ extension LinkTable {
         guard let place = place(of: id) else { return nil }
         return session(peers[place].control.current)?.version
     }
+
+    /// Whether the latest link to each other node spoke at least this version.
+    package func hasMetAll(at version: UInt16) -> Bool { peers.allSatisfy { $0.lastVersion >= version } }
 
     /// The number of the connection that carries the control link to `id`, another after each break and when another
     /// connection takes its place: what was sent on one may be lost, or come later than what is sent on the next. Nil:

@@ -73,11 +73,14 @@ package final class Forwarder: ReplicaObserver {
     package var hasParked: Bool { !parked.isEmpty && parked.keys.contains { !$0.isDurable } }
 
     /// Whether a read may skip the forwarder and run here at once.
-    package func mayRead(_ partition: PartitionID) -> Bool {
+    ///
+    /// - Parameter usesLease: a complete copy may run it under a read lease (Cache rule 40).
+    package func mayRead(_ partition: PartitionID, usesLease: Bool = true) -> Bool {
         guard !partition.isDurable, isIdle(partition), !replicas.isOutside else { return false }
         switch replicas.route(partition, isRead: true, hops: 0) {
         case .execute, .read: return replicas.certainty(of: partition) == .sure
-        case .forward, .wait, .full: return false
+        case .forward: return usesLease && replicas.holdsReadLease(partition)
+        case .wait, .full: return false
         }
     }
 

@@ -108,6 +108,10 @@ package protocol ReplicaService: AnyObject {
     /// Whether this node has a complete copy of the partition, as `consistency=local` requires.
     func holds(_ partition: PartitionID) -> Bool
 
+    /// Whether this node's copy may answer a read now (Cache rule 40). Asks for the lease, or renews it, if that is
+    /// due. Call this right after `route`, which has read the clock.
+    func holdsReadLease(_ partition: PartitionID) -> Bool
+
     /// The configured number of copies, including the primary.
     var copiesWanted: Int { get }
 

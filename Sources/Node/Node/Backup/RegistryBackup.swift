@@ -3,12 +3,15 @@ import Host
 import Reactor
 import Web
 
+/// These describe one cluster, and would be untrue of another that the backup is restored into.
+private let keysLeftOut = [RegistryView.restoreKey, RegistryView.gateKey]
+
 /// The values of the registry: breaker settings, alert rules, silences. They fit into one block.
 final class RegistryBackup: BackupSource {
     private var block: BackupBlock?
 
     init(_ node: NodeContext) {
-        let records = node.registry.view.records.filter { $0.key != RegistryView.restoreKey }
+        let records = node.registry.view.records.filter { !keysLeftOut.contains($0.key) }
         block = .settings(records.map(BackupBlock.Setting.init))
     }
 
@@ -24,8 +27,8 @@ final class RegistryRestore: RestoreSink {
     init(_ node: NodeContext) { registry = node.registry }
 
     func take(_ block: BackupBlock, completion: @escaping (Problem?) -> Void) {
-        // A node of 0.1.0 does not leave the key out of its backups.
-        if case .settings(let all) = block { settings = all.filter { $0.key != RegistryView.restoreKey }[...] }
+        // Older releases do not leave these keys out of their backups.
+        if case .settings(let all) = block { settings = all.filter { !keysLeftOut.contains($0.key) }[...] }
         if block == .end { setNext(completion) } else { completion(nil) }
     }
 

@@ -28,7 +28,7 @@ extension CacheService {
     }
 
     private static func longPoll(_ query: Span<UInt8>) -> UInt64 {
-        CacheQuery(query, allowed: CacheQuery.Name.allCases).wait
+        CacheQuery.mayHave("wait", in: query) ? CacheQuery(query, allowed: CacheQuery.Name.allCases).wait : 0
     }
 
     private static let otherRoutes: [APIRoute] = [

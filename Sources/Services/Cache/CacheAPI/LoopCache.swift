@@ -28,9 +28,9 @@ package final class LoopCache: LoopPart {
 
     /// See `ReplicaHost.whenStored`.
     package static func whenStored(
-        in database: DatabaseID, on loop: EventLoop, bytes: Int, _ effect: @escaping () -> Void
+        in partition: PartitionID, on loop: EventLoop, bytes: Int, _ effect: @escaping () -> Void
     ) {
-        of(loop).replicas.whenStored(in: database, bytes: bytes, effect)
+        of(loop).replicas.whenStored(in: partition, bytes: bytes, effect)
     }
 
     package func add(to reading: inout LoopReading) {

@@ -44,14 +44,13 @@ package final class Coordinator: @unchecked Sendable {
         return true
     }
 
-    /// Whether a read may run at once: at the primary, or at a complete copy while the primary is suspect.
+    /// Whether a read may run at once: at the primary, or at a complete copy with a read lease or a suspect primary.
     ///
     /// - Parameter isLocal: any complete copy will do.
-    package func mayRead(_ partition: PartitionID, isLocal: Bool = false) -> Bool {
-        guard isLocal && replicas.holds(partition) || forwarder.mayRead(partition), !keyspace.isReserved(partition)
-        else {
-            return false
-        }
+    package func mayRead(_ partition: PartitionID, isLocal: Bool = false, usesLease: Bool = true) -> Bool {
+        guard isLocal && replicas.holds(partition) || forwarder.mayRead(partition, usesLease: usesLease),
+            !keyspace.isReserved(partition)
+        else { return false }
         commitDropsAtEndOfTurn()
         return true
     }
@@ -62,10 +61,16 @@ package final class Coordinator: @unchecked Sendable {
     }
 
     /// Calls `completion` on this loop, now or later, once. `time`: milliseconds that the client waits.
+    ///
+    /// - Parameter usesLease: the work is a read that a copy may run under a read lease.
     package func submit(
-        _ partition: PartitionID, isRead: Bool, time: UInt64, _ work: any CoordinatedWork,
+        _ partition: PartitionID, isRead: Bool, usesLease: Bool = false, time: UInt64, _ work: any CoordinatedWork,
         completion: @escaping @Sendable (Forwarder.Ending) -> Void
     ) {
+        if usesLease, hasOthers, mayRead(partition) {
+            let outcome = shard.assumeIsolated { work.run(on: $0, node) }
+            return completion(.answered(.done(WorkOutcome(bytes: outcome))))
+        }
         forwarder.submit(
             partition, isRead: isRead, time: time, PlainWork(work, in: partition, on: self, completion: completion))
     }

@@ -34,8 +34,8 @@ final class ExchangeWork: Work, AnswerReceiver {
         guard exchange.isAnswerable else { return coordinator.forwarder.ran(number, []) }
         self.number = number
         if request.action.isChange { exchange.capture(for: self) }
-        request.action.answer(exchange, on: coordinator.shard, coordinator.node)
-        if !request.action.isChange { coordinator.forwarder.ran(number, []) }
+        let isAnswered = request.answer(exchange, by: coordinator)
+        if !request.action.isChange { coordinator.forwarder.ran(number, isAnswered ? [] : ServedEntry.notFound) }
     }
 
     func captured(_ answer: [UInt8]) { coordinator.forwarder.ran(number, answer) }
@@ -49,7 +49,7 @@ final class ExchangeWork: Work, AnswerReceiver {
 
     func write(to writer: inout WireWriter) {
         guard !request.isPlainGet else {
-            exchange.withKey { ForwardedExchange.write(key: $0, to: &writer) }
+            exchange.withKey { ForwardedExchange.write(key: $0, isProbe: request.isProbe, to: &writer) }
             return
         }
         if request.action == .put, !needsHead, PlainPut.write(exchange, to: &writer) { return }
@@ -98,8 +98,13 @@ final class ExchangeWork: Work, AnswerReceiver {
         guard exchange.isAnswerable else { return }
         do throws(WireFault) {
             var reader = WireReader(bytes.span)
-            guard try reader.flag() else { return CacheHandlers.answerMiss(exchange, token: nil) }
-            CacheHandlers.answer(exchange, try ServedEntry(&reader), isShared: true, token: nil)
+            if try reader.flag() {
+                CacheHandlers.answer(exchange, try ServedEntry(&reader), isShared: !request.isProbe, token: nil)
+            } else if request.isProbe {
+                request.whole.ask(exchange, by: coordinator)
+            } else {
+                CacheHandlers.answerMiss(exchange, token: nil)
+            }
         } catch {
             exchange.respond(Problem(.answered(.refused(.unreadable))))
         }
@@ -121,19 +126,21 @@ final class ExchangeWork: Work, AnswerReceiver {
 ///     milliseconds left to wait 4 | length 4, head | length 4, body
 ///
 /// A GET without a query has an empty head, and its key as the body. Its outcome is a flag and a `ServedEntry`, which
-/// the client's node renders. A `PlainPut` begins alike. The outcome of any other request is a `CapturedAnswer`.
+/// the client's node renders. With no time left to wait it is a probe, whose miss does not count. A `PlainPut` begins
+/// alike. The outcome of any other request is a `CapturedAnswer`.
 final class ForwardedExchange: Work, AnswerReceiver {
     private let coordinator: Coordinator
     private let bytes: [UInt8]
     private let body: Range<Int>
     private let put: PlainPut?
+    private let waitLeft: UInt32
     /// Nil for a plain GET or PUT.
     private let request: (exchange: HTTPExchange, action: KeyedAction)?
     private var number = ForwardNumber(rawValue: 0)
 
     init(_ bytes: Span<UInt8>, of partition: PartitionID, on coordinator: Coordinator) throws(WireFault) {
         var reader = WireReader(bytes)
-        let waitLeft = try reader.number(UInt32.self)
+        waitLeft = try reader.number(UInt32.self)
         let head = try reader.span(Int(try reader.number(UInt32.self)))
         let body = try reader.placeOfData(in: bytes.count)
         put = head.isEmpty && reader.remaining > 0 ? try PlainPut(&reader, of: bytes.count) : nil
@@ -167,10 +174,10 @@ final class ForwardedExchange: Work, AnswerReceiver {
         try self.init(bytes.span, of: partition, on: coordinator)
     }
 
-    static func write(key: Span<UInt8>, to writer: inout WireWriter) {
+    static func write(key: Span<UInt8>, isProbe: Bool = false, to writer: inout WireWriter) {
         let count = UInt32(key.count)
         writer.appendNumbers {
-            $0.append(LongPoll.unsaid)
+            $0.append(isProbe ? 0 : LongPoll.unsaid)
             $0.append(UInt32(0))
             $0.append(count)
         }
@@ -190,8 +197,8 @@ final class ForwardedExchange: Work, AnswerReceiver {
             return coordinator.forwarder.ran(number, outcome)
         }
         guard let (exchange, action) = request else {
-            var outcome: [UInt8] = [0]
-            _ = coordinator.keyspace.show(bytes.span.extracting(body)) {
+            var outcome = ServedEntry.notFound
+            _ = coordinator.keyspace.show(bytes.span.extracting(body), countsMiss: waitLeft != 0) {
                 outcome = ServedEntry($0, now: shard.loop.now).found
             }
             return coordinator.forwarder.ran(number, outcome)
@@ -213,7 +220,7 @@ final class ForwardedExchange: Work, AnswerReceiver {
     func prepareToSend() -> ForwardedWork.Kind? { .exchange }
 
     func write(to writer: inout WireWriter) {
-        writer.append(request.map { LongPoll.left(of: $0.exchange) } ?? LongPoll.unsaid)
+        writer.append(request.map { LongPoll.left(of: $0.exchange) } ?? waitLeft)
         let bytes = bytes
         writer.append(span: bytes.span.extracting(4...))
     }

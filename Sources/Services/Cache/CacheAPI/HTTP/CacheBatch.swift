@@ -84,7 +84,8 @@ extension CacheBatch {
         owner.executeHereOrThere {
             let coordinator = LoopCache.of(owner).coordinator
             let work = BatchWork(share.map(\.operation), requestID: requestID)
-            coordinator.submit(partition, isRead: !work.isChange, time: time, work) { ending in
+            let isRead = !work.isChange
+            coordinator.submit(partition, isRead: isRead, usesLease: isRead, time: time, work) { ending in
                 let results = results(of: share.count, ending, requestID, allowance)
                 let rendered = zip(share, results).map { Rendered(number: $0.number, json: $1) }
                 home.executeHereOrThere { completion(rendered) }

@@ -30,6 +30,14 @@ extension CacheHandlers {
         if !isHit { answerMiss(exchange, token: nil) }
     }
 
+    /// The answer to `?refresh=` if the value is fresh, which needs no lease. Otherwise nothing is answered or counted.
+    static func answerIfFresh(_ keyspace: ShardKeyspace, _ exchange: HTTPExchange, _ key: Span<UInt8>) -> Bool {
+        let now = keyspace.now
+        return keyspace.show(key, countsMiss: false) { entry in
+            answer(exchange, ServedEntry(entry, now: now), isShared: false, token: nil)
+        }
+    }
+
     /// Writes an entry as the answer, or 304 if the client has it. `token`: the refresh lease that goes with it.
     static func answer(_ exchange: HTTPExchange, _ entry: borrowing ServedEntry, isShared: Bool, token: LeaseToken?) {
         guard !entry.isStructure else { return exchange.respond(CacheFault.wrongKind) }

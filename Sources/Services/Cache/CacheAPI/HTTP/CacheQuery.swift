@@ -56,6 +56,15 @@ struct CacheQuery {
         return false
     }
 
+    /// Whether `query` is a valid `refresh` and nothing else. Much cheaper than reading it.
+    static func isOnlyRefresh(_ query: Span<UInt8>) -> Bool {
+        let name: StaticString = "refresh="
+        guard query.starts(with: name),
+            let time = try? DurationText.parse(query.extracting(droppingFirst: name.utf8CodeUnitCount)).milliseconds
+        else { return false }
+        return time >= 1 && time <= refreshMax
+    }
+
     private mutating func read(_ name: Name, _ value: [UInt8], raw: Span<UInt8>) {
         switch name {
         case .ttl: ttl = duration(name, value, max: Self.ttlMax)

@@ -9,16 +9,24 @@ import Web
 
 extension LoopCache {
     private enum Place {
-        case here, forbidden
+        case here, forbidden, notFresh
         case primary(PartitionID)
     }
 
     /// Handles a request whose first path parameter is a key: here if this loop may run it at once, else by
     /// way of the coordinator of the loop that the key belongs to.
     func respond(to exchange: HTTPExchange, body: Span<UInt8>, _ action: KeyedAction) {
+        let head = exchange.head
+        let isProbe = action == .get && CacheQuery.isOnlyRefresh(head.query)
+        guard !isProbe || BrowserRules.allowChange(exchange) else { return }
+        respond(to: exchange, body: body, action, isProbe: isProbe)
+    }
+
+    /// - Parameter isProbe: see `PrimaryRequest.isProbe`.
+    private func respond(to exchange: HTTPExchange, body: Span<UInt8>, _ action: KeyedAction, isProbe: Bool) {
         let (node, shard, head) = (node, shard, exchange.head)
-        let query =
-            action == .get && !head.query.isEmpty ? CacheQuery(head.query, allowed: CacheQuery.Name.allCases) : nil
+        let hasOptions = action == .get && !isProbe && !head.query.isEmpty
+        let query = hasOptions ? CacheQuery(head.query, allowed: CacheQuery.Name.allCases) : nil
         let isRead = action == .get && query?.refresh == nil
         let token = api.boundToken(of: exchange)
         let place = exchange.withKey { key in
@@ -27,7 +35,9 @@ extension LoopCache {
             guard cache.loopIndex(of: partition) == loop.index,
                 coordinator.mayRun(partition, isRead: isRead, isLocal: query?.isLocal ?? false)
             else { return .primary(partition) }
-            if action == .get, head.query.isEmpty {
+            if isProbe {
+                guard CacheHandlers.answerIfFresh(keyspace, exchange, key) else { return .notFresh }
+            } else if action == .get, !hasOptions {
                 CacheHandlers.answerFresh(keyspace, exchange, key)
             } else {
                 shard.assumeIsolated { shard in action.answer(exchange, key, body, on: shard, node) }
@@ -36,6 +46,7 @@ extension LoopCache {
         }
         switch place {
         case .here, nil: break
+        case .notFresh: respond(to: exchange, body: body, action, isProbe: false)
         case .forbidden: if let token { exchange.respond(.forbidden, APIService.isBound(token)) }
         case .primary(let partition):
             guard isRead || BrowserRules.allowChange(exchange) else { return }
@@ -51,9 +62,10 @@ extension LoopCache {
         let time = (api.requestTime(of: head) ?? node.live.requestTime) + (query?.wait ?? 0)
         let acks = action == .put ? acks(of: head) : nil
         let owner = node.group.loops[cache.loopIndex(of: partition)]
+        let isPlainGet = action == .get && query == nil
         let request = PrimaryRequest(
             partition: partition, action: action, isRead: isRead, isLocal: query?.isLocal ?? false, acks: acks,
-            isPlainGet: action == .get && head.query.isEmpty, time: time)
+            isPlainGet: isPlainGet, isProbe: isPlainGet && !head.query.isEmpty, time: time)
         if let wait = query?.wait, wait > 0 { exchange.waitsUntil = loop.monotonicNow + wait }
         if owner === loop {
             if exchange.keepBody(body) { request.submit(exchange, to: coordinator) }
@@ -83,15 +95,30 @@ struct PrimaryRequest: Sendable {
     var acks: UInt8?
     /// Only the key goes to another node.
     var isPlainGet = false
+    /// A `?refresh=` that is tried as a plain read first, because a fresh value needs no lease. If there is none, the
+    /// whole request goes to the primary, which alone grants leases and counts the miss.
+    var isProbe = false
     /// Milliseconds.
     let time: UInt64
+
+    /// The request that follows a probe which found no fresh value.
+    var whole: PrimaryRequest { PrimaryRequest(partition: partition, action: action, isRead: false, time: time) }
 
     /// On the loop of the partition, which holds the exchange.
     func ask(_ exchange: HTTPExchange, by coordinator: Coordinator) {
         guard coordinator.mayRun(partition, isRead: isRead, isLocal: isLocal) else {
             return submit(exchange, to: coordinator)
         }
-        if exchange.isAnswerable { action.answer(exchange, on: coordinator.shard, coordinator.node) }
+        if exchange.isAnswerable, !answer(exchange, by: coordinator) { whole.ask(exchange, by: coordinator) }
+    }
+
+    /// Runs the request here. Returns false if it is a probe that found no fresh value.
+    func answer(_ exchange: HTTPExchange, by coordinator: Coordinator) -> Bool {
+        guard isProbe else {
+            action.answer(exchange, on: coordinator.shard, coordinator.node)
+            return true
+        }
+        return exchange.withKey { CacheHandlers.answerIfFresh(coordinator.keyspace, exchange, $0) } ?? true
     }
 
     func submit(_ exchange: HTTPExchange, to coordinator: Coordinator) {

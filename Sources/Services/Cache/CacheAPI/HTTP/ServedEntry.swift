@@ -43,6 +43,9 @@ struct ServedEntry: ~Escapable {
         blob = nil
     }
 
+    /// The outcome of a forwarded GET that found no fresh value.
+    static let notFound: [UInt8] = [0]
+
     /// The outcome of a forwarded GET that found this entry. A structure is sent with the version zero.
     var found: [UInt8] {
         let version = isStructure ? .zero : version

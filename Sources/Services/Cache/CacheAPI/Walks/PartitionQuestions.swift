@@ -33,7 +33,8 @@ extension NodeContext {
         completion: @escaping @Sendable (Result<WalkAnswer, WalkFault>) -> Void
     ) {
         let (shard, partition) = (coordinator.shard, work.partition)
-        let isHere = !work.isChange && !coordinator.keyspace.isReserved(partition) && coordinator.mayRead(partition)
+        // A walk stays with the primary, so that all its steps see the same table.
+        let isHere = !work.isChange && coordinator.mayRead(partition, usesLease: false)
         guard !isReserved, !isHere else {
             return completion(result(of: shard.assumeIsolated { work.answer(of: $0) }))
         }

@@ -2,20 +2,21 @@ package import Cluster
 
 extension CacheTable {
     /// The entry with this key, fresh, or stale if that is allowed. Counts as an access, and as a hit or a miss unless
-    /// `isCounted` is false.
+    /// `isCounted` is false. `countsMiss` is false for a lookup that is repeated after a miss.
     @_lifetime(&self)
     package mutating func get<Tags: TagLookup & ~Copyable>(
-        _ key: borrowing CacheKey, allowStale: Bool = false, isCounted: Bool = true, now: UInt64, tags: borrowing Tags
+        _ key: borrowing CacheKey, allowStale: Bool = false, isCounted: Bool = true, countsMiss: Bool = true,
+        now: UInt64, tags: borrowing Tags
     ) -> CacheEntry? {
         let ref = find(key, isRead: true, now: now, tags: tags)
         guard ref != 0 else {
-            if isCounted { counts.misses += 1 }
+            if isCounted, countsMiss { counts.misses += 1 }
             return nil
         }
         let record = arena.record(ref)
         let isStale = record.isExpired(now)
         guard !isStale || allowStale else {
-            if isCounted { counts.misses += 1 }
+            if isCounted, countsMiss { counts.misses += 1 }
             return nil
         }
         record.countAccess()

@@ -31,10 +31,11 @@ struct ShardContents: ~Copyable {
 
     /// Shows the entry under `key` to `body`. False: there is none. `body` must not come back here.
     mutating func show(
-        _ key: Span<UInt8>, allowStale: Bool, isCounted: Bool = true, now: UInt64,
+        _ key: Span<UInt8>, allowStale: Bool, isCounted: Bool = true, countsMiss: Bool = true, now: UInt64,
         _ body: (borrowing CacheEntry) -> Void
     ) -> Bool {
-        let found = table.get(table.key(key), allowStale: allowStale, isCounted: isCounted, now: now, tags: tags)
+        let found = table.get(
+            table.key(key), allowStale: allowStale, isCounted: isCounted, countsMiss: countsMiss, now: now, tags: tags)
         guard let entry = found else { return false }
         body(entry)
         return true

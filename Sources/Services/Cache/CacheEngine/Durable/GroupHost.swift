@@ -174,12 +174,4 @@ extension ReplicaHost {
 
     /// A restore has replaced the logs, so their sizes and faults have to be learned again.
     package func forgetGroupLogs() { for group in groups.values { group.forgetLog() } }
-
-    /// Runs `effect` once all changes of the database so far are stored, and never if they are not. Other databases
-    /// than durable ones have nothing to wait for. Not from within a command.
-    package func whenStored(in database: DatabaseID, bytes: Int, _ effect: @escaping () -> Void) {
-        guard database.isDurable, let partition = database.partition else { return effect() }
-        commitDrops()
-        groups[partition]?.hold(.effect(effect), bytes: bytes)
-    }
 }

@@ -35,8 +35,8 @@ package final class ShardKeyspace: Keyspace {
 
     /// `read` for the command that is asked most: the entry itself, and no facts.
     @inline(__always)
-    package func show(_ key: Span<UInt8>, _ body: (borrowing CacheEntry) -> Void) -> Bool {
-        box.contents.show(key, allowStale: false, now: loop.now, body)
+    package func show(_ key: Span<UInt8>, countsMiss: Bool = true, _ body: (borrowing CacheEntry) -> Void) -> Bool {
+        box.contents.show(key, allowStale: false, countsMiss: countsMiss, now: loop.now, body)
     }
 
     package func value(of key: Span<UInt8>, isCounted: Bool) -> (kind: ValueKind, value: StoredEntry.Value)? {

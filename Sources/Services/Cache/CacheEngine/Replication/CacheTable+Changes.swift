@@ -50,9 +50,10 @@ private struct ChangedParts {
 
     mutating func add(_ entry: ReplicaEntry, _ partition: PartitionID) {
         let place = place(of: partition)
-        switch entry.content {
-        case .put, .edit, .stub, .drop(.deleted, _), .clear: changes.parts[place].written.append(entry)
-        case .drop: changes.parts[place].dropped.append(entry)
+        if entry.isWritten {
+            changes.parts[place].written.append(entry)
+        } else {
+            changes.parts[place].dropped.append(entry)
         }
     }
 

@@ -16,6 +16,8 @@ extension ReplicaHost {
             let place = place(of: partition)
             if !ask(place, { $0.isPrimary }) { step(place) { $0.surrender(&$1, at: $2) } }
         }
+        isOverfull = false
+        isNearlyFull = shard.store(of: partition(at: 0)).pressure > Self.samplingPressure
         if !pressed.isEmpty, shard.evict(upTo: Self.evictions, of: pressed) > 0 { commitDrops() }
         guard ranAt >= relievedAt + Self.reliefInterval else { return }
         relievedAt = ranAt

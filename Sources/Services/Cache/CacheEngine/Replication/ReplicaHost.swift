@@ -60,6 +60,14 @@ package final class ReplicaHost: @unchecked Sendable {
     // See `+Memory`.
     var memorySeenAt: UInt64 = 0
     var relievedAt: UInt64 = 0
+    // See `+Reads`.
+    /// Set once every node speaks a version that waits for read leases after a failover.
+    @safe @exclusivity(unchecked) package var usesReadLeases = false
+    @safe @exclusivity(unchecked) var readLeases: ReadLeases
+    /// Some copy lacks a write for want of memory, and has not been given up yet.
+    @safe @exclusivity(unchecked) var isOverfull = false
+    @safe @exclusivity(unchecked) var isNearlyFull = false
+    @safe @exclusivity(unchecked) var heldEffects = HeldEffects()
 
     /// When something last came here, monotonic milliseconds.
     private(set) var ranAt: UInt64
@@ -67,7 +75,7 @@ package final class ReplicaHost: @unchecked Sendable {
     /// The loop's `inputCount` at the last look for a stall.
     private var inputSeen = UInt64.max
     private var stallCount: UInt64 = 0
-    private var isTrusted = false
+    private(set) var isTrusted = false
     @safe @exclusivity(unchecked) private var staleWindow = StaleWindow()
 
     /// For the observer, when the step is over.
@@ -94,6 +102,8 @@ package final class ReplicaHost: @unchecked Sendable {
         var isOrphan = false
         var steadyRoute: ReplicaRoute?
         var compared = PartitionReplica.Compared()
+        /// `PartitionReplica.leaseGiver`, as an index of `readLeases`.
+        var leaseGiver: Int?
     }
 
     static let pulseInterval: UInt64 = 100
@@ -119,6 +129,7 @@ package final class ReplicaHost: @unchecked Sendable {
         reviews = Array(repeating: Review(), count: count)
         isDirty = Array(repeating: false, count: count)
         deadlines = DeadlineQueue(count: count)
+        readLeases = ReadLeases(loop: loop.index, loopCount: loopCount, settings: settings)
         ranAt = EventLoop.nanoseconds / 1_000_000
         watch = StallWatch(at: Moment(monotonic: ranAt, wall: loop.now))
         for place in 0..<count { shard.setReign(partition(at: place), isPrimary: false, leavesMarks: true) }
@@ -135,6 +146,7 @@ package final class ReplicaHost: @unchecked Sendable {
         timer?.close()
         timer = nil
         observer = nil
+        heldEffects = HeldEffects()
         shard.whenUpkeepChanges {}
     }
 
@@ -157,6 +169,7 @@ extension ReplicaHost {
         guard !isClosed else { return }
         lookForStall()
         for input in inputs { take(input) }
+        isOverfull = shard.isOverfull
         tell()
     }
 
@@ -176,6 +189,7 @@ extension ReplicaHost {
         guard new != view else { return }
         let before = view
         view = new
+        readLeases.viewChanged(new, now: ranAt)
         comparisons.isNodeLeaving = new.isLeaving || new.peers.contains { $0.isLeaving }
         guard before != nil else { return begin(new) }
         for place in replicas.indices { step(place) { $0.viewChanged(new.view(of: $0.partition), &$1, at: $2) } }
@@ -204,7 +218,9 @@ extension ReplicaHost {
 
     /// What cannot be read is not answered: whoever has sent it asks again, or is found to be incomplete.
     private func received(_ bytes: Span<UInt8>, from sender: CopyID) {
-        guard !replicas.isEmpty, let message = try? ReplicationCodec.decode(bytes) else { return }
+        guard !replicas.isEmpty else { return }
+        if let message = ReplicationCodec.readLease(in: bytes) { return received(message, from: sender) }
+        guard let message = try? ReplicationCodec.decode(bytes) else { return }
         step(place(of: message.partition)) { $0.received(message, from: sender, &$1, at: $2) }
     }
 
@@ -316,6 +332,7 @@ extension ReplicaHost {
         replica.borrow(outbox: &spareDirectives)
         let revision = replica.revision
         replica.busy = comparisons.busy
+        replica.readLeasesGranted = readLeases.granted
         let directives = body(&replica, &store, moment)
         return (directives, replica.nextDeadline, replica.revision != revision)
     }
@@ -326,7 +343,8 @@ extension ReplicaHost {
         let after = ask(place) {
             Review(
                 isServing: $0.isServing, leavesMarks: $0.dropsLeaveMarks, isSolo: $0.isSolo, grant: $0.structureGrant,
-                isOrphan: $0.isOrphan, steadyRoute: $0.steadyRoute, compared: $0.compared)
+                isOrphan: $0.isOrphan, steadyRoute: $0.steadyRoute, compared: $0.compared,
+                leaseGiver: $0.leaseGiver.flatMap(readLeases.index))
         }
         reviews[place] = after
         if (before.isServing, before.leavesMarks) != (after.isServing, after.leavesMarks) {
@@ -375,6 +393,11 @@ extension ReplicaHost {
         }
     }
 
+    func send(_ message: ReadLeaseMessage, to peer: NodeID) {
+        ReplicationCodec.append(message, to: peer, in: &outbox)
+        endTurn()
+    }
+
     /// Tells who waits. They may come back here, and what that brings about is told before this returns.
     func tell() {
         guard !isTelling else { return }
@@ -383,7 +406,7 @@ extension ReplicaHost {
             var ended = ended
             let rerouted = rerouted
             (self.ended, self.rerouted) = ([], [])
-            for (token, end) in ended { observer?.ended(token, end) }
+            for (token, end) in ended where !runHeldEffect(token) { observer?.ended(token, end) }
             ended.removeAll(keepingCapacity: true)
             if self.ended.isEmpty { swap(&ended, &self.ended) }
             if !rerouted.isEmpty { observer?.routesChanged(rerouted) }

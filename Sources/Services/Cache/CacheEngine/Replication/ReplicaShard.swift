@@ -34,6 +34,9 @@ package protocol ReplicaShard: AnyObject {
     /// Partitions that there was no memory for something of, since the last call: copies of them lack it.
     func takeOverfull() -> [PartitionID]
 
+    /// Whether `takeOverfull` has something to give; cheap.
+    var isOverfull: Bool { get }
+
     /// Marks of what has ended take more than their part of the budget.
     var hasTooManyMarks: Bool { get }
 }

@@ -124,8 +124,7 @@ extension ReplicationHub {
             guard hosts.count > 1 else { return give(.messages(payload, ranges, from: sender), to: 0) }
             var byLoop = [[Range<Int>]](repeating: [], count: hosts.count)
             for range in ranges {
-                guard let partition = ReplicationCodec.partition(of: payload.span.extracting(range)) else { continue }
-                byLoop[Int(partition.rawValue) % hosts.count].append(range)
+                for place in loops(concernedBy: payload.span.extracting(range)) { byLoop[place].append(range) }
             }
             for (place, ranges) in byLoop.enumerated() where !ranges.isEmpty {
                 give(.messages(payload, ranges, from: sender), to: place)
@@ -144,6 +143,18 @@ extension ReplicationHub {
             endTurn()
         case .hello, .goodbye, .ping, .pong, .membership, .request, .response, .cancel, .exchange, .publish, .jobs:
             preconditionFailure("\(type) is not of replication")
+        }
+    }
+
+    private func loops(concernedBy message: Span<UInt8>) -> Range<Int> {
+        if let partition = ReplicationCodec.partition(of: message) {
+            let place = Int(partition.rawValue) % hosts.count
+            return place..<place + 1
+        }
+        return switch ReplicationCodec.readLease(in: message) {
+        case .ask: hosts.indices
+        case .grant(let ask, _, _): (Int(ask.loop)..<Int(ask.loop) + 1).clamped(to: hosts.indices)
+        case nil: 0..<0
         }
     }
 

@@ -81,6 +81,8 @@ extension ShardKeyspace: ReplicaShard {
         return box.contents.table.overfull.sorted().map { box.contents.table.partitions.id(at: $0) }
     }
 
+    package var isOverfull: Bool { !box.contents.table.overfull.isEmpty }
+
     /// A 20th of this shard's share of the budget; past it, absent nodes are no longer waited for (Cache rule 19).
     package var hasTooManyMarks: Bool {
         loop.assertInLoop()

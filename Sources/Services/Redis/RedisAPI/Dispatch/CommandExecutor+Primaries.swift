@@ -15,14 +15,14 @@ extension CommandExecutor {
         arguments.byteCount + 4 * arguments.count <= PeerOutbox.sharedMax / 2 - 16
     }
 
-    /// `isRead`: a copy may answer while the primary is suspect.
+    /// `isRead`: a copy may answer, under a read lease or while the primary is suspect.
     func runAtPrimaries(
         _ command: Command, _ list: ArgumentList, isRead: Bool, completion: @escaping @Sendable (Reply) -> Void
     ) {
         let partitions = command.partitions(of: list.arguments) { shard.partition(of: $0) }
         if partitions.count == 1, let partition = partitions.first {
             let work = CommandWork(command, list)
-            submit(partition, isRead: isRead, work) { [self] ending in
+            submit(partition, isRead: isRead, usesLease: isRead, work) { [self] ending in
                 let reply = Reply(ending)
                 if case .error(.replyExceedsMessage) = reply, !work.isChange, !coordinator.needsForwarder(partition) {
                     // A single node sends no message, so the limit does not apply.
@@ -54,15 +54,17 @@ extension CommandExecutor {
     }
 
     /// Has `work` done by the primary of `partition` and calls `completion` here, later, once.
+    ///
+    /// - Parameter usesLease: the work is a read that a copy may run under a read lease.
     func submit(
-        _ partition: PartitionID, isRead: Bool, _ work: any CoordinatedWork,
+        _ partition: PartitionID, isRead: Bool, usesLease: Bool = false, _ work: any CoordinatedWork,
         completion: @escaping @Sendable (Forwarder.Ending) -> Void
     ) {
         let (owner, home) = (node.group.loops[cache.loopIndex(of: partition)], loop)
         let time = node.live.requestTime
         owner.executeHereOrThere {
             let coordinator = LoopRedis.of(owner).executor.coordinator
-            coordinator.submit(partition, isRead: isRead, time: time, work) { ending in
+            coordinator.submit(partition, isRead: isRead, usesLease: usesLease, time: time, work) { ending in
                 home.executeHereOrThere { completion(ending) }
             }
         }

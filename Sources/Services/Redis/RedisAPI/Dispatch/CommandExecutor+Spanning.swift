@@ -38,7 +38,7 @@ extension CommandExecutor {
             completion(split.join(replies.sorted { $0.0 < $1.0 }.map(\.1)))
         }
         for (index, share) in split.shares.enumerated() {
-            submit(share.partition, isRead: isRead, CommandWork(command, share.words)) {
+            submit(share.partition, isRead: isRead, usesLease: isRead, CommandWork(command, share.words)) {
                 replies.add([(index, Reply($0))])
             }
         }

@@ -114,7 +114,8 @@ final class CommandExecutor: @unchecked Sendable {
         let (command, list) = (bound.command, bound.list)
         switch command.handler {
         case .keyed, .get, .set:
-            runKeyed(command, list, completion: completion)
+            let isWatching = requester.client?.watched.keys.isEmpty == false
+            runKeyed(command, list, mayReadCopy: !isWatching, completion: completion)
         case .local(let handler):
             completion(Self.reply { () throws(CommandError) in try handler(context(requester), list.arguments) })
         case .node(let handler):
@@ -140,8 +141,11 @@ final class CommandExecutor: @unchecked Sendable {
     }
 
     /// Runs a command that is bound to its database already.
-    func runKeyed(_ command: Command, _ list: ArgumentList, completion: @escaping @Sendable (Reply) -> Void) {
-        let isRead = command.flags.contains(.readonly)
+    func runKeyed(
+        _ command: Command, _ list: ArgumentList, mayReadCopy: Bool = false,
+        completion: @escaping @Sendable (Reply) -> Void
+    ) {
+        let isRead = mayReadCopy && command.flags.contains(.readonly)
         guard command.isScript || command.readsUnnamedKeys(list.arguments), !hasOthers else {
             return runAtPrimaries(command, list, isRead: isRead, completion: completion)
         }

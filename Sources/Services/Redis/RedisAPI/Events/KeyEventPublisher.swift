@@ -7,6 +7,7 @@ import RedisCommands
 /// Publishes the keyspace events of one loop, at most once each. Used on its loop.
 ///
 /// Events wait until the end of the turn, because the script or transaction that caused them may still be undone.
+/// Then they wait for the copies, so that a subscriber who reads the key at any node finds the change.
 final class KeyEventPublisher {
     private let hub: PubSubHub
     private let keyspace: ShardKeyspace
@@ -75,7 +76,9 @@ final class KeyEventPublisher {
         (pending, pendingBytes) = ([], 0)
         for event in events {
             let key = event.key
-            LoopCache.whenStored(in: DatabaseID(of: key.span), on: hub.loop, bytes: key.count) { [self] in send(event) }
+            let partition = LoopRedis.of(hub.loop).executor.shard.partition(of: key.span)
+            LoopCache.whenStored(in: partition, on: hub.loop, bytes: key.count + Self.overhead) { [self] in send(event)
+            }
         }
     }
 

@@ -10,13 +10,16 @@ import Web
 // loop that the key belongs to.
 
 extension RESPConnection {
-    /// Whether a command may run at once. A read may not while a write is under way: that may be for the same key,
-    /// which a copy would show as it stood before.
+    /// Whether a copy may answer this connection's reads. It could show a key as it was before a write that is under
+    /// way, or older than the version that was watched, and then EXEC would pass.
+    var mayReadCopy: Bool { !hasWritesUnderWay && session.watched.keys.isEmpty }
+
+    /// Whether a command may run at once.
     @inline(never)
     func mayRunHere(_ plan: CommandPlan, _ partition: PartitionID) -> Bool {
         guard hasOneLoop || executor.cache.loopIndex(of: partition) == executor.loop.index else { return false }
         return isSolo
-            || plan.has(.readonly) && !hasWritesUnderWay && coordinator.mayRead(partition, isLocal: session.readsCopies)
+            || plan.has(.readonly) && mayReadCopy && coordinator.mayRead(partition, isLocal: session.readsCopies)
     }
 
     @inline(never)
@@ -25,7 +28,7 @@ extension RESPConnection {
         guard CommandExecutor.isShort(arguments), !plan.isMeasured || !plan.has(.readonly) else {
             return runAlone(begin(executor.table.commands[place], place), arguments)
         }
-        let isRead = plan.has(.readonly) && !hasWritesUnderWay
+        let isRead = plan.has(.readonly) && mayReadCopy
         if !plan.has(.readonly), !hasWritesUnderWay {
             hasWritesUnderWay = true
             noteWrite()

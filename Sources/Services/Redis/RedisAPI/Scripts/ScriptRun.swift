@@ -87,18 +87,24 @@ final class ScriptRun {
         }
         (hasMadeUpKeys, needsAllLoops) = (false, false)
         trace.report(to: LoopRedis.of(executor.loop), in: scope.database)
-        if !messages.isEmpty {
-            let (messages, context) = (messages, context)
-            context.loop.execute { [database = scope.database] in
-                LoopCache.whenStored(in: database, on: context.loop, bytes: messages.reduce(0) { $0 + $1.footprint }) {
-                    for message in messages { PubSubCommands.publish(context, message) { _ in } }
-                }
-            }
-            self.messages = []
-        }
+        if !messages.isEmpty { publishMessages() }
         if declared.count > Self.reusedMax { declared = ArgumentList() } else { declared.removeAll() }
         if !replaced.isEmpty { replaced.removeAll(keepingCapacity: replaced.count <= Self.reusedMax) }
         (keyspace, lookup, firstReplaced, heldBytes) = (nil, nil, nil, 0)
+    }
+
+    /// Messages wait for the script's writes, so that a subscriber finds those at any node.
+    private func publishMessages() {
+        let (messages, context, list) = (messages, context, declared)
+        self.messages = []
+        let partition =
+            scope.database.partition ?? (list.count > 0 ? executor.shard.partition(of: list.arguments[0]) : nil)
+        context.loop.execute {
+            func publish() { for message in messages { PubSubCommands.publish(context, message) { _ in } } }
+            guard let partition else { return publish() }
+            LoopCache.whenStored(
+                in: partition, on: context.loop, bytes: messages.reduce(0) { $0 + $1.footprint }, publish)
+        }
     }
 
     func reply(to words: Arguments) throws(CommandError) -> Reply {

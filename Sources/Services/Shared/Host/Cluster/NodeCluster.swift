@@ -16,7 +16,7 @@ package final class NodeCluster: @unchecked Sendable {
     package let registry: NodeRegistry
     private let dataDirectory: DataDirectory?
     /// Nil: this node has no peer port.
-    private var shell: ClusterShell?
+    private(set) var shell: ClusterShell?
     private var links: PeerLinks?
     /// Nil until the services have started.
     package var replication: (any ReplicatedPartitions)?
@@ -56,6 +56,7 @@ package final class NodeCluster: @unchecked Sendable {
         ) { [unowned shell] in shell.linkInput($0) }
         (self.shell, self.links) = (shell, links)
         if dataDirectory?.groupMode ?? .off >= .switched { shell.protocolFloor = Hello.versionWithGroups }
+        if registry.view.isGateOpen { reviewGate() }
         shell.start(links)
     }
 
@@ -261,6 +262,8 @@ extension NodeCluster: ClusterObserver {
         replication?.adopt(snapshot)
         if rosterChanged { departIfRemoved(by: snapshot.roster) }
         publish(snapshot, members: events, rosterChanged: rosterChanged)
+        // Not from within the shell's step, because a change of the registry sends to peers.
+        if !registry.view.isGateOpen { loop.execute { [self] in reviewGate() } }
         for event in events {
             log(event)
             if event.state == .alive {

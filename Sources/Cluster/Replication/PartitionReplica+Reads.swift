@@ -1,0 +1,55 @@
+package import Cluster
+import DequeModule
+
+/// The replica's part in reads at copies (Cache rule 40). `ReadLeases` explains the lease.
+extension PartitionReplica {
+    /// The primary under whose lease this copy may answer reads. Nil if the copy may lack an answered write, or has a
+    /// part of a transaction. It changes only in a step that raises `revision`.
+    package var leaseGiver: NodeID? {
+        guard !isPrimary, isWhole, !isBehind, !isSurrendering, let record, !record.isPartial else { return nil }
+        return record.primary.node
+    }
+
+    /// Whether this copy has received changes that it has not applied, or applied only in part.
+    var isBehind: Bool { !backlogs.isEmpty || now < tornUntil }
+
+    /// A write that is too large for one record arrives in pieces, and only the last piece has a mark.
+    mutating func noteTear(after record: ReplicaRecord) {
+        if record.mark != nil {
+            tornUntil = 0
+        } else if record.entries.contains(where: \.isWritten) {
+            tornUntil = now + settings.tornTime
+        }
+    }
+
+    /// Notes the living copies that `new` strikes. They may go on answering reads until their leases end.
+    mutating func noteUnaware(struckFrom old: PartitionRecord, in new: PartitionRecord) {
+        for copy in old.complete where !new.isComplete(copy) && view.isAlive(copy) {
+            // The last primary may have granted a lease too.
+            let until = max(readLeasesGranted[copy.node] ?? 0, ruledSince + settings.inheritedLeaseWait)
+            if until > now { reigning?.unaware.append(Reigning.Unaware(copy: copy, until: until)) }
+        }
+    }
+
+    /// A failover does not wait for the lease of a node that is unreachable or has restarted.
+    mutating func forgetUnaware() {
+        guard hasUnawareCopies else { return }
+        let (now, view) = (now, view)
+        reigning?.unaware.removeAll { $0.until <= now || !view.isAlive($0.copy) }
+    }
+
+    /// While this holds, the primary answers no write and hands nothing over.
+    var hasUnawareCopies: Bool { reigning?.unaware.isEmpty == false }
+
+    /// Reports `token` like a write, once no copy can answer a read without the writes so far. Returns false, and
+    /// reports nothing, if that is so already.
+    package mutating func awaitPending(token: WriteToken, at moment: Moment) -> Bool {
+        guard !writes.pending.isEmpty, writes.pending.count < 2 * ReplicationLimits.pendingMax else { return false }
+        now = max(now, moment.monotonic)
+        writes.append(
+            PendingWrite(
+                token: token, first: writes.sequence, sequence: writes.sequence, isRepeated: false, demand: .usual,
+                patientUntil: now + settings.acknowledgeTime))
+        return true
+    }
+}

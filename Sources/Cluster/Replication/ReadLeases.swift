@@ -1,0 +1,101 @@
+package import Cluster
+
+/// The read leases that one loop holds and has granted (Cache rule 40).
+///
+/// A complete copy has every answered write, unless it was struck and does not know that yet. A lease closes this gap
+/// without adding a message to any write:
+///
+/// 1. A loop that wants to read its copy *asks* the primary's node, and sends its own time along.
+/// 2. Every trusted loop there *grants* the lease through its replication outbox, so behind all of its strikes so far.
+/// 3. The lease ends `readLeaseTime` after the ask, or when the view changes.
+/// 4. After a later strike, the primary holds back the partition's answers until the lease is over (`+Reads`).
+///
+/// One lease covers all partitions between two loops, so its cost does not depend on their number.
+package struct ReadLeases: Sendable {
+    /// Until when each peer may answer reads under this loop's grants, in monotonic milliseconds.
+    package private(set) var granted: [NodeID: UInt64] = [:]
+    private let loop: UInt16
+    private let loopCount: UInt16
+    private let time: UInt64
+    private let wait: UInt64
+    /// In the order of `ReplicationView.peers`.
+    private var held: [Held] = []
+    /// Grants for earlier asks are void, because the view has changed since. Monotonic milliseconds.
+    private var validFrom: UInt64 = 0
+
+    private struct Held {
+        let peer: NodeID
+        var nextAskAt: UInt64 = 0
+        /// For each of the peer's loops, the time of the last ask that it granted.
+        var askedAt: [Moment?] = []
+    }
+
+    /// A loop asks each peer at most once in this many milliseconds, and only while it has reads.
+    package static let askInterval: UInt64 = 50
+
+    package init(loop: Int, loopCount: Int, settings: ReplicationSettings) {
+        (self.loop, self.loopCount) = (UInt16(loop), UInt16(loopCount))
+        (time, wait) = (settings.readLeaseTime, settings.readLeaseWait)
+    }
+
+    /// Ends all leases that this loop holds. Its grants stay in force.
+    package mutating func viewChanged(_ view: ReplicationView, now: UInt64) {
+        held = view.peers.map { Held(peer: $0.id) }
+        validFrom = now + 1
+        granted = granted.filter { $0.value > now }
+    }
+
+    /// The index by which `holds` and `ask` know a peer, until the view changes.
+    package func index(of peer: NodeID) -> Int? { held.firstIndex { $0.peer == peer } }
+
+    /// Checks both clocks, because the monotonic one stops while the machine is suspended.
+    ///
+    /// - Parameter moment: read after the request arrived.
+    package func holds(_ partition: PartitionID, from giver: Int, at moment: Moment) -> Bool {
+        let count = held[giver].askedAt.count
+        guard count > 0, let asked = held[giver].askedAt[Int(partition.rawValue) % count] else { return false }
+        return moment.monotonic < asked.monotonic + time && moment.wall &- asked.wall < time
+    }
+
+    /// The ask to send to the peer, or nil if none is due.
+    package mutating func ask(_ giver: Int, at moment: Moment) -> (message: ReadLeaseMessage, to: NodeID)? {
+        guard moment.monotonic >= max(held[giver].nextAskAt, validFrom) else { return nil }
+        held[giver].nextAskAt = moment.monotonic + Self.askInterval
+        return (.ask(ReadLeaseMessage.Ask(loop: loop, at: moment)), held[giver].peer)
+    }
+
+    /// Returns the reply, if there is one.
+    ///
+    /// - Parameter mayGrant: this loop trusts its state, and the sender is alive in its view.
+    package mutating func received(
+        _ message: ReadLeaseMessage, from peer: NodeID, mayGrant: Bool, now: UInt64
+    ) -> ReadLeaseMessage? {
+        switch message {
+        case .ask(let ask):
+            guard mayGrant else { return nil }
+            granted[peer] = now + wait
+            return .grant(ask, loop: loop, loopCount: loopCount)
+        case .grant(let ask, let giver, let count):
+            guard ask.loop == loop, ask.at.monotonic >= validFrom, ask.at.monotonic <= now, let index = index(of: peer)
+            else { return nil }
+            if held[index].askedAt.count != count { held[index].askedAt = Array(repeating: nil, count: Int(count)) }
+            held[index].askedAt[Int(giver)] = ask.at
+            return nil
+        }
+    }
+}
+
+/// A message about read leases. It concerns a pair of loops, not a partition.
+package enum ReadLeaseMessage: Hashable, Sendable {
+    case ask(Ask)
+    /// `loop` is the granting one, and `loop < loopCount`.
+    case grant(Ask, loop: UInt16, loopCount: UInt16)
+
+    package struct Ask: Hashable, Sendable {
+        package let loop: UInt16
+        /// By the asking node's clocks. The other node only returns it.
+        package let at: Moment
+
+        package init(loop: UInt16, at moment: Moment) { (self.loop, at) = (loop, moment) }
+    }
+}

@@ -1,0 +1,50 @@
+package import Cluster
+
+/// Read leases share the frames of replication, so that a grant cannot overtake a strike. The header is one byte.
+///
+///     ask     asking loop 2 | monotonic time 8 | wall time 8
+///     grant   the ask | granting loop 2 | loops 2
+extension ReplicationCodec {
+    /// Continues the numbers of `Kind`.
+    private enum LeaseKind: UInt8 {
+        case ask = 20
+        case grant = 21
+    }
+
+    package static func append(_ message: ReadLeaseMessage, to peer: NodeID, in outbox: inout PeerOutbox) {
+        outbox.append(to: peer) { $0.append(sized: { write(message, to: &$0) }) }
+    }
+
+    /// Nil if the bytes are another message, or malformed.
+    package static func readLease(in bytes: Span<UInt8>) -> ReadLeaseMessage? {
+        guard !bytes.isEmpty, let kind = LeaseKind(rawValue: bytes[0]) else { return nil }
+        var reader = WireReader(bytes.extracting(droppingFirst: 1))
+        guard let message = try? readLease(kind, &reader), reader.remaining == 0 else { return nil }
+        return message
+    }
+
+    private static func write(_ message: ReadLeaseMessage, to writer: inout WireWriter) {
+        func begin(_ kind: LeaseKind, _ ask: ReadLeaseMessage.Ask) {
+            writer.append(kind.rawValue)
+            writer.append(ask.loop)
+            writer.append(ask.at.monotonic)
+            writer.append(ask.at.wall)
+        }
+        switch message {
+        case .ask(let ask): begin(.ask, ask)
+        case .grant(let ask, let loop, let loopCount):
+            begin(.grant, ask)
+            writer.append(loop)
+            writer.append(loopCount)
+        }
+    }
+
+    private static func readLease(_ kind: LeaseKind, _ reader: inout WireReader) throws(WireFault) -> ReadLeaseMessage {
+        let ask = ReadLeaseMessage.Ask(
+            loop: try reader.number(), at: Moment(monotonic: try reader.number(), wall: try reader.number()))
+        guard kind == .grant else { return .ask(ask) }
+        let (loop, loopCount) = (try reader.number(UInt16.self), try reader.number(UInt16.self))
+        guard loop < loopCount, loopCount <= PartitionID.count else { throw .invalid }
+        return .grant(ask, loop: loop, loopCount: loopCount)
+    }
+}

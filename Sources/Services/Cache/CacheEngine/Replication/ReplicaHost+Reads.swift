@@ -1,0 +1,68 @@
+package import Cluster
+import Reactor
+import Replication
+
+/// Reads at copies (Cache rule 40): the shell around `ReadLeases`, and messages that must not overtake their values.
+extension ReplicaHost {
+    /// Effects that wait for the copies of cache partitions.
+    struct HeldEffects {
+        var byToken: [WriteToken: (effect: () -> Void, bytes: Int)] = [:]
+        var bytes = 0
+        /// Requests never have such a token: its top bits would name a loop that does not exist.
+        var lastToken: UInt64 = 1 << 63
+
+        /// Beyond this an effect runs at once.
+        static let bytesMax = 16 << 20
+    }
+
+    /// Above this percentage of the memory budget, eviction is near and the primary has to see which keys are read.
+    static let samplingPressure: UInt8 = 90
+
+    package func holdsReadLease(_ partition: PartitionID) -> Bool {
+        guard usesReadLeases, let giver = reviews[place(of: partition)].leaseGiver else { return false }
+        let moment = moment
+        if let (ask, peer) = readLeases.ask(giver, at: moment) { send(ask, to: peer) }
+        return readLeases.holds(partition, from: giver, at: moment) && !isOverfull && !(isNearlyFull && isSampled)
+    }
+
+    /// True for one input in eight. All keys of a request get the same answer, and the hash keeps a client that takes
+    /// turns with others from being sampled always or never.
+    private var isSampled: Bool { (loop.inputCount &* 0x9E37_79B9_7F4A_7C15) >> 61 == 0 }
+
+    func received(_ message: ReadLeaseMessage, from sender: CopyID) {
+        let mayGrant = usesReadLeases && isTrusted && view?.isAlive(sender) == true
+        guard let grant = readLeases.received(message, from: sender.node, mayGrant: mayGrant, now: ranAt) else {
+            return
+        }
+        send(grant, to: sender.node)
+    }
+
+    /// Runs `effect` once a read at any node sees the partition's changes so far. For a durable database they must be
+    /// stored, and if they are not, it never runs. Not from within a command.
+    package func whenStored(in partition: PartitionID, bytes: Int, _ effect: @escaping () -> Void) {
+        guard !partition.isDurable else {
+            commitDrops()
+            groups[partition]?.hold(.effect(effect), bytes: bytes)
+            return
+        }
+        guard Int(partition.rawValue) % loopCount == loop.index, !replicas.isEmpty,
+            heldEffects.bytes + bytes <= HeldEffects.bytesMax
+        else { return effect() }
+        heldEffects.lastToken += 1
+        let (place, token) = (place(of: partition), WriteToken(rawValue: heldEffects.lastToken))
+        guard replicas[place].awaitPending(token: token, at: moment) else { return effect() }
+        heldEffects.byToken[token] = (effect, bytes)
+        heldEffects.bytes += bytes
+        note(dirty: place)
+    }
+
+    /// Returns false if the token is a request's.
+    func runHeldEffect(_ token: WriteToken) -> Bool {
+        guard !heldEffects.byToken.isEmpty, let held = heldEffects.byToken.removeValue(forKey: token) else {
+            return false
+        }
+        heldEffects.bytes -= held.bytes
+        held.effect()
+        return true
+    }
+}

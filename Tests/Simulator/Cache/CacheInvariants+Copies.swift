@@ -1,0 +1,35 @@
+import Cluster
+import Replication
+
+// MARK: - Reads at copies
+
+extension CacheInvariants {
+    /// When a write is answered, each copy that would answer a read at that instant has it (Cache rule 40). Unlike
+    /// `checkReads`, this holds on a lossy or cut network too, as long as the primary takes the copy's node for alive.
+    func checkCopies(
+        _ number: UInt64, _ version: Version, _ machine: CacheMachine, _ primary: CacheNode, _ world: CacheWorld
+    ) {
+        let exchange = clients.history[Int(number) - 1]
+        let (key, place) = (exchange.operation.key, place(of: exchange.operation.partition))
+        guard [.register, .counter].contains(CacheLayout.use(of: key)), primary.stores[place].held[key] != nil else {
+            return
+        }
+        for other in world.machines where other !== machine {
+            guard let copy = other.process?.cache, copy.wouldReadCopy(at: place, world.moment(on: other.index)),
+                copy.stores[place].held[key].map({ $0.version < version }) ?? true,
+                primary.core.view?.isAlive(copy.own) == true, follows(copy, primary, at: place)
+            else { continue }
+            explain(exchange, until: world.now, world)
+            return fail(.freshCopies, world, "\(name(other.index)) answers reads without \(exchange)")
+        }
+    }
+
+    /// Whether the copy has its lease from this primary, or from the one that handed over to it. Otherwise two
+    /// primaries reign on the sides of a split.
+    private func follows(_ copy: CacheNode, _ primary: CacheNode, at place: Int) -> Bool {
+        let giver = copy.ask(place) { $0.record?.primary }
+        guard giver != primary.own else { return true }
+        guard let (from, record) = handovers[place] else { return false }
+        return giver == from && record.primary == primary.own && primary.ask(place) { $0.record?.reign } == record.reign
+    }
+}
