@@ -136,9 +136,7 @@ extension PartitionReplica {
         let before = writes.followers[index]
         guard before.copy == copy, before.stream == stream, sequence <= before.sent else { return }
         var follower = before
-        follower.acknowledged = max(follower.acknowledged, sequence)
-        follower.pressure = pressure
-        follower.pullingSince = nil
+        follower.acknowledge(sequence, pressure: pressure)
         if before.isLagging && !follower.isLagging || before.isPressed != follower.isPressed { isReviewDue = true }
         writes.followers[index] = follower
         grantIfHeld(index)

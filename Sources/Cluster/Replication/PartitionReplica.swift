@@ -106,7 +106,9 @@ package struct PartitionReplica: Sendable {
     /// Rises with each review and stall. Other steps change neither the reign nor the comparisons.
     package private(set) var revision: UInt64 = 0
     /// When a deadline next calls for a review. The deadlines of pending writes are not included.
-    private var reviewAt: UInt64 = 0
+    private(set) var reviewAt: UInt64 = 0
+    /// The reign, if the last review found the partition steady; see `+Steady`.
+    private(set) var reignIfSteady: Reign?
     /// Whether expiry and eviction must leave tombstones (Cache rule 19), as of the last step.
     package private(set) var dropsLeaveMarks = true
     /// The routes for a read and a write at the last `routeChanged`.
@@ -114,7 +116,7 @@ package struct PartitionReplica: Sendable {
     /// `structureGrant` at the last call of `noteRoute`.
     private var lastGrant = StructureGrant()
     /// Whether the write route in `lastRoutes` is `full`.
-    private var wasFull = false
+    private(set) var wasFull = false
     var outbox: [ReplicaDirective] = []
 
     struct Source: Hashable {
@@ -312,6 +314,7 @@ package struct PartitionReplica: Sendable {
         }
         dropsLeaveMarks = isPerhapsHeldElsewhere
         wasBehind = isBehind
+        reignIfSteady = isSteady ? record?.reign : nil
         reviewAt = nextReview
         noteRoute()
     }

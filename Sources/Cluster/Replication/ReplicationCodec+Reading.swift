@@ -11,17 +11,14 @@ extension ReplicationCodec {
 
     package static func decode(_ bytes: Span<UInt8>) throws(WireFault) -> ReplicationMessage {
         var reader = WireReader(bytes)
-        let kind = try reader.word(Kind.self)
-        let partition = try partition(&reader)
-        let reign = try reign(&reader)
+        let (kind, partition, reign) = try header(&reader)
         let body: ReplicationMessage.Body
         switch kind {
         case .record: body = .record(try record(&reader))
         case .replicate: body = .replicate(try batch(&reader))
         case .acknowledge:
-            let stream = try reader.number(UInt64.self)
-            let sequence = try reader.number(UInt64.self)
-            body = .acknowledge(stream: stream, sequence: sequence, pressure: try reader.number())
+            let (stream, sequence, pressure) = try acknowledgement(&reader)
+            body = .acknowledge(stream: stream, sequence: sequence, pressure: pressure)
         case .gap: body = .gap
         case .compare: body = .compare(try comparison(&reader))
         case .equal: body = .equal(session: try reader.number())
@@ -61,6 +58,16 @@ extension ReplicationCodec {
         }
         try reader.finish()
         return ReplicationMessage(partition: partition, reign: reign, body: body)
+    }
+
+    static func header(_ reader: inout WireReader) throws(WireFault) -> (Kind, PartitionID, Reign) {
+        (try reader.word(Kind.self), try partition(&reader), try reign(&reader))
+    }
+
+    static func acknowledgement(
+        _ reader: inout WireReader
+    ) throws(WireFault) -> (stream: UInt64, sequence: UInt64, pressure: UInt8) {
+        (try reader.number(), try reader.number(), try reader.number())
     }
 
     static func partition(_ reader: inout WireReader) throws(WireFault) -> PartitionID {
@@ -132,21 +139,30 @@ extension ReplicationCodec {
     }
 
     private static func batch(_ reader: inout WireReader) throws(WireFault) -> ReplicationMessage.Batch {
+        let head = try batchHead(&reader)
+        var records: [ReplicaRecord] = []
+        records.reserveCapacity(head.count)
+        for _ in 0..<head.count { records.append(try replicaRecord(&reader)) }
+        return .init(
+            stream: head.stream, first: head.first, isStart: head.isStart, records: records, upkeep: head.upkeep)
+    }
+
+    static func batchHead(_ reader: inout WireReader) throws(WireFault) -> BatchHead {
         let stream = try reader.number(UInt64.self)
         let first = try reader.number(UInt64.self)
         let isStart = try reader.flag()
         let upkeep = try upkeep(&reader)
         let count = try count(&reader, UInt16.self, max: ReplicationMessage.Batch.recordsMax)
         guard first > 0, first <= UInt64.max / 2 else { throw .invalid }
-        var records: [ReplicaRecord] = []
-        records.reserveCapacity(count)
-        for _ in 0..<count {
-            let size = try Self.count(&reader, UInt16.self, max: ReplicaRecord.entriesMax)
-            var entries: [ReplicaEntry] = []
-            for _ in 0..<size { entries.append(try entry(&reader)) }
-            records.append(ReplicaRecord(entries: entries, mark: try reader.flag() ? try mark(&reader) : nil))
-        }
-        return .init(stream: stream, first: first, isStart: isStart, records: records, upkeep: upkeep)
+        return BatchHead(stream: stream, first: first, isStart: isStart, upkeep: upkeep, count: count)
+    }
+
+    static func replicaRecord(_ reader: inout WireReader) throws(WireFault) -> ReplicaRecord {
+        let count = try count(&reader, UInt16.self, max: ReplicaRecord.entriesMax)
+        // A literal is cheaper than an array that grows.
+        var entries = count > 0 ? [try entry(&reader)] : []
+        while entries.count < count { entries.append(try entry(&reader)) }
+        return ReplicaRecord(entries: entries, mark: try reader.flag() ? try mark(&reader) : nil)
     }
 
     private static func upkeep(_ reader: inout WireReader) throws(WireFault) -> ReplicationMessage.Upkeep? {

@@ -93,20 +93,12 @@ package enum ReplicationCodec {
     }
 
     private static func write(_ message: ReplicationMessage, to writer: inout WireWriter) {
-        writer.appendNumbers {
-            $0.append(kind(of: message.body).rawValue)
-            $0.append(message.partition.rawValue)
-            $0.append(message.reign.rawValue)
-        }
+        writer.appendNumbers { writeHeader(kind(of: message.body), message.partition, message.reign, to: &$0) }
         switch message.body {
         case .record(let record): write(record, to: &writer)
         case .replicate(let batch): write(batch, to: &writer)
         case .acknowledge(let stream, let sequence, let pressure):
-            writer.appendNumbers {
-                $0.append(stream)
-                $0.append(sequence)
-                $0.append(pressure)
-            }
+            writer.appendNumbers { writeAcknowledgement(stream, sequence, pressure: pressure, to: &$0) }
         case .gap, .holding, .surrender: break
         case .compare(let comparison): write(comparison, to: &writer)
         case .equal(let number), .differs(let number), .dismiss(let number), .ready(let number):
@@ -143,6 +135,22 @@ package enum ReplicationCodec {
             writer.append(UInt16(marks.count))
             for mark in marks { write(mark, to: &writer) }
         }
+    }
+
+    @inline(__always)
+    static func writeHeader(_ kind: Kind, _ partition: PartitionID, _ reign: Reign, to numbers: inout WireNumbers) {
+        numbers.append(kind.rawValue)
+        numbers.append(partition.rawValue)
+        numbers.append(reign.rawValue)
+    }
+
+    @inline(__always)
+    static func writeAcknowledgement(
+        _ stream: UInt64, _ sequence: UInt64, pressure: UInt8, to numbers: inout WireNumbers
+    ) {
+        numbers.append(stream)
+        numbers.append(sequence)
+        numbers.append(pressure)
     }
 
     private static func kind(of body: ReplicationMessage.Body) -> Kind {
@@ -191,29 +199,46 @@ package enum ReplicationCodec {
         writer.append(copy.boot.rawValue)
     }
 
+    /// A batch up to its records.
+    struct BatchHead {
+        let stream: UInt64
+        let first: UInt64
+        var isStart = false
+        var upkeep: ReplicationMessage.Upkeep?
+        let count: Int
+    }
+
     private static func write(_ batch: ReplicationMessage.Batch, to writer: inout WireWriter) {
-        writer.appendNumbers {
-            $0.append(batch.stream)
-            $0.append(batch.first)
-            $0.append(batch.isStart)
-            switch batch.upkeep {
-            case nil: $0.append(UInt8(0))
-            case .expire(let time, let leavesMarks):
-                $0.append(UInt8(1))
-                $0.append(time)
-                $0.append(leavesMarks)
-            case .forget(let time):
-                $0.append(UInt8(2))
-                $0.append(time)
-            }
-            $0.append(UInt16(batch.records.count))
+        let head = BatchHead(
+            stream: batch.stream, first: batch.first, isStart: batch.isStart, upkeep: batch.upkeep,
+            count: batch.records.count)
+        writer.appendNumbers { write(head, to: &$0) }
+        for record in batch.records { write(record, to: &writer) }
+    }
+
+    @inline(__always)
+    static func write(_ head: BatchHead, to numbers: inout WireNumbers) {
+        numbers.append(head.stream)
+        numbers.append(head.first)
+        numbers.append(head.isStart)
+        switch head.upkeep {
+        case nil: numbers.append(UInt8(0))
+        case .expire(let time, let leavesMarks):
+            numbers.append(UInt8(1))
+            numbers.append(time)
+            numbers.append(leavesMarks)
+        case .forget(let time):
+            numbers.append(UInt8(2))
+            numbers.append(time)
         }
-        for record in batch.records {
-            writer.append(UInt16(record.entries.count))
-            for entry in record.entries { write(entry, to: &writer) }
-            writer.append(record.mark != nil)
-            if let mark = record.mark { write(mark, to: &writer) }
-        }
+        numbers.append(UInt16(head.count))
+    }
+
+    static func write(_ record: ReplicaRecord, to writer: inout WireWriter) {
+        writer.append(UInt16(record.entries.count))
+        for entry in record.entries { write(entry, to: &writer) }
+        writer.append(record.mark != nil)
+        if let mark = record.mark { write(mark, to: &writer) }
     }
 
     private static func write(_ entries: [ReplicaEntry], to writer: inout WireWriter) {

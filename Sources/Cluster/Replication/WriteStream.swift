@@ -27,6 +27,11 @@ struct WriteStream: Sendable {
 
     var hasSecond: Bool { secondCount > 0 }
 
+    /// Whether nothing waits to be sent or answered.
+    var isQuiet: Bool { pending.isEmpty && log.isEmpty }
+
+    var areAllUsual: Bool { demandCount == 0 && secondCount == 0 }
+
     /// The sequence number just before the first record in `log`.
     var logStart: UInt64 { sequence - UInt64(log.count) }
 
@@ -106,6 +111,19 @@ struct WriteStream: Sendable {
         if !waiting.isEmpty { pending.prepend(contentsOf: waiting) }
     }
 
+    /// `settle` and `trimLog` for usual demands and complete followers.
+    mutating func releaseHeld(into ended: inout [(token: WriteToken, end: WriteEnd)]) {
+        var held = sequence
+        for index in followers.indices { held = min(held, followers[index].acknowledged) }
+        while let write = pending.first, write.sequence <= held {
+            pending.removeFirst()
+            released = max(released, write.sequence)
+            ended.append((write.token, .held(copies: followers.count + 1)))
+        }
+        // Records that no answer waits for may not have been sent yet.
+        if held == sequence || !pending.isEmpty && pending[0].first <= held + 1 { trimLog() }
+    }
+
     /// Whether a change of a structure may be answered without a second node (Cache rule 31). A follower that is still
     /// pulling a tree will get the write eventually, and a pop must not wait for a long pull. A repeated write has
     /// already waited for its second node once.
@@ -172,7 +190,13 @@ struct Follower: Hashable, Sendable {
 
     func hasPulled(since time: UInt64) -> Bool { pulledAt > time }
 
-    var isPressed: Bool { pressure > 100 }
+    static let pressureMax: UInt8 = 100
+
+    var isPressed: Bool { pressure > Self.pressureMax }
+
+    mutating func acknowledge(_ sequence: UInt64, pressure: UInt8) {
+        (acknowledged, self.pressure, pullingSince) = (max(acknowledged, sequence), pressure, nil)
+    }
 
     /// Whether the follower was late and has not caught up yet. Another node stands in for it meanwhile.
     var isLagging: Bool { acknowledged < catchesUpAt }

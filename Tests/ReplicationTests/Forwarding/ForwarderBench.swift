@@ -58,6 +58,7 @@ final class ForwarderBench: ForwarderHost, ReplicaService {
     var (certainty, access) = (ReignCertainty.sure, StructureAccess.open)
     var (needsContents, isLeaseWanted) = (false, false)
     var hasOlderForm = false
+    var arePlainReads = false
     var remembered = RecentWrites.Answer.unknown
     var whenFinished: (() -> Void)?
     weak var observer: (any ReplicaObserver)?
@@ -166,6 +167,14 @@ final class ForwarderBench: ForwarderHost, ReplicaService {
     var moment: Moment { Moment(monotonic: now, wall: now + wallOffset) }
 
     func work(_ kind: ForwardedWork.Kind, _ bytes: Span<UInt8>, _ head: RequestHead) -> any Work { arriving! }
+    func plainRead(_ kind: ForwardedWork.Kind, _ bytes: Span<UInt8>, of partition: PartitionID) -> PlainRead? {
+        arePlainReads ? PlainRead(kind, keyStart: 0) : nil
+    }
+
+    func run(_ read: PlainRead, in bytes: Span<UInt8>, into writer: inout WireWriter) {
+        writer.append(true)
+    }
+
     func awaitsReservation(of partition: PartitionID) -> Bool { isReserved }
     func isCongested(_ peer: NodeID) -> Bool { isCongested }
     func flushAtEndOfTurn() {}

@@ -358,6 +358,22 @@ struct ForwarderTests {
         #expect(bench.tick(after: 20) == [.execute(1)])
     }
 
+    @Test func aPlainReadIsAnsweredAtOnceUnlessSomethingHoldsItUp() {
+        let bench = Bench()
+        bench.arePlainReads = true
+        bench.setRoute(.execute)
+        #expect(bench.begin(isRead: true, hops: 1).isEmpty)
+        #expect(bench.begin(isRead: true, hops: 1, time: 100).isEmpty)
+        #expect(bench.answers == [.done(holding: 1, wanted: 1, isPartial: false), .refused(.late)])
+        #expect(bench.forwarder.isEmpty)
+        bench.isCongested = true
+        #expect(bench.begin(isRead: true, hops: 1).isEmpty && bench.answers.count == 2)
+        bench.isCongested = false
+        #expect(bench.tick(after: 20) == [.execute(3)])
+        bench.setRoute(.forward([Bench.b]))
+        #expect(bench.begin(isRead: true, hops: 1) == [.send(4, to: Bench.b)])
+    }
+
     @Test func workThatSubmitsMoreWhenItEndsDoesNotDeepenTheStack() {
         let bench = Bench()
         bench.isOutside = true

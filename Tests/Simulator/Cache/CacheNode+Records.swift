@@ -34,6 +34,7 @@ extension CacheNode {
                     (pulledAt[place], lastPull) = (now, (key, start))
                 }
                 let received = mutation.withoutLackingBases(message, stores[place])
+                guard !takeSteadily(received, from: sender, at: place) else { continue }
                 step(place) { $0.received(received, from: sender, &$1, at: moment) }
             }
         case .records:

@@ -76,6 +76,15 @@ extension CacheNode: ForwarderHost {
         OperationWork(try CacheOperation(Array(span: bytes)), on: self, isOwn: false, givenUpAt: deadlineAsSent)
     }
 
+    func plainRead(_ kind: ForwardedWork.Kind, _ bytes: Span<UInt8>, of partition: PartitionID) -> PlainRead? {
+        (try? CacheOperation(Array(span: bytes)))?.kind == .get ? PlainRead(kind, keyStart: 0) : nil
+    }
+
+    func run(_ read: PlainRead, in bytes: Span<UInt8>, into writer: inout WireWriter) {
+        guard let operation = try? CacheOperation(Array(span: bytes)) else { preconditionFailure("no plain read") }
+        writer.append(raw: run(operation, givenUpAt: .max).bytes)
+    }
+
     func awaitsReservation(of partition: PartitionID) -> Bool { false }
 
     func isCongested(_ peer: NodeID) -> Bool { false }
@@ -132,8 +141,10 @@ extension CacheNode: ReplicaService {
         if case .second = demand, record != nil, copiesWanted > 1, core.view?.order.nodes.count ?? 0 >= 3 {
             seconds[token] = (place, now)
         }
-        replicas[place].wrote(record, token: token, demand: mutation.demand(demand), at: moment)
-        note(dirty: place)
+        if demand != .usual || record.map({ writeSteadily($0, token: token, at: place) }) != true {
+            replicas[place].wrote(record, token: token, demand: mutation.demand(demand), at: moment)
+            note(dirty: place)
+        }
         if mutation.answersAtOnce { ended.append((token, .held(copies: 2))) }
     }
 

@@ -153,6 +153,36 @@ final class CacheNode {
         }
     }
 
+    /// Returns false if the write has to take the usual way.
+    func writeSteadily(_ record: ReplicaRecord, token: WriteToken, at place: Int) -> Bool {
+        guard let due = replicas[place].wroteSteadily(record, token: token, into: &outbox, at: moment) else {
+            return false
+        }
+        deadlines[place] = due
+        return true
+    }
+
+    /// The same for a message, as a mutant has left it.
+    func takeSteadily(_ message: ReplicationMessage, from sender: CopyID, at place: Int) -> Bool {
+        let bytes = ReplicationCodec.encode(message)
+        switch ReplicationCodec.steadyMessage(in: bytes.span) {
+        case .record(let record, let position):
+            guard
+                let time = replicas[place].followSteadily(
+                    record, at: position, from: sender, &stores[place], into: &outbox, at: moment)
+            else { return false }
+            perform(.merge(time: time), at: place)
+        case .acknowledge(let position, let pressure):
+            guard
+                let due = replicas[place].acknowledgedSteadily(
+                    position, pressure: pressure, by: sender, into: &ended, at: moment)
+            else { return false }
+            deadlines[place] = due
+        case nil: return false
+        }
+        return true
+    }
+
     func note(dirty place: Int) { isDirty[place] = true }
 
     // MARK: Time

@@ -85,6 +85,12 @@ package struct WireReader: ~Escapable {
         return bytes.extracting(place..<place + count)
     }
 
+    /// Skips a length (UInt32) and that many bytes, and returns their position.
+    package mutating func placeOfData() throws(WireFault) -> Range<Int> {
+        let length = try span(Int(try number(UInt32.self))).count
+        return place - length..<place
+    }
+
     /// All must have been read.
     package consuming func finish() throws(WireFault) {
         guard remaining == 0 else { throw .trailing }

@@ -63,16 +63,7 @@ package enum ExchangeCodec {
 
     package static func write(_ number: ForwardNumber, _ result: ForwardResult, to writer: inout WireWriter) {
         switch result {
-        case .done(let outcome):
-            writer.appendNumbers {
-                $0.append(Kind.done.rawValue)
-                $0.append(number.rawValue)
-                $0.append(outcome.holding)
-                $0.append(outcome.wanted)
-                $0.append(outcome.isPartial)
-                $0.append(UInt32(outcome.bytes.count))
-            }
-            writer.append(raw: outcome.bytes)
+        case .done(let outcome): write(number, done: outcome, to: &writer) { $0.append(raw: outcome.bytes) }
         case .reroute:
             writer.append(Kind.reroute.rawValue)
             writer.append(number.rawValue)
@@ -81,6 +72,24 @@ package enum ExchangeCodec {
             writer.append(number.rawValue)
             writer.append(refusal.rawValue)
         }
+    }
+
+    /// Takes the outcome's bytes from `content`, in place of `outcome.bytes`.
+    static func write(
+        _ number: ForwardNumber, done outcome: WorkOutcome, to writer: inout WireWriter,
+        content: (inout WireWriter) -> Void
+    ) {
+        writer.appendNumbers {
+            $0.append(Kind.done.rawValue)
+            $0.append(number.rawValue)
+            $0.append(outcome.holding)
+            $0.append(outcome.wanted)
+            $0.append(outcome.isPartial)
+            $0.append(UInt32(0))
+        }
+        let start = writer.bytes.count
+        content(&writer)
+        writer.setLength(before: start)
     }
 
     // MARK: Reading

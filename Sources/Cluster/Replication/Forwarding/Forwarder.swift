@@ -260,6 +260,7 @@ extension Forwarder {
         guard ForwardDeadline.allows(head.deadline, now: wall, hops: head.hops) else {
             return answer(number, .refused(.late), to: peer)
         }
+        guard !answerAtOnce(number, head, kind, bytes, to: peer) else { return }
         guard let work = try? host.work(kind, bytes, head) else {
             return answer(number, .refused(.unreadable), to: peer)
         }
@@ -269,6 +270,27 @@ extension Forwarder {
         }
         let deadline = now + min(head.deadline - wall, Limits.timeMax)
         begin(Request(slots.nextNumber(), head, work, traits, origin: (peer, number), deadline: deadline))
+    }
+
+    /// The shortcut for a `PlainRead`. Returns false if the request has to take the usual way.
+    private func answerAtOnce(
+        _ number: ForwardNumber, _ head: RequestHead, _ kind: ForwardedWork.Kind, _ bytes: Span<UInt8>, to peer: NodeID
+    ) -> Bool {
+        let host: any ForwarderHost = host
+        guard head.isRead, head.acks == nil, bytesRead <= Limits.bytesReadMax,
+            let read = host.plainRead(kind, bytes, of: head.partition), mayRead(head.partition, usesLease: false),
+            !host.isCongested(peer)
+        else { return false }
+        let outcome = outcome([], of: head.partition, copies: 1)
+        var count = 0
+        post(to: peer) { writer in
+            let start = writer.bytes.count
+            ExchangeCodec.write(number, done: outcome, to: &writer) { host.run(read, in: bytes, into: &$0) }
+            count = writer.bytes.count - start
+        }
+        bytesRead += count
+        replicas.commitDrops()
+        return true
     }
 
     private func begin(_ request: Request) {
@@ -390,10 +412,13 @@ extension Forwarder {
     }
 
     private func done(_ request: Request, _ outcome: [UInt8], copies: Int) -> ForwardResult {
-        .done(
-            WorkOutcome(
-                bytes: outcome, holding: UInt8(clamping: copies), wanted: UInt8(clamping: replicas.copiesWanted),
-                isPartial: replicas.isPartial(request.head.partition)))
+        .done(self.outcome(outcome, of: request.head.partition, copies: copies))
+    }
+
+    private func outcome(_ bytes: [UInt8], of partition: PartitionID, copies: Int) -> WorkOutcome {
+        WorkOutcome(
+            bytes: bytes, holding: UInt8(clamping: copies), wanted: UInt8(clamping: replicas.copiesWanted),
+            isPartial: replicas.isPartial(partition))
     }
 
     /// Ignores an answer that is no longer awaited, or that comes from the wrong peer.

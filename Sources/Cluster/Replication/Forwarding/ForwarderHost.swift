@@ -7,6 +7,12 @@ package protocol ForwarderHost: AnyObject {
     /// Decodes a peer's request. Throws if any of its keys lies outside `head.partition`.
     func work(_ kind: ForwardedWork.Kind, _ bytes: Span<UInt8>, _ head: RequestHead) throws(WireFault) -> any Work
 
+    /// Recognises a peer's GET of one key of `partition` that nothing holds up, which is most of what peers send.
+    func plainRead(_ kind: ForwardedWork.Kind, _ bytes: Span<UInt8>, of partition: PartitionID) -> PlainRead?
+
+    /// Runs the read, and writes the outcome that its `Work` would have.
+    func run(_ read: PlainRead, in bytes: Span<UInt8>, into writer: inout WireWriter)
+
     /// Whether a command over several loops has reserved the partition. If so, the host calls `routesChanged` once the
     /// partition is free.
     func awaitsReservation(of partition: PartitionID) -> Bool
@@ -19,6 +25,18 @@ package protocol ForwarderHost: AnyObject {
 
     /// Asks for a call of `Forwarder.tick` every `tickInterval`, until that returns false.
     func startTicking()
+}
+
+/// A peer's read that is answered straight into the frame, without a `Work`.
+package struct PlainRead {
+    package let kind: ForwardedWork.Kind
+    /// The key runs from here to the end of the request's bytes.
+    package let keyStart: Int
+    package let countsMiss: Bool
+
+    package init(_ kind: ForwardedWork.Kind, keyStart: Int, countsMiss: Bool = true) {
+        (self.kind, self.keyStart, self.countsMiss) = (kind, keyStart, countsMiss)
+    }
 }
 
 /// The part of a request that the forwarder does not look into. It runs on this node, or is encoded for another.

@@ -91,6 +91,10 @@ package protocol CommandDecoder: AnyObject {
     /// Nil unless the bytes are one short command about one key of `partition`.
     func keyCommand(_ bytes: Span<UInt8>, of partition: PartitionID) -> (any Work)?
     func work(_ kind: ForwardedWork.Kind, _ reader: inout WireReader) throws(WireFault) -> any CoordinatedWork
+    /// Nil unless the bytes are one GET. Its key runs from this position to the end.
+    func startOfKey(inGet bytes: Span<UInt8>) -> Int?
+    /// Runs a GET and writes its outcome.
+    func get(_ key: Span<UInt8>, into writer: inout WireWriter)
 }
 
 extension Coordinator: ForwarderHost {
@@ -114,6 +118,28 @@ extension Coordinator: ForwarderHost {
         // The shard of this loop has no place for keys of others, and only this partition is known to be this node's.
         guard work.allKeys(satisfy: { shard.partition(of: $0) == head.partition }) else { throw .invalid }
         return PlainWork(work, in: head.partition, on: self)
+    }
+
+    package func plainRead(_ kind: ForwardedWork.Kind, _ bytes: Span<UInt8>, of partition: PartitionID) -> PlainRead? {
+        let read =
+            switch kind {
+            case .commands: commands?.startOfKey(inGet: bytes).map { PlainRead(kind, keyStart: $0) }
+            case .exchange: ForwardedExchange.plainRead(bytes)
+            case .versions, .batch, .walk: PlainRead?.none
+            }
+        guard let read else { return nil }
+        let key = bytes.extracting(read.keyStart...)
+        let isHere = !key.isEmpty && CacheKey.fits(key) && shard.partition(of: key) == partition
+        return isHere && !keyspace.isReserved(partition) ? read : nil
+    }
+
+    package func run(_ read: PlainRead, in bytes: Span<UInt8>, into writer: inout WireWriter) {
+        let key = bytes.extracting(read.keyStart...)
+        if read.kind == .commands {
+            commands?.get(key, into: &writer)
+        } else {
+            ServedEntry.write(key, of: keyspace, countsMiss: read.countsMiss, to: &writer)
+        }
     }
 
     package func awaitsReservation(of partition: PartitionID) -> Bool {

@@ -140,10 +140,10 @@ final class ForwardedExchange: Work, AnswerReceiver {
 
     init(_ bytes: Span<UInt8>, of partition: PartitionID, on coordinator: Coordinator) throws(WireFault) {
         var reader = WireReader(bytes)
-        waitLeft = try reader.number(UInt32.self)
-        let head = try reader.span(Int(try reader.number(UInt32.self)))
-        let body = try reader.placeOfData(in: bytes.count)
-        put = head.isEmpty && reader.remaining > 0 ? try PlainPut(&reader, of: bytes.count) : nil
+        let (waitLeft, headPlace, body) = try Self.parts(&reader)
+        let head = bytes.extracting(headPlace)
+        self.waitLeft = waitLeft
+        put = head.isEmpty && reader.remaining > 0 ? try PlainPut(&reader) : nil
         try reader.finish()
         if head.isEmpty {
             let key = bytes.extracting(body)
@@ -162,6 +162,20 @@ final class ForwardedExchange: Work, AnswerReceiver {
         self.coordinator = coordinator
         self.bytes = Array(span: bytes)
         self.body = body
+    }
+
+    private static func parts(
+        _ reader: inout WireReader
+    ) throws(WireFault) -> (waitLeft: UInt32, head: Range<Int>, body: Range<Int>) {
+        (try reader.number(), try reader.placeOfData(), try reader.placeOfData())
+    }
+
+    /// Nil unless the bytes are a GET without a query.
+    static func plainRead(_ bytes: Span<UInt8>) -> PlainRead? {
+        var reader = WireReader(bytes)
+        guard let (waitLeft, head, key) = try? parts(&reader), head.isEmpty, reader.remaining == 0
+        else { return nil }
+        return PlainRead(.exchange, keyStart: key.lowerBound, countsMiss: waitLeft != 0)
     }
 
     /// A request that this node makes by itself.
@@ -197,11 +211,10 @@ final class ForwardedExchange: Work, AnswerReceiver {
             return coordinator.forwarder.ran(number, outcome)
         }
         guard let (exchange, action) = request else {
-            var outcome = ServedEntry.notFound
-            _ = coordinator.keyspace.show(bytes.span.extracting(body), countsMiss: waitLeft != 0) {
-                outcome = ServedEntry($0, now: shard.loop.now).found
-            }
-            return coordinator.forwarder.ran(number, outcome)
+            var outcome = WireWriter()
+            ServedEntry.write(
+                bytes.span.extracting(body), of: coordinator.keyspace, countsMiss: waitLeft != 0, to: &outcome)
+            return coordinator.forwarder.ran(number, outcome.bytes)
         }
         self.number = number
         exchange.capture(for: self)

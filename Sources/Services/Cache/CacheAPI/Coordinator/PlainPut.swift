@@ -39,11 +39,11 @@ struct PlainPut {
     }
 
     /// `count`: the bytes of the whole request.
-    init(_ reader: inout WireReader, of count: Int) throws(WireFault) {
+    init(_ reader: inout WireReader) throws(WireFault) {
         let (ttl, stale) = (try reader.number(UInt64.self), try reader.number(UInt64.self))
         (self.ttl, self.stale) = (ttl > 0 ? ttl : nil, stale > 0 ? stale : nil)
-        contentType = try reader.placeOfData(in: count)
-        value = try reader.placeOfData(in: count)
+        contentType = try reader.placeOfData()
+        value = try reader.placeOfData()
         guard max(ttl, stale) <= CacheQuery.ttlMax, contentType.count <= CacheMetadata.contentTypeMax else {
             throw .invalid
         }
@@ -97,13 +97,5 @@ extension PlainPut {
             extra(response)
             response.finish()
         }
-    }
-}
-
-extension WireReader {
-    /// Skips a length and that many bytes, and returns their place among all `count` bytes of this reader.
-    mutating func placeOfData(in count: Int) throws(WireFault) -> Range<Int> {
-        let length = try span(Int(try number(UInt32.self))).count
-        return count - remaining - length..<count - remaining
     }
 }

@@ -28,7 +28,7 @@ struct ServedEntry: ~Escapable {
         isStructure = entry.isStructure
     }
 
-    /// Reads `found`, after its flag.
+    /// Reads the outcome of a hit, after its flag.
     @_lifetime(copy reader)
     init(_ reader: inout WireReader) throws(WireFault) {
         version = Version(time: try reader.number(), node: try reader.number())
@@ -46,10 +46,16 @@ struct ServedEntry: ~Escapable {
     /// The outcome of a forwarded GET that found no fresh value.
     static let notFound: [UInt8] = [0]
 
-    /// The outcome of a forwarded GET that found this entry. A structure is sent with the version zero.
-    var found: [UInt8] {
+    /// Runs a forwarded GET and writes its outcome.
+    static func write(_ key: Span<UInt8>, of keyspace: ShardKeyspace, countsMiss: Bool, to writer: inout WireWriter) {
+        let now = keyspace.now
+        let isHit = keyspace.show(key, countsMiss: countsMiss) { ServedEntry($0, now: now).write(to: &writer) }
+        if !isHit { writer.append(raw: notFound) }
+    }
+
+    /// A structure is sent with the version zero.
+    private func write(to writer: inout WireWriter) {
         let version = isStructure ? .zero : version
-        var writer = WireWriter(capacity: 32 + contentType.count + contentEncoding.count + value.count)
         writer.appendNumbers {
             $0.append(true)
             $0.append(version.time)
@@ -62,6 +68,5 @@ struct ServedEntry: ~Escapable {
         if !contentType.isEmpty { writer.append(span: contentType) }
         if !contentEncoding.isEmpty { writer.append(span: contentEncoding) }
         writer.append(span: value)
-        return writer.bytes
     }
 }

@@ -37,6 +37,11 @@ extension ReplicaHost {
         send(grant, to: sender.node)
     }
 
+    private func send(_ message: ReadLeaseMessage, to peer: NodeID) {
+        ReplicationCodec.append(message, to: peer, in: &outbox)
+        endTurn()
+    }
+
     /// Runs `effect` once a read at any node sees the partition's changes so far. For a durable database they must be
     /// stored, and if they are not, it never runs. Not from within a command.
     package func whenStored(in partition: PartitionID, bytes: Int, _ effect: @escaping () -> Void) {

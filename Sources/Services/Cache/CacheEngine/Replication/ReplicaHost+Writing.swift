@@ -15,6 +15,11 @@ extension ReplicaHost: ReplicaService {
         endTurn()
         guard !replicas.isEmpty else { return ended.append((token, .refused(.reignLost))) }
         let (record, before) = record(changes.written, id: id, outcome: outcome, at: place)
+        if let record, demand == .usual, before.isEmpty, changes.dropped.isEmpty,
+            let due = replicas[place].wroteSteadily(record, token: token, into: &outbox, at: moment)
+        {
+            return deadlines.set(place, at: due)
+        }
         if reviews[place].isServing {
             replicas[place].wrote(record, behind: before, token: token, demand: demand, at: moment)
         } else {
@@ -24,6 +29,30 @@ extension ReplicaHost: ReplicaService {
         }
         if !changes.dropped.isEmpty { replicas[place].dropped(changes.dropped) }
         note(dirty: place)
+    }
+
+    /// Returns false if the message has to take the usual way.
+    func takeSteadily(_ message: SteadyMessage, from sender: CopyID) -> Bool {
+        switch message {
+        case .record(let record, let position):
+            let place = place(of: position.partition)
+            guard
+                let time = replicas[place].followSteadily(
+                    record, at: position, from: sender, &stores[place], into: &outbox, at: moment)
+            else { return false }
+            shard.merge(time: time)
+            endTurn()
+            // The copy may have evicted entries of other partitions.
+            commitDrops()
+        case .acknowledge(let position, let pressure):
+            let place = place(of: position.partition)
+            guard
+                let due = replicas[place].acknowledgedSteadily(
+                    position, pressure: pressure, by: sender, into: &ended, at: moment)
+            else { return false }
+            deadlines.set(place, at: due)
+        }
+        return true
     }
 
     package func confirm(_ partition: PartitionID, bytes: Int, token: WriteToken) {

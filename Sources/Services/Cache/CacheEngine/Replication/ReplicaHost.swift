@@ -35,9 +35,9 @@ package final class ReplicaHost: @unchecked Sendable {
     @safe @exclusivity(unchecked) package private(set) var isAlone = false
     @safe @exclusivity(unchecked) package private(set) var copiesWanted = 1
     /// By place: partition p is at p / L. Empty before the first view.
-    var replicas: [PartitionReplica] = []
+    @safe @exclusivity(unchecked) var replicas: [PartitionReplica] = []
     @safe @exclusivity(unchecked) private(set) var reviews: [Review]
-    @safe @exclusivity(unchecked) private var stores: [any ReplicaStore] = []
+    @safe @exclusivity(unchecked) var stores: [any ReplicaStore] = []
     /// Memory for the directives of the next step.
     @safe @exclusivity(unchecked) private var spareDirectives: [ReplicaDirective] = []
     private(set) var soloCount = 0
@@ -54,7 +54,7 @@ package final class ReplicaHost: @unchecked Sendable {
     private var timer: LoopTimer?
     private var timerAt = UInt64.max
     private var isTicking = false
-    @safe @exclusivity(unchecked) private var deadlines: DeadlineQueue
+    @safe @exclusivity(unchecked) var deadlines: DeadlineQueue
     private var comparisons = ComparisonQueue()
     private var isComparing = false
     // See `+Memory`.
@@ -83,7 +83,7 @@ package final class ReplicaHost: @unchecked Sendable {
     var rerouted: [PartitionID] = []
     private var isTelling = false
 
-    @safe @exclusivity(unchecked) private var outbox = PeerOutbox(.replication, linkForLong: .control)
+    @safe @exclusivity(unchecked) var outbox = PeerOutbox(.replication, linkForLong: .control)
     private var published: [RecordMessage.Told] = []
     /// Places that have written in this turn.
     @safe @exclusivity(unchecked) private var dirty: [Int] = []
@@ -219,8 +219,16 @@ extension ReplicaHost {
     /// What cannot be read is not answered: whoever has sent it asks again, or is found to be incomplete.
     private func received(_ bytes: Span<UInt8>, from sender: CopyID) {
         guard !replicas.isEmpty else { return }
-        if let message = ReplicationCodec.readLease(in: bytes) { return received(message, from: sender) }
-        guard let message = try? ReplicationCodec.decode(bytes) else { return }
+        if let message = ReplicationCodec.steadyMessage(in: bytes) {
+            if !takeSteadily(message, from: sender) { received(message.general, from: sender) }
+        } else if let message = ReplicationCodec.readLease(in: bytes) {
+            received(message, from: sender)
+        } else if let message = try? ReplicationCodec.decode(bytes) {
+            received(message, from: sender)
+        }
+    }
+
+    private func received(_ message: ReplicationMessage, from sender: CopyID) {
         step(place(of: message.partition)) { $0.received(message, from: sender, &$1, at: $2) }
     }
 
@@ -391,11 +399,6 @@ extension ReplicaHost {
             case .dropped: break
             }
         }
-    }
-
-    func send(_ message: ReadLeaseMessage, to peer: NodeID) {
-        ReplicationCodec.append(message, to: peer, in: &outbox)
-        endTurn()
     }
 
     /// Tells who waits. They may come back here, and what that brings about is told before this returns.

@@ -95,6 +95,10 @@ final class PeerCommands: CommandDecoder {
     func work(_ kind: ForwardedWork.Kind, _ reader: inout WireReader) throws(WireFault) -> any CoordinatedWork {
         try pool.work(kind, &reader)
     }
+
+    func startOfKey(inGet bytes: Span<UInt8>) -> Int? { pool.startOfKey(inGet: bytes) }
+
+    func get(_ key: Span<UInt8>, into writer: inout WireWriter) { pool.get(key, into: &writer) }
 }
 
 /// A wait in the hands of the forwarder. Its outcome is the position of a target, or null.

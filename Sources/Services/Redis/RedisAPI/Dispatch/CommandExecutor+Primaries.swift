@@ -19,6 +19,9 @@ extension CommandExecutor {
     func runAtPrimaries(
         _ command: Command, _ list: ArgumentList, isRead: Bool, completion: @escaping @Sendable (Reply) -> Void
     ) {
+        if let (place, partition) = pooled(command, list.arguments) {
+            return commandPool.submit(partition, isRead: isRead, place, list.arguments, completion: completion)
+        }
         let partitions = command.partitions(of: list.arguments) { shard.partition(of: $0) }
         if partitions.count == 1, let partition = partitions.first {
             let work = CommandWork(command, list)
@@ -38,6 +41,15 @@ extension CommandExecutor {
         } else {
             runSpread(command, list, isRead: isRead, completion: completion)
         }
+    }
+
+    /// The row and the partition of a short command about one key of this loop, which `CommandPool` sends cheaply.
+    private func pooled(_ command: Command, _ arguments: Arguments) -> (place: Int, partition: PartitionID)? {
+        guard hasOthers, arguments.count > 1, Self.isShort(arguments), command.isKeyed,
+            let place = table.place(of: arguments[0]), table.plans[place].hasOneKey, table.commands[place] === command
+        else { return nil }
+        let partition = shard.partition(of: arguments[1])
+        return cache.loopIndex(of: partition) == loop.index ? (place, partition) : nil
     }
 
     /// Runs bound scripts of a durable group in their order, with one wait for its log.

@@ -26,8 +26,10 @@ final class KeyCommand: Work {
     /// Its row in the command table.
     private var place = 0
     private var partition = PartitionID(rawValue: 0)
-    /// Nil for a peer's command.
+    /// Nil for a peer's command, and if there is a `completion`.
     fileprivate var client: (asker: any CommandAsker, tag: Int, version: RESPVersion)?
+    /// For a front that wants a `Reply` rather than its bytes.
+    fileprivate var completion: ((Reply) -> Void)?
     /// The reply to a client's read that ran here. It is not encoded, so that a long value is not copied.
     private var localReply: Reply?
 
@@ -74,22 +76,11 @@ final class KeyCommand: Work {
         // SET makes no structure, so it needs the gate only if it may replace one.
         let skipsGate = pool.table.plans[place].kind == .set && !pool.account.hasHeldStructures
         guard !isChange || skipsGate else { return runChange(as: number, arguments) }
-        var outcome: [UInt8] = []
-        if client == nil, pool.table.plans[place].kind == .get {
-            let isHit = pool.keyspace.show(arguments[1]) {
-                outcome = $0.isStructure ? ReplyCodec.encode(.error(.wrongType)) : ReplyCodec.encode(bulk: $0.value)
-            }
-            if !isHit { outcome = ReplyCodec.encode(.null) }
-        } else {
-            let handler = pool.table.keyedHandlers[place]
-            let reply = CommandExecutor.reply { () throws(CommandError) in try handler(pool.keyspace, arguments) }
-            if client == nil || isChange || partition.isDurable {
-                outcome = CommandWork.bounded(reply)
-            } else {
-                localReply = reply
-            }
-        }
-        pool.forwarder.ran(number, outcome)
+        let handler = pool.table.keyedHandlers[place]
+        let reply = CommandExecutor.reply { () throws(CommandError) in try handler(pool.keyspace, arguments) }
+        let isEncoded = client == nil || isChange || partition.isDurable
+        if !isEncoded { localReply = reply }
+        pool.forwarder.ran(number, isEncoded ? CommandWork.bounded(reply) : [])
     }
 
     private func runChange(as number: ForwardNumber, _ arguments: Arguments) {
@@ -104,6 +95,7 @@ final class KeyCommand: Work {
 
     func finish(_ ending: Forwarder.Ending) {
         defer { pool.giveBack(self) }
+        if let completion = completion.take() { return completion(Reply(ending)) }
         guard let (asker, tag, version) = client else { return }
         if case .answered(.done(let outcome)) = ending {
             let bytes = outcome.bytes
@@ -147,11 +139,42 @@ final class CommandPool: CommandDecoder {
         _ partition: PartitionID, isRead: Bool, _ place: Int, _ arguments: Arguments, _ version: RESPVersion,
         for asker: any CommandAsker, tag: Int
     ) {
+        let command = command(place, arguments, in: partition)
+        command.client = (asker, tag, version)
+        forwarder.submit(partition, isRead: isRead, time: node.live.requestTime, command)
+    }
+
+    func submit(
+        _ partition: PartitionID, isRead: Bool, _ place: Int, _ arguments: Arguments,
+        completion: @escaping (Reply) -> Void
+    ) {
+        let command = command(place, arguments, in: partition)
+        command.completion = completion
+        forwarder.submit(partition, isRead: isRead, time: node.live.requestTime, command)
+    }
+
+    private func command(_ place: Int, _ arguments: Arguments, in partition: PartitionID) -> KeyCommand {
         let command = spare.popLast() ?? KeyCommand(self)
         command.words.append(contentsOf: arguments)
         command.prepare(place, partition, byteCount: arguments.byteCount, orderedKey: CommandWork.orderedKey(arguments))
-        command.client = (asker, tag, version)
-        forwarder.submit(partition, isRead: isRead, time: node.live.requestTime, command)
+        return command
+    }
+
+    func startOfKey(inGet bytes: Span<UInt8>) -> Int? {
+        var reader = WireReader(bytes)
+        guard (try? Self.wordCount(&reader)) == 2, let name = try? reader.placeOfData(),
+            let place = table.place(of: bytes.extracting(name)), table.plans[place].kind == .get,
+            let key = try? reader.placeOfData(), reader.remaining == 0
+        else { return nil }
+        return key.lowerBound
+    }
+
+    func get(_ key: Span<UInt8>, into writer: inout WireWriter) {
+        let isHit = keyspace.show(key) { entry in
+            guard !entry.isStructure else { return ReplyCodec.write(.error(.wrongType), to: &writer) }
+            ReplyCodec.write(bulk: entry.value, to: &writer)
+        }
+        if !isHit { ReplyCodec.write(.null, to: &writer) }
     }
 
     func keyCommand(_ bytes: Span<UInt8>, of partition: PartitionID) -> (any Work)? {
@@ -168,15 +191,17 @@ final class CommandPool: CommandDecoder {
 
     private static func read(_ bytes: Span<UInt8>, into words: inout ArgumentList) throws(WireFault) -> Bool {
         var reader = WireReader(bytes)
+        guard let count = try wordCount(&reader) else { return false }
+        for _ in 0..<count { words.append(try reader.span(Int(try reader.number(UInt32.self)))) }
+        return reader.remaining == 0
+    }
+
+    /// Nil unless the work is one command, without a transaction or watched keys.
+    private static func wordCount(_ reader: inout WireReader) throws(WireFault) -> UInt32? {
         guard try reader.number(UInt8.self) == 0, try reader.number(UInt32.self) == 0,
             try reader.number(UInt32.self) == 1
-        else {
-            return false
-        }
-        for _ in 0..<(try reader.number(UInt32.self)) {
-            words.append(try reader.span(Int(try reader.number(UInt32.self))))
-        }
-        return reader.remaining == 0
+        else { return nil }
+        return try reader.number()
     }
 
     private func place(of words: ArgumentList, in partition: PartitionID) -> Int? {

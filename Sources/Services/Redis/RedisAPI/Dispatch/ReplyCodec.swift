@@ -35,11 +35,7 @@ enum ReplyCodec {
 
     private static let ok = [Tag.ok.rawValue]
 
-    static func encode(bulk bytes: Span<UInt8>) -> [UInt8] {
-        var writer = WireWriter(capacity: 5 + bytes.count)
-        write(.bytes, bytes, to: &writer)
-        return writer.bytes
-    }
+    static func write(bulk bytes: Span<UInt8>, to writer: inout WireWriter) { write(.bytes, bytes, to: &writer) }
 
     /// Nil unless the encoded reply is a bulk string, which then runs from this position to the end.
     static func startOfBulk(in bytes: Span<UInt8>) -> Int? {

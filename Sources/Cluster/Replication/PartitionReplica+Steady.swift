@@ -1,0 +1,90 @@
+package import Cluster
+import DequeModule
+
+/// Shortcuts for one put while nothing else goes on in the partition. They leave the same state and send the same bytes
+/// as `wrote` with `flush`, `follow` and `acknowledged`, but skip the directives and the end of a step.
+///
+/// Only `review` decides that a partition is steady. Each method checks everything first. If it returns nil, it has
+/// changed nothing but the time, and the shell takes the usual way.
+extension PartitionReplica {
+    /// Whether a put and its acknowledgements can change nothing that a review looks at.
+    var isSteady: Bool {
+        guard !isMistrusted, !isBehind, let record else { return false }
+        guard let reigning else {
+            return source.map { $0.primary == record.primary && $0.link == view.peer($0.primary.node)?.link } ?? false
+        }
+        return isInServingPhase && record.reign >= reigning.since && !hasUnawareCopies && view.copies > 1
+            && !writes.followers.isEmpty
+            && writes.followers.allSatisfy { follower in
+                follower.base == nil && follower.hasStarted && !follower.isLagging && !follower.isPressed
+                    && record.isComplete(follower.copy) && reigning.equal.contains(follower.copy.node)
+            }
+    }
+
+    /// Streams a write with the usual demand at once, and returns the next deadline. While other writes are under way
+    /// it declines, because `flush` bundles those into one batch.
+    package mutating func wroteSteadily(
+        _ record: ReplicaRecord, token: WriteToken, into frames: inout PeerOutbox, at moment: Moment
+    ) -> UInt64? {
+        guard let reign = steadyReign(at: moment), isPrimary, writes.isQuiet, record.isOnePut else { return nil }
+        append(record)
+        let (sequence, due) = (writes.sequence, now + settings.acknowledgeTime)
+        writes.append(
+            PendingWrite(
+                token: token, first: sequence, sequence: sequence, isRepeated: false, demand: .usual, patientUntil: due)
+        )
+        for index in writes.followers.indices {
+            writes.followers[index].sent = sequence
+            ReplicationCodec.append(
+                record, at: .init(partition: partition, reign: reign, stream: writes.followers[index].stream, sequence),
+                to: writes.followers[index].copy.node, in: &frames)
+        }
+        return min(reviewAt, due)
+    }
+
+    /// Applies and acknowledges the next record of the stream. Returns its time, which the shell merges into its clock.
+    package mutating func followSteadily(
+        _ record: ReplicaRecord, at position: StreamPosition, from sender: CopyID,
+        _ store: inout some ReplicaStore & ~Copyable, into frames: inout PeerOutbox, at moment: Moment
+    ) -> UInt64? {
+        guard steadyReign(at: moment) == position.reign, !isPrimary, record.isOnePut, let mark = record.mark,
+            let known = source, known.primary == sender, known.last + 1 == position.sequence
+        else { return nil }
+        source = Source(primary: sender, link: known.link, last: position.sequence)
+        let entry = record.entries[0]
+        _ = store.apply(entry)
+        recent.insert(mark, now: now)
+        ReplicationCodec.append(acknowledgementOf: position, pressure: store.pressure, to: sender.node, in: &frames)
+        return entry.version.time
+    }
+
+    /// Adds the writes that all followers now have to `ended`, and returns the next deadline.
+    package mutating func acknowledgedSteadily(
+        _ position: StreamPosition, pressure: UInt8, by copy: CopyID,
+        into ended: inout [(token: WriteToken, end: WriteEnd)], at moment: Moment
+    ) -> UInt64? {
+        guard steadyReign(at: moment) == position.reign, pressure <= Follower.pressureMax, writes.areAllUsual,
+            let index = writes.follower(copy.node), writes.followers[index].copy == copy,
+            writes.followers[index].stream == position.stream, position.sequence <= writes.followers[index].sent
+        else { return nil }
+        writes.followers[index].acknowledge(position.sequence, pressure: pressure)
+        writes.releaseHeld(into: &ended)
+        return max(now + 1, min(reviewAt, writes.pending.first?.patientUntil ?? .max))
+    }
+
+    @inline(__always)
+    private mutating func steadyReign(at moment: Moment) -> Reign? {
+        (now, wall) = (max(now, moment.monotonic), moment.wall)
+        guard !isReviewDue, !isMistrusted, !wasFull, now < reviewAt else { return nil }
+        recent.forget(before: now - min(now, settings.memoryTime))
+        return reignIfSteady
+    }
+}
+
+extension ReplicaRecord {
+    /// Whether it is a request's only change, and a put that shares a frame with others.
+    fileprivate var isOnePut: Bool {
+        guard entries.count == 1, mark != nil, case .put(let bytes) = entries[0].content else { return false }
+        return bytes.count <= PeerOutbox.sharedMax / 2
+    }
+}
