@@ -22,14 +22,14 @@ protocol CommandAsker: AnyObject, Sendable {
 final class KeyCommand: Work {
     /// A cycle, but the pool lasts as long as its loop.
     private let pool: CommandPool
-    fileprivate var words = ArgumentList()
+    @safe @exclusivity(unchecked) fileprivate var words = ArgumentList()
     /// Its row in the command table.
     private var place = 0
     private var partition = PartitionID(rawValue: 0)
     /// Nil for a peer's command, and if there is a `completion`.
     fileprivate var client: (asker: any CommandAsker, tag: Int, version: RESPVersion)?
     /// For a front that wants a `Reply` rather than its bytes.
-    fileprivate var completion: ((Reply) -> Void)?
+    @safe @exclusivity(unchecked) fileprivate var completion: ((Reply) -> Void)?
     /// The reply to a client's read that ran here. It is not encoded, so that a long value is not copied.
     private var localReply: Reply?
 
@@ -121,7 +121,7 @@ final class CommandPool: CommandDecoder {
     fileprivate let account: MemoryAccount
     private let shard: CacheShard
     private let node: NodeContext
-    private var spare: [KeyCommand] = []
+    @safe @exclusivity(unchecked) private var spare: [KeyCommand] = []
 
     /// At most 2 MiB are kept.
     private static let spareMax = 1 << 10

@@ -31,7 +31,7 @@ final class ClientSession: @unchecked Sendable {
     /// what they do is not meant for this one: nothing is done for them until a SELECT succeeds.
     var databaseFault: CommandError?
     var transaction: OpenTransaction?
-    var watched = WatchedKeys()
+    @safe @exclusivity(unchecked) var watched = WatchedKeys()
     var replyMode = ReplyMode.on
     var confirmation = WriteConfirmation(hasOthers: false)
     /// Channels and patterns that it has subscribed.
