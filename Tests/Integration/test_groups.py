@@ -8,7 +8,7 @@ import pytest
 from expectations import metrics, total
 from http_client import Connection
 from job_groups import wait_until_settled
-from resp_client import OK, Error, NullArray, RESPConnection, encode
+from resp_client import OK, BrokenReply, Error, NullArray, RESPConnection, encode
 from servers import REPOSITORY
 from test_jobs_space import MIB, size
 from test_snapshot import folder
@@ -171,9 +171,13 @@ def test_a_primary_without_a_majority_answers_and_announces_nothing(three):
         assert dict(listener.read()[2:] for _ in range(2)) == {b"news": b"stored", b"__keyevent@8__:set": b"stored"}
         for other in three.others(node):
             other.pause()
-        assert isinstance(redis.call("EVAL", announce, 0, "unsure"), Error)
-        assert {reply.code for reply in redis.pipeline([("GET", "stored"), ("SETNX", "stored", 2)])} == {"CLUSTERDOWN"}
-        assert listener.call("PING") == [b"pong", b""]
+        # Both connections are closed without an answer or a message.
+        for step in (lambda: redis.call("EVAL", announce, 0, "unsure"), listener.read):
+            with pytest.raises(BrokenReply, match="closed after b''"):
+                step()
+    for command in (("GET", "stored"), ("SETNX", "stored", 2)):
+        with RESPConnection(node.resp_port) as late:
+            assert late.pipeline([("SELECT", 8), command])[1].code == "CLUSTERDOWN"
     for other in three.others(node):
         other.resume()
     assert ask(node, ("GET", "stored")) == [b"1"]

@@ -1,4 +1,6 @@
 """Every node is a Sentinel, and all name one master. test_redis_failover.py has the job queues that use this."""
+import time
+
 import pytest
 import redis
 import tokens
@@ -110,7 +112,10 @@ def test_a_node_that_was_frozen_closes_instead_of_saying_so(cluster):
     with connect(node, 8) as client:
         node.pause()
         client.send(encode("INCR", "count"))
+        paused_at = time.monotonic()
         find_master(cluster.others(node))
+        # After a stall of under 3 s the command would run.
+        wait_until(lambda: time.monotonic() > paused_at + 3.5, "a long stall")
         node.resume()
         assert read(client) == CLOSED
 

@@ -94,6 +94,9 @@ def test_a_stand_in_pulls_a_list_that_it_lacks(start_cluster):
         assert redis.call("LPUSH", "list-long", "last") == 8_001
         before = redis.call("LRANGE", "list-long", 0, -1)
         first.kill()
+        # The node has lost its majority, so it lets its clients go.
+        assert redis.socket.recv(1) == b""
+    with client(third) as redis:
         assert redis.call("LRANGE", "list-long", 0, -1) == before
 
 
@@ -122,24 +125,32 @@ def test_a_lone_survivor_serves_strings_and_changes_no_structure(start_cluster):
         for node in cluster.others(survivor):
             node.kill()
             cluster.wait_until_seen(node.id, "unreachable", [survivor])
-        wait_until(lambda: b"cluster.json" in getattr(redis.call("SADD", "probe", "c"), "text", b""), "the refusal", 15)
-        script = "redis.call('INCR', 'id') return redis.call('RPUSH', 'queue', 'c')"
-        for command in (("LPOP", "queue"), ("DEL", "queue"), ("EXPIRE", "queue", 5), ("RENAME", "queue", "other"),
-                        ("SET", "queue", "string"), ("EVAL", script, 0)):
-            assert redis.call(*command).code == "CLUSTERDOWN", command
-        # These write only to another partition, where no key tells that a structure is coming.
-        assert redis.call("COPY", "id", "target", "DB", 0) == 1
-        assert redis.call("COPY", "queue", "target", "DB", 0, "REPLACE").code == "CLUSTERDOWN"
-        replies = redis.pipeline([("MULTI",), ("INCR", "id"), ("RPUSH", "queue", "c"), ("EXEC",)])
-        assert replies[-1].code == "CLUSTERDOWN"
-        assert redis.call("LRANGE", "queue", 0, -1) == [b"a", b"b"]
-        assert redis.call("EVAL", "return redis.call('INCRBY', 'id', redis.call('LLEN', 'queue'))", 0) == 3
-        assert redis.call("INCR", "id") == 4
+        assert redis.socket.recv(1) == b""
 
-        cluster.generation += 1
-        survivor.write(cluster.members([survivor]))
-        survivor.process.send_signal(signal.SIGHUP)
-        wait_until(lambda: redis.call("RPUSH", "queue", "c") == 3, "a roster of one", 15)
+    def call(*command):
+        """A node without a majority closes the connection after a refusal."""
+        with client(survivor) as redis:
+            return redis.call(*command)
+
+    wait_until(lambda: b"cluster.json" in getattr(call("SADD", "probe", "c"), "text", b""), "the refusal", 15)
+    script = "redis.call('INCR', 'id') return redis.call('RPUSH', 'queue', 'c')"
+    for command in (("LPOP", "queue"), ("DEL", "queue"), ("EXPIRE", "queue", 5), ("RENAME", "queue", "other"),
+                    ("SET", "queue", "string"), ("EVAL", script, 0)):
+        assert call(*command).code == "CLUSTERDOWN", command
+    # These write only to another partition, where no key tells that a structure is coming.
+    assert call("COPY", "id", "target", "DB", 0) == 1
+    assert call("COPY", "queue", "target", "DB", 0, "REPLACE").code == "CLUSTERDOWN"
+    with client(survivor) as redis:
+        replies = redis.pipeline([("MULTI",), ("INCR", "id"), ("RPUSH", "queue", "c"), ("EXEC",)])
+    assert replies[-1].code == "CLUSTERDOWN"
+    assert call("LRANGE", "queue", 0, -1) == [b"a", b"b"]
+    assert call("EVAL", "return redis.call('INCRBY', 'id', redis.call('LLEN', 'queue'))", 0) == 3
+    assert call("INCR", "id") == 4
+
+    cluster.generation += 1
+    survivor.write(cluster.members([survivor]))
+    survivor.process.send_signal(signal.SIGHUP)
+    wait_until(lambda: call("RPUSH", "queue", "c") == 3, "a roster of one", 15)
 
 
 def test_a_snapshot_and_a_backup_hold_every_type(start_cluster, tmp_path):

@@ -169,7 +169,8 @@ struct ReplicaReignTests {
         let second = network.clients.issue(.put(2), key: 2, at: 0, network)
         #expect(network.run(atMost: 400) { network.published.last?.record.complete == [network[0].copy] })
         #expect(network.run(atMost: 1_000) { network.isSettled })
-        #expect(network.clients.result(of: first) != nil && network.clients.result(of: second) != nil)
+        // The reign is young, so the answers wait for read leases that an earlier primary might have granted.
+        #expect(network.run(atMost: 205) { [first, second].allSatisfy { network.clients.result(of: $0) != nil } })
         #expect(network[1].store.value(1) == 1)
     }
 

@@ -32,10 +32,10 @@ package struct HTTPRequestDecoder: ~Copyable {
         case failed(HTTPFault)
     }
 
+    private var memo: HTTPFieldMemo?
     private var gate: HTTPGate
     private var parser = Parser()
     private var phase = Phase.idle
-    private var memo: HTTPFieldMemo?
     /// How many heads in a row could have matched a memo, and did not.
     private var memoMisses: UInt8 = 0
     private var hasReadHead = false

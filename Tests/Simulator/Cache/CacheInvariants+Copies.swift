@@ -24,12 +24,13 @@ extension CacheInvariants {
         }
     }
 
-    /// Whether the copy has its lease from this primary, or from the one that handed over to it. Otherwise two
+    /// Whether the copy has its lease from this primary, or from the one whose reign it inherited. Otherwise two
     /// primaries reign on the sides of a split.
     private func follows(_ copy: CacheNode, _ primary: CacheNode, at place: Int) -> Bool {
-        let giver = copy.ask(place) { $0.record?.primary }
-        guard giver != primary.own else { return true }
-        guard let (from, record) = handovers[place] else { return false }
-        return giver == from && record.primary == primary.own && primary.ask(place) { $0.record?.reign } == record.reign
+        guard let known = copy.ask(place, { $0.record }) else { return false }
+        guard known.primary != primary.own else { return true }
+        guard let (from, handover) = handovers[place], handover.primary == primary.own else { return false }
+        return known.primary == from && known.reign < handover.reign
+            && primary.ask(place) { $0.record?.reign } == handover.reign
     }
 }
