@@ -4,7 +4,9 @@ import Settings
 
 /// The flags that set settings, the same for every command that reads them.
 struct SettingFlags: ParsableArguments {
-    @Option(help: ArgumentHelp("Event loops, one thread each. (default: one per core)", valueName: "n"))
+    @Option(
+        help: ArgumentHelp(
+            "Event loops, one thread each. (default: 1 up to four cores, half the cores above)", valueName: "n"))
     var loops: String?
 
     @Option(
