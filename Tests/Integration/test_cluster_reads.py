@@ -167,3 +167,13 @@ def test_a_nearly_full_cache_shows_some_reads_to_the_primary():
         wait_until(
             lambda: 0.87 < local_share(cluster, lambda: [redis.call("GET", key) for key in KEYS * 30]) < 0.96,
             "one read in twelve is forwarded", 15)
+
+
+def test_the_events_of_a_large_write_wait_together_and_keep_their_order(cluster):
+    keys = [b"{large}:%d" % number for number in range(10_000)]
+    node = cluster.nodes[0]
+    with RESPConnection(node.resp_port) as writer, RESPConnection(node.resp_port) as news:
+        assert writer.call("CONFIG", "SET", "notify-keyspace-events", "E$") == OK
+        news.call("SUBSCRIBE", "__keyevent@0__:set")
+        assert writer.call("MSET", *(word for key in keys for word in (key, 1))) == OK
+        assert [news.read()[2] for _ in keys] == keys

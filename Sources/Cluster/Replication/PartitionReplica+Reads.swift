@@ -41,15 +41,20 @@ extension PartitionReplica {
     /// While this holds, the primary answers no write and hands nothing over.
     var hasUnawareCopies: Bool { reigning?.unaware.isEmpty == false }
 
-    /// Reports `token` like a write, once no copy can answer a read without the writes so far. Returns false, and
-    /// reports nothing, if that is so already.
-    package mutating func awaitPending(token: WriteToken, at moment: Moment) -> Bool {
-        guard !writes.pending.isEmpty, writes.pending.count < 2 * ReplicationLimits.pendingMax else { return false }
+    /// Returns a token that is reported like a write, once no copy can answer a read without the writes so far. Nil if
+    /// that is so already.
+    ///
+    /// Calls with no write in between share the first one's token. Otherwise the keyspace events of one large write
+    /// would fill `pending`, and the partition would refuse other writes.
+    package mutating func awaitPending(token: WriteToken, at moment: Moment) -> WriteToken? {
+        guard let last = writes.pending.last else { return nil }
+        if last.token == writes.lastAwaited { return last.token }
         now = max(now, moment.monotonic)
         writes.append(
             PendingWrite(
                 token: token, first: writes.sequence, sequence: writes.sequence, isRepeated: false, demand: .usual,
                 patientUntil: now + settings.acknowledgeTime))
-        return true
+        writes.lastAwaited = token
+        return token
     }
 }

@@ -18,6 +18,8 @@ struct WriteStream: Sendable {
     /// The last expiry that was streamed while `log` had records. It may apply to those records, so a new follower gets
     /// it after them.
     var expiryInLog: ReplicationMessage.Upkeep?
+    /// The token of the last entry that `awaitPending` added to `pending`.
+    var lastAwaited: WriteToken?
     /// The number of pending writes with a `copies` demand.
     private var demandCount = 0
     /// The number of pending writes with a `second` demand: `demandCount + secondCount <= pending.count`.

@@ -6,7 +6,7 @@ import Replication
 extension ReplicaHost {
     /// Effects that wait for the copies of cache partitions.
     struct HeldEffects {
-        var byToken: [WriteToken: (effect: () -> Void, bytes: Int)] = [:]
+        var byToken: [WriteToken: [(effect: () -> Void, bytes: Int)]] = [:]
         var bytes = 0
         /// Requests never have such a token: its top bits would name a loop that does not exist.
         var lastToken: UInt64 = 1 << 63
@@ -54,20 +54,22 @@ extension ReplicaHost {
             heldEffects.bytes + bytes <= HeldEffects.bytesMax
         else { return effect() }
         heldEffects.lastToken += 1
-        let (place, token) = (place(of: partition), WriteToken(rawValue: heldEffects.lastToken))
-        guard replicas[place].awaitPending(token: token, at: moment) else { return effect() }
-        heldEffects.byToken[token] = (effect, bytes)
+        let (place, unused) = (place(of: partition), WriteToken(rawValue: heldEffects.lastToken))
+        guard let token = replicas[place].awaitPending(token: unused, at: moment) else { return effect() }
+        heldEffects.byToken[token, default: []].append((effect, bytes))
         heldEffects.bytes += bytes
         note(dirty: place)
     }
 
     /// Returns false if the token is a request's.
-    func runHeldEffect(_ token: WriteToken) -> Bool {
+    func runHeldEffects(_ token: WriteToken) -> Bool {
         guard !heldEffects.byToken.isEmpty, let held = heldEffects.byToken.removeValue(forKey: token) else {
             return false
         }
-        heldEffects.bytes -= held.bytes
-        held.effect()
+        for (effect, bytes) in held {
+            heldEffects.bytes -= bytes
+            effect()
+        }
         return true
     }
 }

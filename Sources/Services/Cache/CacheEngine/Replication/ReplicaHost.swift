@@ -409,7 +409,7 @@ extension ReplicaHost {
             var ended = ended
             let rerouted = rerouted
             (self.ended, self.rerouted) = ([], [])
-            for (token, end) in ended where !runHeldEffect(token) { observer?.ended(token, end) }
+            for (token, end) in ended where !runHeldEffects(token) { observer?.ended(token, end) }
             ended.removeAll(keepingCapacity: true)
             if self.ended.isEmpty { swap(&ended, &self.ended) }
             if !rerouted.isEmpty { observer?.routesChanged(rerouted) }
