@@ -1,11 +1,12 @@
 """`tribe token add`, `list` and `revoke`. Each node has a tokens file of its own, as on three servers."""
 import json
+import shutil
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 import tokens
 from cluster import tribe
-from job_clusters import planned
+from job_clusters import data, planned
 from receiver import send
 from resp_client import OK, Error, RESPConnection
 from waiting import wait_until
@@ -114,3 +115,57 @@ def test_a_restore_is_answered_although_it_revokes_its_own_token(cluster, tmp_pa
         assert run(node, "status", "--wait", "all").returncode == 0
         assert run(node, "restore", file).returncode == 0
         assert [status(node, each) for each in (tokens.text("root"), token)] == [401, 200]
+
+
+def changes(node, name: str) -> list[int]:
+    """The answers to an addition, a revocation and a restore."""
+    caller = tokens.bearer(name)
+    return [send(node, "POST", "/v1/tokens", tokens.entry("planted"), **caller).status,
+            send(node, "DELETE", "/v1/tokens/app", **caller).status,
+            send(node, "POST", "/v1/restore", "", **caller).status]
+
+
+def test_a_replaced_node_changes_no_token_until_it_has_heard_of_the_revocations(cluster):
+    first, second, replaced = cluster.nodes
+    assert send(first, "POST", "/v1/tokens", tokens.entry("next"), **tokens.bearer("root")).status == 200
+    assert send(first, "DELETE", "/v1/tokens/root", **tokens.bearer("next")).status == 200
+    for node in cluster.nodes:
+        node.kill()
+    shutil.rmtree(data(replaced))
+    replaced.start()
+    assert changes(replaced, "root") == [503] * 3
+    assert "tokens file" in run(replaced, "token", "revoke", "app").stderr
+    second.start()
+    wait_until(lambda: status(replaced, tokens.text("root")) == 401, "n3 has heard of it")
+    assert run(replaced, "token", "revoke", "app", token=tokens.text("next")).returncode == 0
+
+
+def test_a_node_that_has_lost_its_majority_changes_no_token(cluster):
+    first, second, third = cluster.nodes
+    second.kill()
+    assert run(first, "token", "revoke", "bound").returncode == 0
+    third.kill()
+    assert changes(first, "root") == [503] * 3
+
+
+def test_an_unreadable_registry_fails_status_until_other_nodes_have_filled_it(cluster):
+    first, second, third = cluster.nodes
+    assert run(first, "token", "revoke", "app").returncode == 0
+    for node in cluster.nodes:
+        node.kill()
+    (data(first) / "registry").write_text("damaged")
+    first.start()
+    wait_until(lambda: "n1 could not read its registry" in run(first, "status").stdout, "the issue")
+    second.start()
+    third.start()
+    assert run(first, "status", "--wait", "all").returncode == 0 and status(first, tokens.text("app")) == 401
+
+
+def test_an_unreadable_registry_fails_the_status_of_a_single_node_until_its_next_start():
+    with planned(1) as cluster:
+        node = cluster["n1"].start()
+        node.kill()
+        (data(node) / "registry").write_text("damaged")
+        assert "could not read its registry" in run(node.start(), "status").stdout
+        node.kill()
+        assert run(node.start(), "status", "--wait", "all").returncode == 0

@@ -27,7 +27,7 @@ actor BackupService: NodeService {
         let head = exchange.head
         var query = QueryFields(head.query)
         let hasCache = query.word("cache", of: flags) ?? false
-        guard query.finish(exchange), admits(exchange) else { return }
+        guard query.finish(exchange), exchange.admitsToWholeCluster() else { return }
         let (node, settings) = (service.node, service.node.settings)
         let header = BackupHeader(
             cluster: settings.cluster, version: TribeVersion.text, time: exchange.loop.now,
@@ -42,13 +42,14 @@ actor BackupService: NodeService {
         var query = QueryFields(head.query)
         let offset = query.integer("offset", in: 0...1 << 50) ?? 0
         let isPaused = query.word("paused", of: flags) ?? false
-        guard query.finish(exchange), admits(exchange) else { return }
+        guard query.finish(exchange), exchange.admitsToWholeCluster() else { return }
         exchange.expire(after: pieceTime)
+        let caller = exchange.caller as? Token
         // The backup may revoke this very token, which would close the request without an answer.
         exchange.caller = nil
         let (node, bytes) = (service.node, [UInt8](span: body))
         of(node).tellLater { backups in
-            backups.take(bytes, at: offset, isPaused: isPaused, node) { result in
+            backups.take(bytes, at: offset, isPaused: isPaused, from: caller, node) { result in
                 exchange.loop.executeHereOrThere {
                     guard exchange.isAnswerable else { return }
                     switch result {
@@ -60,18 +61,14 @@ actor BackupService: NodeService {
         }
     }
 
-    private static func admits(_ exchange: HTTPExchange) -> Bool {
-        guard let token = exchange.caller as? Token, !token.hasAllKeys || !token.hasAllQueues else {
-            return true
-        }
-        exchange.respond(.forbidden, "A backup covers all keys and queues, but the token is limited to some.")
-        return false
-    }
-
     private func take(
-        _ bytes: [UInt8], at offset: Int, isPaused: Bool, _ node: NodeContext,
+        _ bytes: [UInt8], at offset: Int, isPaused: Bool, from caller: Token?, _ node: NodeContext,
         completion: @escaping (Result<[UInt8], Problem>) -> Void
     ) {
+        // A backup can hold tokens.
+        if let refusal = TokenService.of(node).assumeIsolated({ $0.refusal(of: caller) }) {
+            return completion(.failure(refusal))
+        }
         guard offset == 0 else {
             guard let restore, restore.expects(offset) else {
                 let detail = "No restore on this node expects this offset: start again at offset 0."
@@ -81,7 +78,7 @@ actor BackupService: NodeService {
         }
         guard let former = restore.take() else { return begin(bytes, isPaused: isPaused, node, completion) }
         // Its client may have been interrupted.
-        former.cancel { [self] in take(bytes, at: 0, isPaused: isPaused, node, completion: completion) }
+        former.cancel { [self] in take(bytes, at: 0, isPaused: isPaused, from: caller, node, completion: completion) }
     }
 
     private func begin(

@@ -50,6 +50,7 @@ extension Operation {
                 ])
         ],
         problems: [
-            .invalidParameter, .malformedBody, .conflict, .noQuorum, .draining, .deadline, .storageFull, .storageFailed,
+            .invalidParameter, .malformedBody, .conflict, .notCaughtUp, .noQuorum, .draining, .deadline, .storageFull,
+            .storageFailed,
         ])
 }

@@ -41,6 +41,26 @@ actor TokenService: NodeService {
 
     var comparedTexts: [NodeFigures.Compared: String] { [.tokens: book?.valid.map(\.line).sorted().joined() ?? "none"] }
 
+    var nodeIssues: [String] {
+        guard cluster?.registry.isLost == true else { return [] }
+        return [
+            "could not read its registry, so it may accept revoked tokens and lack alert rules: it fetches them from "
+                + "the other nodes; on a single node, repeat those changes and restart it"
+        ]
+    }
+
+    /// Nil if this node knows that `caller` may still change tokens. A node without tokens has no caller.
+    func refusal(of caller: Token?) -> Problem? {
+        guard let caller else { return nil }
+        guard cluster?.registry.peers?.isCaughtUp == true else {
+            return Problem(
+                .notCaughtUp,
+                "This node has not heard from enough others to know which tokens are revoked. Ask another node, or "
+                    + "edit the tokens file on each node with `tribe token new`.")
+        }
+        return caller.isRevoked ? Problem(.unauthorized, "The token has been revoked or changed.") : nil
+    }
+
     private func publish() {
         book = file.map { TokenBook(file: $0, records) }
         cluster?.node.publish(book?.valid) { [logger, count = book?.valid.count] gone in
@@ -59,28 +79,26 @@ extension TokenService {
 
     private static let add: APIRoute.Handler = { service, exchange, body in
         guard let entry = exchange.readJSON(body, TokenEntry.read) else { return }
-        answer(service, exchange) { tokens, author in try await tokens.change(by: author) { try $0.adding(entry) } }
+        answer(service, exchange) { tokens, caller in try await tokens.change(by: caller) { try $0.adding(entry) } }
     }
 
     private static let revoke: APIRoute.Handler = { service, exchange, _ in
         guard let match = exchange.match else { preconditionFailure("a token's route without a match") }
         let head = exchange.head
         let name = String(copying: head.path.extracting(match.parameters[0]))
-        answer(service, exchange) { tokens, author in try await tokens.change(by: author) { try $0.revoking(name) } }
+        answer(service, exchange) { tokens, caller in try await tokens.change(by: caller) { try $0.revoking(name) } }
     }
 
     private static func answer(
         _ service: APIService, _ exchange: HTTPExchange,
-        _ work: @escaping @Sendable (TokenService, _ author: String) async throws -> [UInt8]
+        _ work: @escaping @Sendable (TokenService, _ caller: Token?) async throws -> [UInt8]
     ) {
-        guard (exchange.caller as? Token)?.managesTokens ?? true else {
-            return exchange.respond(.forbidden, "Use an admin token that is bound to no keys or queues.")
-        }
-        let (tokens, author) = (of(service.node), exchange.authorName)
+        guard exchange.admitsToWholeCluster() else { return }
+        let (tokens, caller) = (of(service.node), exchange.caller as? Token)
         // Otherwise a token that revokes itself would have this request closed without an answer.
         exchange.caller = nil
         exchange.perform {
-            let json = try await work(tokens, author)
+            let json = try await work(tokens, caller)
             exchange.answer(json: json.span)
         }
     }
@@ -108,7 +126,7 @@ extension TokenService {
         return json.bytes
     }
 
-    private func change(by author: String, _ plan: @Sendable (TokenBook) throws -> TokenBook.Change) async throws
+    private func change(by caller: Token?, _ plan: @Sendable (TokenBook) throws -> TokenBook.Change) async throws
         -> [UInt8]
     {
         guard let cluster else { preconditionFailure("a request before the start") }
@@ -120,7 +138,8 @@ extension TokenService {
                 .upgradePending, "\(old) runs 0.1.0 and would ignore this: upgrade it, or edit the tokens files.")
         }
         // Nothing suspends between the plan and its first key, so two requests cannot revoke the last two admins.
-        let change = try plan(try requireBook())
+        if let refusal = refusal(of: caller) { throw refusal }
+        let (change, author) = (try plan(try requireBook()), caller?.name ?? "anonymous")
         var pending: Set<NodeID> = []
         for key in change.keys {
             let outcome = await withCheckedContinuation { waiter in

@@ -5,6 +5,13 @@ package import Web
 extension HTTPExchange {
     /// Who made a change, for the registry and the audit: the name of the token.
     package var authorName: String { (caller as? Token)?.name ?? "anonymous" }
+
+    /// Refuses a token that is bound to keys or queues. Returns false if it has responded.
+    package func admitsToWholeCluster() -> Bool {
+        guard let token = caller as? Token, !token.hasAllKeys || !token.hasAllQueues else { return true }
+        respond(.forbidden, "This covers all keys and queues: use an admin token that is bound to none.")
+        return false
+    }
 }
 
 extension NodeContext {

@@ -38,6 +38,9 @@ package final class NodeRegistry: @unchecked Sendable {
         publish()
     }
 
+    /// The file was unreadable at the start, and no other node has made up for it.
+    package var isLost: Bool { file?.wasUnreadable == true && peers?.hasCaughtUp != true }
+
     // MARK: Changes
 
     /// Sets or deletes (`value` nil) a key on behalf of `author`, the name of a token. `value` is JSON; `until`, in

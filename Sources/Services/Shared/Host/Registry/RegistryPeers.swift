@@ -10,7 +10,10 @@ package final class RegistryPeers {
     /// The links that were compared over, by their numbers.
     private var compared: [NodeID: UInt64] = [:]
     private var comparing: Set<NodeID> = []
+    private var finished = RegistryComparisons()
     private var timer: LoopTimer?
+    /// Whether `isCaughtUp` was ever true thanks to a peer.
+    private(set) var hasCaughtUp = false
 
     /// Milliseconds between two comparisons with all linked nodes.
     private static let interval: UInt64 = 15_000
@@ -28,6 +31,13 @@ package final class RegistryPeers {
     /// It is being found out what other members know that this one doesn't.
     package var isComparing: Bool { !comparing.isEmpty }
 
+    /// See `RegistryComparisons`.
+    package var isCaughtUp: Bool {
+        let snapshot = cluster.view.snapshot
+        let links = snapshot.links.filter { snapshot[$0.key]?.isPresent == true }
+        return finished.isCaughtUp(members: snapshot.members.count, links: links)
+    }
+
     private var linked: [NodeID] { cluster.view.snapshot.links.keys.sorted() }
 
     /// Members or links have changed.
@@ -36,6 +46,7 @@ package final class RegistryPeers {
         let fresh = linked.filter { compared[$0] != links[$0] }
         compared = links
         for id in fresh { compare(with: id) }
+        noteCatchingUp()
     }
 
     /// Sends changes to all members, and calls `completion` with those that have not confirmed them.
@@ -87,31 +98,33 @@ package final class RegistryPeers {
     // MARK: Comparing
 
     private func compare(with id: NodeID) {
-        guard comparing.insert(id).inserted else { return }
+        guard let link = cluster.view.snapshot.links[id], comparing.insert(id).inserted else { return }
+        let end = { [self] (isWhole: Bool) in
+            comparing.remove(id)
+            if isWhole { finished.finish(with: id, over: link) }
+            noteCatchingUp()
+            if cluster.view.snapshot.links[id] != link { compare(with: id) }
+        }
         ask(id, .digest) { [self] answer in
-            guard let digest = answer.flatMap(RegistryMessage.decode(digest:)), digest != registry.digest else {
-                comparing.remove(id)
-                return
-            }
-            pull(from: id, after: nil)
+            guard let digest = answer.flatMap(RegistryMessage.decode(digest:)) else { return end(false) }
+            if digest == registry.digest { end(true) } else { pull(from: id, after: nil, end) }
         }
     }
 
     /// Gets what this node lacks of the keys behind `key`.
-    private func pull(from id: NodeID, after key: String?) {
+    private func pull(from id: NodeID, after key: String?, _ end: @escaping (_ isWhole: Bool) -> Void) {
         ask(id, .compare(registry.range(after: key))) { [self] answer in
-            guard let news = answer.flatMap(RegistryNews.init(answer:)) else {
-                comparing.remove(id)
-                return
-            }
+            guard let news = answer.flatMap(RegistryNews.init(answer:)) else { return end(false) }
             registry.learn(news.records)
+            guard let next = news.next else { return end(true) }
             // The keys must go on rising, or this would have no end.
-            if let next = news.next, key.map({ $0.utf8.lexicographicallyPrecedes(next.utf8) }) ?? true {
-                pull(from: id, after: next)
-            } else {
-                comparing.remove(id)
-            }
+            guard key.map({ $0.utf8.lexicographicallyPrecedes(next.utf8) }) ?? true else { return end(false) }
+            pull(from: id, after: next, end)
         }
+    }
+
+    private func noteCatchingUp() {
+        if !hasCaughtUp, finished.hasAny { hasCaughtUp = isCaughtUp }
     }
 }
 

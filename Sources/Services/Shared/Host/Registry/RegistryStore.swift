@@ -9,6 +9,8 @@ final class RegistryStore {
     private var isWriting = false
     /// To be told of the next writing.
     private var waiting: [(String?) -> Void] = []
+    /// Whether `load` has set the file aside.
+    private(set) var wasUnreadable = false
 
     init(path: String) {
         self.path = path
@@ -23,6 +25,7 @@ final class RegistryStore {
         {
             return kept
         }
+        wasUnreadable = true
         HostFile.rename(path, to: path + ".unreadable")
         logger.error(
             "the registry cannot be read and was set aside: settings of breakers and alerts come from other nodes",

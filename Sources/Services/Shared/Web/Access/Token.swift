@@ -48,7 +48,7 @@ package final class Token: Sendable {
     package var isPlain: Bool { hasAllKeys && limiter == nil }
 
     /// It is not in the table any more, or says something else there. From any thread.
-    var isRevoked: Bool { revoked.load(ordering: .relaxed) }
+    package var isRevoked: Bool { revoked.load(ordering: .relaxed) }
     package func revoke() { revoked.store(true, ordering: .relaxed) }
 
     /// Whether the file says the same of it as of `other`.

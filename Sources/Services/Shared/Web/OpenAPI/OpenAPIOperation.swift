@@ -126,6 +126,7 @@ extension OpenAPIOperation {
             .preconditionFailed,
             .idempotencyKeyReused,
             .noSettingsFile, .settingsRejected, .outOfMemory, .notEnoughCopies, .noQuorum, .upgradePending,
+            .notCaughtUp,
             .storageFull,
             .storageFailed:
             false

@@ -46,6 +46,7 @@ package enum ProblemCode: String, CaseIterable, Sendable {
     case notEnoughCopies = "not_enough_copies"
     case noQuorum = "no_quorum"
     case upgradePending = "upgrade_pending"
+    case notCaughtUp = "not_caught_up"
     case storageFull = "storage_full"
     case storageFailed = "storage_failed"
     case httpVersionNotSupported = "http_version_not_supported"
@@ -367,6 +368,10 @@ extension ProblemEntry {
             .upgradePending, 503, "Upgrade pending",
             meaning: "This feature begins once all nodes of the cluster run a release that has it.",
             remedy: "Upgrade or start the remaining nodes. tribe status names them.", retryAfter: 5),
+        ProblemEntry(
+            .notCaughtUp, 503, "Not caught up",
+            meaning: "This node has not heard from enough others to know which tokens are revoked.",
+            remedy: "Ask another node, start the missing ones, or edit the tokens file on each node.", retryAfter: 2),
         ProblemEntry(
             .storageFull, 503, "Storage full",
             meaning: """
