@@ -42,7 +42,7 @@ def test_an_added_token_works_everywhere_until_it_is_revoked(cluster):
     first, second, third = cluster.nodes
     token = run(first, "token", "add", "web", "--roles", "read", "--keys", "web:*").stdout.strip()
     assert run(third, "reload").returncode == 0
-    assert run(second, "token", "list").stdout.splitlines()[-1].split() == ["web", "read", "web:*", "*", "added"]
+    assert run(second, "token", "list").stdout.splitlines()[-1].split() == "web read web:* * added 0 -".split()
     with RESPConnection(third.resp_port) as redis:
         assert redis.pipeline([["AUTH", token], ["GET", "web:1"]]) == [OK, None]
         assert json.loads(run(second, "token", "revoke", "web", "--json").stdout) == {"pending": []}
@@ -169,3 +169,16 @@ def test_an_unreadable_registry_fails_the_status_of_a_single_node_until_its_next
         assert "could not read its registry" in run(node.start(), "status").stdout
         node.kill()
         assert run(node.start(), "status", "--wait", "all").returncode == 0
+
+
+def test_a_token_gets_all_that_was_typed_and_the_list_shows_it(alone):
+    options = ["--roles", "read, write", "--roles", "jobs", "--keys", "a:*", "--keys", " b:* ,c", "--queues", "mail",
+               "--queues", "sms", "--database", "8", "--rate", "5"]
+    assert run(alone, "token", "add", "web", *options).returncode == 0
+    assert run(alone, "token", "list").stdout.splitlines()[-1].split() == [
+        "web", "read,write,jobs", "a:*,b:*,c", "mail,sms", "added", "8", "5/s,", "burst", "10"]
+
+
+@pytest.mark.parametrize(("method", "path"), [("GET", "/v1/audit"), ("POST", "/v1/cluster/jobs/resume")])
+def test_a_bound_admin_is_refused_what_covers_all_queues(alone, method, path):
+    assert [send(alone, method, path, **tokens.bearer(name)).status for name in ("bound", "root")] == [403, 200]

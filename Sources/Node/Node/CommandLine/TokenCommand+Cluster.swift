@@ -49,11 +49,18 @@ extension TokenCommand {
                 let answer = try options.client().request("GET", "/v1/tokens")
                 guard !options.json else { return HostProcess.writeToStandardOutput(answer.line) }
                 let document = try JSONDocument(answer.body)
-                var rows = [["NAME", "ROLES", "KEYS", "QUEUES", "SOURCE"]]
+                var rows = [["NAME", "ROLES", "KEYS", "QUEUES", "SOURCE", "DATABASE", "RATE"]]
                 var items = document.root.member("items")?.elements
-                while let item = items?.next() { rows.append(rows[0].map { Self.cell(item.member($0.lowercased())) }) }
+                while let item = items?.next() { rows.append(Self.row(item)) }
                 HostProcess.writeToStandardOutput(Terminal.table(rows))
             }
+        }
+
+        private static func row(_ item: JSONValue) -> [String] {
+            let burst = item.member("rate")?.member("burst")?.sourceText ?? ""
+            let rate = (item.member("rate")?.member("perSecond")?.sourceText).map { "\($0)/s, burst \(burst)" }
+            return ["name", "roles", "keys", "queues", "source"].map { cell(item.member($0)) }
+                + [item.member("database")?.sourceText ?? "0", rate ?? "-"]
         }
 
         private static func cell(_ value: JSONValue?) -> String {

@@ -51,14 +51,14 @@ struct TokenOptions: ParsableArguments {
     @Argument(help: "Name of the client: 1 to 64 of a-z, A-Z, 0-9, '.', '_' and '-'.")
     var name: String
 
-    @Option(help: "Comma-separated roles: read, write, jobs, admin, scripts.")
-    var roles: String
+    @Option(help: "Comma-separated roles: read, write, jobs, admin, scripts. May be repeated.")
+    var roles: [String]
 
-    @Option(help: "Comma-separated patterns of the keys and channels it may use. (default: all)")
-    var keys: String?
+    @Option(help: "Comma-separated patterns of the keys and channels it may use. May be repeated. (default: all)")
+    var keys: [String] = []
 
-    @Option(help: "Comma-separated patterns of the queues it may use. (default: all)")
-    var queues: String?
+    @Option(help: "Comma-separated patterns of the queues it may use. May be repeated. (default: all)")
+    var queues: [String] = []
 
     @Option(help: "Requests or commands per second. (default: no limit)")
     var rate: Int?
@@ -83,7 +83,7 @@ struct TokenOptions: ParsableArguments {
     }
 
     private func entry(for token: String) throws -> TokenEntry {
-        let names = try Self.list(roles).map { word in
+        let names = try (Self.list(roles) ?? []).map { word in
             guard let role = RoleName(rawValue: word) else {
                 throw ValidationError("'\(word)' is not a role: read, write, jobs, admin or scripts")
             }
@@ -94,11 +94,17 @@ struct TokenOptions: ParsableArguments {
         guard database == nil || start != nil else { throw ValidationError("--database must be 0 to 15") }
         let limit = rate.map { rate in RateLimit(perSecond: rate, burst: burst ?? min(rate, RateLimit.max / 2) * 2) }
         return TokenEntry(
-            name: name, digest: SHA256Digest(of: token.utf8.span), roles: names, keys: keys.map(Self.list),
-            queues: queues.map(Self.list), rate: limit, database: start)
+            name: name, digest: SHA256Digest(of: token.utf8.span), roles: names, keys: Self.list(keys),
+            queues: Self.list(queues), rate: limit, database: start)
     }
 
-    private static func list(_ text: String) -> [String] { text.split(separator: ",").map(String.init) }
+    /// Nil: the option was not given.
+    private static func list(_ texts: [String]) -> [String]? {
+        guard !texts.isEmpty else { return nil }
+        return texts.flatMap { $0.split(separator: ",") }.map { item in
+            String(item.drop(while: \.isWhitespace).reversed().drop(while: \.isWhitespace).reversed())
+        }.filter { !$0.isEmpty }
+    }
 
     /// `tribe_` and 32 random bytes in base64url (RFC 4648 §5) without padding.
     static func makeToken(using random: inout SystemRandom) -> String {

@@ -10,7 +10,7 @@ enum AuditHandlers {
         var query = QueryFields(head.query)
         let limit = query.integer("limit", in: 1...1_000) ?? 100
         let text = query.text("cursor", max: 2_048)
-        guard query.finish(exchange) else { return }
+        guard query.finish(exchange), exchange.admitsToWholeCluster() else { return }
         let secret = service.node.sharedCursorSecret
         let place = text.flatMap { ChangeLog.Place(cursor: $0, secret) }
         guard text == nil || place != nil else {

@@ -31,6 +31,7 @@ enum RecoveryHandlers {
     }
 
     static let resume: APIRoute.Handler = { service, exchange, _ in
+        guard exchange.admitsToWholeCluster() else { return }
         let call = JobCall(service, exchange)
         call.perform {
             var resumed = 0
