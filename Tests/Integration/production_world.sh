@@ -26,7 +26,8 @@ cp "$DEPLOY"/tribe-backup.* /etc/systemd/system
 ip link set lo up
 for number in 1 2 3; do
     ip address add "203.0.113.$number/32" dev lo
-    echo "203.0.113.$number tribe$number.example.com" >> /etc/hosts
+    ip address add "2001:db8::$number/128" dev lo nodad
+    printf "%s tribe$number.example.com\n" "203.0.113.$number" "2001:db8::$number" >> /etc/hosts
 done
 
 openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=authority -keyout "$WORLD/authority.key" \

@@ -72,6 +72,7 @@ def steps() -> list[str]:
             program = shlex.quote(text + CHECKS)
             application.append(on(1, f"env $(cat /etc/tribe/app.env) {sys.executable} -c {program}"))
     replacement = [
+        "for family in 4 6; do curl -$family --fail https://tribe2.example.com:8443/readyz; done",
         # A URL that is typed gets no token from admin.env.
         on(1, "! tribe status --url https://tribe1.example.com:8443"),
         on(1, "tribe export redis://127.0.0.1:1 --from rediss://tribe1.example.com:6380/8 2>&1 | grep NOAUTH"),

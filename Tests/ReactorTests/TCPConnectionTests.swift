@@ -200,6 +200,29 @@ import Testing
         #expect(throws: UVError.self) { try PortClaim(address) }
     }
 
+    @Test(arguments: [(["127.0.0.3", "127.0.0.2"], true), (["127.0.0.3", "127.0.0.4"], false)])
+    func aDialTriesEachAddressAndAClaimOpensAllOfItsOwn(hosts: [String], connects: Bool) throws {
+        let loop = try EventLoop(index: 0)
+        defer { loop.stopAndJoin() }
+        let port = try PortClaim(SocketAddress(host: "127.0.0.1", port: 0)).address.port
+        let claim = try PortClaim(SocketAddress(host: "127.0.0.1", port: port), alsoAt: ["127.0.0.2"])
+        let addresses = try hosts.map { try SocketAddress(host: $0, port: port) }
+        let outcome = Monitor<String?>(nil)
+        try loop.wait {
+            let listener = try TCPListener(loop: loop, claim: claim) { $0.close() }
+            _ = TCPDial(loop: loop, to: addresses, time: 5_000) { result in
+                switch result {
+                case .success(let connection):
+                    connection.close()
+                    outcome.withLock { $0 = "connected" }
+                case .failure(let error): outcome.withLock { $0 = error.isRefused ? "refused" : "\(error)" }
+                }
+                listener.close()
+            }
+        }
+        #expect(outcome.wait { $0 == (connects ? "connected" : "refused") })
+    }
+
     @Test func everyLoopListensOnTheSamePort() throws {
         let server = try HTTPTestServer(loops: 4) { exchange, _ in exchange.answer("\(exchange.loop.index)") }
         var loops: Set<String> = []

@@ -33,20 +33,16 @@ final class NodeRuntime: Sendable {
         var settings = settings
         settings.limits = Self.fit(settings.limits, descriptors, logger: logger)
         let addresses = try ListeningAddresses(of: settings)
-        if let ownName = addresses.ownName {
-            logger.warning(
-                "the node's own name is a loopback address on this machine: listening on all addresses",
-                metadata: ["host": "\(ownName.host)", "address": "\(ownName.address)", "fix": "see /etc/hosts"])
-        }
+        Self.warn(of: addresses, logger)
         dataDirectory = try settings.dataDir.map { path in
             try DataDirectory(of: settings, ServiceList.settings, at: path)
         }
         let identity = dataDirectory?.identity ?? .random(id: settings.nodeID)
         let kept = try dataDirectory?.keptMembers(file: Roster(of: settings, own: identity.peer.id))
         // Before anything runs that would have to be taken apart again: a port may be taken.
-        let claim = try PortClaim(addresses.http)
-        let respClaim = try PortClaim(addresses.resp)
-        let peerClaim = try addresses.peer.map { try PortClaim($0) }
+        let claim = try PortClaim(addresses.http, alsoAt: addresses.otherHosts)
+        let respClaim = try PortClaim(addresses.resp, alsoAt: addresses.otherHosts)
+        let peerClaim = try addresses.peer.map { try PortClaim($0, alsoAt: addresses.otherHosts) }
         let group = try LoopGroup(count: settings.loops)
         let services = try NodeServices(
             ServiceList.types,
@@ -86,6 +82,19 @@ final class NodeRuntime: Sendable {
         server = try Self.listen(context, on: claim, tls: files?.tls)
         tls = NodeTLS(group: group, server: server, context: files?.tls, logger: logger)
         if !isAlone { try join() }
+    }
+
+    private static func warn(of addresses: ListeningAddresses, _ logger: Logger) {
+        if let ownName = addresses.ownName {
+            logger.warning(
+                "the node's own name is a loopback address on this machine: listening on all addresses",
+                metadata: ["host": "\(ownName.host)", "address": "\(ownName.address)", "fix": "see /etc/hosts"])
+        }
+        for host in addresses.foreignHosts {
+            logger.warning(
+                "the node's own name has an address that this machine lacks: not listening there",
+                metadata: ["address": "\(host)", "fix": "behind NAT, set listen to 0.0.0.0"])
+        }
     }
 
     /// Opens the ports of the services, and the HTTP port.

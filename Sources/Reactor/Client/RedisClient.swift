@@ -26,12 +26,12 @@ package final class RedisClient: @unchecked Sendable {
 
     /// Connects. With `tls`, the server's certificate must be valid for `name`.
     package init(
-        loop: EventLoop, address: SocketAddress, tls: TLSContext?, name: String, silenceMax: UInt64
+        loop: EventLoop, addresses: [SocketAddress], tls: TLSContext?, name: String, silenceMax: UInt64
     ) throws(Fault) {
         self.loop = loop
         self.silenceMax = silenceMax
         _ = try wait { [self] in
-            _ = TCPDial(loop: loop, to: address, time: silenceMax) { [self] result in
+            _ = TCPDial(loop: loop, to: addresses, time: silenceMax) { [self] result in
                 switch result {
                 case .success(let connection): start(connection, tls: tls, name: name)
                 case .failure(let error): fail(error.description)

@@ -29,6 +29,8 @@ package final class PortClaim: Sendable {
 
     /// With the port that the kernel chose if port 0 was asked for.
     package let address: SocketAddress
+    /// The same port at further addresses of this machine.
+    let others: [PortClaim]
     /// The socket that has the name.
     private let descriptor: Int32
 
@@ -38,7 +40,8 @@ package final class PortClaim: Sendable {
     private static let backlog: Int32 = 128
 
     /// Claims `address` for this process. Throws `Taken`, or what else speaks against it.
-    package init(_ address: SocketAddress) throws {
+    package init(_ address: SocketAddress, alsoAt hosts: [String] = []) throws {
+        others = try hosts.map { try PortClaim(SocketAddress(host: $0, port: address.port)) }
         (self.address, descriptor) = try Self.take(address, attempts: Self.attemptsMax)
     }
 

@@ -20,30 +20,38 @@ extension SocketAddress {
         return SocketAddress(storage: address.storage)?.host ?? host
     }
 
-    /// As `init(parsing:)`, but the host may also be a name, which the system's resolver is asked for: that may take
-    /// seconds, so not on a loop.
-    package init(resolving text: String) throws {
+    private static let addressesMax = 8
+
+    /// Like `init(parsing:)`, but the host may also be a name. Returns its addresses, at least one, in the order that
+    /// the system prefers. The resolver may take seconds, so not on a loop.
+    package static func resolve(_ text: String) throws -> [SocketAddress] {
         do {
-            try self.init(parsing: text)
+            return [try SocketAddress(parsing: text)]
         } catch Fault.badHost {
             guard let colon = text.lastIndex(of: ":"), let port = UInt16(text[text.index(after: colon)...]) else {
                 throw Fault.noPort(text)
             }
-            try self.init(named: String(text[..<colon]), port: port)
+            return try hosts(named: String(text[..<colon])).map { try SocketAddress(host: $0, port: port) }
         }
     }
 
-    private init(named name: String, port: UInt16) throws(Fault) {
+    private static func hosts(named name: String) throws(Fault) -> [String] {
         var hints = unsafe addrinfo()
         unsafe hints.ai_socktype = Int32(SOCK_STREAM.rawValue)
         var list: UnsafeMutablePointer<addrinfo>?
-        guard unsafe getaddrinfo(name, nil, &hints, &list) == 0, let found = unsafe list else {
+        guard unsafe getaddrinfo(name, nil, &hints, &list) == 0, let first = unsafe list else {
             throw .unknownName(name)
         }
-        defer { unsafe freeaddrinfo(found) }
-        guard let source = unsafe found.pointee.ai_addr,
-            let address = unsafe SocketAddress(raw: source, count: Int(found.pointee.ai_addrlen))
-        else { throw .badHost(name) }
-        try self.init(host: address.host, port: port)
+        defer { unsafe freeaddrinfo(first) }
+        var hosts: [String] = []
+        while let item = unsafe list?.pointee, hosts.count < addressesMax {
+            unsafe list = item.ai_next
+            guard let source = unsafe item.ai_addr,
+                let address = unsafe SocketAddress(raw: source, count: Int(item.ai_addrlen))
+            else { continue }
+            if !hosts.contains(address.host) { hosts.append(address.host) }
+        }
+        guard !hosts.isEmpty else { throw .badHost(name) }
+        return hosts
     }
 }

@@ -17,6 +17,9 @@ extension SocketAddress {
         socket(Int32(storage.ss_family), Int32(SOCK_STREAM.rawValue | SOCK_CLOEXEC.rawValue), 0)
     }
 
+    /// Whether it is an address of this machine.
+    package var isLocal: Bool { (try? SocketAddress(host: host, port: 0).tryListening()) != nil }
+
     /// Listens for a moment, to find out whether it can be done. Says why not.
     package func tryListening() throws(UVError) {
         var storage = storage

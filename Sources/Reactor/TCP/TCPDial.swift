@@ -1,21 +1,61 @@
 import CLibuv
 
 /// An outgoing connection while it is being made. Used on its loop.
-@safe
 package final class TCPDial {
+    private let loop: EventLoop
+    private let deadline: UInt64
+    private var untried: ArraySlice<SocketAddress>
+    /// Nil: it has been called, or is to be called no more.
+    private var completion: ((Result<TCPConnection, UVError>) -> Void)?
+    private var attempt: TCPAttempt?
+    private var failure: UVError?
+
+    /// Connects to the first of `addresses` that accepts, giving each an equal share of the time that is left.
+    /// `completion` gets the connection, which is not read from yet, or why there is none within `time` milliseconds;
+    /// never before this returns.
+    package init(
+        loop: EventLoop, to addresses: [SocketAddress], time: UInt64,
+        completion: @escaping (Result<TCPConnection, UVError>) -> Void
+    ) {
+        loop.assertInLoop()
+        (self.loop, self.completion) = (loop, completion)
+        (untried, deadline) = (addresses[...], loop.monotonicNow + time)
+        tryNext()
+    }
+
+    /// Gives up; `completion` is not called.
+    package func cancel() {
+        completion = nil
+        attempt.take()?.cancel()
+    }
+
+    private func tryNext() {
+        let share = (max(deadline, loop.monotonicNow) - loop.monotonicNow) / UInt64(untried.count)
+        attempt = TCPAttempt(loop: loop, to: untried.removeFirst(), time: share) { [self] result in
+            attempt = nil
+            guard case .failure(let error) = result else { return completion.take()?(result) ?? () }
+            // A refusal shows that nobody listens, unless another address was silent.
+            let telling = [failure, error].compactMap(\.self)
+            let worst = telling.first(where: \.isTimedOut) ?? telling.first(where: \.isRefused) ?? error
+            failure = worst
+            if untried.isEmpty { completion.take()?(.failure(worst)) } else { tryNext() }
+        }
+    }
+}
+
+/// The connection to one address.
+@safe
+private final class TCPAttempt {
     private let connection: TCPConnection
     private let address: SocketAddress
     /// Nil: it has been called, or is to be called no more.
     private var completion: ((Result<TCPConnection, UVError>) -> Void)?
     private var timer: LoopTimer?
 
-    /// Connects to `address`. `completion` gets the connection, which is not read from yet, or why there is none within
-    /// `time` milliseconds; never before this returns.
-    package init(
+    init(
         loop: EventLoop, to address: SocketAddress, time: UInt64,
         completion: @escaping (Result<TCPConnection, UVError>) -> Void
     ) {
-        loop.assertInLoop()
         self.address = address
         self.completion = completion
         connection = TCPConnection(unconnectedOf: loop)
@@ -26,7 +66,7 @@ package final class TCPDial {
         let handle = unsafe connection.handle
         let status = unsafe address.withPointer { target in
             unsafe uv_tcp_connect(request, handle, target) { request, status in
-                let dial = unsafe Unmanaged<TCPDial>.fromOpaque(request!.pointee.data).takeRetainedValue()
+                let dial = unsafe Unmanaged<TCPAttempt>.fromOpaque(request!.pointee.data).takeRetainedValue()
                 unsafe request!.deallocate()
                 dial.finish(status)
             }
@@ -34,15 +74,14 @@ package final class TCPDial {
         if status == 0 {
             timer?.start(after: time)
         } else {
-            unsafe Unmanaged<TCPDial>.fromOpaque(request.pointee.data).release()
+            unsafe Unmanaged<TCPAttempt>.fromOpaque(request.pointee.data).release()
             unsafe request.deallocate()
             outcome = status
             timer?.start(after: 0)
         }
     }
 
-    /// Gives up; `completion` is not called.
-    package func cancel() {
+    func cancel() {
         guard completion != nil else { return }
         stop()
         connection.closeHandle()

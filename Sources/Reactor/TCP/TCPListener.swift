@@ -13,18 +13,26 @@ package final class TCPListener {
     /// Nil: it rests, or is closed.
     private var handle: UnsafeMutablePointer<uv_tcp_t>?
     private var restTimer: LoopTimer?
+    /// Those of the claim's further addresses.
+    private var others: [TCPListener] = []
 
     private static let backlog: Int32 = 4_096
     /// When the process has no descriptors left nobody is listened to for so long, milliseconds.
     private static let restTime: UInt64 = 100
 
-    /// Listens on the address of `claim` and gives each new connection, not yet reading, to `accepted`.
+    /// Listens on the addresses of `claim` and gives each new connection, not yet reading, to `accepted`.
     package init(loop: EventLoop, claim: PortClaim, accepted: @escaping (TCPConnection) -> Void) throws {
         loop.assertInLoop()
         self.loop = loop
         self.claim = claim
         self.accepted = accepted
         try listen(on: claim.address)
+        do {
+            for other in claim.others { others.append(try TCPListener(loop: loop, claim: other, accepted: accepted)) }
+        } catch {
+            close()
+            throw error
+        }
     }
 
     private func listen(on address: SocketAddress) throws {
@@ -96,5 +104,6 @@ package final class TCPListener {
         endRest()
         closeHandle()
         claim = nil
+        while let other = others.popLast() { other.close() }
     }
 }

@@ -72,7 +72,7 @@ final class WireTap: @unchecked Sendable {
             passed.append(Passed())
             return passed.count - 1
         }
-        _ = TCPDial(loop: loop, to: address, time: 2_000) { result in
+        _ = TCPDial(loop: loop, to: [address], time: 2_000) { result in
             guard case .success(let far) = result else { return near.close() }
             let sides = [
                 Side(near) { bytes in passed.withLock { $0[place].there += bytes } },
@@ -128,7 +128,7 @@ final class RoguePeer: @unchecked Sendable {
             versions: 1...4, cluster: "test", identity: identity, kind: .control, round: 1,
             roster: RosterMark(generation: 1, hash: 0))
         loop.wait {
-            _ = TCPDial(loop: loop, to: address, time: 2_000) { result in
+            _ = TCPDial(loop: loop, to: [address], time: 2_000) { result in
                 guard case .success(let connection) = result else { return }
                 connection.handler = Speaker(connection, hello.frame)
                 connection.startReading()

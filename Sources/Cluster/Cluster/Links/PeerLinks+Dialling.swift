@@ -9,7 +9,7 @@ final class PeerDial {
     let deadline: UInt64
     /// Which secret is offered.
     var place = 0
-    var address: SocketAddress?
+    var addresses: [SocketAddress] = []
     var step = Step.resolving
 
     enum Step {
@@ -39,7 +39,7 @@ extension PeerLinks {
         dials[id] = dial
         setTimer()
         if let address = try? SocketAddress(parsing: node.peerAddress) {
-            connect(dial, to: address)
+            connect(dial, to: [address])
         } else {
             resolve(node.peerAddress, for: id)
         }
@@ -58,23 +58,23 @@ extension PeerLinks {
         let name = namesWaiting.removeFirst()
         lookups += 1
         loop.offload {
-            try? SocketAddress(resolving: name)
-        } completion: { [self] address in
+            try? SocketAddress.resolve(name)
+        } completion: { [self] addresses in
             lookups -= 1
             resolveNext()
             for id in resolving.removeValue(forKey: name) ?? [] {
                 guard let dial = dials[id] else { continue }
-                if let address { connect(dial, to: address) } else { fail(id, .unreachable) }
+                if let addresses { connect(dial, to: addresses) } else { fail(id, .unreachable) }
             }
         }
     }
 
-    private func connect(_ dial: PeerDial, to address: SocketAddress) {
-        dial.address = address
+    private func connect(_ dial: PeerDial, to addresses: [SocketAddress]) {
+        dial.addresses = addresses
         let now = loop.monotonicNow
         let time = dial.deadline > now ? dial.deadline - now : 0
         let id = dial.id
-        let attempt = TCPDial(loop: loop, to: address, time: time) { [self] result in
+        let attempt = TCPDial(loop: loop, to: addresses, time: time) { [self] result in
             switch result {
             case .success(let connection): secure(connection, id)
             case .failure(let error): fail(id, error.isRefused ? .refused : error.isTimedOut ? .timedOut : .unreachable)
@@ -106,10 +106,8 @@ extension PeerLinks {
     func handshakeFailed(_ connection: PeerConnection) {
         guard let dial = dials[connection.id] else { return }
         dial.place += 1
-        guard let keys, dial.place < keys.secrets.count, let address = dial.address else {
-            return fail(dial.id, .handshake)
-        }
-        connect(dial, to: address)
+        guard let keys, dial.place < keys.secrets.count else { return fail(dial.id, .handshake) }
+        connect(dial, to: dial.addresses)
     }
 
     func fail(_ id: ConnectionID, _ failure: DialFailure) {

@@ -34,7 +34,7 @@ struct ImportServer {
                 tls = try .client(trusting: trusted, minVersion: .tls12)
             }
             client = try RedisClient(
-                loop: loop, address: SocketAddress(resolving: url.address),
+                loop: loop, addresses: SocketAddress.resolve(url.address),
                 tls: tls, name: url.host,
                 silenceMax: UInt64(timeout))
         } catch {

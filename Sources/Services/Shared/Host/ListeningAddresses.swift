@@ -13,6 +13,10 @@ package struct ListeningAddresses {
     package let resp: SocketAddress
     /// Nil: the node has no peers.
     package let peer: SocketAddress?
+    /// Further addresses of the roster's host that this machine has. The same ports are opened there.
+    package private(set) var otherHosts: [String] = []
+    /// Addresses of the roster's host that this machine lacks, although it has others.
+    package private(set) var foreignHosts: [String] = []
     /// The roster's host, if it is a loopback address on this machine alone.
     package let ownName: (host: String, address: String)?
     /// The roster's host, if it is a name or the node listens elsewhere.
@@ -31,18 +35,23 @@ package struct ListeningAddresses {
             (ownName, name) = (nil, own.host.contains(":") ? "[\(own.host)]" : own.host)
             return
         }
-        let http = try SocketAddress(resolving: settings.http)
-        let resp = try SocketAddress(resolving: settings.resp)
-        let peer = try settings.ownNode.map { try SocketAddress(resolving: $0.peerAddress) }
         name = settings.ownNode.map(\.host).flatMap { SocketAddress.isNumeric(host: $0) ? nil : $0 }
-        guard let own = settings.ownNode, let peer, Self.isLoopbackHereAlone(own, at: peer, in: settings.roster) else {
-            (self.http, self.resp, self.peer, ownName) = (http, resp, peer, nil)
+        guard let own = settings.ownNode else {
+            (http, resp) = try (SocketAddress.resolve(settings.http)[0], SocketAddress.resolve(settings.resp)[0])
+            (peer, ownName) = (nil, nil)
             return
         }
-        self.http = try SocketAddress(host: Self.everyAddress, port: http.port)
-        self.resp = try SocketAddress(host: Self.everyAddress, port: resp.port)
-        self.peer = try SocketAddress(host: Self.everyAddress, port: peer.port)
-        ownName = (own.host, peer.host)
+        let all = try SocketAddress.resolve(own.peerAddress)
+        let local = all.filter(\.isLocal).map(\.host)
+        let hidden = all.first { Self.isLoopbackHereAlone(own, at: $0, in: settings.roster) }
+        // Without a local one, binding the first gives the error.
+        let host = hidden == nil ? local.first ?? all[0].host : Self.everyAddress
+        http = try SocketAddress(host: host, port: UInt16(own.http))
+        resp = try SocketAddress(host: host, port: UInt16(own.resp))
+        peer = try SocketAddress(host: host, port: UInt16(own.peer))
+        ownName = hidden.map { (own.host, $0.host) }
+        guard hidden == nil, !local.isEmpty else { return }
+        (otherHosts, foreignHosts) = (Array(local.dropFirst()), all.map(\.host).filter { !local.contains($0) })
     }
 
     private static func isLoopbackHereAlone(_ own: RosterNode, at address: SocketAddress, in roster: [RosterNode])
@@ -53,7 +62,7 @@ package struct ListeningAddresses {
         guard address.host != ownAddress else { return !others.isEmpty }
         // Names of one machine, as in a developer's hosts file, are all loopback.
         return others.contains { other in
-            (try? SocketAddress(resolving: other.peerAddress)).map { !$0.isLoopback } ?? false
+            (try? SocketAddress.resolve(other.peerAddress))?.contains { !$0.isLoopback } ?? false
         }
     }
 

@@ -41,7 +41,7 @@ extension JobService {
         parts.pusher.addresses.nodes = (own + ports).compactMap { try? SocketAddress(parsing: $0) }
         guard !roster.hostNames.isEmpty else { return }
         loop.offload {
-            (own + ports).compactMap { try? SocketAddress(resolving: $0) }
+            (own + ports).flatMap { (try? SocketAddress.resolve($0)) ?? [] }
         } completion: { [self] nodes in
             if guardedRoster == roster.mark { parts.pusher.addresses.nodes = nodes }
         }
