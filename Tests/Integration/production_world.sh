@@ -24,7 +24,7 @@ mkdir -p /etc/tribe /etc/systemd/system "$WORLD/package/tribe"
 cp "$DEPLOY"/{backup,new-certificate} "$WORLD/package/tribe"
 cp "$DEPLOY"/tribe-backup.* /etc/systemd/system
 ip link set lo up
-for number in 1 2 3; do
+for number in 1 2 3 4; do
     ip address add "203.0.113.$number/32" dev lo
     ip address add "2001:db8::$number/128" dev lo nodad
     printf "%s tribe$number.example.com\n" "203.0.113.$number" "2001:db8::$number" >> /etc/hosts

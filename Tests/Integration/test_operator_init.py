@@ -46,7 +46,7 @@ def test_a_server_that_joins_gets_the_same_private_files(tmp_path):
     ("a.example.com b.example.com", "a name for the cluster"), ("shop https://a.example.com", "a name that others"),
     ('sh"op a', "letters"), ("shop a --slack-webhook-file -", "URL of the webhook"),
     ("shop a --listen a", "IP address"),
-    ("--join -", "--node"), ("--join - --node n2", "join.json of the first"), ("shop --join - --node n2", "only")])
+    ("--join -", "--node"), ("--join - --node n2", "tribe join-file"), ("shop --join - --node n2", "only")])
 def test_bad_input_names_the_cure_and_writes_nothing(tmp_path, words, cure):
     refused = init(tmp_path / "etc", *words.split())
     assert refused.returncode == 2 and cure in refused.stderr and not files(tmp_path), refused
@@ -70,3 +70,19 @@ def test_only_the_settings_of_the_package_are_replaced(tmp_path):
     assert made["variables"]["TRIBE_SIGNING_KEY"] == (tmp_path / "push.keys").read_text().strip()
     before = files(tmp_path)
     assert "move them away" in init(tmp_path, "shop", *HOSTS).stderr and files(tmp_path) == before
+
+
+def test_the_join_file_has_the_files_of_today(tmp_path):
+    first, fourth = tmp_path / "first", tmp_path / "fourth"
+    init(first, "shop", *HOSTS)
+    settings = json.loads((first / "cluster.json").read_text())
+    settings["nodes"].append(settings["nodes"][0] | {"id": "n4", "host": "d.example.com"})
+    (first / "cluster.json").write_text(json.dumps(settings))
+    (first / "admin.env").write_text("TRIBE_URL=https://a.example.com:8443\nTRIBE_TOKEN=new\n")
+    joined = init(fourth, "--join", "-", "--node", "n4", text=tribe("join-file", "--dir", str(first)).stdout)
+    assert "tribe@n4" in joined.stdout and json.loads((fourth / "cluster.json").read_text()) == settings
+    assert (fourth / "admin.env").read_text() == (
+        "TRIBE_URL=https://d.example.com:8443,https://a.example.com:8443\nTRIBE_TOKEN=new\n")
+    (first / "cluster.json").write_text("{")
+    damaged, absent = tribe("join-file", "--dir", str(first)), tribe("join-file", "--dir", str(tmp_path))
+    assert "cluster.json" in damaged.stderr and "as root" in absent.stderr and not damaged.stdout + absent.stdout

@@ -55,8 +55,8 @@ def on(server: int, text: str) -> str:
 
 
 def steps() -> list[str]:
-    """The page's blocks as commands on their servers. Then the third is lost and replaced, and all are upgraded. The
-    application comes last, because it kills a node."""
+    """The page's blocks as commands on their servers. Then the third is lost and replaced, all are upgraded, and a
+    fourth is added and replaced. The application comes last, because it kills a node."""
     commands = [f"read -r SLACK_URL < <({sys.executable} -c {shlex.quote(SLACK)} 2>&1); export SLACK_URL"]
     application = []
     for language, path, text in FENCE.findall(PAGE):
@@ -65,7 +65,10 @@ def steps() -> list[str]:
             commands.append(f"cat > {path} <<'FILE'\n{text}FILE\n")
         elif "--join" in text:
             third = on(3, text.replace("n2", "n3").replace("tribe2", "tribe3"))
+            fourth = on(4, text.replace("n2", "n4").replace("tribe2", "tribe4"))
             commands += [on(2, text), third]
+        elif language == "json":
+            edit = f"""s|"generation": 2|"generation": 3|; s|6380}}$|6380}}, {text.strip()}|"""
         elif language == "sh":
             commands.append(on(1, text))
         elif language == "python":
@@ -78,9 +81,16 @@ def steps() -> list[str]:
         on(1, "tribe export redis://127.0.0.1:1 --from rediss://tribe1.example.com:6380/8 2>&1 | grep NOAUTH"),
         on(1, "tribe cache set kept 'before the loss'"), "kill -9 $(cat $WORLD/n3.pid); mv $WORLD/server3 $WORLD/lost",
         "rm $WORLD/n3.pid", third, on(3, "tribe status --wait all --timeout 2m; tribe cache get kept")]
+    growth = [
+        "nft add element inet filter nodes '{ 203.0.113.4 }'; nft add element inet filter nodes6 '{ 2001:db8::4 }'",
+        on(1, f"sed -i {shlex.quote(edit)} /etc/tribe/cluster.json"), fourth,
+        on(4, "tribe status --wait all --timeout 2m | grep 'n1, n4 against n2, n3, in nodes'"),
+        "for n in 2 3; do cp $WORLD/server1/etc/cluster.json $WORLD/server$n/etc; done",
+        "kill -9 $(cat $WORLD/n4.pid); mv $WORLD/server4 $WORLD/lost4; rm $WORLD/n4.pid",
+        fourth.replace("tribe1", "tribe2"), on(4, "tribe status --wait all --timeout 2m; tribe cache get kept")]
     upgrade = FENCE.search(OPERATIONS.partition("### Restart and upgrade")[2])[3]
     return [*commands, *replacement, "cd $WORLD; touch tribe_0.1.1_amd64.deb; echo UPGRADE", on(1, upgrade),
-            *application]
+            "echo GROWTH", *growth, *application]
 
 
 @pytest.mark.skipif(not has_namespaces(), reason="needs namespaces")
@@ -93,7 +103,8 @@ def test_the_page_sets_up_a_cluster_that_works_alerts_backs_up_upgrades_and_surv
         check=False, capture_output=True, text=True, timeout=600)
     output = result.stdout + result.stderr
     assert result.returncode == 0, output
-    set_up, _, upgrade = result.stdout.partition("UPGRADE")
+    set_up, upgrade, growth = re.split("UPGRADE|GROWTH", result.stdout)
+    assert "all is well" in growth and "before the loss" in growth, output
     assert set_up.count("all is well") == 2 and upgrade.count("all is well") == 3, output
     assert "before the loss" in set_up
     assert (tmp_path / "sent").read_text() == "send_mail\n"

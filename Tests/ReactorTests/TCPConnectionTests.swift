@@ -220,7 +220,7 @@ import Testing
                 listener.close()
             }
         }
-        #expect(outcome.wait { $0 == (connects ? "connected" : "refused") })
+        #expect(outcome.wait(until: { $0 == (connects ? "connected" : "refused") }))
     }
 
     @Test func everyLoopListensOnTheSamePort() throws {

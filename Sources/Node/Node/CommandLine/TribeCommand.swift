@@ -31,7 +31,8 @@ struct TribeCommand: ParsableCommand {
             """,
         version: TribeVersion.text,
         subcommands: [
-            DevCommand.self, DemoCommand.self, InitCommand.self, StartCommand.self, StatusCommand.self, TopCommand.self,
+            DevCommand.self, DemoCommand.self, InitCommand.self, JoinFileCommand.self, StartCommand.self,
+            StatusCommand.self, TopCommand.self,
             MetricsCommand.self, PartitionsCommand.self, CacheCommand.self, BreakersCommand.self, AlertsCommand.self,
             JobsCommand.self, QueuesCommand.self, SchedulesCommand.self, WorkerCommand.self,
             RedisCommand.self, ImportCommand.self, ExportCommand.self,

@@ -16,7 +16,7 @@ struct InitCommand: ParsableCommand {
 
             EXAMPLES
               tribe init shop a.example.com b.example.com c.example.com
-              ssh a.example.com cat /etc/tribe/join.json | tribe init --join - --node n2
+              ssh a.example.com tribe join-file | tribe init --join - --node n2
             """)
 
     @Argument(help: "Name of the cluster.")
@@ -31,7 +31,7 @@ struct InitCommand: ParsableCommand {
     @Option(help: ArgumentHelp("The setting listen: 0.0.0.0 for servers behind NAT.", valueName: "address"))
     var listen: String?
 
-    @Option(help: ArgumentHelp("The join.json of the first server, or - for standard input.", valueName: "file"))
+    @Option(help: ArgumentHelp("The output of `tribe join-file`, or - for standard input.", valueName: "file"))
     var join: String?
 
     @Option(help: ArgumentHelp("With --join: the id of this server's node.", valueName: "id"))
@@ -43,7 +43,7 @@ struct InitCommand: ParsableCommand {
     @Flag(help: "Print the nodes and the application's variables as JSON.")
     var json = false
 
-    private static let inputBytesMax = 1 << 20
+    private static let inputBytesMax = 16 << 20
 
     func validate() throws {
         let repeated = Dictionary(grouping: hosts) { $0.lowercased() }.first { $0.value.count > 1 }?.key
@@ -102,7 +102,8 @@ struct InitCommand: ParsableCommand {
         for member in settings.roster where join == nil || member == settings.ownNode {
             text += "\nOn \(member.host):\n"
             if member != settings.ownNode {
-                text += "  ssh \(hosts[0]) cat \(dir)/join.json | tribe init --join - --node \(member.id)\n"
+                let folder = dir == AdminFile.folder ? "" : " --dir \(dir)"
+                text += "  ssh \(hosts[0]) tribe join-file\(folder) | tribe init --join - --node \(member.id)\n"
             }
             text += "  certbot certonly --standalone -d \(member.host) --deploy-hook /usr/lib/tribe/new-certificate\n"
             text += "  systemctl enable --now tribe@\(member.id) tribe-backup.timer\n"

@@ -4,7 +4,7 @@ import JobsAPI
 import Reactor
 import Web
 
-/// The files that all servers of a new cluster share. Nothing here touches the disk.
+/// The files that all servers of a cluster share. Nothing here touches the disk.
 struct ServerFiles {
     /// In the order of writing: a node acts on cluster.json, so that comes last.
     enum Name: String, CaseIterable {
@@ -20,6 +20,8 @@ struct ServerFiles {
     private var texts: [Name: String] = [:]
 
     private static let httpPort = 8_443
+
+    init(texts: [Name: String]) { self.texts = texts }
 
     /// Draws new secrets.
     init(cluster: String, hosts: [String], listen: String?, slackURL: String?) {
@@ -51,7 +53,7 @@ struct ServerFiles {
     /// Takes only known names, so join.json cannot place a file anywhere else.
     init(join bytes: [UInt8]) throws(CommandFailure) {
         let fault = CommandFailure(
-            kind: .usage, message: "this is not a whole join.json: pass /etc/tribe/join.json of the first server")
+            kind: .usage, message: "this is not a whole join file: pass the output of `tribe join-file`")
         guard let document = try? JSONDocument(bytes), var members = document.root.members else { throw fault }
         while let member = members.next() {
             guard let name = member.name.string.flatMap(Name.init), name != .join, let text = member.value.string else {
@@ -64,7 +66,7 @@ struct ServerFiles {
 
     /// Commands ask the first node that is ready, and `tribe reload` is meant for the server where it is typed.
     mutating func putFirstInAdminFile(_ url: String) {
-        guard let text = texts[.admin], text.contains("," + url) else { return }
+        guard let text = texts[.admin], !text.contains("TRIBE_URL=" + url) else { return }
         texts[.admin] = text.replacing("," + url, with: "").replacing("TRIBE_URL=", with: "TRIBE_URL=\(url),")
     }
 

@@ -6,6 +6,8 @@ import Settings
 struct ServerFolder {
     let path: String
 
+    private static let fileBytesMax = 1 << 20
+
     /// scripts/deploy/debian/cluster.json without its whitespace.
     private static let packaged = """
         {"cluster":"tribe","generation":1,"nodes":[{"id":"n1","host":"127.0.0.1","peer":7400,"http":8080,"resp":6380}],\
@@ -13,7 +15,7 @@ struct ServerFolder {
         """
 
     /// Reads the files as their node would, in a scratch folder. The certificate does not exist yet.
-    static func check(_ files: ServerFiles, node: String) throws -> NodeSettings {
+    static func check(_ files: ServerFiles, node: String?) throws -> NodeSettings {
         let scratch = ServerFolder(path: try HostFile.makeTemporaryFolder(prefix: "tribe-init"))
         defer { HostFile.removeFolder(scratch.path) }
         try scratch.write(files)
@@ -31,6 +33,22 @@ struct ServerFolder {
     }
 
     subscript(name: ServerFiles.Name) -> String { "\(path)/\(name.rawValue)" }
+
+    /// The files as they are now. join.json is made from the others.
+    func read() throws(CommandFailure) -> ServerFiles {
+        var texts: [ServerFiles.Name: String] = [:]
+        for name in ServerFiles.Name.allCases where name != .join {
+            if name == .slack, HostFile.status(of: self[name]) == nil { continue }
+            do {
+                let bytes = try HostFile.text(of: self[name], bytesMax: Self.fileBytesMax)
+                texts[name] = String(decoding: bytes, as: UTF8.self)
+            } catch {
+                throw CommandFailure(
+                    kind: .usage, message: "\(error). Run this as root on a server that `tribe init` has set up")
+            }
+        }
+        return ServerFiles(texts: texts)
+    }
 
     /// Replaces no file but the package's own cluster.json.
     func fill(with files: ServerFiles) throws {

@@ -20,12 +20,20 @@ package struct ClusterStatus {
     private var differences: [String] {
         var texts = NodeFigures.Compared.allCases.compactMap { kind in
             let camps = nodes { $0.hashes[kind] }.values.sorted()
-            return camps.count > 1 ? "nodes have different \(kind.noun): " + camps.joined(separator: " against ") : nil
+            guard camps.count > 1 else { return String?.none }
+            let keys = kind == .settings ? differingSettings.joined(separator: ", ") : ""
+            return "nodes have different \(kind.noun): " + camps.joined(separator: " against ")
+                + (keys.isEmpty ? "" : ", in \(keys)")
         }
         func numbers(_ version: String) -> [Int] { version.split { !$0.isNumber }.compactMap { Int($0) } }
         let releases = nodes(by: \.version).sorted { numbers($0.key).lexicographicallyPrecedes(numbers($1.key)) }
         for (version, ids) in releases.dropLast() { texts.append("versions differ: \(version) still runs on \(ids)") }
         return texts
+    }
+
+    private var differingSettings: [String] {
+        let all = figures.values.map(\.settingHashes).filter { !$0.isEmpty }
+        return Set(all.flatMap(\.keys)).filter { key in Set(all.map { $0[key] }).count > 1 }.sorted()
     }
 
     /// For each value, the nodes that have it: `n1, n2`.

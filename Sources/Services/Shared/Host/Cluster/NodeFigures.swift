@@ -21,6 +21,8 @@ package struct NodeFigures: Equatable, Sendable {
     var issues: [String] = []
     /// A node of 0.1.0 sends none.
     var hashes: [Compared: String] = [:]
+    /// A hash of each setting in its file, by key. A node of 0.2.0 sends none.
+    var settingHashes: [String: String] = [:]
     package var uptimeSeconds = 0
     package var keys = 0
     /// Bytes.
@@ -38,7 +40,10 @@ package struct NodeFigures: Equatable, Sendable {
     /// JSON, as members send it each other: figures that are added later are passed over by older nodes.
     var bytes: [UInt8] {
         var json = JSONWriter()
-        json.object(write)
+        json.object { json in
+            write(to: &json)
+            json.object("settingHashes") { json in for (key, hash) in settingHashes { json.member(key, hash) } }
+        }
         return json.bytes
     }
 
@@ -81,6 +86,8 @@ extension NodeFigures {
         self.isReady = isReady
         (reasons, warnings, issues) = (texts("reasons"), texts("warnings"), texts("issues"))
         for kind in Compared.allCases { hashes[kind] = value.member(kind.rawValue + "Hash")?.string }
+        var settings = value.member("settingHashes")?.members
+        while let setting = settings?.next() { settingHashes[setting.name.string ?? ""] = setting.value.string }
         self.uptimeSeconds = uptimeSeconds
         self.keys = keys
         self.memoryUsed = memoryUsed
@@ -111,7 +118,8 @@ extension NodeFigures {
         figures.warnings = node.services.enterEach { $0.warnings }.flatMap(\.self)
         figures.issues = node.services.enterEach { $0.nodeIssues }.flatMap(\.self)
         for (kind, text) in node.services.enterEach({ $0.comparedTexts }).joined() {
-            figures.hashes[kind] = String(SHA256Digest(of: text.utf8.span).hex.prefix(8))
+            figures.hashes[kind] = shortHash(of: text)
+            if kind == .settings, let file = try? JSONDocument(Array(text.utf8)) { figures.hashSettings(file.root) }
         }
         figures.uptimeSeconds = Int(node.uptimeSeconds)
         figures.keys = readings.reduce(0) { $0 + $1.keys }
@@ -123,5 +131,16 @@ extension NodeFigures {
         figures.rosterHash = roster.hashText
         figures.needing = view.partitions.needing
         return figures
+    }
+
+    private static func shortHash(of text: String) -> String { String(SHA256Digest(of: text.utf8.span).hex.prefix(8)) }
+
+    /// A file has passed its check by now, so the settings table bounds the number of keys.
+    private mutating func hashSettings(_ value: JSONValue, at path: [String] = []) {
+        guard var members = value.members else {
+            settingHashes[path.joined(separator: ".")] = Self.shortHash(of: value.sourceText)
+            return
+        }
+        while let member = members.next() { hashSettings(member.value, at: path + [member.name.string ?? ""]) }
     }
 }
