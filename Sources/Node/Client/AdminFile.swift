@@ -4,6 +4,34 @@ import Reactor
 package struct AdminFile {
     package static let folder = "/etc/tribe"
 
+    /// The settings file of this server, if there is one.
+    package static var settingsPath: String? {
+        let path = folder + "/cluster.json"
+        return HostFile.status(of: path) == nil ? nil : path
+    }
+
+    /// The id of this server's node, whose URL `tribe init` puts first.
+    package static var ownNode: String? {
+        let (nodes, first) = (nodes, AdminFile()?.urls.first)
+        return nodes.count == 1 ? nodes[0].id : nodes.first { $0.url == first }?.id
+    }
+
+    /// From the settings file, with URLs in lower case.
+    private static var nodes: [(id: String, url: String)] {
+        guard let path = settingsPath, let bytes = try? HostFile.text(of: path, bytesMax: 4 << 20),
+            let settings = try? JSONDocument(bytes)
+        else { return [] }
+        let scheme = settings.root.member("tls")?.member("cert")?.string == nil ? "http" : "https"
+        var (nodes, elements) = ([(id: String, url: String)](), settings.root.member("nodes")?.elements)
+        while let node = elements?.next() {
+            guard let id = node.member("id")?.string, let host = node.member("host")?.string?.lowercased(),
+                let port = node.member("http")?.integer(as: Int.self)
+            else { continue }
+            nodes.append((id, "\(scheme)://\(host.contains(":") ? "[\(host)]" : host):\(port)"))
+        }
+        return nodes
+    }
+
     private let lines: [Substring]
 
     /// Nil: there is none that this user may read.
@@ -12,6 +40,13 @@ package struct AdminFile {
         lines = String(decoding: bytes, as: UTF8.self).split(whereSeparator: \.isNewline).map {
             $0.drop(while: \.isWhitespace).trimmingPrefix("export ")
         }
+    }
+
+    private var urls: [String] { self["TRIBE_URL"].map { NodeAddresses($0.lowercased()).all } ?? [] }
+
+    /// Whether every URL of `list` is one of this cluster. The admin token must not go anywhere else.
+    func covers(_ list: String) -> Bool {
+        Set(NodeAddresses(list.lowercased()).all).isSubset(of: urls + Self.nodes.map(\.url))
     }
 
     /// Neither URLs nor tokens have spaces or quotes of their own.

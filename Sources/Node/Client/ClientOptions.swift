@@ -7,7 +7,8 @@ package struct ClientOptions: ParsableArguments {
         help: ArgumentHelp(
             "The node to ask, or several with commas between. (default: TRIBE_URL, else the URL and token in "
                 + "/etc/tribe/admin.env, else http://127.0.0.1:8080)",
-            discussion: "The token comes from TRIBE_TOKEN, trusted certificates from the file named by TRIBE_CA_FILE.",
+            discussion: "The token comes from TRIBE_TOKEN, or from admin.env for a node of this server's cluster. "
+                + "Trusted certificates come from the file named by TRIBE_CA_FILE.",
             valueName: "url"))
     var url: String?
 
@@ -27,8 +28,7 @@ package struct ClientOptions: ParsableArguments {
 
     package func client() throws -> NodeClient {
         let named = url ?? Self.variable("TRIBE_URL")
-        // The admin token must not follow a URL that was typed for another cluster.
-        let file = named == nil ? AdminFile() : nil
+        let file = AdminFile().flatMap { named.map($0.covers) ?? true ? $0 : nil }
         var client = NodeClient(base: named ?? file?["TRIBE_URL"] ?? Self.urlDefault)
         client.token = Self.variable("TRIBE_TOKEN") ?? file?["TRIBE_TOKEN"]
         client.certificatesFile = Self.variable("TRIBE_CA_FILE")

@@ -1,4 +1,5 @@
 import ArgumentParser
+import Client
 import Reactor
 import Settings
 
@@ -29,8 +30,8 @@ struct ConfigCommand: ParsableCommand {
                   tribe config check cluster.json --json
                 """)
 
-        @Argument(help: "The settings file.")
-        var file: String
+        @Argument(help: "The settings file. (default: /etc/tribe/cluster.json)")
+        var file: String?
 
         @Option(help: ArgumentHelp("Check everything that this node would read.", valueName: "id"))
         var node: String?
@@ -39,6 +40,9 @@ struct ConfigCommand: ParsableCommand {
         var json = false
 
         func run() throws {
+            guard let file = file ?? AdminFile.settingsPath else {
+                throw ValidationError("There is no /etc/tribe/cluster.json: name the settings file.")
+            }
             let variables = node == nil ? [] : HostProcess.environment(prefix: "TRIBE_")
             let sources = SettingsSources(file: file, nodeID: node, variables: variables)
             var reading = SettingsReader(sources: sources).read()
@@ -70,11 +74,11 @@ struct ConfigCommand: ParsableCommand {
                 not shown.
 
                 EXAMPLES
-                  tribe config show        the settings of `tribe dev`
+                  tribe config show        the settings of this server, or of `tribe dev`
                   tribe config show --config cluster.json --node n1 --origin
                 """)
 
-        @Option(help: ArgumentHelp("The settings file. (default: none, as with `tribe dev`)", valueName: "file"))
+        @Option(help: SettingFlags.serverFileHelp)
         var config: String?
 
         @Option(help: ArgumentHelp("Id of the node in the file.", valueName: "id"))
@@ -89,7 +93,7 @@ struct ConfigCommand: ParsableCommand {
         var json = false
 
         func run() throws {
-            let reading = SettingsReader(sources: settings.sources(file: config, nodeID: node)).read()
+            let reading = SettingsReader(sources: settings.serverSources(file: config, nodeID: node)).read()
             try reading.exitIfWrong()
             HostProcess.writeToStandardOutput(json ? document(reading) : table(reading))
         }
@@ -98,7 +102,7 @@ struct ConfigCommand: ParsableCommand {
             let rows = reading.table.all.map { setting in
                 (
                     setting.key, setting.shownValue(reading.settings).text,
-                    reading.origin(of: setting).text(setting, file: config)
+                    reading.origin(of: setting).text(setting, file: config ?? AdminFile.settingsPath)
                 )
             }
             let keyWidth = rows.map(\.0.count).max() ?? 0
@@ -123,7 +127,8 @@ struct ConfigCommand: ParsableCommand {
                     writer.object { writer in
                         writer.key("value")
                         value.write(to: &writer)
-                        writer.member("origin", reading.origin(of: setting).text(setting, file: config))
+                        writer.member(
+                            "origin", reading.origin(of: setting).text(setting, file: config ?? AdminFile.settingsPath))
                     }
                 }
             }

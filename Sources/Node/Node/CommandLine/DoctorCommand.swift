@@ -18,12 +18,12 @@ struct DoctorCommand: ParsableCommand {
             same unit or container, as the node. Stop the node first: a port it holds counts as an error.
 
             EXAMPLES
-              tribe doctor                                         for `tribe dev`
+              tribe doctor                                         for this server, or `tribe dev`
               tribe doctor --config cluster.json --node n1         for `tribe start`
               tribe doctor --json
             """)
 
-    @Option(help: ArgumentHelp("The settings file. (default: none, as with `tribe dev`)", valueName: "file"))
+    @Option(help: SettingFlags.serverFileHelp)
     var config: String?
 
     @Option(help: ArgumentHelp("Id of the node in the file.", valueName: "id"))
@@ -35,7 +35,7 @@ struct DoctorCommand: ParsableCommand {
     var json = false
 
     func run() throws {
-        let reading = SettingsReader(sources: settings.sources(file: config, nodeID: node)).read()
+        let reading = SettingsReader(sources: settings.serverSources(file: config, nodeID: node)).read()
         try reading.exitIfWrong()
         let settings = reading.settings
         let doctor = Doctor(settings, on: try HostFacts(lookingFor: settings))

@@ -1,4 +1,5 @@
 import ArgumentParser
+import Client
 import Reactor
 import Settings
 
@@ -42,6 +43,16 @@ struct SettingFlags: ParsableArguments {
     func sources(file: String?, nodeID: String?) -> SettingsSources {
         SettingsSources(
             file: file, nodeID: nodeID, variables: HostProcess.environment(prefix: "TRIBE_"), flags: flags)
+    }
+
+    static let serverFileHelp = ArgumentHelp(
+        "The settings file. (default: /etc/tribe/cluster.json if it exists, else none, as with `tribe dev`)",
+        valueName: "file")
+
+    /// Like `sources`, but on a server its own file and node are the defaults.
+    func serverSources(file: String?, nodeID: String?) -> SettingsSources {
+        guard file == nil, let own = AdminFile.settingsPath else { return sources(file: file, nodeID: nodeID) }
+        return sources(file: own, nodeID: nodeID ?? AdminFile.ownNode)
     }
 }
 
