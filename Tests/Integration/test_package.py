@@ -106,6 +106,7 @@ def test_the_debian_package_installs_serves_and_goes_but_leaves_its_jobs(debian)
         assert "doctor" in (debian / "usr/share" / shell).read_text()
     assert_has_notices((debian / "usr/share/doc/tribe/copyright").read_text(), [])
     assert "TribeNodeNotScraped" in (debian / "usr/share/tribe/prometheus/alerts.yml").read_text()
+    assert "resolvers" in (debian / "usr/share/tribe/haproxy.cfg").read_text()
     assert all(os.access(debian / "usr/lib/tribe" / name, os.X_OK) for name in ("backup", "new-certificate"))
     assert len(list(debian.glob("lib/systemd/system/tribe-backup.*"))) == 2
     pages = set(re.findall(rb"docs/[a-z/-]+\.md", (debian / "usr/bin/tribe").read_bytes()))

@@ -32,6 +32,12 @@ CHECKS = """
 import signal, ssl, subprocess
 from waiting import wait_until
 
+from redis import Redis
+durable = Redis.from_url(os.environ["REDIS_URL"])
+assert durable.set("durable", 1) and durable.client_info()["db"] == 8
+queues = subprocess.check_output(["curl", "-sf", "-H", "Authorization: Bearer " + os.environ["QSTASH_TOKEN"],
+                                  os.environ["QSTASH_URL"] + "/v2/schedules"])
+assert queues.strip() == b"[]" and os.environ["QSTASH_CURRENT_SIGNING_KEY"] == os.environ["TRIBE_SIGNING_KEY"]
 assert redis.eval("return redis.call('SET', KEYS[1], 'hello')", 1, "greeting")
 node = redis.get_primaries()[0].host.removeprefix("tribe")[0]
 os.kill(int(open(f"{os.environ['WORLD']}/n{node}.pid").read()), signal.SIGKILL)
@@ -75,7 +81,7 @@ def steps() -> list[str]:
             program = shlex.quote(text + CHECKS)
             application.append(on(1, f"env $(cat /etc/tribe/app.env) {sys.executable} -c {program}"))
     replacement = [
-        "for family in 4 6; do curl -$family --fail https://tribe2.example.com:8443/readyz; done",
+        "for family in 4 6; do curl -sf$family https://tribe2.example.com:8443/readyz; done",
         # Only the cluster's own URLs get the token of admin.env.
         on(1, "tribe cache set typed 1 --url https://TRIBE2.example.com:8443/"),
         on(1, "tribe status --url https://tribe1.example.com:8443,https://tribe1.example.com:1 2>&1 | grep 401"),

@@ -54,7 +54,7 @@ spec:
           resources: {requests: {cpu: "1"}, limits: {memory: 2Gi}}
           startupProbe: {httpGet: {path: /livez, port: 8080}, periodSeconds: 2, failureThreshold: 300}
           livenessProbe: {httpGet: {path: /livez, port: 8080}, timeoutSeconds: 5}
-          readinessProbe: {httpGet: {path: /readyz, port: 8080}, periodSeconds: 2}
+          readinessProbe: {httpGet: {path: "/readyz?majority", port: 8080}, periodSeconds: 2}
           volumeMounts:
             - {name: settings, mountPath: /etc/tribe, readOnly: true}
             - {name: data, mountPath: /var/lib/tribe}

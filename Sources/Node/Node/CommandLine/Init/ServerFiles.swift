@@ -20,6 +20,7 @@ struct ServerFiles {
     private var texts: [Name: String] = [:]
 
     private static let httpPort = 8_443
+    private static let respPort = 6_380
 
     init(texts: [Name: String]) { self.texts = texts }
 
@@ -33,7 +34,8 @@ struct ServerFiles {
         }
         let secret: [UInt8] = (0..<32).map { _ in random.next() }
         let key = PushKeys.random().texts[0]
-        let urls = hosts.map { "https://\($0.contains(":") ? "[\($0)]" : $0):\(Self.httpPort)" }
+        let names = hosts.map { $0.contains(":") ? "[\($0)]" : $0 }
+        let urls = names.map { "https://\($0):\(Self.httpPort)" }
         texts[.secret] = String(decoding: Hex.encode(secret.span), as: UTF8.self) + "\n"
         texts[.slack] = slackURL.map { $0 + "\n" }
         texts[.pushKeys] = key + "\n"
@@ -45,6 +47,11 @@ struct ServerFiles {
             TRIBE_SIGNING_KEY=\(key)
             UPSTASH_REDIS_REST_URL=\(urls[0])/db/8
             UPSTASH_REDIS_REST_TOKEN=\(app)
+            REDIS_URL=rediss://default:\(app)@\(names[0]):\(Self.respPort)/8
+            QSTASH_URL=\(urls[0])
+            QSTASH_TOKEN=\(app)
+            QSTASH_CURRENT_SIGNING_KEY=\(key)
+            QSTASH_NEXT_SIGNING_KEY=\(key)
 
             """
         texts[.settings] = Self.settings(cluster, hosts, listen: listen, hasSlack: slackURL != nil)
@@ -83,7 +90,7 @@ struct ServerFiles {
     private static func settings(_ cluster: String, _ hosts: [String], listen: String?, hasSlack: Bool) -> String {
         let nodes = hosts.enumerated().map { place, host in
             #"        {"id": "n\#(place + 1)", "host": \#(quoted(host)), "#
-                + #""peer": 7400, "http": \#(httpPort), "resp": 6380}"#
+                + #""peer": 7400, "http": \#(httpPort), "resp": \#(respPort)}"#
         }
         let members: [String?] = [
             #""cluster": \#(quoted(cluster))"#,
