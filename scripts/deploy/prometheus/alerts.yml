@@ -22,6 +22,16 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations: {summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its memory"}
+      - alert: TribeDisk
+        expr: "max by (member) (tribe_disk_usage_ratio) > 0.85"
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "The disk of {{ $labels.member }} is {{ $value | humanizePercentage }} full"}
+      - alert: TribeDiskFull
+        expr: "max by (member) (tribe_disk_full) > 0"
+        for: 0s
+        labels: {severity: critical}
+        annotations: {summary: "{{ $labels.member }} refuses jobs or durable writes for lack of disk space"}
       - alert: TribeStalls
         expr: "sum by (instance) (increase(tribe_loop_stalls_total[5m])) > 3"
         for: 0s

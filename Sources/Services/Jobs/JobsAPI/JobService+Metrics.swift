@@ -3,6 +3,8 @@ import Host
 import JobEngine
 import Raft
 package import Reactor
+import Settings
+import Synchronization
 package import Web
 
 extension JobService {
@@ -146,7 +148,20 @@ extension JobService {
             MetricFamily(
                 "tribe_jobs_file_bytes", .gauge, "Size of the job files of this node.",
                 statistics.reduce(0) { $0 + $1.fileBytes }),
+            diskFull(statistics),
         ]
+    }
+
+    private func diskFull(_ statistics: [JobStoreStatistics]) -> MetricFamily {
+        var family = MetricFamily(
+            "tribe_disk_full", .gauge, "1 while a node's disk has no room for new jobs or durable keys.",
+            merging: .highest)
+        guard begin.dataDirectory != nil else { return family }
+        let node = LoopParts.of(loop).node
+        let (bytes, reserve) = (node.durableBytes.load(ordering: .relaxed), parts?.held.settings.jobs.diskReserve ?? 0)
+        let hasRoom = statistics.allSatisfy { $0.hasRoom(forGroupsOf: bytes, reserve: reserve) }
+        family.add(hasRoom ? 0 : 1, ("member", node.identity.peer.id.text))
+        return family
     }
 
     private var automation: [MetricFamily] {

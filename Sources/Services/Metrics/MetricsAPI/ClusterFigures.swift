@@ -59,6 +59,18 @@ struct ClusterFigures: Sendable {
             usage,
             merging: .highest)
     }
+
+    /// Has no value for a node without a data directory.
+    static func disks(_ nodes: [NodeID: NodeVitals]) -> MetricFamily {
+        var family = MetricFamily(
+            "tribe_disk_usage_ratio", .gauge, "How full the disk of a node's data directory is, 0 to 1.",
+            merging: .highest)
+        for (id, vitals) in nodes.sorted(by: { $0.key < $1.key }) {
+            guard let disk = vitals.disk, disk.total > 0 else { continue }
+            family.add(1 - Double(disk.free) / Double(disk.total), ("member", id.text))
+        }
+        return family
+    }
 }
 
 extension ClusterFigures {
@@ -76,6 +88,7 @@ extension ClusterFigures {
         families = MetricFamily.merged(ordered.map(\.families))
         families += ApplicationFamilies(application, SeriesFigures.merged(ordered.map(\.series))).all
         families.append(Self.memory(nodes.values.map(\.memoryUsage).max() ?? 0))
+        families.append(Self.disks(nodes))
         families.append(
             MetricFamily("tribe_members_missing", .gauge, "Members whose metrics are missing.", missing.count))
     }

@@ -168,7 +168,9 @@ package actor Metrics: NodeService {
     }
 
     package func gatherMetrics() -> [MetricFamily] {
-        ApplicationFamilies(store.figures(at: now), store.allSeries).all + [ClusterFigures.memory(vitals.memoryUsage)]
+        let vitals = vitals
+        return ApplicationFamilies(store.figures(at: now), store.allSeries).all
+            + [ClusterFigures.memory(vitals.memoryUsage), ClusterFigures.disks([begin.identity.peer.id: vitals])]
     }
 
     // MARK: Documents

@@ -88,6 +88,12 @@ extension AlertRule {
         AlertRule(
             "dead-jobs", "There are new dead jobs", series: "tribe_jobs_dead_recently", threshold: 0),
         AlertRule(
+            "disk", "The disk of a node is filling up", series: "tribe_disk_usage_ratio", threshold: 0.85,
+            for: 5 * 60_000, endLevel: 0.8),
+        AlertRule(
+            "disk-full", "A node refuses jobs or durable writes for lack of disk space", severity: .critical,
+            series: "tribe_disk_full", threshold: 0),
+        AlertRule(
             "errors", "Applications report many errors", severity: .critical,
             series: "tribe_app_errors_per_minute", threshold: 10, for: 30_000, endLevel: 5),
         AlertRule(
