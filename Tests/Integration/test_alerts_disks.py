@@ -1,8 +1,11 @@
 """The alerts about disks and backups."""
+import subprocess
+
 import pytest
 from cluster import tribe
 from job_clusters import planned
 from receiver import send
+from servers import TRIBE
 from waiting import wait_until
 
 
@@ -29,3 +32,20 @@ def test_a_disk_that_fills_and_one_that_is_full_are_named(cluster):
     cluster.give_settings(second, jobs={"diskReserve": "900TiB"})
     wait_until(lambda: ("disk-full", "n2") in firing(first), "n2 has no room", 30)
     assert ("disk-full", "n1") not in firing(first)
+
+
+def test_a_backup_is_overdue_until_one_is_saved_whole(cluster, tmp_path):
+    first, second = cluster.nodes
+    overdue = {("backup-overdue", None)}
+    for node in cluster.nodes:
+        cluster.give_settings(node, alerts={"backupEvery": "4s"})
+    assert not firing(first)
+    wait_until(lambda: firing(first) == overdue, "the first backup is overdue", 30)
+    with open("/dev/full", "wb") as full:
+        unsaved = subprocess.run([TRIBE, "backup", "-", "--url", second.url], stdout=full, check=False, timeout=60)
+    assert unsaved.returncode == 1 and b"\ntribe_backup_time_seconds " not in send(second, "GET", "/metrics").body
+    assert tribe("backup", str(tmp_path / "file"), "--url", second.url).returncode == 0
+    wait_until(lambda: not firing(first), "the alert ends")
+    wait_until(lambda: firing(first) == overdue, "the next backup is overdue", 30)
+    assert b"state/backup" not in send(second, "GET", "/v1/backup").body
+    wait_until(lambda: not firing(first), "a download counts too")

@@ -9,7 +9,7 @@ package enum HTTPFieldName: UInt8, CaseIterable, Sendable {
     case idempotencyKey, ifMatch, ifModifiedSince, ifNoneMatch, ifRange, ifUnmodifiedSince, lastEventID, maxForwards
     case origin, pragma, proxyAuthorization, range, secFetchSite, setCookie, te, traceparent, tracestate, trailer
     case transferEncoding, upgrade, upstashEncoding, upstashResponseFormat, upstashSyncToken, userAgent
-    case xForwardedFor, xRequestID, xRequestTimeout, xTribeClient, xTribeRefresh
+    case xForwardedFor, xRequestID, xRequestTimeout, xTribeClient, xTribeConfirm, xTribeRefresh
 
     /// Recognises `name` whatever its case. Nil: a field that the server does not know.
     @inline(__always)
@@ -66,6 +66,7 @@ package enum HTTPFieldName: UInt8, CaseIterable, Sendable {
         case .xRequestID: "x-request-id"
         case .xRequestTimeout: "x-request-timeout"
         case .xTribeClient: "x-tribe-client"
+        case .xTribeConfirm: "x-tribe-confirm"
         case .xTribeRefresh: "x-tribe-refresh"
         }
     }

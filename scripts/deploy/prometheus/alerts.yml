@@ -32,6 +32,11 @@ groups:
         for: 0s
         labels: {severity: critical}
         annotations: {summary: "{{ $labels.member }} refuses jobs or durable writes for lack of disk space"}
+      - alert: TribeBackupOverdue
+        expr: "max(tribe_backup_overdue) > 0"
+        for: 0s
+        labels: {severity: warning}
+        annotations: {summary: "No backup has finished in time"}
       - alert: TribeStalls
         expr: "sum by (instance) (increase(tribe_loop_stalls_total[5m])) > 3"
         for: 0s

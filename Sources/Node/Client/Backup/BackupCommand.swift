@@ -63,6 +63,13 @@ package struct BackupCommand: ParsableCommand {
         if let reason = HostProcess.outputFault { throw HostFile.Fault(path: "standard output", reason: reason) }
     }
 
+    /// A node of 0.2.0 has no such route.
+    private func confirm(to client: NodeClient) {
+        let status = (try? client.ask("POST", "/v1/backup/finished"))?.status
+        guard status != 204, status != 404 else { return }
+        HostProcess.writeToStandardError("tribe: the backup is complete, but the cluster could not note its time\n")
+    }
+
     private func download() throws -> BackupReader {
         guard isPiped || HostFile.status(of: file)?.isFile ?? true else {
             throw CommandFailure(kind: .usage, message: "\(file) is not a plain file: name one that can be replaced")
@@ -73,7 +80,9 @@ package struct BackupCommand: ParsableCommand {
         var (reader, failure): (BackupReader, (any Error)?) = (BackupReader(), nil)
         do {
             let draft = isPiped ? nil : try makeDraft()
-            let answer = try client.ask("GET", "/v1/backup?cache=\(cache)", waitingFor: Self.silenceMax) { bytes in
+            let answer = try client.ask(
+                "GET", "/v1/backup?cache=\(cache)", headers: [("X-Tribe-Confirm", "later")], waitingFor: Self.silenceMax
+            ) { bytes in
                 do {
                     _ = try reader.read(bytes)
                     if let draft { try draft.append(bytes) } else { try pipe(bytes) }
@@ -87,6 +96,7 @@ package struct BackupCommand: ParsableCommand {
             guard answer.status == 200 else { throw NodeClient.failure(answer) }
             try reader.finish()
             try draft?.commit()
+            confirm(to: client)
             return reader
         } catch let error as CommandFailure where failure == nil {
             throw CommandFailure(kind: error.kind, message: "\(verdict): \(error.message)")

@@ -9,9 +9,12 @@ import Web
 actor BackupService: NodeService {
     nonisolated let loop: EventLoop
     private var restore: RestoreSession?
+    /// `alerts.backupEvery`.
+    var interval: UInt64?
 
     static let routes: [APIRoute] = [
         APIRoute(Route(.get, "/v1/backup", .getBackup, .anywhere(backup))),
+        APIRoute(Route(.post, "/v1/backup/finished", .noteBackup, .anywhere(noteFinish))),
         APIRoute(Route(.post, "/v1/restore", .restoreBackup, .anywhere(takePiece))) { _ in APIRoute.batchBodyMax },
     ]
 
@@ -19,7 +22,7 @@ actor BackupService: NodeService {
     private static let pieceTime: UInt64 = 3_600_000
     private static let flags = [("true", true), ("false", false)]
 
-    init(_ start: ServiceStart) { loop = start.group.loops[0] }
+    init(_ start: ServiceStart) { (loop, interval) = (start.group.loops[0], start.settings.alerts.backupInterval) }
 
     func drain() { restore?.cancel() }
 

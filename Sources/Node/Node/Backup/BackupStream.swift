@@ -16,6 +16,9 @@ struct BackupStream {
 
     /// `makeSources` is called on the first loop.
     func start(with header: BackupHeader, _ makeSources: @escaping @Sendable () throws(Problem) -> [any BackupSource]) {
+        let head = exchange.head
+        // A client that confirms the backup itself may yet fail to save it.
+        let isNoted = head.method == .get && head[.xTribeConfirm] == nil
         exchange.perform {
             var sources = try await first.call { Result { try makeSources().map { LoopBound($0, on: first) } } }.get()
             guard exchange.isAnswerable else { return }
@@ -27,6 +30,7 @@ struct BackupStream {
             while true {
                 let bytes = writer.bytes(of: block)
                 stream.pass(bytes.span)
+                if block == .end, isNoted, stream.isOpen { BackupService.of(node).tellLater { $0.noteBackup() } }
                 switch block {
                 case .end, .failure: return stream.finish()
                 case .header, .jobs, .settings, .cache: break

@@ -10,9 +10,17 @@ extension Operation {
             `tribe backup --check`.
             """,
         tag: .system, role: .admin,
-        parameters: [.query("cache", .boolean, "true: add the entries of the cache.")],
+        parameters: [
+            .query("cache", .boolean, "true: add the entries of the cache."),
+            .header("X-Tribe-Confirm", .string, "Any value: the backup counts only after POST /v1/backup/finished."),
+        ],
         answers: [Answer(200, "The backup file.", [Content(type: "application/octet-stream", schema: .bytes)])],
         problems: [.invalidParameter, .conflict, .draining])
+
+    static let noteBackup = Operation(
+        "noteBackup", "Confirm that a backup is saved",
+        detail: "The dashboard and the alert `backup-overdue` use its time.",
+        tag: .system, role: .admin, answers: [Answer(204, "The time is noted.")], problems: [.conflict, .storageFull])
 
     static let restoreBackup = Operation(
         "restoreBackup", "Restore a backup into a cluster that holds no jobs",

@@ -153,6 +153,8 @@ package struct AlertSettings: Equatable, Sendable {
     package var heartbeatURL: String?
     /// After so long an alert that is still firing is sent again.
     package var repeatInterval: UInt64 = 4 * 3_600_000
+    /// Milliseconds. Nil: no backups are expected.
+    package var backupInterval: UInt64?
 }
 
 extension NodeSettings {

@@ -103,7 +103,7 @@ struct ServerFiles {
             #""tokensFile": "tokens.json""#,
             #""tls": {"cert": "cert.pem", "key": "key.pem"}"#,
             #""jobs": {"push": {"keysFile": "push.keys"}}"#,
-            hasSlack ? #""alerts": {"slackWebhookFile": "slack"}"# : nil,
+            #""alerts": {\#(hasSlack ? #""slackWebhookFile": "slack", "# : "")"backupEvery": "1d"}"#,
             #""cache": {"memory": "50%", "snapshot": {"every": "15m"}}"#,
             #""groups": {"durable": true}"#,
         ]

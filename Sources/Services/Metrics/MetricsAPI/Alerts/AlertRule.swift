@@ -83,6 +83,7 @@ extension AlertRule {
 
     /// The rules that every cluster has until an operator changes them.
     static let defaults = [
+        AlertRule("backup-overdue", "No backup has finished in time", series: "tribe_backup_overdue", threshold: 0),
         AlertRule(
             "breaker-open", "A circuit breaker is open", series: "tribe_breaker_open", threshold: 0),
         AlertRule(

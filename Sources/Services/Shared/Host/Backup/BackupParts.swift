@@ -31,6 +31,12 @@ extension RestoreSink {
 extension RegistryView {
     /// Each restore writes this key at its end, which also ends `jobs.awaitRestore`.
     package static let restoreKey = "state/restored"
+    /// Each finished backup writes this key.
+    package static let backupKey = "state/backup"
+    /// Written when a node first sees `alerts.backupEvery`.
+    package static let backupsExpectedKey = "state/backups-expected"
 
     package var lastRestore: RegistryRecord? { self[Self.restoreKey] }
+    /// Milliseconds since 1970.
+    package var lastBackup: UInt64? { self[Self.backupKey]?.version.milliseconds }
 }
