@@ -23,6 +23,7 @@ from job_clusters import (
     wait_until_all_is_well,
 )
 from job_groups import groups, wait_until_settled
+from receiver import Receiver, Reply
 from resp_client import RESPConnection
 from servers import TRIBE, Tribe
 from test_cluster_jobs import complete, lease, post
@@ -115,6 +116,32 @@ def test_a_cluster_of_any_size_and_name_gets_everything(origin, nodes, name):
         assert complete(node, origin.leased) == 200
         (job,) = lease(node, "q0", count=1)
         assert job["id"] == origin.later["id"] and int(origin.later["token"], 16) < int(job["token"], 16)
+
+
+def test_a_backup_may_come_from_a_pipe(origin, tmp_path):
+    def piped(contents: bytes, *words: str) -> subprocess.CompletedProcess:
+        return subprocess.run([TRIBE, *words, "-", "--json"], input=contents, capture_output=True, check=False,
+                              env=os.environ | {"TMPDIR": str(tmp_path)}, timeout=120)
+
+    whole = origin.file.read_bytes()
+    assert json.loads(piped(whole, "backup", "--check").stdout) == origin.summary
+    with running(1) as cluster:
+        assert b"incomplete" in piped(whole[:-1], "restore", "--url", cluster["n1"].url).stderr
+        assert piped(whole, "restore", "--url", cluster["n1"].url).returncode == 0
+        assert all_jobs(cluster["n1"]) == origin.jobs and not list(tmp_path.iterdir())
+
+
+@pytest.mark.parametrize("code, tries", [("storage_full", 1), ("storage_failed", 1), ("no_quorum", 4)])
+def test_a_restore_starts_over_only_after_a_503_that_may_pass(origin, code, tries):
+    calls = []
+
+    def refuse(call) -> Reply:
+        calls.append(call)
+        return Reply(503, body=json.dumps({"code": code, "detail": "no"}).encode())
+
+    with Receiver(refuse) as node:
+        refused = tribe("restore", str(origin.file), "--url", node.url)
+    assert refused.returncode == 1 and code in refused.stderr and len(calls) == tries
 
 
 def test_a_cluster_with_jobs_or_other_partitions_refuses_and_stays_as_it_is(origin):

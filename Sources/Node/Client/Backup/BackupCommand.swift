@@ -18,7 +18,7 @@ package struct BackupCommand: ParsableCommand {
               tribe backup --check shop.backup
             """)
 
-    @Argument(help: "The backup file, or - for standard output.")
+    @Argument(help: "The backup file, or - for standard output; with --check, for standard input.")
     var file: String
 
     @Flag(help: "Add the entries of the cache.")

@@ -1,4 +1,5 @@
 import Cluster
+import Glibc
 import Host
 import JobEngine
 import Reactor
@@ -11,13 +12,36 @@ struct BackupFile {
 
     private static let pieceBytes = 4 << 20
 
+    /// `-` is standard input.
     init(_ path: String) throws(CommandFailure) {
-        self.path = path
+        self.path = path == "-" ? "standard input" : path
+        guard path != "-" || !HostProcess.isTerminal(descriptor: 0) else {
+            throw CommandFailure(kind: .usage, message: "- reads a backup from standard input: pipe one in")
+        }
         do {
-            file = try StoredFile(path)
+            file = path == "-" ? try Self.spoolInput() : try StoredFile(path)
         } catch {
             throw CommandFailure(kind: .usage, message: "\(error)")
         }
+    }
+
+    /// A restore reads the backup twice: first to check it, so that a damaged one changes nothing.
+    private static func spoolInput() throws -> StoredFile {
+        let folder = try HostFile.makeTemporaryFolder(prefix: "tribe-input-")
+        defer { HostFile.removeFolder(folder) }
+        let draft = try DraftFile(of: folder + "/backup")
+        var piece = [UInt8](repeating: 0, count: pieceBytes)
+        while true {
+            let count = unsafe read(STDIN_FILENO, &piece, pieceBytes)
+            if count == 0 { break }
+            if count > 0 {
+                try draft.append(piece.span.extracting(first: count))
+            } else if errno != EINTR {
+                throw HostFile.Fault(path: "standard input", reason: "it cannot be read")
+            }
+        }
+        try draft.commit()
+        return try StoredFile(folder + "/backup")
     }
 
     /// Reads all of it, and throws unless it is whole and sound.

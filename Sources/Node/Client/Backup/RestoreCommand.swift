@@ -2,6 +2,7 @@ package import ArgumentParser
 import Glibc
 import Host
 import Reactor
+import Web
 
 /// `tribe restore`: fills a new cluster from a backup.
 package struct RestoreCommand: ParsableCommand {
@@ -16,9 +17,10 @@ package struct RestoreCommand: ParsableCommand {
             EXAMPLES
               tribe restore shop.backup --url http://10.0.0.1:8080
               tribe restore shop.backup --paused
+              zcat shop.backup.gz | tribe restore -
             """)
 
-    @Argument(help: "The backup file.")
+    @Argument(help: "The backup file, or - for standard input, which needs room for a copy in TMPDIR.")
     var file: String
 
     @Flag(help: "Restore every queue paused, so that no worker gets a job: for a drill.")
@@ -36,6 +38,17 @@ package struct RestoreCommand: ParsableCommand {
         let status: Int
         let offset: Int
         let failure: CommandFailure
+        /// Whether another try may succeed without the operator's help.
+        let mayPass: Bool
+
+        init(_ answer: HTTPTransfer.Response, at offset: Int) {
+            (status, self.offset, failure) = (answer.status, offset, NodeClient.failure(answer))
+            var code: ProblemCode?
+            if let problem = try? JSONDocument(answer.body) {
+                code = ProblemCode(rawValue: problem.root.member("code")?.string ?? "")
+            }
+            mayPass = status == 503 && ![.storageFull, .storageFailed, .upgradePending].contains(code)
+        }
     }
 
     package init() {}
@@ -66,13 +79,11 @@ package struct RestoreCommand: ParsableCommand {
                 let answer = try client.ask(
                     "POST", "/v1/restore?offset=\(offset)&paused=\(paused)",
                     headers: [("Content-Type", "application/octet-stream")], body: bytes, waitingFor: Self.pieceTime)
-                guard answer.status == 200 else {
-                    throw Refusal(status: answer.status, offset: offset, failure: NodeClient.failure(answer))
-                }
+                guard answer.status == 200 else { throw Refusal(answer, at: offset) }
                 last = answer.body
             }
             return last
-        } catch let refusal as Refusal where refusal.status == 503 && restarts < Self.restartsMax {
+        } catch let refusal as Refusal where refusal.mayPass && restarts < Self.restartsMax {
             HostProcess.writeToStandardError("tribe: starting over after \(refusal.failure.message)\n")
             usleep(Self.restartPause)
             return try upload(backup, client, restarts: restarts + 1)
