@@ -314,3 +314,23 @@ def test_an_export_refuses_a_redis_cluster_and_its_own_cluster(primary, start_no
         refused = tribe("export", url(target), "--url", f"http://127.0.0.1:{node.port}")
         assert refused.returncode == 2 and words in refused.stderr
     assert run(primary, ["GET", "key"]) + run(node, ["LLEN", "key"]) == [b"1", 1]
+
+
+def test_an_export_waits_at_the_rate_limit_and_says_which_part_its_token_sees(start_node, tmp_path):
+    entries = [tokens.entry("root"), tokens.entry("web", ["read"], keys=["web:*"], rate={"perSecond": 400, "burst": 5})]
+    node = start_node(tokens=tokens.write(tmp_path / "tokens.json", entries))
+    writes = [["SET", f"{prefix}:{number}", number, "EX", 900] for prefix in ("web", "cart") for number in range(50)]
+    with RESPConnection(node.resp_port) as redis, Redis() as target:
+        redis.pipeline([["AUTH", tokens.text("root")], *writes])
+        done = tribe("export", url(target), "--url", f"http://127.0.0.1:{node.port}", TRIBE_TOKEN=tokens.text("web"))
+        assert done.returncode == 0 and "sees only 50 of its 100 keys" in done.stdout, done
+        assert run(target, ["DBSIZE"], ["GET", "web:7"]) == [50, b"7"]
+
+
+@pytest.mark.parametrize("database", [0, 3, 8])
+def test_memory_usage_keeps_its_place_in_a_pipeline(start_cluster, database):
+    cluster = start_cluster(3)
+    commands = [command for number in range(100) for key in [f"key:{number}"] for command in (
+        ["MEMORY", "USAGE", key], ["SET", key, "x" * 1_000], ["MEMORY", "USAGE", key], ["DEL", key])]
+    replies = run(cluster["n2"], *commands, database=database)
+    assert replies[::4] == [None] * 100 and all(size > 1_000 for size in replies[2::4])

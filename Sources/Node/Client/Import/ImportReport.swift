@@ -26,6 +26,11 @@ struct ImportReport {
         differences.append((name, Terminal.plain(reason)))
     }
 
+    mutating func noteHiddenKeys(seen: Int, of total: Int) {
+        notes.append(
+            "The source's token sees only \(seen) of its \(total) keys. Use one for all keys to copy the rest.")
+    }
+
     /// `information`: the fields of the source's INFO.
     mutating func noteOmissions(source information: [String: String], database: Int) {
         if information.isEmpty {

@@ -34,6 +34,10 @@ final class ImportRun {
         try forEachBatch("copying", copy)
         try forEachBatch("comparing", compare)
         report.noteOmissions(source: try source.information(), database: source.database)
+        // A Tribe token that is bound to keys may not ask this, and SCAN hides the other keys from it.
+        if try source.ask(words("RANDOMKEY")).errorText?.hasPrefix("NOPERM") == true, pass.done < pass.total {
+            report.noteHiddenKeys(seen: pass.done, of: pass.total)
+        }
         report.targetKeyCount = try target.keyCount()
         return report
     }
@@ -88,7 +92,8 @@ final class ImportRun {
             }
             cursor = page.cursor
             // SCAN may repeat a key, and two walks of one list would both push to it.
-            for batch in KeyDescription.batches(try KeyDescription.of(Array(Set(page.found)), on: source)) {
+            let keys = try KeyDescription.of(Array(Set(page.found)), on: source, withSize: true)
+            for batch in KeyDescription.batches(keys) {
                 try body(batch)
                 pass.done += batch.count
             }
@@ -101,7 +106,7 @@ final class ImportRun {
     ) throws(CommandFailure) -> [(index: Int, writes: [Words])]? {
         let reads = walks.indices.compactMap { index in walks[index].nextRead.map { (index: index, command: $0) } }
         guard !reads.isEmpty else { return nil }
-        let replies = try server.send(reads.map(\.command))
+        let replies = try server.read(reads.map(\.command)).map(\.reply)
         let now = HostProcess.monotonicMilliseconds
         progress.show(progressText)
         return zip(reads, replies).map { read, reply in (read.index, walks[read.index].take(reply, now: now)) }
@@ -161,7 +166,7 @@ extension ImportRun {
 
 extension ImportRun {
     private func compare(_ batch: [KeyDescription]) throws(CommandFailure) {
-        let copies = try KeyDescription.of(batch.map(\.key), on: target)
+        let copies = try KeyDescription.of(batch.map(\.key), on: target, withSize: false)
         var alike: [KeyDescription] = []
         for (original, copy) in zip(batch, copies) {
             if let reason = difference(original, copy) { differs(original, reason) } else { alike.append(original) }

@@ -1,3 +1,4 @@
+import Glibc
 import Reactor
 
 /// The words of one Redis command.
@@ -19,6 +20,9 @@ struct ImportServer {
     let role: String
     let url: RedisURL
     private let client: RedisClient
+
+    /// Milliseconds at a rate limit.
+    private static let pauses = 20...1_000
 
     var database: Int { url.database ?? 0 }
 
@@ -62,7 +66,24 @@ struct ImportServer {
         }
     }
 
-    func ask(_ command: Words) throws(CommandFailure) -> RedisReply { try send([command])[0] }
+    /// Like `send`, but waits at the rate limit of a Tribe token. Repeats change the order, so this is for reads.
+    /// `time` is when the reply came, in monotonic milliseconds.
+    func read(_ commands: [Words]) throws(CommandFailure) -> [(reply: RedisReply, time: Int)] {
+        var answers = [(reply: RedisReply, time: Int)](repeating: (.null, 0), count: commands.count)
+        var (open, window) = (Array(commands.indices), commands.count)
+        while !open.isEmpty {
+            let sent = Array(open.prefix(window))
+            let (replies, now) = (try send(sent.map { commands[$0] }), HostProcess.monotonicMilliseconds)
+            for (index, reply) in zip(sent, replies) { answers[index] = (reply, now) }
+            let refused = sent.filter { answers[$0].reply.rateLimitWait != nil }
+            (open, window) = (refused + open.dropFirst(sent.count), 2 * (sent.count - refused.count) + 1)
+            guard let wait = replies.lazy.compactMap(\.rateLimitWait).first else { continue }
+            usleep(UInt32(min(max(wait, Self.pauses.lowerBound), Self.pauses.upperBound)) * 1_000)
+        }
+        return answers
+    }
+
+    func ask(_ command: Words) throws(CommandFailure) -> RedisReply { try read([command])[0].reply }
 
     /// The reply to a command without which the import cannot go on.
     func require(_ command: Words) throws(CommandFailure) -> RedisReply {
@@ -84,6 +105,12 @@ extension RedisReply {
     var errorText: String? { if case .error(let text) = self { text } else { nil } }
     var number: Int? { if case .integer(let number) = self { Int(number) } else { nil } }
     var items: [RedisReply]? { if case .array(let items) = self { items } else { nil } }
+
+    /// The milliseconds that Tribe asks to wait when a token's rate is used up.
+    var rateLimitWait: Int? {
+        guard let text = errorText, text.hasPrefix("ERR the rate limit of this token") else { return nil }
+        return Int(text.filter(\.isNumber))
+    }
 
     var word: [UInt8]? {
         switch self {

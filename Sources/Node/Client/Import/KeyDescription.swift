@@ -7,7 +7,7 @@ struct KeyDescription {
     let type: RedisReply
     /// In this process's monotonic milliseconds, so the servers' clocks need not agree.
     let deadline: Int?
-    /// Nil if the server has no MEMORY USAGE.
+    /// Nil if it was not asked for, or the server has no MEMORY USAGE.
     let bytes: Int?
     let isAbsent: Bool
 
@@ -19,17 +19,17 @@ struct KeyDescription {
 
     var walk: KeyWalk? { kind.map { KeyWalk(key: key, kind: $0, deadline: deadline, bytes: bytes) } }
 
-    static func of(_ keys: Words, on server: ImportServer) throws(CommandFailure) -> [KeyDescription] {
-        let replies = try server.send(
-            keys.flatMap { [words("TYPE", $0), words("PTTL", $0), words("MEMORY USAGE", $0)] })
-        let now = HostProcess.monotonicMilliseconds
+    static func of(_ keys: Words, on server: ImportServer, withSize: Bool) throws(CommandFailure) -> [KeyDescription] {
+        let names = ["TYPE", "PTTL"] + (withSize ? ["MEMORY USAGE"] : [])
+        let answers = try server.read(keys.flatMap { key in names.map { words($0, key) } })
         return keys.enumerated().map { index, key in
-            let (type, life) = (replies[3 * index], replies[3 * index + 1])
+            let first = names.count * index
+            let (type, (life, time)) = (answers[first].reply, answers[first + 1])
             let left = life.number ?? -1
             return KeyDescription(
                 key: key, type: life.errorText == nil ? type : life,
-                deadline: left < 0 ? nil : now + min(left, .max / 2), bytes: replies[3 * index + 2].number,
-                isAbsent: type.text == "none" || left == -2)
+                deadline: left < 0 ? nil : time + min(left, .max / 2),
+                bytes: withSize ? answers[first + 2].reply.number : nil, isAbsent: type.text == "none" || left == -2)
         }
     }
 

@@ -19,7 +19,7 @@ final class CommandTable: Sendable {
     /// The commands, and behind them their subcommands: what is counted.
     let rows: [Command]
     private let rowByCommand: [ObjectIdentifier: Int]
-    /// By the place of the command.
+    /// By row.
     let plans: [CommandPlan]
     let keyedHandlers: [KeyedHandler]
     /// By hash of the name: its first eight letters, and the place of the row; place 0 is empty, others are one more.
@@ -38,8 +38,8 @@ final class CommandTable: Sendable {
         self.rows = rows
         rowByCommand = Dictionary(
             uniqueKeysWithValues: rows.enumerated().map { (ObjectIdentifier($0.element), $0.offset) })
-        plans = commands.map(CommandPlan.init)
-        keyedHandlers = commands.map(\.keyedHandler)
+        plans = rows.map(CommandPlan.init)
+        keyedHandlers = rows.map(\.keyedHandler)
         let bits = UInt64(64 - (commands.count * 4).leadingZeroBitCount)
         shift = 64 - bits
         var slots = Array(repeating: Slot(), count: 1 << bits)

@@ -53,7 +53,7 @@ struct CommandWork: CoordinatedWork {
         return Self.orderedKey(list.arguments)
     }
 
-    static func orderedKey(_ arguments: Arguments) -> UInt64 { XXH3.hash(arguments[1], seed: 0) }
+    static func orderedKey(_ arguments: Arguments, at place: Int = 1) -> UInt64 { XXH3.hash(arguments[place], seed: 0) }
 
     var byteCount: Int { commands.reduce(0) { $0 + $1.list.arguments.byteCount } }
 

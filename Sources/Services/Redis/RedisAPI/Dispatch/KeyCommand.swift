@@ -43,11 +43,11 @@ final class KeyCommand: Work {
             isChange: !pool.table.plans[place].has(.readonly), byteCount: byteCount, orderedKey: orderedKey)
     }
 
-    var isHeavy: Bool { pool.table.commands[place].isHeavy }
+    var isHeavy: Bool { pool.table.rows[place].isHeavy }
 
     func needsContents(hasBase: Bool) -> Bool {
         let list = words
-        return pool.table.commands[place].needsContents(list.arguments, in: pool.keyspace, hasBase: hasBase)
+        return pool.table.rows[place].needsContents(list.arguments, in: pool.keyspace, hasBase: hasBase)
     }
 
     func prepareToSend() -> ForwardedWork.Kind? { .commands }
@@ -87,7 +87,7 @@ final class KeyCommand: Work {
         let (pool, place) = (pool, place)
         let handler = pool.table.keyedHandlers[place]
         pool.gate.run(as: number, in: partition) {
-            pool.gate.involvement(of: pool.table.commands[place], arguments)
+            pool.gate.involvement(of: pool.table.rows[place], arguments)
         } _: { keys in
             CommandExecutor.reply { () throws(CommandError) in try handler(keys, arguments) }
         }
@@ -156,7 +156,8 @@ final class CommandPool: CommandDecoder {
     private func command(_ place: Int, _ arguments: Arguments, in partition: PartitionID) -> KeyCommand {
         let command = spare.popLast() ?? KeyCommand(self)
         command.words.append(contentsOf: arguments)
-        command.prepare(place, partition, byteCount: arguments.byteCount, orderedKey: CommandWork.orderedKey(arguments))
+        let key = CommandWork.orderedKey(arguments, at: Int(table.plans[place].keyFirst))
+        command.prepare(place, partition, byteCount: arguments.byteCount, orderedKey: key)
         return command
     }
 

@@ -60,6 +60,11 @@ extension RESPConnection {
             note(call, reply, arguments)
             if case .error(.noMaster) = reply { end() } else { replyInTurn { $0.write(reply) } }
             return true
+        case .keyed where call.command.name == "memory|usage" && isPlain && !server.isSpecial:
+            // An import asks this of every key.
+            guard CacheKey.fits(arguments[2]) else { return runAlone(call, arguments) }
+            let row = executor.table.row(of: call.command)
+            return runInPipeline(executor.table.plans[row], row, arguments)
         case .keyed, .get, .set, .node:
             return call.command.flags.contains(.blocking) ? runBlocking(call, arguments) : runAlone(call, arguments)
         case .control(let control):

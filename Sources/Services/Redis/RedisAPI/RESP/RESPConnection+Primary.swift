@@ -26,7 +26,7 @@ extension RESPConnection {
     func runAtPrimary(_ plan: CommandPlan, _ place: Int, _ partition: PartitionID, _ arguments: Arguments) -> Bool {
         // Reads that take long are done one at a time: many at once would keep a loop from everybody else.
         guard CommandExecutor.isShort(arguments), !plan.isMeasured || !plan.has(.readonly) else {
-            return runAlone(begin(executor.table.commands[place], place), arguments)
+            return runAlone(begin(executor.table.rows[place], place), arguments)
         }
         let isRead = plan.has(.readonly) && mayReadCopy
         if !plan.has(.readonly), !hasWritesUnderWay {

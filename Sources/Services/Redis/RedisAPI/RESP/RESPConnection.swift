@@ -302,16 +302,20 @@ extension RESPConnection {
             reject(refusal, place)
             return true
         }
-        let list = command.words(arguments, in: database)
-        let bound = list.arguments
         latestRow = place
-        if database.isDurable, let partition = database.partition {
-            guard scriptBatch == nil, runAtPrimary(plan, place, partition, bound) else { return false }
-        } else {
-            guard runOnKey(plan, place, bound[1], bound) else { return false }
-        }
+        guard runInPipeline(plan, place, arguments) else { return false }
         count(place)
         return true
+    }
+
+    /// Runs the admitted command of `row`, which has one key, without waiting for the replies before it.
+    func runInPipeline(_ plan: CommandPlan, _ row: Int, _ arguments: Arguments) -> Bool {
+        let list = table.rows[row].words(arguments, in: database)
+        let bound = list.arguments
+        guard database.isDurable, let partition = database.partition else {
+            return runOnKey(plan, row, bound[Int(plan.keyFirst)], bound)
+        }
+        return scriptBatch == nil && runAtPrimary(plan, row, partition, bound)
     }
 
     /// Runs a command whose reply the client does not want (CLIENT REPLY SKIP).
@@ -334,7 +338,7 @@ extension RESPConnection {
             guard mayRunHere(plan, partition) else { return runAtPrimary(plan, place, partition, arguments) }
         }
         if executor.keyspace.isReserved(key) {
-            return runAlone(begin(table.commands[place], place), arguments)
+            return runAlone(begin(table.rows[place], place), arguments)
         }
         if plan.kind == .get {
             replyInTurn { writer in
