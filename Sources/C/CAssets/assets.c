@@ -69,6 +69,9 @@ static const uint8_t views_queues_js[] = {
 static const uint8_t views_sweeps_js[] = {
 #embed "../../Node/Dashboard/views/sweeps.js"
 };
+static const uint8_t views_databases_js[] = {
+#embed "../../Node/Dashboard/views/databases.js"
+};
 static const uint8_t views_workers_js[] = {
 #embed "../../Node/Dashboard/views/workers.js"
 };
@@ -115,6 +118,7 @@ static const tribe_asset assets[] = {
     ASSET("views/jobs.js", views_jobs_js),
     ASSET("views/queues.js", views_queues_js),
     ASSET("views/sweeps.js", views_sweeps_js),
+    ASSET("views/databases.js", views_databases_js),
     ASSET("views/workers.js", views_workers_js),
     ASSET("views/schedules.js", views_schedules_js),
     ASSET("views/overview.js", views_overview_js),

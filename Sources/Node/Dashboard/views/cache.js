@@ -8,6 +8,7 @@ import { plot, tableSwitch } from '../plot.js'
 import { commands, describe, elementsOf, scan, stringOf, textOf, types } from '../redis.js'
 import { ask, attempt, button, empty, field, figure, meter, problem, section, table } from '../parts.js'
 import { contentOf } from '../value.js'
+import { databaseTable, stopDatabases } from './databases.js'
 import { without } from './overview.js'
 
 const pageSize = 25
@@ -29,7 +30,7 @@ export const cache = {
   open(here) {
     trail = []
     adopt(here)
-    survey = new Resource((signal) => get(`/v1/prefixes${query({ prefix })}`, signal), 60_000)
+    survey = new Resource((signal) => get(`/v1/prefixes${filter({ prefix, database })}`, signal), 60_000)
     hot = new Resource((signal) => get(`/v1/hot-keys${query({ prefix })}`, signal), 10_000)
     list = new Resource(
       (signal) =>
@@ -40,6 +41,7 @@ export const cache = {
     )
     return () => {
       for (const resource of [survey, hot, list, entry]) resource?.stop()
+      stopDatabases()
       entry = null
       shownItem = null
     }
@@ -57,9 +59,10 @@ export const cache = {
   draw: () => [
     h.h1({ class: 'unseen' }, 'Cache'),
     live.now && summary(live.now),
+    databaseTable(database),
     h.div(
       { class: `split ${shownItem ? 'open' : ''}` },
-      h.div({ class: 'stack' }, search(), database === '0' && [rankings(), groups()], keys()),
+      h.div({ class: 'stack' }, search(), rankings(), groups(), keys()),
       shownItem && details()
     )
   ]
@@ -91,7 +94,7 @@ async function load(key, signal) {
 }
 
 const filter = (members) => query({ ...members, database: members.database === '0' ? null : members.database })
-const address = (key) => `#/cache${key ? `/${segment(key)}` : ''}${filter({ prefix, database })}`
+const address = (key, start = prefix) => `#/cache${key ? `/${segment(key)}` : ''}${filter({ prefix: start, database })}`
 
 // MARK: Metrics
 
@@ -174,7 +177,7 @@ function groups() {
   const all = found.groups.reduce((sum, group) => sum + group.bytes, 0)
   const about = found.isComplete ? '' : '≈ '
   return section(
-    'What fills the cache',
+    database === '0' ? 'What fills the cache' : `What fills database ${database}`,
     { note: found.isComplete ? plural(found.looked, 'key') : `estimated from ${plural(found.looked, 'key')}` },
     table(
       'Keys by prefix',
@@ -184,7 +187,7 @@ function groups() {
           cell: (group) =>
             group.isKey
               ? h.a({ class: 'name', href: address(group.prefix) }, group.prefix)
-              : h.a({ class: 'name', href: `#/cache${query({ prefix: group.prefix })}` }, `${group.prefix}…`)
+              : h.a({ class: 'name', href: address(null, group.prefix) }, `${group.prefix}…`)
         },
         { name: 'Keys', number: true, cell: (group) => about + count(group.keys) },
         { name: 'Size', number: true, cell: (group) => about + bytes(group.bytes) },
@@ -200,7 +203,9 @@ function rankings() {
   const sample = survey.data?.isComplete === false && `in a sample of ${count(survey.data.looked)}`
   return h.div(
     { class: 'rankings' },
-    ranking('Hottest keys', 'last two minutes', hot, hot.data?.items, (item) => plural(item.reads, 'hit')),
+    // Nodes count hits only in database 0.
+    database === '0' &&
+      ranking('Hottest keys', 'last two minutes', hot, hot.data?.items, (item) => plural(item.reads, 'hit')),
     ranking('Largest values', sample, survey, survey.data?.largest, (item) => bytes(item.size))
   )
 }

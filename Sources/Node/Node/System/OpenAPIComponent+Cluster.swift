@@ -46,6 +46,7 @@ extension OpenAPIComponent {
         .required("term", .integer, "Rises with each election."),
         .required("moving", .boolean, "Its copies or its leader are not yet where they belong."),
         .required("copies", .array(jobCopy), "Voters first."),
+        .required("databases", .array(.integer), "The durable databases whose logs it has."),
     ])
 
     private static let jobCopy = Schema.object([

@@ -1,4 +1,5 @@
 import CacheEngine
+import Cluster
 import Host
 import Reactor
 package import Web
@@ -6,8 +7,19 @@ package import Web
 extension CacheService {
     package func gatherMetrics() async -> [MetricFamily] {
         let shards = await begin.group.gather { [directory] in await directory.shards[$0.index].statistics }
-        let own = Self.snapshots(snapshotStatistics) + groupFigures + [conditions]
+        let own = Self.snapshots(snapshotStatistics) + groupFigures + [conditions, await databases()]
         return Self.memory(of: shards, directory.account) + Self.work(of: shards) + own
+    }
+
+    /// Durable ones have their own metrics. Empty ones are left out.
+    private func databases() async -> MetricFamily {
+        let shards = await begin.group.gather { [directory] in await directory.shards[$0.index].entriesByDatabase }
+        var family = MetricFamily("tribe_database_entries", .gauge, "Entries of a Redis database that is not durable.")
+        for database in DatabaseID.all where !database.isGroup || !LoopParts.of(loop).node.live.hasDurableGroups {
+            let count = shards.reduce(0) { $0 + $1[database.index] }
+            if count > 0 { family.add(count, ("database", "\(database.number)")) }
+        }
+        return family
     }
 
     private static func memory(of shards: [CacheStatistics], _ account: MemoryAccount) -> [MetricFamily] {
@@ -25,6 +37,9 @@ extension CacheService {
             MetricFamily("tribe_cache_entries", .gauge, "Entries in the cache.", sum { $0.entries }),
             MetricFamily("tribe_cache_memory_budget_bytes", .gauge, "Memory that the cache may use.", account.budget),
             MetricFamily("tribe_cache_memory_used_bytes", .gauge, "Memory that the cache uses.", account.used),
+            MetricFamily(
+                "tribe_cache_kept_max_bytes", .gauge, "Memory that data which is never evicted may use on a node.",
+                account.keptMax, merging: .highest),
             uses,
         ]
     }
@@ -65,4 +80,8 @@ extension CacheService {
                 Double(statistics.nanoseconds) / 1e9, merging: .highest),
         ]
     }
+}
+
+extension CacheShard {
+    fileprivate var entriesByDatabase: [Int] { DatabaseID.all.map { entries(of: $0) } }
 }

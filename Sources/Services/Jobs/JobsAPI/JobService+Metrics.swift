@@ -212,9 +212,26 @@ extension JobService {
         return assumeIsolated { $0.groupsJSON }
     }
 
+    /// The durable databases whose logs are in `partition`.
+    private func databases(in partition: JobPartitionID) -> [UInt8] {
+        guard LoopParts.of(loop).node.live.hasDurableGroups else { return [] }
+        return DatabaseID.allDurable.map(\.shown.number).filter {
+            GroupCall(group: $0, .figures).partition(of: begin.settings.jobPartitions) == partition
+        }
+    }
+
     private var groupsJSON: [UInt8] {
         var json = JSONWriter()
-        json.array { json in for group in parts?.held.groups ?? [] { json.object(group.write) } }
+        json.array { json in
+            for group in parts?.held.groups ?? [] {
+                json.object { json in
+                    group.write(to: &json)
+                    json.array("databases") { json in
+                        for number in databases(in: group.id) { json.integer(Int(number)) }
+                    }
+                }
+            }
+        }
         return json.bytes
     }
 }

@@ -163,6 +163,7 @@ extension Operation {
                             .required(
                                 "metrics", .object(metricMembers), "What applications reported in the last minute."),
                             .required("cache", .object([]), "Entries, memory, and operations since the start."),
+                            .required("databases", .array(.object([])), "The Redis databases that have keys."),
                             .required("queues", .array(.object([])), "Up to 100 for each node, by name."),
                             .required("queuesComplete", .boolean, "false: some job partitions did not report."),
                             .required("breakers", .array(.object([])), "Up to 200, by name."),

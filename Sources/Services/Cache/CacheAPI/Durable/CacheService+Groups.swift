@@ -39,7 +39,20 @@ extension CacheService {
             appends.add(report.appends, ("database", number))
             down.add(report.isDown ? 1 : 0, ("database", number))
         }
-        return [keys, bytes, loads, appends, down]
+        return [keys, bytes, loads, appends, down, primaries]
+    }
+
+    /// Every node reports the groups that it knows to have keys, so that one without a primary still has a value.
+    private var primaries: MetricFamily {
+        var family = MetricFamily(
+            "tribe_group_primary", .gauge, "1 if this node serves a durable database that has keys, else 0.",
+            merging: .highest)
+        for database in DatabaseID.allDurable where groups[database].size.keys > 0 {
+            family.add(
+                groups[database].isServedHere ? 1 : 0, ("database", "\(database.shown.number)"),
+                ("member", begin.identity.peer.id.text))
+        }
+        return family
     }
 
     /// Only the troubles that do not pass by themselves get a line. On any loop.

@@ -165,7 +165,10 @@ extension Operation {
             estimates from a random sample of \(PrefixSurvey.keysMax) keys.
             """,
         tag: .cache, role: .read,
-        parameters: [.query("prefix", .string, "Only keys that begin with this.")],
+        parameters: [
+            .query("prefix", .string, "Only keys that begin with this."),
+            .query("database", .integerWithin(0...15), "The Redis database; 0 by default."),
+        ],
         answers: [
             Answer(
                 200, "The largest groups and the largest values in the sample.",
@@ -175,6 +178,7 @@ extension Operation {
                             .required("looked", .integer, "Number of keys in the sample."),
                             .required(
                                 "isComplete", .boolean, "True if the sample is all keys, so nothing is estimated."),
+                            .required("bytes", .integer, "Total size of the values of all groups."),
                             .required("groups", .array(prefixGroup), "Largest first."),
                             .required("largest", .array(largeValue), "Largest first."),
                         ]))

@@ -4,7 +4,7 @@ import Host
 import Reactor
 import Web
 
-/// `GET /v1/prefixes?prefix=`: which keys fill the cache.
+/// `GET /v1/prefixes?prefix=&database=`: which keys fill a database.
 ///
 /// Walks visit keys in the order of their hashes, so the first 10,000 are a random sample. The position at which the
 /// walk stops tells how large a share of all keys that is.
@@ -17,27 +17,37 @@ enum PrefixSurvey {
         let head = exchange.head
         var query = QueryFields(head.query)
         let prefix = query.bytes("prefix") ?? []
+        let number = query.integer("database", in: 0...DatabaseID.count - 1) ?? 0
         guard query.finish(exchange) else { return }
+        let database = service.node.live.database(DatabaseID.all[number])
         var filter = KeyFilter()
         filter.prefix = prefix
         filter.permitted = service.boundToken(of: exchange)?.keys
         filter.wantsFacts = true
         exchange.perform { [filter, node = service.node] in
-            var (walk, groups) = (ClusterWalk(node, home: exchange.loop), PrefixGroups(behind: prefix))
+            var walk = ClusterWalk(node, home: exchange.loop, in: database)
+            var (groups, bytes) = (PrefixGroups(behind: prefix), 0)
             while walk.position != nil, groups.count < keysMax, walk.stepCount < stepsMax, exchange.isAnswerable {
                 let findings = try await walk.step(filter, WalkLimits(rows: keysMax - groups.count))
                 for row in findings.rows { groups.add(row.key, size: row.facts?.size ?? 0) }
+                bytes += findings.rows.reduce(0) { $0 + ($1.facts?.size ?? 0) }
             }
-            answer(exchange, groups, upTo: walk.position)
+            answer(exchange, groups, bytes: bytes, share: walk.position.map { share(of: database, before: $0.cursor) })
         }
     }
 
-    private static func answer(_ exchange: HTTPExchange, _ groups: PrefixGroups, upTo position: KeyspacePosition?) {
-        let share = position.map { max(Double($0.cursor.partition), 1) / Double(PartitionID.count) } ?? 1
-        func estimate(_ number: Int) -> Int { Int((Double(number) / share).rounded()) }
+    private static func share(of database: DatabaseID, before cursor: ScanCursor) -> Double {
+        guard database.isGroup else { return max(Double(cursor.partition), 1) / Double(PartitionID.count) }
+        return max(Double(cursor.hash), 1) / Double(UInt32.max)
+    }
+
+    /// `share`: of all keys, the part that was looked at; nil: all.
+    private static func answer(_ exchange: HTTPExchange, _ groups: PrefixGroups, bytes: Int, share: Double?) {
+        func estimate(_ number: Int) -> Int { Int(min(Double(number) / (share ?? 1), 0x1p62).rounded()) }
         exchange.answer { json in
             json.member("looked", groups.count)
-            json.member("isComplete", position == nil)
+            json.member("isComplete", share == nil)
+            json.member("bytes", estimate(bytes))
             json.array("groups") { json in
                 for group in groups.top(Self.groupsMax) {
                     json.object { json in

@@ -26,6 +26,7 @@ struct LiveDocument {
             json.object("health", writeHealth)
             json.object("metrics", MetricsSummary(figures, breakers: nil).writeMetrics)
             json.object("cache", writeCache)
+            json.array("databases") { json in for database in DatabaseID.all { write(database, to: &json) } }
             json.array("queues", writeQueues)
             json.member("queuesComplete", figures.hasAllQueues)
             json.array("breakers", writeBreakers)
@@ -75,9 +76,33 @@ struct LiveDocument {
             ("memoryBudget", "tribe_cache_memory_budget_bytes"), ("hits", "tribe_cache_hits_total"),
             ("misses", "tribe_cache_misses_total"), ("evictions", "tribe_cache_evictions_total"),
             ("expirations", "tribe_cache_expirations_total"), ("invalidations", "tribe_cache_invalidations_total"),
+            ("keptMax", "tribe_cache_kept_max_bytes"),
         ] {
             let values = samples(family).map(\.value.number)
             json.member(name, Int(values.reduce(0, +)))
+        }
+    }
+
+    /// Writes nothing if it is not in use.
+    private func write(_ database: DatabaseID, to json: inout JSONWriter) {
+        let number = "\(database.number)"
+        func value(_ name: String) -> Int {
+            Int(MetricFamily.value(name, ("database", number), in: figures.families) ?? 0)
+        }
+        let reports = samples("tribe_group_primary").filter { $0.firstLabel == number }
+        let isDurable = !reports.isEmpty || value("tribe_group_down") > 0 || value("tribe_group_keys") > 0
+        guard isDurable || value("tribe_database_entries") > 0 else { return }
+        json.object { json in
+            json.member("number", database.index)
+            json.member("durable", isDurable)
+            guard isDurable else { return }
+            let primary = reports.first { $0.value.number > 0 }?.labels.last?.1
+            json.member("primary", orNull: primary)
+            // A primary of 0.2.0 reports only the keys.
+            guard primary != nil || value("tribe_group_keys") > 0 else { return json.member("served", false) }
+            json.member("served", true)
+            json.member("keys", value("tribe_group_keys"))
+            json.member("bytes", value("tribe_group_bytes"))
         }
     }
 

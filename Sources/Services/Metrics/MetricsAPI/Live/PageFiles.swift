@@ -29,7 +29,8 @@ enum PageFiles {
 
     private static let views = scripts(
         [
-            "overview", "application", "jobs", "job", "queues", "schedules", "sweeps", "workers", "cache", "breakers",
+            "overview", "application", "jobs", "job", "queues", "schedules", "sweeps", "workers", "cache", "databases",
+            "breakers",
             "alerts", "cluster", "errors", "queue",
         ], in: "views/")
 
