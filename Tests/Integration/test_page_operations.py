@@ -1,11 +1,15 @@
 """The dashboard's databases, its deletions, and its figures of disks, backups and certificates."""
 import pytest
 import test_page
+from cluster import tribe
+from http_client import Connection
+from job_client import enqueue, lease, settle
 from job_clusters import running
 from receiver import send
 from resp_client import RESPConnection
-from test_page import judge
-from test_page_jobs import open_page, wait_for_text
+from test_page import click, judge, show
+from test_page_jobs import confirm, open_page, wait_for_text
+from test_page_queue import save, submit
 from waiting import wait_until
 
 pytestmark = pytest.mark.full
@@ -49,3 +53,67 @@ def test_the_size_of_a_large_database_is_estimated_from_a_sample(start_node, dat
     survey = send(node, "GET", f"/v1/prefixes?database={database}").json()
     assert not survey["isComplete"] and 270_000 < survey["bytes"] < 330_000
     assert 27_000 < survey["groups"][0]["keys"] < 33_000
+
+
+def kill_jobs(node, count: int) -> list[str]:
+    with Connection(node.port) as client:
+        for _ in range(count):
+            enqueue(client, "mail")
+        jobs = [job for _ in range(count) for job in lease(client, "mail")]
+        assert {settle(client, job, "fail", retry=False).status for job in jobs} == {200}
+        return [job["id"] for job in jobs]
+
+
+def counts(node) -> dict[str, int]:
+    return {state: count for state, count in send(node, "GET", "/v1/queues/mail").json()["counts"].items() if count}
+
+
+def test_only_a_dead_job_can_be_deleted(start_node):
+    node = start_node()
+    [dead] = kill_jobs(node, 1)
+    waiting = send(node, "POST", "/v1/jobs", {"type": "mail", "queue": "mail"}).json()["id"]
+    deleted, again, refused = (tribe("jobs", "delete", job, "--url", f"http://127.0.0.1:{node.port}")
+                               for job in (dead, dead, waiting))
+    assert deleted.returncode == 0 and "404" in again.stderr and "cancel it" in refused.stderr
+    assert counts(node) == {"ready": 1}
+
+
+def test_dead_and_waiting_jobs_are_deleted_after_a_question(browser, start_node, axe):
+    node = start_node()
+    first, *_ = kill_jobs(node, 3)
+    send(node, "POST", "/v1/jobs", {"type": "mail", "queue": "mail"})
+    page = open_page(browser, node.port, f"jobs/{first}")
+    page.evaluate(f"{axe}; 0")
+    confirm(page, "Delete…")
+    wait_until(lambda: counts(node) == {"ready": 1, "dead": 2}, "one is deleted")
+    show(page, "queue/mail")
+    wait_for_text(page, "Empty queue")
+    judge(page, "queue-deletions")
+    for label, question, left in [("Clear dead jobs…", "2 dead jobs", {"ready": 1}),
+                                  ("Empty queue…", "1 waiting job", {})]:
+        click(page, label)
+        wait_for_text(page, f"Delete {question} of mail?", "dialog")
+        click(page, "Delete")
+        wait_until(lambda left=left: counts(node) == left, "they are deleted")
+    assert page.errors == []
+
+
+@pytest.mark.parametrize("database", [0, 8])
+def test_an_expiry_is_changed_and_removed(browser, start_node, axe, database):
+    node = start_node()
+    with RESPConnection(node.resp_port) as redis:
+        redis.pipeline([["SELECT", database], ["SET", "code", "7", "EX", 900]])
+        page = open_page(browser, node.port, f"cache/code?database={database}")
+        page.evaluate(f"{axe}; 0")
+        wait_for_text(page, "Change expiry")
+        judge(page, "cache-entry")
+        click(page, "Change expiry…")
+        for text in ("0s", "10", "-5m", "soon"):
+            submit(page, ttl=text)
+            wait_for_text(page, "Enter a duration", "dialog")
+        assert 800 < redis.call("TTL", "code") <= 900
+        save(page, ttl="1h 30m")
+        assert 5_300 < redis.call("TTL", "code") <= 5_400
+        click(page, "Change expiry…")
+        save(page, ttl="")
+        assert redis.pipeline([["TTL", "code"], ["GET", "code"]]) == [-1, b"7"]

@@ -14,8 +14,8 @@ package struct JobsCommand: ParsableCommand {
               tribe jobs retry 019b4c2f8a100003
             """,
         subcommands: [
-            Enqueue.self, List.self, Show.self, Cancel.self, Retry.self, Begin.self, Recover.self, Salvage.self,
-            Resume.self,
+            Enqueue.self, List.self, Show.self, Cancel.self, Retry.self, Delete.self, Begin.self, Recover.self,
+            Salvage.self, Resume.self,
         ])
 
     package init() {}
@@ -172,6 +172,30 @@ extension JobsCommand {
         @OptionGroup var options: ClientOptions
 
         func run() throws { try reportingFailures { try JobsCommand.change(ids, "retry", options) } }
+    }
+
+    struct Delete: ParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Delete dead jobs.",
+            discussion: """
+                EXAMPLES
+                  tribe jobs delete 019b4c2f8a100003
+                """)
+
+        @Argument(help: "Ids of the jobs.")
+        var ids: [String]
+
+        @OptionGroup var options: ClientOptions
+
+        func run() throws {
+            try reportingFailures {
+                let client = try options.client()
+                for id in ids {
+                    _ = try client.request("DELETE", "/v1/jobs/" + NodeClient.percentEncoded(id))
+                    if options.json { Terminal.print { $0.member("deleted", id) } }
+                }
+            }
+        }
     }
 
     private static func change(_ ids: [String], _ word: String, _ options: ClientOptions) throws {

@@ -6,7 +6,7 @@ import { ago, bytes, count, full, percent, plural, seconds, span } from '../form
 import { live, line, perMinute, Resource } from '../live.js'
 import { plot, tableSwitch } from '../plot.js'
 import { commands, describe, elementsOf, scan, stringOf, textOf, types } from '../redis.js'
-import { ask, attempt, button, empty, field, figure, meter, problem, section, table } from '../parts.js'
+import { ask, attempt, button, empty, field, figure, meter, problem, section, table, tell } from '../parts.js'
 import { contentOf } from '../value.js'
 import { databaseTable, stopDatabases } from './databases.js'
 import { without } from './overview.js'
@@ -319,7 +319,11 @@ function details() {
       h.b(kind),
       found.rows && h.span(plural(found.length, ...types[found.type].unit)),
       bytes(found.size ?? found.bytes.length),
-      h.span({ class: 'actions' }, button('Delete…', remove, { class: 'danger' }))
+      h.span(
+        { class: 'actions' },
+        button('Change expiry…', changeExpiry),
+        button('Delete…', remove, { class: 'danger' })
+      )
     ),
     h.dl(
       { class: 'facts' },
@@ -331,6 +335,24 @@ function details() {
     ),
     view
   )
+}
+
+function changeExpiry() {
+  const [key, within] = [shownItem, database]
+  const submit = async ({ ttl }) => {
+    const text = ttl.replaceAll(' ', '')
+    const life = Math.round(seconds(text) * 1000)
+    if (text && !(/^(\d+(\.\d+)?(ms|[dhms]))+$/.test(text) && life > 0))
+      throw new Error('Enter a duration such as 30s, 10m or 7d, or leave the field empty.')
+    const [exists] = await commands(within, [['EXISTS', key], text ? ['PEXPIRE', key, life] : ['PERSIST', key]])
+    if (!exists) throw new Error('This key no longer exists.')
+    entry?.refresh()
+    list.refresh()
+    tell(text ? `The key expires in ${text}.` : 'The key no longer expires.')
+  }
+  const value = entry.data.ttl ? `${entry.data.ttl}s` : ''
+  const fields = [{ name: 'ttl', label: 'Expires in', value, hint: 'Such as 30s, 10m or 7d. Empty: never.' }]
+  ask({ title: 'Change the expiry', text: key, action: 'Save', fields, submit })
 }
 
 function structureOf({ type, length, rows }) {

@@ -1,9 +1,9 @@
 // The details of one job.
 
 import { h } from '../dom.js'
-import { post, query, segment } from '../api.js'
+import { post, query, request, segment } from '../api.js'
 import { ago, bytes, full, milliseconds } from '../format.js'
-import { attempt, button, empty, problem, section, state, stateIn } from '../parts.js'
+import { ask, attempt, button, empty, problem, section, state, stateIn } from '../parts.js'
 import { valueOf } from '../value.js'
 
 export const jobStates = {
@@ -20,7 +20,7 @@ export const jobStates = {
 export const isOver = (name) => ['completed', 'dead', 'cancelled'].includes(name)
 export const canRetry = (name) => isOver(name) || name === 'scheduled' || name === 'retrying'
 
-/** job: a `Resource`. back: the address of the list. changed: called after the job was retried or cancelled. */
+/** job: a `Resource`. back: the address of the list. changed: called after the job was retried, cancelled or deleted. */
 export function jobDetails(job, back, changed) {
   const found = job.data
   const more = {
@@ -31,6 +31,12 @@ export function jobDetails(job, back, changed) {
   const act = async (word, text) => {
     await attempt(() => post(`/v1/jobs/${found.id}/${word}`), text)
     job.refresh()
+    changed()
+  }
+  const remove = async () => {
+    const text = `1 dead job, ${found.type}, is deleted with its payload and attempts.`
+    if (!(await ask({ title: 'Delete this job?', text, action: 'Delete', tone: 'danger' }))) return
+    if (await attempt(() => request('DELETE', `/v1/jobs/${found.id}`), 'The job has been deleted.')) location.hash = back
     changed()
   }
   const over = isOver(found.state)
@@ -46,7 +52,8 @@ export function jobDetails(job, back, changed) {
         { class: 'actions' },
         canRetry(found.state) &&
           button(over ? 'Retry' : 'Run now', () => act('retry', `${found.type} will run again.`), { class: 'main' }),
-        !over && button('Cancel', () => act('cancel', `${found.type} was cancelled.`), { class: 'danger' })
+        !over && button('Cancel', () => act('cancel', `${found.type} was cancelled.`), { class: 'danger' }),
+        found.state === 'dead' && button('Delete…', remove, { class: 'danger' })
       )
     ),
     h.dl(

@@ -1,11 +1,11 @@
 // The page of one queue: its jobs over time, its limits and its push target.
 
 import { h } from '../dom.js'
-import { get, query, request, segment } from '../api.js'
-import { count, exact } from '../format.js'
+import { get, post, query, request, segment } from '../api.js'
+import { count, exact, plural } from '../format.js'
 import { live, line, Resource } from '../live.js'
 import { plot, tableSwitch } from '../plot.js'
-import { ask, button, empty, figure, problem, section, tell } from '../parts.js'
+import { ask, attempt, button, empty, figure, problem, section, tell } from '../parts.js'
 import { fact, jobStates } from './job.js'
 import { queueActions, queueState } from './queues.js'
 
@@ -57,11 +57,49 @@ function summary(found) {
   return section(
     'Jobs',
     { actions: h.a({ href: address(null) }, 'Find jobs') },
-    h.p({ class: 'headline' }, queueState(found, figures), h.span({ class: 'actions' }, queueActions(found, shown))),
+    h.p(
+      { class: 'headline' },
+      queueState(found, figures),
+      h.span({ class: 'actions' }, queueActions(found, shown), purges.map((purge) => purgeButton(found, purge)))
+    ),
     h.dl({ class: 'facts counts' }, Object.entries(jobStates).map(amount)),
     h.div({ class: 'caption' }, h.small('Ready jobs, last hour'), tableSwitch()),
     chart(name)
   )
+}
+
+const purges = [
+  { label: 'Clear dead jobs…', noun: 'dead job', states: ['dead'], rest: 'They can no longer be retried.' },
+  {
+    label: 'Empty queue…',
+    noun: 'waiting job',
+    states: ['ready', 'scheduled', 'retrying', 'held'],
+    rest: 'They never run. Jobs that are running or finished stay.'
+  }
+]
+
+/**
+ * @param {Queue} found
+ * @param {typeof purges[number]} purge
+ */
+function purgeButton({ name, counts }, { label, noun, states, rest }) {
+  const total = states.reduce((sum, state) => sum + (counts[state] ?? 0), 0)
+  const remove = async () => {
+    let [deleted, answer] = [0, null]
+    // Without the bound by the count, a queue that keeps filling would be emptied for ever.
+    do {
+      answer = await post(`/v1/queues/${segment(name)}/purge`, { states })
+      deleted += answer.jobs
+    } while (answer.more && answer.jobs > 0 && deleted < total)
+    return deleted
+  }
+  const confirm = async () => {
+    const title = `Delete ${plural(total, noun)} of ${name}?`
+    if (!(await ask({ title, text: rest, action: 'Delete', tone: 'danger' }))) return
+    await attempt(remove, (deleted) => `${plural(deleted, noun)} deleted.`)
+    shown.refresh()
+  }
+  return total > 0 && button(label, confirm, { class: 'danger', key: label })
 }
 
 /** @param {string} name */

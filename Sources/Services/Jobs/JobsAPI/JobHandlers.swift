@@ -19,6 +19,20 @@ enum JobHandlers {
     static let cancel: APIRoute.Handler = { service, exchange, _ in change(service, exchange) { .cancel($0) } }
     static let retry: APIRoute.Handler = { service, exchange, _ in change(service, exchange) { .retry($0) } }
 
+    static let delete: APIRoute.Handler = { service, exchange, _ in
+        let call = JobCall(service, exchange)
+        guard let id = call.jobInPath() else { return }
+        call.perform {
+            let answer = try await call.ask(.job(id), in: call.home(of: id))
+            guard case .job(let job) = answer else { throw Problem.unexpectedAnswer }
+            guard exchange.isAnswerable, call.admits([job.summary.queue]) else { return }
+            guard case .changed(count: 1, _) = try await call.run(.removeDead([id]), in: call.home(of: id)) else {
+                throw Problem(.conflict, "Only a dead job can be deleted. To end another one, cancel it.")
+            }
+            if exchange.isAnswerable { exchange.respond(.noContent).finish() }
+        }
+    }
+
     private static func change(
         _ service: APIService, _ exchange: HTTPExchange, _ command: @escaping @Sendable (JobID) -> JobCommand
     ) {

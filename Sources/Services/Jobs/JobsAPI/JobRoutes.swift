@@ -58,6 +58,7 @@ extension JobService {
     private static let jobRoutes: [APIRoute] = [
         APIRoute(Route(.get, "/v1/jobs", .listJobs, .anywhere(JobListing.handle))),
         APIRoute(Route(.get, "/v1/jobs/{id}", .getJob, .anywhere(JobHandlers.get))),
+        APIRoute(Route(.delete, "/v1/jobs/{id}", .deleteJob, .anywhere(JobHandlers.delete))),
         APIRoute(Route(.post, "/v1/jobs/{id}/cancel", .cancelJob, .anywhere(JobHandlers.cancel))),
         APIRoute(Route(.post, "/v1/jobs/{id}/retry", .retryJob, .anywhere(JobHandlers.retry))),
     ]

@@ -97,6 +97,11 @@ extension Operation {
         answers: [Answer(200, "The job as it is now.", [.json(.component(.jobSummary))])],
         problems: [.notFound, .conflict] + jobProblems)
 
+    static let deleteJob = Operation(
+        "deleteJob", "Delete a dead job",
+        tag: .jobs, role: .jobs, parameters: [job],
+        answers: [Answer(204, "It is deleted.")], problems: [.notFound, .conflict] + jobProblems)
+
     static let retryJob = Operation(
         "retryJob", "Rerun a job, or run it now",
         detail: "A finished job starts over with all its attempts; a scheduled one becomes ready.",
