@@ -1,10 +1,11 @@
 """The dashboard's databases, its deletions, and its figures of disks, backups and certificates."""
 import pytest
 import test_page
+from certificates import Certificate
 from cluster import tribe
 from http_client import Connection
 from job_client import enqueue, lease, settle
-from job_clusters import running
+from job_clusters import planned, running
 from receiver import send
 from resp_client import RESPConnection
 from test_page import click, judge, show
@@ -117,3 +118,22 @@ def test_an_expiry_is_changed_and_removed(browser, start_node, axe, database):
         click(page, "Change expiry…")
         save(page, ttl="")
         assert redis.pipeline([["TTL", "code"], ["GET", "code"]]) == [-1, b"7"]
+
+
+def test_the_cluster_view_has_the_free_disk_the_last_backup_and_the_end_of_a_certificate(browser, axe, tmp_path):
+    Certificate(tmp_path)
+    with planned(2) as cluster:
+        plain, secure = cluster.nodes
+        cluster.give_settings(secure, tls={"cert": str(tmp_path / "cert.pem"), "key": str(tmp_path / "key.pem")})
+        for node in cluster.nodes:
+            node.start()
+        assert tribe("status", "--wait", "all", "--url", plain.url).returncode == 0
+        page = open_page(browser, plain.port, "cluster")
+        page.evaluate(f"{axe}; 0")
+        wait_for_text(page, "None is known")
+        assert tribe("backup", str(tmp_path / "file"), "--url", plain.url).returncode == 0
+        wait_for_text(page, "s ago)", '[aria-label="Last backup"]')
+        for text in ("free of", "Certificate endsin "):
+            wait_for_text(page, text, '[aria-label="n2"]')
+        assert "Certificate" not in page.evaluate("document.querySelector('[aria-label=n1]').textContent")
+        judge(page, "cluster-operations")

@@ -99,7 +99,8 @@ def test_dead_nodes_are_critical_in_every_view_and_their_jobs_are_unknown(browse
     wait_for(page, ".legend", "0 complete1,024 short of copies")
     wait_for(page, ".node.bad[aria-label=n3]", "DiskUnknown")
     wait_for(page, ".node[aria-label=n1]", " free of ")
-    assert first.get("/v1/metrics/figures")["members"][0]["diskTotal"] == shutil.disk_usage(first.folder).total
+    disk, member = shutil.disk_usage(first.folder), first.get("/v1/metrics/figures")["members"][0]
+    assert member["diskTotal"] == pytest.approx(disk.used + disk.free, rel=0.01), "as df counts"
     judge(page, "cluster/no-quorum")
 
 

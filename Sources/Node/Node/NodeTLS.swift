@@ -21,7 +21,10 @@ final class NodeTLS: @unchecked Sendable {
     private var loop: EventLoop { group.loops[0] }
 
     /// Milliseconds until the certificate ends: below 0 if it has, and nil without TLS.
-    var timeLeft: Int64? { context?.certificate.map { $0.expiresAt - Int64(HostProcess.wallMilliseconds) } }
+    var timeLeft: Int64? { end.map { $0 - Int64(HostProcess.wallMilliseconds) } }
+
+    /// Milliseconds since 1970.
+    var end: Int64? { context?.certificate?.expiresAt }
 
     /// What the settings ask for; nil: no TLS. Reads files: not on a loop. Throws what is wrong with them.
     static func load(_ settings: TLSSettings) throws(TLSFault) -> TLSContext? {

@@ -4,6 +4,7 @@ import Glibc
 package struct DiskSpace: Equatable, Sendable {
     /// What this process may still write.
     package let free: Int
+    /// Used plus free, without the reserve for root, so that the share in use is that of `df`.
     package let total: Int
 
     package init(free: Int, total: Int) { (self.free, self.total) = (free, total) }
@@ -13,7 +14,8 @@ package struct DiskSpace: Equatable, Sendable {
         var status = statvfs()
         guard unsafe statvfs(path, &status) == 0 else { return nil }
         free = Int(clamping: status.f_bavail.multipliedReportingOverflow(by: status.f_frsize).partialValue)
-        total = Int(clamping: status.f_blocks.multipliedReportingOverflow(by: status.f_frsize).partialValue)
+        let blocks = status.f_blocks &- status.f_bfree &+ status.f_bavail
+        total = Int(clamping: blocks.multipliedReportingOverflow(by: status.f_frsize).partialValue)
     }
 
     package static func free(at path: String) -> Int? { DiskSpace(at: path)?.free }

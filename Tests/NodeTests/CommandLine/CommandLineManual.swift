@@ -27,7 +27,7 @@ enum CommandLineManual {
         | options of several commands | |
         |---|---|
         | `--url <url>` | Overrides `TRIBE_URL`; without either, the URL and token in `/etc/tribe/admin.env`, \
-        else `http://127.0.0.1:8080` |
+        else `http://127.0.0.1:8080`. That token also goes to any node of the same cluster |
         | `--timeout <duration>` | How long to wait; default: 5s, `drain` 5m, `import`, `export` and \
         `status --wait` 30s. For `worker`: the limit of an attempt, by default none |
         | `--json` | Print JSON for programs, one object per line in lists |

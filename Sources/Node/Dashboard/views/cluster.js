@@ -49,7 +49,13 @@ export const cluster = {
       h.h1({ class: 'unseen' }, 'Cluster'),
       problem(status.problem),
       found
-        ? [issues(found), h.div({ class: 'nodes' }, downFirst(found.nodes).map(node)), map(found), jobs(found)]
+        ? [
+            issues(found),
+            live.now && backup(live.now),
+            h.div({ class: 'nodes' }, downFirst(found.nodes).map(node)),
+            map(found),
+            jobs(found)
+          ]
         : !status.problem && empty('Loading…')
     ]
   }
@@ -63,6 +69,27 @@ const issues = ({ issues: found }) =>
     state(toneOf('nodes', 'cluster', 'jobs'), 'The cluster needs attention'),
     h.ul(found.map((issue) => h.li({ key: issue }, issue)))
   )
+
+/** @param {{ lastBackupAt?: string, alerts: { rule: string }[] }} now */
+function backup({ lastBackupAt: time, alerts }) {
+  const isOverdue = alerts.some((alert) => alert.rule === 'backup-overdue')
+  return section(
+    'Last backup',
+    { key: 'backup' },
+    h.p(
+      { class: 'headline' },
+      isOverdue && state('warn', 'Overdue'),
+      time ? h.time({ datetime: time }, `${full(time)} (${ago(time)})`) : 'None is known.'
+    )
+  )
+}
+
+/** From two weeks before its end, as in `tribe status`. @param {string} end */
+function certificate(end) {
+  const days = (Date.parse(end) - Date.now()) / 86_400_000
+  const text = days < 14 ? state(days < 0 ? 'bad' : 'warn', ago(end)) : ago(end)
+  return figure(days < 0 ? 'Certificate ended' : 'Certificate ends', text, end.slice(0, 10))
+}
 
 /** @type {(state: string) => boolean} */
 const isDown = (state) => state === 'unreachable' || state === 'left'
@@ -114,7 +141,7 @@ function outage(id) {
 function disk({ diskFree, diskTotal } = {}) {
   if (diskTotal == null) return figure('Disk', 'Unknown')
   if (diskTotal === 0) return figure('Disk', 'None', 'no data directory')
-  return figure('Disk', meter(1 - diskFree / diskTotal), `${bytes(diskFree)} free of ${bytes(diskTotal)}`)
+  return figure('Disk', meter(1 - diskFree / diskTotal, undefined, 0.85), `${bytes(diskFree)} free of ${bytes(diskTotal)}`)
 }
 
 function node({ id, state: held, http, resp, figures, partitions: share }) {
@@ -161,7 +188,8 @@ function node({ id, state: held, http, resp, figures, partitions: share }) {
       figure('Keys', count(figures?.keys), figures && `${bytes(figures.memoryUsed)} of ${bytes(figures.memoryBudget)}`),
       figure('Connections', count(figures?.connections)),
       share && figure('Partitions', count(share.primary + share.copy), `primary of ${exact(share.primary)}`),
-      figure('Longest pause', figures ? milliseconds(figures.lagMaxMilliseconds) : '–', 'since start')
+      figure('Longest pause', figures ? milliseconds(figures.lagMaxMilliseconds) : '–', 'since start'),
+      member?.certificateEndsAt && certificate(member.certificateEndsAt)
     ),
     h.div({ class: 'caption' }, h.small('Memory over time'), tableSwitch()),
     times.length > 1 &&

@@ -91,7 +91,7 @@ export function databaseTable(chosen) {
     rows.length > 0 &&
     section(
       'Databases',
-      { key: 'databases', note: 'databases of one kind share their limit' },
+      { key: 'databases', class: 'card databases', note: 'databases of one kind share their limit' },
       table('Databases in use', columns, marked, (row) => row.number)
     )
   )

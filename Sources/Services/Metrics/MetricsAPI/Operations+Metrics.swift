@@ -169,6 +169,7 @@ extension Operation {
                             .required("breakers", .array(.object([])), "Up to 200, by name."),
                             .required("members", .array(.object([])), "All nodes, with state, memory and disk."),
                             .required("moving", .integer, "Partitions being moved to another node."),
+                            .optional("lastBackupAt", .string, "When the last backup finished."),
                             .required("alerts", .array(.object([])), "Firing alerts."),
                         ]))
                 ])

@@ -18,6 +18,9 @@ struct JoinFileCommand: ParsableCommand {
     @Option(help: ArgumentHelp("Where to read.", valueName: "folder"))
     var dir = AdminFile.folder
 
+    @Flag(help: "Print JSON, as it does without this flag.")
+    var json = false
+
     func run() throws {
         try reportingFailures {
             let files = try ServerFolder(path: dir).read()

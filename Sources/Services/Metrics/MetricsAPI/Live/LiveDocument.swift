@@ -32,6 +32,7 @@ struct LiveDocument {
             json.array("breakers", writeBreakers)
             json.array("members") { json in for member in view.snapshot.members { write(member, to: &json) } }
             json.member("moving", view.partitions.census?.moving ?? 0)
+            if let time = registry.lastBackup { json.member("lastBackupAt", time: time) }
             json.array("alerts") { AlertDocument.writeAlerts(registry, to: &$0) }
         }
     }
@@ -62,6 +63,10 @@ struct LiveDocument {
             guard let vitals = figures.nodes[member.id] else { return }
             json.member("memoryUsed", vitals.residentBytes)
             json.member("memoryLimit", vitals.memoryLimit)
+            let label = ("member", member.id.text)
+            if let end = MetricFamily.value("tribe_certificate_end_time_seconds", label, in: figures.families) {
+                json.member("certificateEndsAt", time: UInt64(exactly: end * 1_000) ?? 0)
+            }
             guard let disk = vitals.disk else { return }
             json.member("diskFree", disk.free)
             json.member("diskTotal", disk.total)
