@@ -42,7 +42,8 @@ def test_an_added_token_works_everywhere_until_it_is_revoked(cluster):
     first, second, third = cluster.nodes
     token = run(first, "token", "add", "web", "--roles", "read", "--keys", "web:*").stdout.strip()
     assert run(third, "reload").returncode == 0
-    assert run(second, "token", "list").stdout.splitlines()[-1].split() == "web read web:* * added 0 -".split()
+    assert run(second, "token", "list").stdout.splitlines()[-1].split() == [
+        "web", "read", "web:*", "*", "added", "0", "-"]
     with RESPConnection(third.resp_port) as redis:
         assert redis.pipeline([["AUTH", token], ["GET", "web:1"]]) == [OK, None]
         assert json.loads(run(second, "token", "revoke", "web", "--json").stdout) == {"pending": []}
