@@ -1,4 +1,4 @@
-"""With `groups.durable`, databases 8 to 15 lose nothing that they have answered (docs/groups.md)."""
+"""With `groups.durable`, databases 8 to 15 lose nothing that they have answered (docs/durable-databases.md)."""
 import json
 import threading
 from concurrent.futures import ThreadPoolExecutor

@@ -1,6 +1,6 @@
 package import Reactor
 
-/// Stores the changes of durable groups on a majority of disks, and shuts out earlier primaries (docs/groups.md).
+/// Stores the changes of durable groups on a majority of disks, and shuts out earlier primaries (docs/durable-databases.md).
 /// The job plane provides it, and sees only bytes.
 package protocol GroupLog: Sendable {
     /// Calls `completion` once, later, on `loop`. Nil: refused, or no answer in `GroupRequest.time`.

@@ -11,7 +11,7 @@ import Reactor
 /// keys share one partition and are never evicted.
 ///
 /// Each group has a *durable* twin, numbered 16 to 23 in keys and between nodes. Clients cannot name those: with
-/// `groups.durable` their 8 to 15 mean the twins (docs/groups.md).
+/// `groups.durable` their 8 to 15 mean the twins (docs/durable-databases.md).
 package struct DatabaseID: Hashable, Sendable {
     package static let count = 16
     /// With the durable ones.

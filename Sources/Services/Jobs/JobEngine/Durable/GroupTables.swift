@@ -1,7 +1,7 @@
 import Cluster
 import Reactor
 
-/// The logs of durable groups: the tables of version 4, which a file gets with its first claim (docs/groups.md).
+/// The logs of durable groups: the tables of version 4, which a file gets with its first claim (docs/durable-databases.md).
 final class GroupTables {
     private let database: Database
     private let selectGroup: Statement
