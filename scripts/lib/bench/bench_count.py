@@ -4,29 +4,35 @@ Instructions in the kernel are not counted, and the nodes' clocks all but stop, 
 profiles stay, for callgrind_annotate or KCachegrind; `swift demangle` makes their names readable.
 """
 import argparse
+import contextlib
 import os
 import re
 import shutil
 import subprocess
 import tempfile
+from collections.abc import Callable, Iterator
 from pathlib import Path
 
 import report
-from counted_cluster import WORKLOADS, CountedCluster
+from counted_cluster import DURABLE, WORKLOADS, CountedCluster
 from report import Target
-from servers import TRIBE
+from servers import REPOSITORY, TRIBE
 
 CLIENTS = 150
-# Thousands of instructions on three nodes with one loop each, by `replicas`. Other figures are only reported.
+BULLMQ = "BullMQ job"
+LONE = ", one client"
+ROWS = [*WORKLOADS, f"durable GET{LONE}", f"durable SET{LONE}", BULLMQ]
+# Thousands of instructions with one loop on each node, by nodes and `replicas`. Other figures are only reported.
 GOALS = {
-    2: {"GET": 11, "SET": 44, "enqueue": 310},
-    3: {"GET": 7, "HTTP GET": 16, "refresh hit": 19, "enqueue": 310},
+    (1, 3): {f"durable GET{LONE}": 65, BULLMQ: 950},
+    (3, 2): {"GET": 11, "SET": 44, "enqueue": 290},
+    (3, 3): {"GET": 7, "HTTP GET": 16, "refresh hit": 19, "enqueue": 290, f"durable GET{LONE}": 200},
 }
 PATIENCE_SECONDS = 400
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument("--only", choices=WORKLOADS, action="append", help="a kind of request (all)")
+    parser.add_argument("--only", choices=ROWS, action="append", help="a kind of request (all)")
     parser.add_argument("--nodes", type=int, default=3, help="their figures are added up (3)")
     parser.add_argument("--replicas", type=int, default=3, help="copies of each key, the first included (3)")
     parser.add_argument("--loops", type=int, default=1, help="of each node (1)")
@@ -37,7 +43,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 def measure(arguments: argparse.Namespace) -> tuple[str, list[Target]]:
     rows: list[list[str]] = []
     targets: list[Target] = []
-    goals = GOALS.get(arguments.replicas, {}) if (arguments.nodes, arguments.loops) == (3, 1) else {}
+    goals = GOALS.get((arguments.nodes, arguments.replicas), {}) if arguments.loops == 1 else {}
     with tempfile.TemporaryDirectory(prefix="tribe-count-") as folder:
         # Debian 12's valgrind cannot read Swift's debug information.
         program = Path(folder) / "tribe"
@@ -50,7 +56,7 @@ def measure(arguments: argparse.Namespace) -> tuple[str, list[Target]]:
             node.program = program
         with nodes:
             tell(nodes, "--instr=on")
-            for name in arguments.only or WORKLOADS:
+            for name in arguments.only or ROWS:
                 instructions, allocations, system_calls = count(nodes, name, arguments)
                 rows.append([name, f"{instructions:,.0f}", f"{allocations:.1f}", f"{system_calls:.1f}"])
                 if name in goals:
@@ -68,8 +74,24 @@ def tell(nodes: CountedCluster, option: str) -> None:
         told.wait(PATIENCE_SECONDS)
 
 
+@contextlib.contextmanager
+def load(nodes: CountedCluster, name: str) -> Iterator[Callable[[int], int]]:
+    """Yields a function that runs so many rounds, and counts the requests."""
+    def bullmq(rounds: int) -> int:
+        program = [str(REPOSITORY / ".build-python/bin/python"), str(Path(__file__).with_name("bullmq_load.py"))]
+        url = f"redis://127.0.0.1:{nodes.durable_primary.resp_port}/{DURABLE}"
+        subprocess.run([*program, url, str(rounds * 25)], check=True, capture_output=True, timeout=PATIENCE_SECONDS)
+        return rounds * 25
+
+    if name == BULLMQ:
+        yield bullmq
+        return
+    with nodes.load(name.removesuffix(LONE), 1 if name.endswith(LONE) else CLIENTS) as run:
+        yield (lambda rounds: run(rounds * 20)) if name.endswith(LONE) else run
+
+
 def count(nodes: CountedCluster, name: str, arguments: argparse.Namespace) -> tuple[float, float, float]:
-    with nodes.load(name, CLIENTS) as run:
+    with load(nodes, name) as run:
         run(arguments.rounds // 2)
         # A dump resets all counters. `--zero` would keep the system calls of the warm-up.
         tell(nodes, "--dump")
@@ -86,7 +108,7 @@ def count(nodes: CountedCluster, name: str, arguments: argparse.Namespace) -> tu
         system_calls += int(totals[1]) - clock_readings(text)
         if arguments.keep:
             arguments.keep.mkdir(parents=True, exist_ok=True)
-            shutil.copy(profile, arguments.keep / f"{name.replace(' ', '-')}.{node.id}")
+            shutil.copy(profile, arguments.keep / f"{name.replace(',', '').replace(' ', '-')}.{node.id}")
     return instructions / requests, allocations / requests, system_calls / requests
 
 

@@ -6,9 +6,11 @@ import argparse
 import select
 import socket
 import subprocess
+import threading
 import time
-from collections.abc import Iterator
-from contextlib import ExitStack, contextmanager
+from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack, contextmanager, suppress
 
 import report
 from bench_memory import settled_memory
@@ -24,7 +26,9 @@ from waiting import wait_until
 
 SYNCING = {"appendonly": "yes", "appendfsync": "always", "repl-diskless-sync-delay": "0"}
 # Keys, and the seconds that their failover aims at.
-PAUSES = {100_000: 1, 1_000_000: 4}
+PAUSES = {100_000: 0.5, 1_000_000: 0.5}
+# Of SET on three nodes, by connections. Other writes aim at half of Redis.
+WRITE_GOALS = {1: 0.85, 50: 1.0}
 MIB = 1 << 20
 
 
@@ -40,7 +44,7 @@ def measure(arguments: argparse.Namespace) -> Part:
 
 @contextmanager
 def durable(count: int) -> Iterator[Cluster]:
-    cluster = Cluster(count, {"cache": {"memory": "1GiB"}, "groups": {"durable": True}})
+    cluster = Cluster(count, {"replicas": 3, "cache": {"memory": "1GiB"}, "groups": {"durable": True}})
     try:
         settle(cluster.start())
         yield cluster
@@ -51,7 +55,7 @@ def durable(count: int) -> Iterator[Cluster]:
 def settle(cluster: Cluster) -> None:
     cluster.wait_until_well()
     if len(cluster.nodes) > 1:
-        cluster.wait_until_copied()
+        cluster.wait_until_copied(copies=3)
     wait_until_settled(cluster.nodes)
     call(cluster.nodes[0], "DBSIZE", database=GROUP)
 
@@ -107,7 +111,8 @@ def writes(arguments: argparse.Namespace) -> Part:
                 ours, theirs = (median(side) for side in zip(*runs, strict=True))
                 case = f"{name}, {'one node' if count == 1 else 'three nodes'}, {connections} at a time"
                 rows.append([case, f"{ours:,.0f}", f"{theirs:,.0f}"])
-                targets.append(Target(f"{case} vs redis", ours / theirs, 0.5))
+                goal = WRITE_GOALS[connections] if (name, count) == ("SET", 3) else 0.5
+                targets.append(Target(f"{case} vs redis", ours / theirs, goal))
     return report.table(["writes/s", "tribe", "redis"], rows), targets
 
 
@@ -118,26 +123,51 @@ def failover(arguments: argparse.Namespace) -> Part:
             for start in range(0, keys, 1_000):
                 pairs = [word for number in range(start, start + 1_000) for word in (f"key:{number}", VALUE)]
                 call(cluster.nodes[0], "MSET", *pairs, database=GROUP)
-            pause = median(kill_primary(cluster, keys) for _ in range(arguments.runs))
-        targets.append(Target(f"pause with {keys:,} keys", pause, aim, True, " s"))
+            settle(cluster)
+            runs = [(pause_during(cluster, keys, kill), pause_during(cluster, keys, restart))
+                    for _ in range(arguments.runs)]
+        for what, pauses in zip(("`kill -9`", "restart"), zip(*runs, strict=True), strict=True):
+            targets.append(Target(f"{what} of the primary, {keys:,} keys", median(pauses), aim, True, " s"))
     rows = [[target.what, f"{target.value:.2f}"] for target in targets]
-    return report.table(["from `kill -9` of the primary to the next write", "seconds"], rows), targets
+    return report.table(["longest pause between two writes", "seconds"], rows), targets
 
 
-def kill_primary(cluster: Cluster, keys: int) -> float:
-    victim = primary(cluster)
-    with RESPConnection(cluster.others(victim)[0].resp_port) as redis:
-        redis.call("SELECT", GROUP)
-        began = time.monotonic()
-        victim.kill()
-        wait_until(lambda: not isinstance(redis.call("SET", "key:0", VALUE), Error), "a write is answered", 60)
-        pause = time.monotonic() - began
-        if (found := redis.call("DBSIZE")) != keys:
-            raise BenchmarkError(f"{found} keys of {keys} after the failover")
-    victim.start()
-    wait_until(lambda: primary(cluster) is victim, "the group is back home", 60, 0.3)
-    settle(cluster)
-    return pause
+def kill(node: ClusterMember) -> None:
+    node.kill()
+    node.start()
+
+
+def restart(node: ClusterMember) -> None:
+    node.stop()
+    node.start()
+
+
+def pause_during(cluster: Cluster, keys: int, outage: Callable[[ClusterMember], None]) -> float:
+    """A client writes at another node until the database is back at its first primary."""
+    victim, is_over = primary(cluster), threading.Event()
+    port = cluster.others(victim)[0].resp_port
+
+    def write() -> float:
+        longest, last = 0.0, time.monotonic()
+        while not is_over.is_set():
+            with suppress(ConnectionError), RESPConnection(port, timeout=60) as redis:
+                redis.call("SELECT", GROUP)
+                while not is_over.wait(0.005):
+                    if not isinstance(redis.call("SET", "key:0", VALUE), Error):
+                        longest, last = max(longest, time.monotonic() - last), time.monotonic()
+        return longest
+
+    with ThreadPoolExecutor() as pool:
+        pause = pool.submit(write)
+        try:
+            outage(victim)
+            wait_until(lambda: primary(cluster) is victim, "the group is back home", 90, 0.3)
+            settle(cluster)
+        finally:
+            is_over.set()
+    if (found := call(victim, "DBSIZE", database=GROUP)) != keys:
+        raise BenchmarkError(f"{found} keys of {keys} after the failover")
+    return pause.result()
 
 
 def space(_: argparse.Namespace) -> Part:

@@ -2,15 +2,17 @@
 import contextlib
 import itertools
 import mmap
+import random
 import struct
 import subprocess
 import time
+import uuid
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Self
 
-from cluster import Cluster
+from cluster import Cluster, ClusterMember
 from deployed import FETCH_HEADERS
 from http_client import Connection, render_request
 from resp_client import OK, RESPConnection, encode
@@ -20,6 +22,7 @@ PROBE = Path(__file__).parent / "counting/probe.c"
 # `Shared` in probe.c.
 SHARED = struct.Struct("qq")
 KEYS_COUNT = 2_000
+DURABLE = 8
 VALUE = b"x" * 100
 JOB = b'{"type":"work","payload":"%b"}' % (b"x" * 1_022)
 
@@ -33,14 +36,17 @@ class Workload:
     render: Callable[[str], bytes]
     # An HTTP status, or a reply of the Redis protocol.
     expected: object
+    database: int = 0
 
     @property
     def is_http(self) -> bool:
-        return isinstance(self.expected, int)
+        return isinstance(self.expected, int) and self.expected >= 200
 
 
 def http(method: str, path: str, body: bytes | None = None) -> bytes:
     content = {"content-type": "application/json"} if body else {}
+    if method == "POST":
+        content["idempotency-key"] = str(uuid.uuid4())
     return render_request(method, path, "localhost", FETCH_HEADERS | content, body)
 
 
@@ -52,6 +58,12 @@ WORKLOADS = {
     "refresh hit": Workload(lambda key: http("GET", f"/v1/cache/{key}?refresh=20s"), 200),
     "HTTP PUT": Workload(lambda key: http("PUT", f"/v1/cache/{key}", VALUE), 204),
     "enqueue": Workload(lambda _: http("POST", "/v1/jobs", JOB), 202),
+    # In one structure that has all the keys as members.
+    "HSET": Workload(lambda key: encode("HSET", "hash", key, VALUE[:20]), 0),
+    "HGET": Workload(lambda key: encode("HGET", "hash", key), VALUE[:20]),
+    "ZADD": Workload(lambda key: encode("ZADD", "ranking", random.randrange(10**6), key), 0),
+    "durable GET": Workload(lambda key: encode("GET", key), VALUE, DURABLE),
+    "durable SET": Workload(lambda key: encode("SET", key, VALUE), OK, DURABLE),
 }
 
 
@@ -60,7 +72,8 @@ class CountedCluster:
 
     def __init__(self, count: int, loops: int = 1, prefix: tuple[str, ...] = (), patience: float = 120,
                  replicas: int = 2) -> None:
-        self.cluster = Cluster(count, {"loops": loops, "replicas": replicas, "cache": {"memory": "64MiB"}})
+        self.cluster = Cluster(count, {"loops": loops, "replicas": replicas, "cache": {"memory": "64MiB"},
+                                       "groups": {"durable": True}})
         self.replicas = replicas
         self.prefix = prefix
         self.patience = patience
@@ -81,6 +94,7 @@ class CountedCluster:
                 node.start_seconds = int(self.patience)
                 node.start()
             wait_until(self._is_settled, "all partitions have their copies", self.patience, interval=0.5)
+            wait_until(self._serves_durable_keys, "the durable database is served", self.patience, interval=0.5)
             self._fill()
             # The first job creates its partition's file, which takes an election.
             self.run("enqueue", clients=1, rounds=1)
@@ -99,10 +113,23 @@ class CountedCluster:
             and seen["jobs"] and all(each["state"] == "ok" and not each["moving"] for each in seen["jobs"])
             for seen in (node.get("/v1/cluster/partitions") for node in self.cluster.nodes))
 
+    def _serves_durable_keys(self) -> bool:
+        with RESPConnection(self.cluster.nodes[0].resp_port, timeout=self.patience) as connection:
+            replies = connection.pipeline([["SELECT", DURABLE], ["INFO", "persistence"], ["SET", "first", 1]])
+        return "aof_enabled:1" in str(replies[1]) and replies[2] == OK
+
+    @property
+    def durable_primary(self) -> ClusterMember:
+        return self.cluster[self.cluster.nodes[0].get("/v1/cluster/partitions")["partitions"][DURABLE]["primary"]]
+
     def _fill(self) -> None:
-        with RESPConnection(self.cluster.nodes[0].resp_port) as connection:
+        with RESPConnection(self.cluster.nodes[0].resp_port, timeout=self.patience) as connection:
             for _ in range(KEYS_COUNT // 100):
-                connection.pipeline(["SET", key, VALUE] for key in itertools.islice(self.keys, 100))
+                keys = list(itertools.islice(self.keys, 100))
+                strings = [["SET", key, VALUE] for key in keys]
+                members = [["HSET", "hash", *(word for key in keys for word in (key, VALUE[:20]))],
+                           ["ZADD", "ranking", *(word for key in keys for word in (0, key))]]
+                connection.pipeline([*strings, *members, ["SELECT", DURABLE], *strings, ["SELECT", 0]])
 
     @property
     def allocations(self) -> int:
@@ -113,15 +140,20 @@ class CountedCluster:
     def load(self, name: str, clients: int, depth: int = 1) -> Iterator[Callable[[int], int]]:
         """Connects clients to all nodes in turn. Yields a function that runs so many rounds, and counts the requests.
 
-        In a round each client sends `depth` requests, and then all read their answers.
+        In a round each client sends `depth` requests, and then all read their answers. Clients of the durable
+        database all go to its primary.
         """
         workload = WORKLOADS[name]
+        nodes = [self.durable_primary] if workload.database else self.cluster.nodes
         with contextlib.ExitStack() as stack:
             connections: list[Connection | RESPConnection] = [
                 stack.enter_context(
                     Connection(node.port, timeout=self.patience) if workload.is_http
                     else RESPConnection(node.resp_port, timeout=self.patience))
-                for node in itertools.islice(itertools.cycle(self.cluster.nodes), clients)]
+                for node in itertools.islice(itertools.cycle(nodes), clients)]
+            for connection in connections:
+                if workload.database and isinstance(connection, RESPConnection):
+                    connection.call("SELECT", workload.database)
 
             def run(rounds: int) -> int:
                 for _ in range(rounds):

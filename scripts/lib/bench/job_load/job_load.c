@@ -75,12 +75,17 @@ static int connect_to(int port) {
 // ---- Requests ----
 
 static void post(Client *c, const char *path, const char *body, int length) {
+    // Tribe's client gives each enqueue a random key of this length.
+    char key[64] = "";
+    if (c->step == PUT) {
+        sprintf(key, "idempotency-key: %08lx-0000-4000-8000-%04x%08lx\r\n", random(), getpid() & 0xFFFF, random());
+    }
     // The fields that Node.js' `fetch` sends.
     int head = sprintf(c->request,
                        "POST %s HTTP/1.1\r\nhost: localhost\r\nconnection: keep-alive\r\n"
                        "content-type: application/json\r\naccept: */*\r\naccept-language: *\r\nsec-fetch-mode: cors\r\n"
-                       "user-agent: node\r\naccept-encoding: gzip, deflate\r\ncontent-length: %d\r\n\r\n",
-                       path, length);
+                       "user-agent: node\r\naccept-encoding: gzip, deflate\r\n%scontent-length: %d\r\n\r\n",
+                       path, key, length);
     memcpy(c->request + head, body, (size_t)length);
     c->request_length = head + length;
 }
