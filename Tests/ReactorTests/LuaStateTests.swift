@@ -10,9 +10,23 @@ struct LuaStateTests {
         /// After so many looks the script has to end.
         var looksLeft = Int.max
 
-        func call(_ words: Arguments) -> LuaValue {
+        func call(_ words: Arguments, answer writer: inout LuaAnswer) {
             calls.append((0..<words.count).map { String(decoding: [UInt8](span: words[$0]), as: UTF8.self) })
-            return answer
+            write(answer, to: &writer)
+        }
+
+        private func write(_ value: LuaValue, to writer: inout LuaAnswer) {
+            switch value {
+            case .null: writer.null()
+            case .integer(let number): writer.integer(number)
+            case .string(let text): writer.string(text.span)
+            case .status(let text): writer.status(text.span)
+            case .error(let text): writer.error(text.span)
+            case .array(let items):
+                writer.array(items.count)
+                for item in items { write(item, to: &writer) }
+            case .double, .map, .set: Issue.record("scripts get replies in the shapes of RESP2")
+            }
         }
 
         var mustEnd: Bool {
@@ -32,7 +46,7 @@ struct LuaStateTests {
         var list = ArgumentList()
         for word in words { list.append(word.utf8.span) }
         let name = SHA1Digest(of: text.utf8.span).hex
-        return state.run(text.utf8.span, name: name.span, list.arguments, from: 0, keyCount: keys)
+        return state.run(text.utf8.span, name: name.span, list.arguments, at: ScriptWords(keys: 0..<keys, of: list.arguments))
     }
 
     private func error(_ text: String) -> String {

@@ -1,6 +1,7 @@
 // The table `redis` that scripts see.
 #include "internal.h"
 
+#include <math.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -27,8 +28,19 @@ static int raise_error(lua_State *lua, const char *text) {
 static int make_word(lua_State *lua, int index) {
     if (lua_type(lua, index) == LUA_TNUMBER) {
         char digits[40];
-        int count = snprintf(digits, sizeof digits, "%.17g", lua_tonumber(lua, index));
-        lua_pushlstring(lua, digits, (size_t)count);
+        lua_Number number = lua_tonumber(lua, index);
+        // Most are whole, and snprintf takes ten times as long. It has the sign of -0.
+        int is_whole = number > -0x1p53 && number < 0x1p53 && number == (lua_Number)(int64_t)number;
+        if (is_whole && (number != 0 || !signbit(number))) {
+            char *start = digits + sizeof digits;
+            uint64_t rest = (uint64_t)(number < 0 ? -number : number);
+            do *--start = (char)('0' + rest % 10);
+            while ((rest /= 10) > 0);
+            if (number < 0) *--start = '-';
+            lua_pushlstring(lua, start, (size_t)(digits + sizeof digits - start));
+        } else {
+            lua_pushlstring(lua, digits, (size_t)snprintf(digits, sizeof digits, "%.17g", number));
+        }
         lua_replace(lua, index);
     }
     return lua_type(lua, index) == LUA_TSTRING;

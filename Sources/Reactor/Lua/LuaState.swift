@@ -2,12 +2,29 @@ import CLua
 
 /// What scripts ask of the program. Called while one runs, on the thread that runs it.
 package protocol LuaHost: AnyObject {
-    /// Runs a command of a script.
-    func call(_ words: Arguments) -> LuaValue
+    /// Runs a command of a script, and writes one value.
+    func call(_ words: Arguments, answer: inout LuaAnswer)
     /// Asked again and again while a script runs. True: it has to end.
     var mustEnd: Bool { get }
     /// `level`: 0 (debug) to 3 (warning).
     func log(level: Int, _ text: String)
+}
+
+/// Where a script's KEYS and ARGV are among the words of its call.
+package struct ScriptWords {
+    package let keys: Range<Int>
+    let values: Range<Int>
+    /// Bytes at the start of each key that the script does not see.
+    let prefixBytes: Int
+
+    package init(keys: Range<Int>, values: Range<Int>, prefixBytes: Int) {
+        (self.keys, self.values, self.prefixBytes) = (keys, values, prefixBytes)
+    }
+
+    /// All words behind the keys are values.
+    package init(keys: Range<Int>, of words: Arguments) {
+        self.init(keys: keys, values: keys.upperBound..<words.count, prefixBytes: 0)
+    }
 }
 
 /// Lua 5.1 for scripts of the Redis protocol: a sandbox with Redis' libraries, in which one script runs at a time.
@@ -41,17 +58,15 @@ package final class LuaState {
 
     /// Runs a script.
     ///
-    /// - Parameters:
-    ///   - name: 40 digits, by which the state remembers what it has made of the text.
-    ///   - words: the keys, then the arguments, from `first` on.
-    package func run(
-        _ text: Span<UInt8>, name: Span<UInt8>, _ words: Arguments, from first: Int, keyCount: Int
-    ) -> Ending {
-        for index in first..<words.count {
-            unsafe words[index].withWord { unsafe tribe_lua_append(state, $0) }
+    /// - Parameter name: 40 digits, by which the state remembers what it has made of the text.
+    package func run(_ text: Span<UInt8>, name: Span<UInt8>, _ words: Arguments, at places: ScriptWords) -> Ending {
+        for index in places.keys {
+            let key = words[index].extracting(droppingFirst: places.prefixBytes)
+            unsafe key.withWord { unsafe tribe_lua_append(state, $0) }
         }
+        for index in places.values { unsafe words[index].withWord { unsafe tribe_lua_append(state, $0) } }
         return unsafe name.withWord { name in
-            unsafe text.withWord { text in ending(unsafe tribe_lua_run(state, name, text, keyCount)) }
+            unsafe text.withWord { text in ending(unsafe tribe_lua_run(state, name, text, places.keys.count)) }
         }
     }
 
@@ -85,7 +100,7 @@ private final class LuaCallbacks {
     var state: OpaquePointer?
     /// Reused from call to call, unless they have grown beyond `bufferKeptMax`.
     private var words = ArgumentList()
-    private var answer: [UInt8] = []
+    private var answer = LuaAnswer()
     private static let bufferKeptMax = 64 << 10
 
     init(_ host: any LuaHost) { self.host = host }
@@ -114,19 +129,19 @@ private final class LuaCallbacks {
     }
 
     private func call(_ found: UnsafeBufferPointer<tribe_lua_word>) {
-        var (words, answer) = (ArgumentList(), [UInt8]())
+        var (words, answer) = (ArgumentList(), LuaAnswer())
         swap(&words, &self.words)
         swap(&answer, &self.answer)
         words.removeAll()
-        answer.removeAll(keepingCapacity: true)
+        answer.bytes.removeAll(keepingCapacity: true)
         for index in 0..<found.count {
             let (start, count) = unsafe (found[index].start!, found[index].count)
             let bytes = unsafe Span(_unsafeStart: start, count: count)
             words.append(bytes)
         }
-        LuaValueCodec.append(host.call(words.arguments), to: &answer)
-        unsafe answer.span.withWord { unsafe tribe_lua_answer(state, $0) }
-        if words.footprint + answer.capacity <= Self.bufferKeptMax { (self.words, self.answer) = (words, answer) }
+        host.call(words.arguments, answer: &answer)
+        unsafe answer.bytes.span.withWord { unsafe tribe_lua_answer(state, $0) }
+        if words.footprint + answer.bytes.capacity <= Self.bufferKeptMax { (self.words, self.answer) = (words, answer) }
     }
 }
 

@@ -1,6 +1,6 @@
 import CLua
 
-/// What a command answers to a script, and a script to its caller.
+/// What a script answers to its caller.
 package enum LuaValue: Equatable, Sendable {
     case null
     case integer(Int64)
@@ -15,42 +15,35 @@ package enum LuaValue: Equatable, Sendable {
     case set([LuaValue])
 }
 
-/// The form in which values pass between Swift and C: see `CLua.h`.
+/// What a command answers to a script, written in the form that C reads: see `CLua.h`.
+package struct LuaAnswer {
+    var bytes: [UInt8] = []
+
+    package init() {}
+
+    package mutating func null() { bytes.append(UInt8(TRIBE_LUA_NULL)) }
+    package mutating func integer(_ number: Int64) { append(TRIBE_LUA_INTEGER, number) }
+    package mutating func string(_ text: Span<UInt8>) { append(TRIBE_LUA_STRING, text) }
+    package mutating func status(_ text: Span<UInt8>) { append(TRIBE_LUA_STATUS, text) }
+    /// With its code, `ERR` or another.
+    package mutating func error(_ text: Span<UInt8>) { append(TRIBE_LUA_ERROR, text) }
+    /// So many values follow.
+    package mutating func array(_ count: Int) { append(TRIBE_LUA_ARRAY, UInt32(truncatingIfNeeded: count)) }
+
+    @inline(__always)
+    private mutating func append(_ tag: Int, _ number: some FixedWidthInteger) {
+        bytes.append(UInt8(tag))
+        unsafe withUnsafeBytes(of: number.littleEndian) { unsafe bytes.append(contentsOf: $0) }
+    }
+
+    private mutating func append(_ tag: Int, _ text: Span<UInt8>) {
+        append(tag, UInt32(truncatingIfNeeded: text.count))
+        bytes.append(span: text)
+    }
+}
+
+/// The form in which a script's result comes from C: see `CLua.h`.
 enum LuaValueCodec {
-    static func append(_ value: LuaValue, to bytes: inout [UInt8]) {
-        switch value {
-        case .null: bytes.append(UInt8(TRIBE_LUA_NULL))
-        case .integer(let number): append(TRIBE_LUA_INTEGER, UInt64(bitPattern: number), to: &bytes)
-        case .double(let number): append(TRIBE_LUA_DOUBLE, number.bitPattern, to: &bytes)
-        case .string(let text): append(TRIBE_LUA_STRING, text, to: &bytes)
-        case .status(let text): append(TRIBE_LUA_STATUS, text, to: &bytes)
-        case .error(let text): append(TRIBE_LUA_ERROR, text, to: &bytes)
-        case .array(let items): append(TRIBE_LUA_ARRAY, items, count: items.count, to: &bytes)
-        case .map(let items): append(TRIBE_LUA_MAP, items, count: items.count / 2, to: &bytes)
-        case .set(let items): append(TRIBE_LUA_SET, items, count: items.count, to: &bytes)
-        }
-    }
-
-    private static func append(_ tag: Int, _ number: UInt64, to bytes: inout [UInt8]) {
-        bytes.append(UInt8(tag))
-        for shift in stride(from: 0, to: 64, by: 8) { bytes.append(UInt8(truncatingIfNeeded: number >> shift)) }
-    }
-
-    private static func append(_ tag: Int, count: Int, to bytes: inout [UInt8]) {
-        bytes.append(UInt8(tag))
-        for shift in stride(from: 0, to: 32, by: 8) { bytes.append(UInt8(truncatingIfNeeded: count >> shift)) }
-    }
-
-    private static func append(_ tag: Int, _ text: [UInt8], to bytes: inout [UInt8]) {
-        append(tag, count: text.count, to: &bytes)
-        bytes += text
-    }
-
-    private static func append(_ tag: Int, _ items: [LuaValue], count: Int, to bytes: inout [UInt8]) {
-        append(tag, count: count, to: &bytes)
-        for item in items { append(item, to: &bytes) }
-    }
-
     /// Reads what C has written.
     static func decode(_ bytes: Span<UInt8>) -> LuaValue {
         var place = 0

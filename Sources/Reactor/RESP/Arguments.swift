@@ -66,6 +66,14 @@ package struct ArgumentList: Sendable {
         append(contentsOf: arguments)
     }
 
+    /// An empty list with room for `arguments` and so many more bytes and words.
+    package init(roomFor arguments: Arguments, bytes moreBytes: Int, words moreWords: Int = 0) {
+        var count = moreBytes
+        for index in 0..<arguments.count where arguments.blob(index) == nil { count += arguments[index].count }
+        bytes.reserveCapacity(count)
+        slots.reserveCapacity(arguments.count + moreWords)
+    }
+
     package mutating func append(contentsOf arguments: Arguments) {
         for index in 0..<arguments.count { append(word: index, of: arguments) }
     }
@@ -77,6 +85,13 @@ package struct ArgumentList: Sendable {
     package mutating func append(_ word: Span<UInt8>) {
         slots.append(ArgumentSlot(start: bytes.count, count: word.count))
         bytes.append(span: word)
+    }
+
+    /// Appends one word: the eight bytes of `prefix`, the highest first, and then `rest`.
+    package mutating func append(prefix: UInt64, _ rest: Span<UInt8>) {
+        slots.append(ArgumentSlot(start: bytes.count, count: prefix.bitWidth / 8 + rest.count))
+        unsafe withUnsafeBytes(of: prefix.bigEndian) { unsafe bytes.append(contentsOf: $0) }
+        bytes.append(span: rest)
     }
 
     package mutating func append(_ blob: Blob) {

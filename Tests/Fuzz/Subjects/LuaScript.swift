@@ -10,7 +10,7 @@ final class LuaScript {
             return looksLeft < 0
         }
 
-        func call(_ words: Arguments) -> LuaValue { fatalError("a fuzzer's script has called a command") }
+        func call(_ words: Arguments, answer: inout LuaAnswer) { fatalError("a fuzzer's script has called a command") }
         func log(level: Int, _ text: String) { print(text) }
     }
 
@@ -35,7 +35,7 @@ final class LuaScript {
         let text = text
         let name = name
         let list = ArgumentList(words)
-        guard case .value(let value) = state.run(text.span, name: name.span, list.arguments, from: 0, keyCount: 0)
+        guard case .value(let value) = state.run(text.span, name: name.span, list.arguments, at: ScriptWords(keys: 0..<0, of: list.arguments))
         else { return nil }
         if case .error(let message) = value { fatalError(String(decoding: message, as: UTF8.self)) }
         return value

@@ -1,4 +1,4 @@
-import Reactor
+package import Reactor
 
 /// One of the 16 databases of the Redis protocol.
 ///
@@ -85,6 +85,12 @@ package struct DatabaseID: Hashable, Sendable {
         }
         key.append(span: Self.name(of: name))
         return key
+    }
+
+    /// Appends `key(for: name)` as a word.
+    package func appendKey(for name: Span<UInt8>, to words: inout ArgumentList) {
+        guard number != 0 else { return words.append(Self.name(of: name)) }
+        words.append(prefix: Self.marker | UInt64(number), Self.name(of: name))
     }
 
     @_lifetime(copy key)

@@ -44,13 +44,18 @@ extension Command {
 
     /// The words with keys of `database` in place of names.
     func words(_ arguments: Arguments, in database: DatabaseID) -> ArgumentList {
-        var words = ArgumentList()
+        var words = ArgumentList(roomFor: arguments, bytes: 2 * DatabaseID.prefixBytes)
+        append(arguments, in: database, to: &words)
+        return words
+    }
+
+    /// The same into an empty list, whose memory can be reused.
+    func append(_ arguments: Arguments, in database: DatabaseID, to words: inout ArgumentList) {
         for place in keys.places(in: arguments) {
             while words.count < place { words.append(word: words.count, of: arguments) }
-            words.append(bytes: database.key(for: arguments[place]))
+            database.appendKey(for: arguments[place], to: &words)
         }
         while words.count < arguments.count { words.append(word: words.count, of: arguments) }
-        return words
     }
 
     /// The database that MOVE or COPY names. Nil if there is none or the call is malformed, which its handler reports.

@@ -310,12 +310,12 @@ extension RESPConnection {
 
     /// Runs the admitted command of `row`, which has one key, without waiting for the replies before it.
     func runInPipeline(_ plan: CommandPlan, _ row: Int, _ arguments: Arguments) -> Bool {
-        let list = table.rows[row].words(arguments, in: database)
-        let bound = list.arguments
-        guard database.isDurable, let partition = database.partition else {
-            return runOnKey(plan, row, bound[Int(plan.keyFirst)], bound)
+        server.binder.withWords(of: table.rows[row], arguments, in: database) { bound in
+            guard database.isDurable, let partition = database.partition else {
+                return runOnKey(plan, row, bound[Int(plan.keyFirst)], bound)
+            }
+            return scriptBatch == nil && runAtPrimary(plan, row, partition, bound)
         }
-        return scriptBatch == nil && runAtPrimary(plan, row, partition, bound)
     }
 
     /// Runs a command whose reply the client does not want (CLIENT REPLY SKIP).

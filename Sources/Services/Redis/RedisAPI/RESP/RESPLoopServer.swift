@@ -16,6 +16,7 @@ final class RESPLoopServer: @unchecked Sendable {
     /// Of the whole node.
     let connections: SharedCount
     private var listener: TCPListener?
+    let binder = KeyBinder()
     var spareBatches: [PrimaryBatch] = []
     /// Of the connections to come; nil: they are plain.
     var tls: TLSContext?

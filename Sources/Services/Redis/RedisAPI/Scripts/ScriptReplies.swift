@@ -3,26 +3,39 @@ import RedisCommands
 
 private let okText = Array("OK".utf8)
 
-extension LuaValue {
+extension LuaAnswer {
     /// As scripts get replies: in the shapes of RESP2.
-    init(_ reply: Reply) {
+    mutating func write(_ reply: Reply) {
         switch reply {
-        case .ok: self = .status(okText)
-        case .status(let text): self = .status(Array(text.description.utf8))
-        case .line(let text): self = .status(Array(text.utf8))
-        case .integer(let number): self = .integer(number)
-        case .bytes(let bytes): self = .string(bytes)
-        case .text(let text), .verbatim(let text): self = .string(Array(text.utf8))
-        case .blob(let blob): self = .string([UInt8](span: blob.span))
-        case .slice(let blob, let range): self = .string([UInt8](span: blob.span.extracting(range)))
-        case .double(let number): self = .string(Array(RESPNumberText.text(of: number).utf8))
-        case .null, .nullArray: self = .null
+        case .ok: write(.line("OK"))
+        case .status(let text): write(.line(text.description))
+        case .line(let text): status(text.utf8.span)
+        case .integer(let number): integer(number)
+        case .bytes(let bytes): string(bytes.span)
+        case .text(let text), .verbatim(let text): string(text.utf8.span)
+        case .blob(let blob): string(blob.span)
+        case .slice(let blob, let range): string(blob.span.extracting(range))
+        case .double(let number): write(.text(RESPNumberText.text(of: number)))
+        case .null, .nullArray: null()
         case .array(let items), .map(let items), .set(let items), .pairs(let items):
-            self = .array(items.map { LuaValue($0) })
-        case .keyed(let items): self = LuaValue(Reply.nesting(items))
-        case .strings(let list): self = LuaValue(list.unpacked)
-        case .error(let error): self = .error(Array(error.text.utf8))
+            array(items.count)
+            for item in items { write(item) }
+        case .keyed(let items): write(Reply.nesting(items))
+        case .strings(let list): write(list)
+        case .error(let error):
+            let text = error.text
+            self.error(text.utf8.span)
         }
+    }
+
+    private mutating func write(_ list: StringList) {
+        array(list.count)
+        // Two closures of one call cannot both change `self`.
+        final class Box { var answer = LuaAnswer() }
+        let box = Box()
+        swap(&box.answer, &self)
+        list.forEach(string: { box.answer.string($0) }, score: { box.answer.write(.double($0)) })
+        swap(&box.answer, &self)
     }
 }
 

@@ -28,9 +28,12 @@ final class ScriptRun {
     /// The script has asked for keys that only a node without peers can give it.
     private(set) var hasMadeUpKeys = false
     private(set) var needsAllLoops = false
-    /// What each key held before the script first wrote to it. Most write one key, which needs no hashing.
-    private var firstReplaced: (key: [UInt8], entry: StoredEntry?)?
-    private var replaced: [[UInt8]: StoredEntry?] = [:]
+    private let binder = KeyBinder()
+    /// The keys that the script has written to, and what each held before.
+    private var written = ArgumentList()
+    private var replaced: [StoredEntry?] = []
+    /// Those of `written` behind the first `searchedMax`.
+    private var writtenLater: Set<[UInt8]> = []
     /// Calls of PUBLISH, which wait until the script is over.
     private var messages: [ArgumentList] = []
     /// Of `replaced` and `messages`.
@@ -43,7 +46,7 @@ final class ScriptRun {
     private static let heldOverhead = 160
     /// Containers with more elements than this are not reused.
     private static let reusedMax = 16
-    /// Declared keys that are searched one by one.
+    /// Declared or written keys that are searched one by one.
     private static let searchedMax = 16
 
     init(executor: CommandExecutor) { self.executor = executor }
@@ -60,8 +63,8 @@ final class ScriptRun {
         (isInPlace, hasAllLoops) = (keyspace.isInPlace, type(of: keyspace) == NodeKeyspace.self)
         mayUseUndeclared = !scope.isConfined && !flags.contains(.declaresAllKeys)
         // An empty name does not count for routing, so its partition may be on another node.
-        for place in names where !arguments[place].isEmpty {
-            declared.append(arguments[place])
+        for place in names where !DatabaseID.name(of: arguments[place]).isEmpty {
+            declared.append(DatabaseID.name(of: arguments[place]))
         }
         guard declared.count > Self.searchedMax else { return }
         let list = declared
@@ -70,8 +73,8 @@ final class ScriptRun {
     }
 
     func undo() {
-        if let (key, entry) = firstReplaced { keyspace?.restore(key.span, entry) }
-        for (key, entry) in replaced { keyspace?.restore(key.span, entry) }
+        let written = written
+        for index in replaced.indices { keyspace?.restore(written.arguments[index], replaced[index]) }
         messages = []
         events?.takeBack()
     }
@@ -89,8 +92,9 @@ final class ScriptRun {
         trace.report(to: LoopRedis.of(executor.loop), in: scope.database)
         if !messages.isEmpty { publishMessages() }
         if declared.count > Self.reusedMax { declared = ArgumentList() } else { declared.removeAll() }
-        if !replaced.isEmpty { replaced.removeAll(keepingCapacity: replaced.count <= Self.reusedMax) }
-        (keyspace, lookup, firstReplaced, heldBytes) = (nil, nil, nil, 0)
+        if written.count > Self.reusedMax { (written, writtenLater) = (ArgumentList(), []) } else { written.removeAll() }
+        replaced.removeAll(keepingCapacity: replaced.count <= Self.reusedMax)
+        (keyspace, lookup, heldBytes) = (nil, nil, 0)
     }
 
     /// Messages wait for the script's writes, so that a subscriber finds those at any node.
@@ -138,8 +142,9 @@ final class ScriptRun {
                 try reach(isOnThisLoop: scope.database.isGroup)
             }
             guard scope.database != .zero else { return try run(command, words) }
-            let bound = command.words(words, in: scope.database)
-            return try run(command, bound.arguments)
+            return try binder.withWords(of: command, words, in: scope.database) { bound throws(CommandError) in
+                try run(command, bound)
+            }
         case .local, .node, .control, .container: return try reply(toUnkeyed: command, words)
         }
     }
@@ -211,9 +216,16 @@ final class ScriptRun {
 
     private func declares(_ name: Span<UInt8>) -> Bool {
         if let lookup { return lookup.names.contains([UInt8](span: name)) }
-        let list = declared
-        let names = list.arguments
-        for index in 0..<names.count where names[index].isEqual(to: name) { return true }
+        return Self.has(declared, name)
+    }
+
+    private func hasWritten(_ key: Span<UInt8>) -> Bool {
+        Self.has(written, key) || written.count > Self.searchedMax && writtenLater.contains([UInt8](span: key))
+    }
+
+    private static func has(_ list: borrowing ArgumentList, _ word: Span<UInt8>) -> Bool {
+        let words = list.arguments
+        for index in 0..<min(words.count, searchedMax) where words[index].isEqual(to: word) { return true }
         return false
     }
 
@@ -226,7 +238,8 @@ final class ScriptRun {
     }
 
     private func check(_ name: Span<UInt8>) throws(CommandError) {
-        if declares(name) { return }
+        let reachesGroup = mayUseUndeclared && isInPlace && scope.database.isGroup
+        if !reachesGroup, declares(name) { return }
         guard name.count <= CacheKey.lengthMax else { throw .keyTooLong }
         guard !DatabaseID.isReserved(name) else { throw .reservedKey }
         guard mayUseUndeclared else { throw scope.isConfined ? CommandError.noPermissionForKey : .keyNotDeclared }
@@ -243,13 +256,15 @@ final class ScriptRun {
     private func run(_ command: Command, _ words: Arguments) throws(CommandError) -> Reply {
         guard let keyspace else { preconditionFailure("no script is running") }
         for place in command.keys.places(in: words) where command.flags.contains(.write) {
-            let key = words.bytes(place)
-            guard firstReplaced?.key != key, replaced.index(forKey: key) == nil else { continue }
-            let entry = keyspace.copy(of: words[place], isCounted: false)
+            let key = words[place]
+            guard !hasWritten(key) else { continue }
+            let entry = keyspace.copy(of: key, isCounted: false)
             // Blobs are not copied, and stay charged to the cache.
             let copied = if case .bytes(let bytes)? = entry?.value { bytes.count } else { 0 }
             try hold(key.count + copied)
-            if firstReplaced == nil { firstReplaced = (key, entry) } else { replaced.updateValue(entry, forKey: key) }
+            if written.count >= Self.searchedMax { writtenLater.insert([UInt8](span: key)) }
+            written.append(key)
+            replaced.append(entry)
         }
         let reply = try command.keyedHandler(keyspace, words)
         guard reply.weight <= ScriptRunner.bytesMax else { throw .replyTooLarge }

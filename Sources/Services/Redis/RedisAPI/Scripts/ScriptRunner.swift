@@ -55,21 +55,19 @@ final class ScriptRunner {
 extension ScriptRunner {
     /// Does what EVAL or one of its kin asks for.
     func evaluate(
-        _ arguments: Arguments, _ scope: ScriptScope, on keyspace: any Keyspace
+        _ arguments: Arguments, at bound: ScriptWords? = nil, _ scope: ScriptScope, on keyspace: any Keyspace
     ) throws(CommandError) -> Reply {
         guard !scope.isByName || arguments[1].count == 2 * SHA1Digest.count else { throw .noScript }
-        let places = try Self.keyPlaces(arguments)
+        let places = if let bound { bound } else { ScriptWords(keys: try Self.keyPlaces(arguments), of: arguments) }
         let script = try scope.isByName ? known(arguments[1]) : see(arguments[1])
         let declaresWrites = script.flags.contains(.hasHeader) && !script.flags.contains(.noWrites)
         guard !scope.isReadOnly || !declaresWrites else { throw .scriptMayWrite }
         let isSpread = !executor.hasOneLoop && executor.coordinator.reachesByBeingAlone(scope.database)
         if isSpread, script.startsOnAllLoops, type(of: keyspace) != NodeKeyspace.self { throw .needsAllLoops }
         let lua = try state()
-        run.begin(script.flags, scope, names: places, of: arguments, on: keyspace)
+        run.begin(script.flags, scope, names: places.keys, of: arguments, on: keyspace)
         let (text, digits) = (script.text, script.digits)
-        let ending = lua.run(
-            text.span.extracting(script.headerCount...), name: digits.span, arguments, from: places.lowerBound,
-            keyCount: places.count)
+        let ending = lua.run(text.span.extracting(script.headerCount...), name: digits.span, arguments, at: places)
         if isSpread { script.noteRun(madeUpKeys: run.hasMadeUpKeys) }
         defer { run.end() }
         do throws(CommandError) {
@@ -157,12 +155,8 @@ extension ScriptRunner: LuaHost {
         logger.log(level: levels[level], "a script says: \(text)")
     }
 
-    func call(_ words: Arguments) -> LuaValue {
-        do throws(CommandError) {
-            return LuaValue(try run.reply(to: words))
-        } catch {
-            return .error(Array(error.text.utf8))
-        }
+    func call(_ words: Arguments, answer: inout LuaAnswer) {
+        answer.write(CommandExecutor.reply { () throws(CommandError) in try run.reply(to: words) })
     }
 }
 

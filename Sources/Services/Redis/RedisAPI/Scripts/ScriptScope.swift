@@ -1,3 +1,4 @@
+import CacheEngine
 import Cluster
 import Reactor
 import RedisCommands
@@ -22,6 +23,9 @@ struct ScriptScope {
         command("evalsha_ro", ScriptScope(isByName: true, isReadOnly: true)),
     ]
 
+    private static let commandsByPlainName = Dictionary(
+        uniqueKeysWithValues: commands.map { (String($0.name.trimmingPrefix("scoped-")), $0) })
+
     /// Whether the default scope would allow more than `caller` may do.
     static func restricts(_ caller: Caller) -> Bool {
         caller.patterns != nil || !caller.roles.satisfy(.read) || !caller.roles.satisfy(.write)
@@ -32,15 +36,17 @@ struct ScriptScope {
         let arguments = list.arguments
         // With a wrong number of keys the handler fails before it runs anything.
         guard let places = try? ScriptRunner.keyPlaces(arguments) else { return queued }
-        let name = Array("scoped-\(queued.command.name)".utf8)
-        guard let command = CommandTable.hidden.command(named: name.span) else {
+        guard let command = commandsByPlainName[queued.command.name] else {
             preconditionFailure("'\(queued.command.name)' is not a script")
         }
-        var words = ArgumentList([name])
+        let count = DecimalText(Int64(places.count + (database.isGroup ? 1 : 0)))
+        var words = ArgumentList(roomFor: arguments, bytes: DatabaseID.prefixBytes * (places.count + 4), words: 2)
+        let name = command.name
+        words.append(name.utf8.span)
         words.append(word: 1, of: arguments)
-        words.append(bytes: Array("\(places.count + (database.isGroup ? 1 : 0))".utf8))
-        for place in places { words.append(bytes: database.key(for: arguments[place])) }
-        if database.isGroup { words.append(bytes: database.key(for: Span())) }
+        words.append(count.span)
+        for place in places { database.appendKey(for: arguments[place], to: &words) }
+        if database.isGroup { database.appendKey(for: Span(), to: &words) }
         for index in places.upperBound..<arguments.count { words.append(word: index, of: arguments) }
         words.append(bytes: [database.number, caller.roles.rawValue, caller.patterns == nil ? 0 : 1])
         return QueuedCommand(command: command, list: words, database: database)
@@ -52,13 +58,13 @@ struct ScriptScope {
             keys: .counted(at: 2),
             .keyed { keys, arguments throws(CommandError) in
                 var scope = base
-                let words = try scope.unbind(arguments)
-                return try ScriptRunner.current.evaluate(words.arguments, scope, on: keys)
+                let places = try scope.read(from: arguments)
+                return try ScriptRunner.current.evaluate(arguments, at: places, scope, on: keys)
             })
     }
 
-    /// Reads the scope from a bound call and returns the words that the client sent.
-    private mutating func unbind(_ arguments: Arguments) throws(CommandError) -> ArgumentList {
+    /// Reads the scope from a bound call and returns the places of the words that the client sent.
+    private mutating func read(from arguments: Arguments) throws(CommandError) -> ScriptWords {
         let (places, last) = (try ScriptRunner.keyPlaces(arguments), arguments.count - 1)
         let scope = arguments.bytes(last)
         guard scope.count == 3, let database = DatabaseID(stored: scope[0]), places.upperBound <= last,
@@ -67,12 +73,8 @@ struct ScriptScope {
         self.database = database
         roles = Roles(rawValue: scope[1])
         isConfined = scope[2] != 0
-        let declared = places.dropLast(database.isGroup ? 1 : 0)
-        var words = ArgumentList()
-        for index in 0..<2 { words.append(word: index, of: arguments) }
-        words.append(bytes: Array("\(declared.count)".utf8))
-        for place in declared { words.append(DatabaseID.name(of: arguments[place])) }
-        for index in places.upperBound..<last { words.append(word: index, of: arguments) }
-        return words
+        return ScriptWords(
+            keys: places.dropLast(database.isGroup ? 1 : 0), values: places.upperBound..<last,
+            prefixBytes: database == .zero ? 0 : DatabaseID.prefixBytes)
     }
 }

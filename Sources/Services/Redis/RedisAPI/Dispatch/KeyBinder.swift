@@ -1,0 +1,23 @@
+import Cluster
+import Reactor
+
+/// Binds one command after the other to a database, in memory that it reuses. Used on one loop.
+final class KeyBinder {
+    /// Nil while it is in use.
+    @safe @exclusivity(unchecked) private var spare: ArgumentList?
+
+    private static let keptBytesMax = 16 << 10
+
+    /// Shows `Command.words(_:in:)` to `body`. Work that waits has to copy them.
+    @inline(__always)
+    func withWords<Outcome, Failure>(
+        of command: Command, _ arguments: Arguments, in database: DatabaseID,
+        _ body: (Arguments) throws(Failure) -> Outcome
+    ) throws(Failure) -> Outcome {
+        var words = spare.take() ?? ArgumentList()
+        command.append(arguments, in: database, to: &words)
+        let outcome = try body(words.arguments)
+        if words.recycle(footprintMax: Self.keptBytesMax) { spare = consume words }
+        return outcome
+    }
+}
