@@ -1,7 +1,7 @@
 package import Reactor
 
-/// Stores the changes of durable groups on a majority of disks, and shuts out earlier primaries (docs/durable-databases.md).
-/// The job plane provides it, and sees only bytes.
+/// Stores the changes of durable groups on a majority of disks, and shuts out earlier primaries. The job plane
+/// provides it, and sees only bytes.
 package protocol GroupLog: Sendable {
     /// Calls `completion` once, later, on `loop`. Nil: refused, or no answer in `GroupRequest.time`.
     func call(

@@ -1,7 +1,7 @@
 import Cluster
 import Reactor
 
-/// The logs of durable groups: the tables of version 4, which a file gets with its first claim (docs/durable-databases.md).
+/// The logs of durable groups: the tables of version 4, which a file gets with its first claim.
 final class GroupTables {
     private let database: Database
     private let selectGroup: Statement
@@ -11,7 +11,10 @@ final class GroupTables {
     private let selectLengths: Statement
     private let deleteChunks: Statement
 
-    private struct Row {
+    /// The rows that were read or written. A rollback needs new `GroupTables`.
+    private(set) var rows: [UInt8: Row] = [:]
+
+    struct Row {
         var state = GroupState()
         /// How many there are, so that a salvage can tell whether any is missing.
         var chunks = 0
@@ -107,18 +110,21 @@ final class GroupTables {
     }
 
     private func row(of group: UInt8) throws(DatabaseFault) -> Row? {
-        try selectGroup.bind(Int(group)).first {
+        if let row = rows[group] { return row }
+        rows[group] = try selectGroup.bind(Int(group)).first {
             var state = GroupState()
             (state.epoch, state.last, state.start, state.sealed) = ($0.uint(0), $0.uint(1), $0.uint(2), $0.uint(3))
             (state.size, state.hasGarbage) = (GroupSize(keys: $0.int(4), bytes: $0.int(5)), $0.int(6) != 0)
             return Row(state: state, chunks: $0.int(7))
         }
+        return rows[group]
     }
 
     private func save(_ row: Row, of group: UInt8) throws(DatabaseFault) {
         let state = row.state
         try saveGroup.bind(Int(group)).bind(state.epoch).bind(state.last).bind(state.start).bind(state.sealed)
             .bind(state.size.keys).bind(state.size.bytes).bind(state.hasGarbage ? 1 : 0).bind(row.chunks).run()
+        rows[group] = row
     }
 
     private static func id(_ group: UInt8, _ lane: GroupLane, _ number: UInt64) -> UInt64 {
@@ -136,6 +142,7 @@ extension GroupTables {
     /// Shuts out the primaries that the backup knew, and returns the number of keys.
     func restore(at time: UInt64) throws(DatabaseFault) -> Int {
         try database.prepare("UPDATE groups SET epoch = max(epoch + 1, ?)").bind(time).run()
+        rows = [:]
         return try database.prepare("SELECT total(keys) FROM groups").first { $0.int(0) } ?? 0
     }
 

@@ -143,7 +143,8 @@ extension JobCopy {
         return JobCopyStatus(
             applied: log.state.applied.index, base: log.state.base.index, time: machine.time,
             nextReady: waiting.compactMap { $0 }.min(), nextLeaseEnd: try machine.tables.nextDue(.leased),
-            isUsed: machine.last.number > 0, automation: machine.automation?.status ?? AutomationStatus())
+            isUsed: machine.last.number > 0, automation: machine.automation?.status ?? AutomationStatus(),
+            groups: machine.groups?.rows ?? [:])
     }
 
     private func keep(_ write: RaftWrite, _ admission: Admission, _ results: inout JobResults) throws(DatabaseFault) {

@@ -305,8 +305,13 @@ extension JobReplica {
             work.tasks.append(.apply(applying))
         }
         // They follow the task that applies all they have to see.
-        while let first = reads.first, first.round <= next.reads?.through ?? 0 {
-            work.tasks.append(.read(ticket: first.ticket, reads.removeFirst().read))
+        while let confirmed = next.reads, let first = reads.first, first.round <= confirmed.through {
+            reads.removeFirst()
+            if status.applied >= confirmed.index, let known = answerFromStatus(first.read) {
+                answer(first.ticket, known)
+            } else {
+                work.tasks.append(.read(ticket: first.ticket, first.read))
+            }
         }
         work.tasks += next.fetches.map { .fetch($0) }
         work.messages += next.messages.map { ($0.to, .raft($0.message)) }
@@ -315,6 +320,14 @@ extension JobReplica {
         for case .contradiction in next.faults { work.isDiverged = true }
         defer { work = Work() }
         return work
+    }
+
+    /// Every read of a durable group waits for a check, so one that passes does not go to the disk's thread.
+    private func answerFromStatus(_ read: JobRead) -> JobAnswer? {
+        guard case .query(.group(let call)) = read, let state = status.groups[call.group]?.state,
+            call.request == .check(epoch: state.epoch, last: state.last)
+        else { return nil }
+        return .group(GroupAnswer(state))
     }
 
     /// Nobody waits for a follower to apply entries, and a transaction that applies any rewrites the ends of all

@@ -56,4 +56,6 @@ package struct JobCopyStatus: Sendable {
     /// It has, or once had, a job or a queue.
     package var isUsed = false
     package var automation = AutomationStatus()
+    /// Of the durable groups that have been asked about.
+    var groups: [UInt8: GroupTables.Row] = [:]
 }
