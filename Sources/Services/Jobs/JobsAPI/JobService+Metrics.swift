@@ -216,7 +216,7 @@ extension JobService {
     private func databases(in partition: JobPartitionID) -> [UInt8] {
         guard LoopParts.of(loop).node.live.hasDurableGroups else { return [] }
         return DatabaseID.allDurable.map(\.shown.number).filter {
-            GroupCall(group: $0, .figures).partition(of: begin.settings.jobPartitions) == partition
+            JobPartitionID(logOf: $0, count: begin.settings.jobPartitions) == partition
         }
     }
 

@@ -83,7 +83,10 @@ package actor JobService: NodeService {
         updateGuard(parts.held.peers.view.snapshot.roster)
     }
 
-    package func registryChanged(_ view: RegistryView) { parts?.held.wasRestored = view.lastRestore != nil }
+    package func registryChanged(_ view: RegistryView) {
+        parts?.held.wasRestored = view.lastRestore != nil
+        parts?.held.isGateOpen = view.isGateOpen
+    }
 
     package var comparedTexts: [NodeFigures.Compared: String] { [.pushKeys: pushKeys?.texts.joined() ?? ""] }
 

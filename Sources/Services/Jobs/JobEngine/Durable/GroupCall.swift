@@ -18,8 +18,7 @@ package struct GroupCall: Hashable, Sendable {
 
     package init(group: UInt8, _ request: GroupRequest) { (self.group, self.request) = (group, request) }
 
-    /// The one of so many that has the group's log.
-    package func partition(of count: Int) -> JobPartitionID { JobPartitionID(rawValue: UInt16(Int(group) % count)) }
+    package func partition(of count: Int) -> JobPartitionID { JobPartitionID(logOf: group, count: count) }
 
     func write(to writer: inout WireWriter) {
         writer.append(group)
@@ -61,6 +60,11 @@ package struct GroupCall: Hashable, Sendable {
         }
         guard request.isChange == isChange else { throw .invalid }
     }
+}
+
+extension JobPartitionID {
+    /// The one of so many that has the log of the database with this number.
+    package init(logOf group: UInt8, count: Int) { self.init(rawValue: UInt16(Int(group) % count)) }
 }
 
 extension GroupAnswer {

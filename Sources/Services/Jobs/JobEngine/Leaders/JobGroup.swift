@@ -45,11 +45,13 @@ package struct JobGroup: Sendable {
     /// Of the highest term that has one.
     package let leader: RaftMember?
     package let members: RaftMembers
+    /// The primary of a durable database whose log this is. If it leads, its calls make one round trip less.
+    private let favourite: NodeID?
     private let revision: UInt32
     private let peers: [NodeID: JobPeer]
 
     /// - Parameter peers: nodes that aren't among them are unreachable.
-    package init(_ id: JobPartitionID, _ plane: JobPlane, homes: [NodeID], peers: [NodeID: JobPeer]) {
+    package init(_ id: JobPartitionID, _ plane: JobPlane, homes: [NodeID], favourite: NodeID? = nil, peers: [NodeID: JobPeer]) {
         let origin = plane[id]
         var copies: [RaftMember: JobReport.Copy] = [:]
         for case (let node, .linked(let uid, let report)) in peers where report.copies[id]?.log == origin.log {
@@ -60,7 +62,7 @@ package struct JobGroup: Sendable {
         let latest = leader ?? known.max { ($0.value.last, $0.key) < ($1.value.last, $1.key) }
         members = latest?.value.members ?? RaftMembers(voters: [origin.founder])
         (self.id, self.homes, self.copies, self.leader) = (id, homes, copies, leader?.key)
-        (revision, self.peers) = (plane.revision, peers)
+        (revision, self.favourite, self.peers) = (plane.revision, favourite, peers)
     }
 
     private func report(of node: NodeID) -> JobReport? {
@@ -114,7 +116,7 @@ extension JobGroup {
 
     /// Of one or two nodes only the leader votes, so there a learner may be next.
     private var preferredLeader: NodeID? {
-        homes.compactMap(member).first { member in
+        (homes.filter { $0 == favourite } + homes).lazy.compactMap(member).first { member in
             report(of: member.id)?.mayLead == true && isOpen(member) && copies[member]?.trouble == nil
                 && (homes.count <= 2 || members.voters.contains(member))
         }?.id

@@ -35,6 +35,8 @@ final class HeldPartitions {
     private var isAnyRestoring = false
     /// The registry says that this cluster has taken a backup in.
     var wasRestored = false
+    /// See `RegistryView.isGateOpen`.
+    var isGateOpen = false { didSet { if isGateOpen != oldValue { reviewSoon() } } }
 
     var awaitsRestore: Bool { settings.jobs.awaitsRestore && !wasRestored }
     /// No new jobs are taken, because a restore needs a cluster that has none.
@@ -164,7 +166,10 @@ extension HeldPartitions {
         isAnyRestoring = reports.values.contains { $0.notes?.isRestoring == true }
         if let plane {
             let settings = storeSettings
-            groups = all.map { JobGroup($0.id, plane, homes: placement.replicas(of: $0.id), peers: nodes) }
+            let favourites = favourites
+            groups = all.map {
+                JobGroup($0.id, plane, homes: placement.replicas(of: $0.id), favourite: favourites[$0.id], peers: nodes)
+            }
             for (partition, group) in zip(all, groups) {
                 // Until a node has joined, its roster may be an old one.
                 let target = snapshot.isJoined ? group.target : nil
@@ -176,6 +181,16 @@ extension HeldPartitions {
         }
         peers.tell(report)
         onReview()
+    }
+
+    /// For each partition, the primary of its lowest durable database. A leader of 0.2.0 would hand the partition back.
+    private var favourites: [JobPartitionID: NodeID] {
+        guard isGateOpen, LoopParts.of(loop).node.live.hasDurableGroups else { return [:] }
+        var favourites: [JobPartitionID: NodeID] = [:]
+        for group in DatabaseID.allDurable.map(\.shown).reversed() {
+            favourites[JobPartitionID(logOf: group.number, count: all.count)] = view.partitions.groupPrimaries[group]
+        }
+        return favourites
     }
 
     /// Where requests go, by partition. To be called after each review.

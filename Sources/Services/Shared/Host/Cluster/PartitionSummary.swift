@@ -9,13 +9,16 @@ package struct PartitionSummary: Equatable, Sendable {
     package var isFilled = true
     /// It was told to own nothing: it is being drained.
     package var isLeaving = false
-    /// The primary of database 8's home partition, and during a takeover the last one. Nil: none since the start.
-    package var master: NodeID?
+    /// The primaries of the homes of databases 8 to 15, and during a takeover the last ones.
+    package var groupPrimaries: [DatabaseID: NodeID] = [:]
     /// Partitions that would lose something, or a copy that they can have, if it were gone. Nil: it does not leave, or
     /// nobody has looked yet.
     var needing: Int?
     /// Removed from the roster, it has handed everything over and closed its links.
     var hasDeparted = false
+
+    /// The primary of database 8. Nil: none since the start.
+    package var master: NodeID? { groupPrimaries[DatabaseID.allDurable[0].shown] }
 
     /// A node that has departed no longer learns who has its data, and can hand nothing over: waiting is of no use.
     mutating func note(needing count: Int) { needing = hasDeparted ? 0 : count }

@@ -37,7 +37,7 @@ final class PartitionWatch: @unchecked Sendable {
 
     /// Milliseconds.
     private static let interval: UInt64 = 100
-    private static let masterPartition = PartitionID(rawValue: 8)
+    private static let groups = DatabaseID.all.filter(\.isGroup)
     /// Between two looks, times what one takes.
     private static let restMin: UInt64 = 20
 
@@ -86,8 +86,10 @@ final class PartitionWatch: @unchecked Sendable {
             (summary.census, statesSeen) = (census, states)
             nextCensusAt = start + (Self.now - start) * Self.restMin
         }
-        if let states = replication.partitions, let primary = states[Self.masterPartition].primary {
-            summary.master = primary
+        if let states = replication.partitions {
+            for group in Self.groups {
+                if let primary = group.partition.flatMap({ states[$0].primary }) { summary.groupPrimaries[group] = primary }
+            }
         }
         let news = summary.census.flatMap { progress.look(moving: $0.moving, now: group.loops[0].monotonicNow) }
         if summary != before || news != nil { tell(News(summary: summary, progress: news, unfilled: nil)) }
