@@ -25,6 +25,11 @@ static inline int tribe_keep_log_on_close(sqlite3 *database) {
     return sqlite3_db_config(database, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, (int *)0);
 }
 
+// Without this, newer releases prepare a statement again whenever a bound value could change its plan.
+static inline int tribe_keep_query_plans(sqlite3 *database) {
+    return sqlite3_db_config(database, SQLITE_DBCONFIG_ENABLE_QPSG, 1, (int *)0);
+}
+
 // Reads the database file through SQLite's own descriptor. Closing a second one would drop the process's lock on it.
 static inline int tribe_read_file(sqlite3 *database, void *bytes, int count, sqlite3_int64 offset) {
     sqlite3_file *file = 0;

@@ -50,6 +50,7 @@ package final class Database: @unchecked Sendable {
             PRAGMA temp_store = MEMORY;
             """)
         _ = unsafe tribe_keep_log_on_close(connection)
+        _ = unsafe tribe_keep_query_plans(connection)
         _ = unsafe sqlite3_wal_hook(
             connection,
             { context, _, _, pages in

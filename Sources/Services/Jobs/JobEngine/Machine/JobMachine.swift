@@ -104,6 +104,7 @@ extension JobMachine {
     func undo() throws(DatabaseFault) {
         // SQLite has undone it by itself after some faults.
         if database.isInTransaction { try database.execute("ROLLBACK") }
+        tables.forgetDeadlines()
         queues = try QueueTable(database)
         automation = try AutomationTables(database)
         groups = try GroupTables(database)
@@ -148,6 +149,7 @@ extension JobMachine {
             """)
         let first = JobID(firstAfter: rewind.relativeSince)
         try update.bind(last.time - rewind.time).bind(rewind.time).bind(first.rawValue).run()
+        tables.forgetDeadlines()
         try resetRates()
         beginChange()
         last.time = rewind.time

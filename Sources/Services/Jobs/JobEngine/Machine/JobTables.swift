@@ -23,6 +23,9 @@ final class JobTables {
     /// Then a damaged payload is a fault of the file: giving its job up here alone would make the copies differ.
     var hasOtherCopies = false
 
+    /// `deadlines`, until a job that could change them is written.
+    private var knownDeadlines: (ready: UInt64?, leaseEnd: UInt64?)?
+
     /// In place of the checksum of a payload that is known to be lost.
     private static let lostMark: UInt64 = 0
 
@@ -85,6 +88,7 @@ final class JobTables {
 
 extension JobTables {
     func insert(_ job: JobRow, payload: [UInt8]) throws(DatabaseFault) {
+        if job.state != .ready { forgetDeadlines() }
         insertJob.bind(job.id.rawValue).bind(job.queue.rawValue).bind(job.type)
         bindChanging(job, to: insertJob)
         try insertJob.run(blob: job.head.bytes)
@@ -92,6 +96,7 @@ extension JobTables {
     }
 
     func update(_ job: JobRow) throws(DatabaseFault) {
+        forgetDeadlines()
         bindChanging(job, to: updateJob)
         try updateJob.bind(job.id.rawValue).run()
     }
@@ -109,6 +114,7 @@ extension JobTables {
     }
 
     func delete(_ id: JobID) throws(DatabaseFault) {
+        forgetDeadlines()
         try deleteJob.bind(id.rawValue).run()
         try deleteBody.bind(id.rawValue).run()
     }
@@ -185,6 +191,17 @@ extension JobTables {
     func count(_ state: JobState, in queue: QueueID, since time: UInt64, max: Int) throws(DatabaseFault) -> Int {
         try countSince.bind(queue.rawValue).bind(Int(state.rawValue)).bind(time).bind(max).first { $0.int(0) } ?? 0
     }
+
+    /// When the next waiting job becomes ready, and when the next lease ends.
+    func deadlines() throws(DatabaseFault) -> (ready: UInt64?, leaseEnd: UInt64?) {
+        if let knownDeadlines { return knownDeadlines }
+        let found = ([try nextDue(.scheduled), try nextDue(.retrying)].compactMap(\.self).min(), try nextDue(.leased))
+        knownDeadlines = found
+        return found
+    }
+
+    /// For a rollback, and for statements other than these that change jobs.
+    func forgetDeadlines() { knownDeadlines = nil }
 
     /// When the next job of a state is due.
     func nextDue(_ state: JobState) throws(DatabaseFault) -> UInt64? {

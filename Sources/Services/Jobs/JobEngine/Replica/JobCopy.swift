@@ -136,13 +136,10 @@ extension JobCopy {
     }
 
     package func status() throws(DatabaseFault) -> JobCopyStatus {
-        let waiting = [
-            try machine.tables.nextDue(.scheduled), try machine.tables.nextDue(.retrying),
-            try machine.automation?.nextWake,
-        ]
+        let (due, wake) = (try machine.tables.deadlines(), try machine.automation?.nextWake)
         return JobCopyStatus(
             applied: log.state.applied.index, base: log.state.base.index, time: machine.time,
-            nextReady: waiting.compactMap { $0 }.min(), nextLeaseEnd: try machine.tables.nextDue(.leased),
+            nextReady: due.ready.map { min($0, wake ?? .max) } ?? wake, nextLeaseEnd: due.leaseEnd,
             isUsed: machine.last.number > 0, automation: machine.automation?.status ?? AutomationStatus(),
             groups: machine.groups?.rows ?? [:])
     }

@@ -11,6 +11,9 @@ final class JobLog {
     /// Of the entries in the table.
     private(set) var bytes: Int
 
+    /// The table is known to have no entries.
+    private var isEmpty = false
+
     private let database: Database
     private let insert: Statement
     private let select: Statement
@@ -75,6 +78,7 @@ final class JobLog {
         precondition(first == previous.next, "a gap: entry \(first) after \(previous)")
         unapplied += entries
         guard isKept else { return }
+        isEmpty = false
         for entry in entries {
             let (kind, content) = (entry.content.kind, entry.content.bytes)
             insert.bind(entry.index.rawValue).bind(entry.term.rawValue).bind(Int(kind.rawValue))
@@ -119,8 +123,8 @@ final class JobLog {
 
     /// Deletes all entries, also those that are not applied.
     func clear() throws(DatabaseFault) {
-        try remove(.zero, through: Self.end)
-        (unapplied, state.base) = ([], state.applied)
+        if !isEmpty { try remove(.zero, through: Self.end) }
+        (unapplied, state.base, isEmpty) = ([], state.applied, true)
     }
 
     private func remove(_ first: LogIndex, through last: LogIndex) throws(DatabaseFault) {

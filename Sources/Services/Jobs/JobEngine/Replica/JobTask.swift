@@ -41,6 +41,9 @@ package struct JobResults: Sendable {
     package var needsCommit = false
     /// Entries were applied in the transaction that keeps them, so nobody may hear of them before the commit.
     package var awaitsCommit = false
+
+    /// Whether they are worth a turn of the loop before the commit has ended.
+    var isAwaited: Bool { !answers.isEmpty || !reads.isEmpty || !fetched.isEmpty || !ready.isEmpty }
 }
 
 /// How far a copy is. Times are milliseconds since 1970.

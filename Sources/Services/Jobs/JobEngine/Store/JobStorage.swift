@@ -132,7 +132,7 @@ extension JobStorage {
             results = try transactAlone(tasks, copy)
         } else {
             results = try copy.stage(tasks)
-            isSent = !results.awaitsCommit
+            isSent = !results.awaitsCommit && (results.isAwaited || !results.needsCommit)
             if isSent { send(.early(results)) }
             guard results.needsCommit else { return }
             try copy.commit()

@@ -42,7 +42,7 @@ package final class JobStore {
     private var isFlushDue = false
     private var told: Outline?
 
-    private struct Outline: Equatable {
+    private struct Outline {
         let standing: RaftStanding
         let members: RaftMembers
         let isSettled: Bool
@@ -55,6 +55,13 @@ package final class JobStore {
             (standing, members, isSettled) = (replica.raft.standing, replica.raft.members, replica.raft.isSettled)
             (self.shortage, isDiskHung) = (shortage, replica.isDiskHung)
             (isUsed, automation) = (replica.status.isUsed, replica.status.automation)
+        }
+
+        /// Compares in place: it runs in every turn, and making an outline costs several times as much.
+        func describes(_ replica: borrowing JobReplica, shortage: String?) -> Bool {
+            isUsed == replica.status.isUsed && isDiskHung == replica.isDiskHung && self.shortage == shortage
+                && standing == replica.raft.standing && isSettled == replica.raft.isSettled
+                && members == replica.raft.members && automation == replica.status.automation
         }
     }
 
@@ -339,17 +346,17 @@ extension JobStore {
         guard !work.isDiverged else { return close(isDiverged: true) }
         if !work.tasks.isEmpty { thread.send(.tasks(work.tasks)) }
         for member in work.snapshots { beginTransfer(for: member) }
-        if replica.raft.role != .leader { endTransfers { _ in true } }
-        setTimer(to: min(raftDeadline, replica.deadline))
+        if !transfers.all.isEmpty, replica.raft.role != .leader { endTransfers { _ in true } }
+        setTimer(to: min(raftDeadline, read { $0.deadline }))
         for (member, message) in work.messages { tell(.send(message, to: member)) }
         if let lead = work.rewoundBy { tell(.rewound(by: lead)) }
         for fault in work.faults { tell(.fault(fault)) }
         for (ticket, answer) in work.answers { waiting.removeValue(forKey: ticket)?(answer) }
-        if replica.isDiskHung { answerAll(answerWithoutDisk) }
+        if read({ $0.isDiskHung }) { answerAll(answerWithoutDisk) }
         if !work.ready.isEmpty { tell(.ready(work.ready)) }
-        let outline = read { [shortage = statistics.shortage] in Outline($0, shortage: shortage) }
-        guard outline != told else { return }
-        told = outline
+        let shortage = statistics.shortage
+        guard read({ told?.describes($0, shortage: shortage) }) != true else { return }
+        told = read { Outline($0, shortage: shortage) }
         tell(.changed)
     }
 }
