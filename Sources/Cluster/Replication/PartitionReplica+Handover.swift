@@ -58,7 +58,8 @@ extension PartitionReplica {
         _ store: inout some ReplicaStore & ~Copyable
     ) {
         _ = store.expire(through: offer.time >> 16, leavesMarks: offer.leavesMarks)
-        guard store.digestRoot == offer.root, source?.primary == primary, !isMistrusted else {
+        let isWilling = !declinesOffers || view.peer(primary.node)?.isLeaving == true
+        guard isWilling, store.digestRoot == offer.root, source?.primary == primary, !isMistrusted else {
             send(.differs(session: offer.session), to: primary.node, in: reign)
             // The start of the stream was lost. In an idle partition, no write would reveal the gap.
             if source?.primary != primary { send(.gap, to: primary.node, in: reign) }

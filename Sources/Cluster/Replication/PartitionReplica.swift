@@ -89,6 +89,8 @@ package struct PartitionReplica: Sendable {
     /// Peers that have no capacity for another comparison from this loop (Cache rule 21). No session with them starts,
     /// except for a takeover or a lease, which must not wait. The shell sets this before a step.
     package var busy: Set<NodeID> = []
+    /// Only a primary that is leaving may hand over to this node (Group rule 9). The shell sets this before a message.
+    package var declinesOffers = false
     /// The loop's `ReadLeases.granted`. The shell sets this before a step.
     package var readLeasesGranted: [NodeID: UInt64] = [:]
     /// Until then this copy may hold only a part of a write; see `noteTear`.
@@ -340,6 +342,8 @@ package struct PartitionReplica: Sendable {
         }
         return owners
     }
+
+    package var isOwner: Bool { owners.contains(own.node) }
 
     private mutating func noteRoute() {
         let routes = [route(isRead: true), route(isRead: false)]

@@ -16,7 +16,7 @@ import report
 from bench_memory import settled_memory
 from bench_resp import BenchmarkError
 from bench_types import GROUP, VALUE, Part, call, measure_parts
-from cluster import Cluster, ClusterMember
+from cluster import Cluster, ClusterMember, tribe
 from job_groups import wait_until_settled
 from replicated_queue import running
 from report import Target, median
@@ -123,13 +123,19 @@ def failover(arguments: argparse.Namespace) -> Part:
             for start in range(0, keys, 1_000):
                 pairs = [word for number in range(start, start + 1_000) for word in (f"key:{number}", VALUE)]
                 call(cluster.nodes[0], "MSET", *pairs, database=GROUP)
-            settle(cluster)
+            wait_for_standbys(cluster)
             runs = [(pause_during(cluster, keys, kill), pause_during(cluster, keys, restart))
                     for _ in range(arguments.runs)]
         for what, pauses in zip(("`kill -9`", "restart"), zip(*runs, strict=True), strict=True):
             targets.append(Target(f"{what} of the primary, {keys:,} keys", median(pauses), aim, True, " s"))
     rows = [[target.what, f"{target.value:.2f}"] for target in targets]
     return report.table(["longest pause between two writes", "seconds"], rows), targets
+
+
+def wait_for_standbys(cluster: Cluster) -> None:
+    """As an operator would before the next restart."""
+    if (status := tribe("status", "--wait", "all", "--timeout", "2m", "--url", cluster.nodes[0].url)).returncode:
+        raise BenchmarkError(status.stdout)
 
 
 def kill(node: ClusterMember) -> None:
@@ -162,7 +168,7 @@ def pause_during(cluster: Cluster, keys: int, outage: Callable[[ClusterMember], 
         try:
             outage(victim)
             wait_until(lambda: primary(cluster) is victim, "the group is back home", 90, 0.3)
-            settle(cluster)
+            wait_for_standbys(cluster)
         finally:
             is_over.set()
     if (found := call(victim, "DBSIZE", database=GROUP)) != keys:

@@ -9,7 +9,11 @@ import Web
 extension CacheService {
     package var issues: [String] { isSwitching ? ["databases 8 to 15 are not served yet"] : [] }
 
-    package var nodeIssues: [String] { texts(about: troubled.filter(\.report.isDown)) }
+    package var nodeIssues: [String] {
+        let cold = DatabaseID.allDurable.filter { groups[$0].isCold }.map { "\($0.shown.number)" }
+        return texts(about: troubled.filter(\.report.isDown))
+            + (cold.isEmpty ? [] : ["is still loading its standby of database \(cold.joined(separator: ", "))"])
+    }
 
     var hasGroupTrouble: Bool { isSwitching || troubled.contains { $0.report.trouble != .loading } }
 
@@ -30,6 +34,7 @@ extension CacheService {
         var loads = MetricFamily("tribe_group_loads_total", .counter, "Loads of a durable database from its log.")
         var appends = MetricFamily("tribe_group_appends_total", .counter, "Synced batches of a durable database.")
         var down = MetricFamily("tribe_group_down", .gauge, "1 while this node fails to serve a durable database.")
+        var standbys = MetricFamily("tribe_group_standbys", .gauge, "Standbys of a durable database that keep up.")
         for database in DatabaseID.allDurable {
             let (report, number) = (groups[database], "\(database.shown.number)")
             let size = report.isServedHere ? report.size : GroupSize()
@@ -38,8 +43,9 @@ extension CacheService {
             loads.add(report.loads, ("database", number))
             appends.add(report.appends, ("database", number))
             down.add(report.isDown ? 1 : 0, ("database", number))
+            standbys.add(report.isStandby ? 1 : 0, ("database", number))
         }
-        return [keys, bytes, loads, appends, down, primaries]
+        return [keys, bytes, loads, appends, down, standbys, primaries]
     }
 
     /// Every node reports the groups that it knows to have keys, so that one without a primary still has a value.

@@ -136,7 +136,13 @@ package struct CacheTable: ~Copyable {
     package var statistics: CacheStatistics {
         var counts = counts
         counts.entries = queues.count
-        for place in 0..<partitions.count { counts.expiring += partitions[place].deadlines }
+        for place in 0..<partitions.count {
+            if partitions.isDurable(place), !isOwn(place) {
+                counts.entries -= partitions[place].index.count
+            } else {
+                counts.expiring += partitions[place].deadlines
+            }
+        }
         counts.use = use
         return counts
     }

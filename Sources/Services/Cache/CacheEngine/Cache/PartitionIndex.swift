@@ -102,6 +102,13 @@ struct PartitionIndex: ~Copyable {
         return index
     }
 
+    /// Makes room for so many refs. Hashes that arrive in order crowd one end of a table that is sized by its count.
+    mutating func reserve(_ total: Int) {
+        move(visits: .max)
+        guard count > 0, total * 8 > table.capacity * 7 else { return }
+        resize(homesMin: (total * 10 / 7 + 7) / 8 * 8)
+    }
+
     /// Begins to move everything to a table whose load will be 0.7 at most.
     private mutating func resize(homesMin: Int = capacityMin) {
         let homes = max(homesMin, (count * 10 / 7 + 7) / 8 * 8)

@@ -10,6 +10,25 @@ extension CacheTable {
         GroupSize(keys: entries(of: group), bytes: queues.keptBytes[group.index])
     }
 
+    /// Whether the keys of `database` are those of a standby, or are being loaded.
+    func isStandby(_ database: DatabaseID) -> Bool { database.isDurable && !isOwn(place(of: database)) }
+
+    mutating func reserve(keys: Int, at place: Int) {
+        changePartition(place) { $0.index.reserve(keys) }
+        changeCopy(place) { $0.byKeyHash.reserve(keys) }
+    }
+
+    /// Takes out about `keysMax` entries. Returns whether any are left.
+    mutating func dropSome(at place: Int, keysMax: Int) -> Bool {
+        var (refs, visits): ([UInt32], Int) = ([], .max)
+        _ = copies[place].byKeyHash.collect(from: 0, into: &refs, entriesMax: keysMax, visits: &visits)
+        for ref in refs {
+            let record = arena.record(ref)
+            takeOut(ref, key(record.key).indexHash, keyHash(record), place)
+        }
+        return partitions[place].index.count > 0
+    }
+
     /// On a node that has no other to tell, only durable groups have a use for changes.
     mutating func takeDurableChanges() -> ShardChanges {
         defer { keepsJournals = false }

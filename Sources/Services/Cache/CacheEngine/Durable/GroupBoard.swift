@@ -20,6 +20,10 @@ package struct GroupReport: Equatable, Sendable {
 
     package internal(set) var size = GroupSize()
     package internal(set) var isServedHere = false
+    /// This node follows the log, and has read it to its end.
+    package internal(set) var isStandby = false
+    /// This node may be the next primary, and is still loading its standby.
+    package internal(set) var isCold = false
     /// Only the primary of the group's home reports any. The default stands until the first report.
     package internal(set) var trouble: Trouble? = .noLog
     /// The log has said that there are no keys, and none are waiting to move in.

@@ -6,7 +6,7 @@ import Replication
 /// log has confirmed it (Group rules 1 to 4). A pure core: tell it what happens, then call `nextCall` and `takeEnded`.
 ///
 /// Requests run before their records are stored, so the table is ahead of the log. After any failure the core
-/// therefore drops all keys and loads again.
+/// therefore drops all keys and loads again. The other owners of the home follow the log as standbys (Group rule 9).
 struct GroupCore<Waiter> {
     /// Where the cache plane has the group's home partition.
     enum Home: Equatable {
@@ -23,12 +23,18 @@ struct GroupCore<Waiter> {
         /// The loaded keys replace a log of another cluster name.
         case rewriting
         case serving
+        /// It keeps reading the log of another primary, and answers nothing.
+        case following
+        /// Its keys go a part at a time, between calls to the log.
+        case dropping
     }
 
     let database: DatabaseID
     private let limits: GroupLimits
     private(set) var phase = Phase.idle
     var home = Home.unsure
+    /// This node is to hold a copy of the home, so it may be the next primary.
+    var isOwner = false
     /// A request waits for the group to be loaded.
     var isWanted = false
     /// The log's last answer, without chunks.
@@ -52,6 +58,13 @@ struct GroupCore<Waiter> {
     private var calledAt: UInt64?
     /// Since when the group is needed here and makes no progress.
     private var stuckSince: UInt64?
+    /// The last page was refused, most likely because the epoch has changed.
+    private var needsEpoch = false
+    /// Since when this node should have a standby that has caught up, and has none.
+    private var coldSince: UInt64?
+    /// A call has been answered or has failed.
+    private var hasAsked = false
+    private var isLogReplaced = false
     private var counts = (loads: 0, appends: 0)
 
     init(_ database: DatabaseID, _ limits: GroupLimits = GroupLimits()) {
@@ -81,21 +94,23 @@ struct GroupCore<Waiter> {
     }
 
     /// A restore has replaced the log.
-    mutating func forgetLog() { (isCurrent, fault, restsUntil) = (false, nil, 0) }
+    mutating func forgetLog() { (isCurrent, fault, restsUntil, isLogReplaced) = (false, nil, 0, true) }
 
     /// Call it at the end of each turn in which something has happened, and several times a second.
     mutating func nextCall(_ table: inout CacheTable, now: UInt64) -> (ticket: UInt64, request: GroupRequest)? {
         recent.forget(before: now - min(now, limits.outcomeTime))
-        if phase != .idle, home == .away && waiting.isEmpty || phase == .movingIn && home == .unsure {
-            giveUp(&table, now: now)
-        }
+        leaveIfDue(&table, now: now)
         if home == .away { isCurrent = false }
         let isDue = home.isHere && isNeeded(table)
-        stuckSince = isDue && (phase == .idle || phase == .claiming) ? stuckSince ?? now : nil
+        stuckSince = isDue && [.idle, .claiming, .following].contains(phase) ? stuckSince ?? now : nil
         let mayClaim = isCurrent && (home == .here(isWhole: true) || known?.state.sealed != 0)
-        if phase == .idle, isDue, mayClaim, now >= restsUntil {
+        if phase == .idle && mayClaim || phase == .following, isDue, now >= restsUntil {
             (phase, call) = (.claiming, nil)
+        } else if phase == .idle, wantsStandby, now >= restsUntil, let state = known?.state {
+            (phase, call, needsEpoch) = (.following, nil, false)
+            load = GroupLoad(state, at: table.place(of: database))
         }
+        coldSince = lacksStandby ? coldSince ?? now : nil
         guard call == nil, let request = nextRequest(table, now: now) else { return nil }
         latestTicket += 1
         (call, calledAt) = ((latestTicket, waiting.count), now)
@@ -105,21 +120,26 @@ struct GroupCore<Waiter> {
     /// The answer to a call that was given up is ignored.
     mutating func answered(_ ticket: UInt64, _ answer: GroupAnswer?, _ table: inout CacheTable, at moment: Moment) {
         guard let (awaited, count) = call, awaited == ticket else { return }
-        call = nil
-        guard let answer else { return giveUp(&table, now: moment.monotonic) }
+        (call, hasAsked) = (nil, true)
+        guard let answer else { return stepBack(&table, now: moment.monotonic) }
         if phase == .serving, answer.state.last != known?.state.last { counts.appends += 1 }
         (known, isCurrent) = (answer, isCurrent || home.isHere)
         known?.chunks = []
         switch phase {
         case .idle: break
+        case .dropping: dropSome(&table)
+        case .following where needsEpoch:
+            load?.resume(in: answer.state.epoch)
+            needsEpoch = false
         case .claiming where answer.state.sealed == 0:
-            guard home == .here(isWhole: true) else { return giveUp(&table, now: moment.monotonic) }
+            guard home == .here(isWhole: true), load == nil else { return giveUp(&table, now: moment.monotonic) }
             (phase, writer) = (.movingIn, GroupWriter(database, stored: (0, 0), limits))
             writer?.startOver(from: database.shown, after: answer.state)
         case .claiming, .movingIn:
             guard answer.state.sealed > 0 else { return }
-            (phase, load) = (.loading, GroupLoad(answer.state, at: table.place(of: database)))
-        case .loading: take(answer.chunks, &table, at: moment)
+            (phase, load) = (.loading, load ?? GroupLoad(answer.state, at: table.place(of: database)))
+            load?.resume(in: answer.state.epoch)
+        case .loading, .following: take(answer, &table, at: moment)
         case .rewriting: if writer?.isCompacting == false { beginServing(&table) }
         case .serving: release(count, copies: answer.copies)
         }
@@ -131,12 +151,29 @@ struct GroupCore<Waiter> {
         report.size = phase == .serving ? loaded : known?.state.size ?? GroupSize()
         report.bytesElsewhere = max(0, report.size.bytes - loaded.bytes)
         report.isKnownEmpty = isCurrent && !hasKeys(table)
+        report.isStandby = phase == .following && load?.isDone == true
+        report.isCold = isCold(now: now) && hasAsked
         report.trouble = home.isHere ? trouble(table, now: now) : nil
         return report
     }
 
     /// A group with keys is loaded before any request asks for it.
     func isNeeded(_ table: borrowing CacheTable) -> Bool { isWanted || hasKeys(table) }
+
+    /// Whether taking the home over would mean a long pause, which waiting a little avoids.
+    func isCold(now: UInt64) -> Bool { lacksStandby && now < (coldSince ?? now) + limits.coldTimeMax }
+
+    private var wantsStandby: Bool {
+        guard isOwner, home == .away, let state = known?.state else { return false }
+        return state.sealed > 0 && state.size.keys > 0
+    }
+
+    /// A standby that has caught up once stays close enough.
+    private var lacksStandby: Bool {
+        guard hasAsked else { return !home.isHere }
+        guard wantsStandby, fault == nil, known?.state.size.bytes ?? 0 >= limits.coldBytesMin else { return false }
+        return phase != .following || load?.hasCaughtUp != true
+    }
 
     private func hasKeys(_ table: borrowing CacheTable) -> Bool {
         table.entries(of: database.shown) > 0 || known?.state.size.keys ?? 0 > 0
@@ -161,6 +198,10 @@ struct GroupCore<Waiter> {
         let isLookDue = calledAt.map { now >= $0 + interval } ?? true
         switch phase {
         case .idle: return isLookDue && (isCurrent || now >= restsUntil) ? .figures : nil
+        case .dropping: return .figures
+        case .following:
+            guard now >= restsUntil, isLookDue || load?.isDone == false || needsEpoch else { return nil }
+            return needsEpoch ? .figures : load?.request
         case .claiming: return .claim
         case .loading: return load?.request
         case .movingIn, .rewriting, .serving:
@@ -170,17 +211,18 @@ struct GroupCore<Waiter> {
         }
     }
 
-    private mutating func take(_ chunks: [GroupChunk], _ table: inout CacheTable, at moment: Moment) {
+    private mutating func take(_ page: GroupAnswer, _ table: inout CacheTable, at moment: Moment) {
         guard var load = load.take() else { preconditionFailure("no load has begun") }
         do {
-            try load.take(chunks, into: &table, now: moment.wall) { mark in
+            try load.take(page, into: &table, now: moment.wall) { mark in
                 if mark.executedAt + limits.outcomeTime > moment.wall { recent.insert(mark, now: moment.monotonic) }
             }
         } catch {
-            fault = error
+            if error != .outdated { fault = error }
             return giveUp(&table, now: moment.monotonic)
         }
-        guard load.isDone else {
+        if load.isDone { fault = nil }
+        guard load.isDone, phase == .loading else {
             self.load = load
             return
         }
@@ -206,11 +248,34 @@ struct GroupCore<Waiter> {
         }
     }
 
+    /// Ends a phase that no longer fits the home.
+    private mutating func leaveIfDue(_ table: inout CacheTable, now: UInt64) {
+        defer { isLogReplaced = false }
+        switch phase {
+        case .idle, .dropping: break
+        case .following: if isLogReplaced || home == .away && !isOwner { giveUp(&table, now: now) }
+        case .claiming, .loading, .movingIn, .rewriting, .serving:
+            guard home == .away && waiting.isEmpty || phase == .movingIn && home == .unsure else { return }
+            stepBack(&table, now: now)
+        }
+    }
+
+    /// After a failed call, or without the home. Keys that came from the log alone are kept, as those of a standby.
+    private mutating func stepBack(_ table: inout CacheTable, now: UInt64) {
+        guard load != nil else { return giveUp(&table, now: now) }
+        (phase, call, needsEpoch, restsUntil) = (.following, nil, true, now + limits.restTime)
+        isWanted = isWanted && home != .away
+    }
+
+    private mutating func dropSome(_ table: inout CacheTable) {
+        phase = table.dropSome(at: table.place(of: database), keysMax: limits.dropKeysMax) ? .dropping : .idle
+    }
+
     private mutating func giveUp(_ table: inout CacheTable, now: UInt64) {
         table.setReign(at: table.place(of: database), isPrimary: false, leavesMarks: false)
-        table.dropAll(at: table.place(of: database))
+        dropSome(&table)
         ended += waiting.map { ($0.waiter, nil) }
-        (phase, load, writer, call) = (.idle, nil, nil, nil)
+        (load, writer, call) = (nil, nil, nil)
         (waiting, heldBytes, recent) = ([], 0, RecentWrites())
         isWanted = isWanted && home != .away
         restsUntil = now + (fault == nil ? limits.restTime : limits.idleLookInterval)

@@ -39,6 +39,8 @@ final class GroupHost {
 
     private var loop: EventLoop { replicas.loop }
 
+    var isCold: Bool { core.isCold(now: loop.monotonicNow) }
+
     // MARK: Requests
 
     /// No copy may answer, so reads go the way of the home's writes (Group rule 1).
@@ -122,7 +124,7 @@ final class GroupHost {
                 _ = keyspace.shard.assumeIsolated { $0.clear(home, of: old) }
             }
         case .wait, .read: core.home = .unsure
-        case .forward: core.home = .away
+        case .forward: (core.home, core.isOwner) = (.away, replicas.isOwner(of: home))
         }
         replicas.commitDrops()
     }

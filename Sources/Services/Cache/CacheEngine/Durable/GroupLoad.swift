@@ -1,26 +1,50 @@
 import Cluster
+import Reactor
 import Replication
 import Structures
 
-/// Rebuilds a durable group in a table from the pages of its log (Group rule 5).
+/// Rebuilds a durable group in a table from the pages of its log, and keeps a standby up to date (Group rules 5, 9).
 struct GroupLoad {
     enum Fault: Error {
         /// The table has no addresses left.
         case tooLarge
         case unreadable
+        /// The log no longer continues what was read: it was compacted past it, or replaced.
+        case outdated
     }
 
-    private let state: GroupState
+    /// As of the last page.
+    private var state: GroupState
     private let place: Int
     private var lane = GroupLane.base
+    /// The number of the next chunk that is needed.
     private var from: UInt64
+    /// The last chunk that was read of this lane.
+    private var anchor: Anchor?
+    /// The next page has to show that the log is still the one that was read.
+    private var isUnchecked = false
     private var reader = GroupRecordReader()
     /// The structure of the base whose parts are arriving.
     private var tree = TreeEntry()
     /// Key hashes are seeded by the cluster's name. This maps those of another name to today's.
     private var rehashed: [UInt64: UInt64] = [:]
+    /// What a new load would read. Estimates once the log has been compacted.
     private(set) var bytes = (base: 0, tail: 0)
+    /// The last page reached the end of the tail.
     private(set) var isDone = false
+    /// `isDone` was true once.
+    private(set) var hasCaughtUp = false
+
+    private struct Anchor: Equatable {
+        let number: UInt64
+        let epoch: UInt64
+        let hash: UInt64
+
+        init(_ chunk: GroupChunk) {
+            let bytes = chunk.bytes
+            (number, epoch, hash) = (chunk.number, chunk.epoch, XXH3.hash(bytes.span, seed: 0))
+        }
+    }
 
     init(_ state: GroupState, at place: Int) { (self.state, self.place, from) = (state, place, state.start) }
 
@@ -30,11 +54,20 @@ struct GroupLoad {
     /// before a new base has replaced the log.
     var hasForeignHashes: Bool { !rehashed.isEmpty }
 
-    /// Takes the answer to `request`. After a fault the group must not be served.
+    /// Goes on under the log's present epoch. A restore or a recovery may have replaced the log since the last one, so
+    /// the last chunk is read again. If a compaction has removed that, the base stands in for it.
+    mutating func resume(in epoch: UInt64) {
+        guard epoch != state.epoch else { return }
+        if let number = anchor?.number, number < state.start { anchor = nil }
+        (state.epoch, from, isUnchecked, isDone) = (epoch, anchor?.number ?? state.start, true, false)
+    }
+
+    /// Takes the answer to `request`. After a fault the keys must be dropped.
     mutating func take(
-        _ chunks: [GroupChunk], into table: inout CacheTable, now: UInt64, remember: (WriteMark) -> Void
+        _ page: GroupAnswer, into table: inout CacheTable, now: UInt64, remember: (WriteMark) -> Void
     ) throws(Fault) {
-        for chunk in chunks {
+        let isFirst = bytes.base == 0
+        for chunk in try newChunks(of: page) {
             reader.add(chunk)
             while let (entries, mark) = try nextRecord() {
                 for entry in entries where !replay(translate(entry, for: table), in: &table, now: now) {
@@ -42,12 +75,29 @@ struct GroupLoad {
                 }
                 if let mark { remember(mark) }
             }
-            from = chunk.number + 1
             if lane == .base { bytes.base += chunk.bytes.count } else { bytes.tail += chunk.bytes.count }
         }
-        guard chunks.isEmpty else { return }
-        isDone = lane == .tail
-        (lane, from, reader) = (.tail, state.start, GroupRecordReader())
+        if isFirst, lane == .base { table.reserve(keys: state.size.keys, at: place) }
+        if let last = page.chunks.last { (anchor, from) = (Anchor(last), last.number + 1) }
+        let end = lane == .base ? state.sealed : state.last
+        if page.chunks.isEmpty { from = max(from, end + 1) }
+        isDone = lane == .tail && from > end
+        hasCaughtUp = hasCaughtUp || isDone
+        if lane == .base, from > end { (lane, from, anchor, reader) = (.tail, state.start, nil, GroupRecordReader()) }
+    }
+
+    private mutating func newChunks(of page: GroupAnswer) throws(Fault) -> ArraySlice<GroupChunk> {
+        var (chunks, needed) = (page.chunks[...], from)
+        let hasSameBase = page.state.start == state.start && page.state.sealed == state.sealed
+        if isUnchecked, let anchor {
+            guard chunks.popFirst().map(Anchor.init) == anchor else { throw .outdated }
+            needed += 1
+        }
+        let needsSameBase = lane == .base || isUnchecked && anchor == nil
+        guard hasSameBase || !needsSameBase && page.state.start <= needed else { throw .outdated }
+        if !hasSameBase { bytes = (page.state.size.bytes, 0) }
+        (state, isUnchecked) = (page.state, false)
+        return chunks
     }
 
     private mutating func nextRecord() throws(Fault) -> (entries: [ReplicaEntry], mark: WriteMark?)? {

@@ -81,4 +81,9 @@ struct GroupLimits {
     /// Between two looks at a log without requests: if the node keeps any data, and otherwise.
     var lookInterval: UInt64 = 1_000
     var idleLookInterval: UInt64 = 10_000
+    /// A node waits at most this long for its standby before it takes the home back, and not at all for a small group.
+    var coldTimeMax: UInt64 = 60_000
+    var coldBytesMin = 4 << 20
+    /// Keys that are dropped in one turn.
+    var dropKeysMax = 16_384
 }

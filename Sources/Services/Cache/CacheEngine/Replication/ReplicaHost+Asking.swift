@@ -38,6 +38,9 @@ extension ReplicaHost {
         !replicas.isEmpty && !partition.isDurable && ask(place(of: partition)) { $0.isWhole }
     }
 
+    /// Whether this node is one of those that should hold the partition now.
+    func isOwner(of partition: PartitionID) -> Bool { !replicas.isEmpty && ask(place(of: partition)) { $0.isOwner } }
+
     /// The most that a write can ask for beyond the primary: other nodes that live.
     package func copiesMax(_ partition: PartitionID) -> Int {
         replicas.isEmpty ? 0 : ask(place(of: partition.home)) { $0.copiesMax }

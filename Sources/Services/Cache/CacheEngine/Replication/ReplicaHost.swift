@@ -229,7 +229,11 @@ extension ReplicaHost {
     }
 
     private func received(_ message: ReplicationMessage, from sender: CopyID) {
-        step(place(of: message.partition)) { $0.received(message, from: sender, &$1, at: $2) }
+        let isCold = message.partition.group?.durable.partition.flatMap { groups[$0] }?.isCold ?? false
+        step(place(of: message.partition)) { replica, store, moment in
+            replica.declinesOffers = isCold
+            return replica.received(message, from: sender, &store, at: moment)
+        }
     }
 
     // MARK: Stalls
