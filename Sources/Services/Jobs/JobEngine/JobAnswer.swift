@@ -21,10 +21,13 @@ package enum JobAnswer: Hashable, Sendable {
     case found([FoundJob], next: JobPosition?)
     case runTimes([RunTimes])
     indirect case group(GroupAnswer)
+    /// For each request of `JobCommand.many`: `enqueued` or `refused`.
+    case many([JobAnswer])
 
     /// On how many disks its new jobs or records are.
     package var copies: Int {
         if case .group(let answer) = self { return answer.copies }
+        if case .many(let answers) = self { return answers.reduce(1) { max($0, $1.copies) } }
         return if case .enqueued(let jobs) = self { jobs.first?.copies ?? 1 } else { 1 }
     }
 
@@ -33,6 +36,7 @@ package enum JobAnswer: Hashable, Sendable {
             answer.copies = copies
             return .group(answer)
         }
+        if case .many(let answers) = self { return .many(answers.map { $0.with(copies: copies) }) }
         guard copies != self.copies, case .enqueued(var jobs) = self else { return self }
         for place in jobs.indices { jobs[place].copies = copies }
         return .enqueued(jobs)

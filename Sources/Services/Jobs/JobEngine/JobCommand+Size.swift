@@ -7,6 +7,7 @@ extension JobCommand {
         return switch self {
         case .enqueue(let request):
             request.jobs.reduce(own) { $0 + own + $1.payload.count + ($1.plan?.bytes.count ?? 0) }
+        case .many(let requests): requests.reduce(own) { $0 + JobCommand.enqueue($1).byteCount }
         case .settle(let settlements): settlements.reduce(own) { $0 + $1.byteCount }
         case .lease, .cancel, .retry, .configure, .purge, .redrive, .resume: own
         case .setRules, .schedule, .fire, .removeDead: 8 << 10

@@ -28,12 +28,14 @@ package enum JobCommand: Hashable, Sendable {
     case resume
     /// A claim or an append.
     indirect case group(GroupCall)
+    /// Enqueues that need no raise, each by itself and in order. Nodes of 0.2.0 stop at it.
+    case many([EnqueueRequest])
 
     /// Whether it needs the tables of version 3, and with them nodes that know those (Job rule 46).
     package var needsRaise: Bool {
         switch self {
         case .enqueue(let request): request.$rules || request.jobs.contains { $0.$plan }
-        case .lease, .settle, .cancel, .retry, .configure, .purge, .redrive: false
+        case .lease, .settle, .cancel, .retry, .configure, .purge, .redrive, .many: false
         case .setRules, .schedule, .fire, .removeDead, .resume, .group: true
         }
     }
@@ -44,7 +46,7 @@ package enum JobCommand: Hashable, Sendable {
     /// Whether it is refused while the disk is below its reserve.
     package var addsJobs: Bool {
         switch self {
-        case .enqueue, .fire: true
+        case .enqueue, .many, .fire: true
         case .schedule(let request): if case .put = request.change { true } else { request.change == .run }
         case .lease, .settle, .cancel, .retry, .configure, .purge, .redrive, .setRules, .removeDead, .resume, .group:
             false

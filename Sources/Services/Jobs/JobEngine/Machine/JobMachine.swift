@@ -159,6 +159,7 @@ extension JobMachine {
         switch (command, automation) {
         case (.enqueue, nil) where command.needsRaise: .refused(.upgradePending)
         case (.enqueue(let request), _): try enqueue(request)
+        case (.many(let requests), _): .many(try requests.map(enqueue))
         case (.lease(let request), _): try lease(request)
         case (.settle(let settlements), _): try settle(settlements)
         case (.cancel(let id), _): try cancel(id)

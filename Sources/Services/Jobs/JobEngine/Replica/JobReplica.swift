@@ -110,13 +110,14 @@ extension JobReplica {
 
     /// Returns the jobs that a submitted command is about to add to a pushed queue. A lease that is submitted now
     /// follows them in the log and shares their sync, so the application is called one round earlier.
-    package mutating func anticipate(_ command: JobCommand) -> ReadyJobs? {
-        guard !status.automation.rules.isEmpty, case .enqueue(let request) = command,
-            status.automation.rules[request.queue]?.isPushed == true, timekeeper != nil, let job = request.jobs.first,
-            job.start == .now
-        else { return nil }
+    package mutating func anticipate(_ command: JobCommand) -> [ReadyJobs] {
+        guard !status.automation.rules.isEmpty, timekeeper != nil else { return [] }
+        if case .many(let requests) = command { return requests.flatMap { anticipate(.enqueue($0)) } }
+        guard case .enqueue(let request) = command, status.automation.rules[request.queue]?.isPushed == true,
+            let job = request.jobs.first, job.start == .now
+        else { return [] }
         busyQueues.insert(request.queue)
-        return ReadyJobs(queue: request.queue, type: job.type, count: 1)
+        return [ReadyJobs(queue: request.queue, type: job.type, count: 1)]
     }
 
     /// The answer has all that was acknowledged before (Job rule 37).

@@ -82,7 +82,14 @@ struct JobTimekeeper: Sendable {
             request.now = wall
             return .schedule(request)
         }
-        guard gap != nil || isUnchecked, case .enqueue(var request) = command else { return command }
+        guard gap != nil || isUnchecked else { return command }
+        if case .many(let requests) = command { return .many(requests.map { translate($0, time: time, wall: wall) }) }
+        guard case .enqueue(let request) = command else { return command }
+        return .enqueue(translate(request, time: time, wall: wall))
+    }
+
+    private func translate(_ request: EnqueueRequest, time: UInt64, wall: UInt64) -> EnqueueRequest {
+        var request = request
         let isAhead = gap?.isAhead == true
         for place in request.jobs.indices {
             switch request.jobs[place].start {
@@ -92,7 +99,7 @@ struct JobTimekeeper: Sendable {
             case .now, .at, .after: break
             }
         }
-        return .enqueue(request)
+        return request
     }
 }
 

@@ -152,7 +152,7 @@ extension JobStore {
     package func submit(_ command: JobCommand, id: WriteID?, completion: @escaping Completion) {
         guard let ticket = admit(completion) else { return }
         replica.submit(ticket, command, id: id, at: moment)
-        if let jobs = replica.anticipate(command) { tell(.ready([jobs])) }
+        if case let jobs = replica.anticipate(command), !jobs.isEmpty { tell(.ready(jobs)) }
     }
 
     package func ask(_ query: JobQuery, completion: @escaping Completion) {

@@ -25,6 +25,7 @@ extension JobAnswer {
         case found = 15
         case runTimes = 16
         case group = 17
+        case many = 18
     }
 
     package var bytes: [UInt8] {
@@ -40,6 +41,7 @@ extension JobAnswer {
         case .job(let details): 1_024 + details.payload.count
         case .filePart(let part): 256 + part.bytes.count
         case .group(let answer): answer.chunks.reduce(256) { $0 + 20 + $1.bytes.count }
+        case .many(let answers): 256 + 32 * answers.count
         default: 256
         }
     }
@@ -104,13 +106,22 @@ extension JobAnswer {
         case .group(let answer):
             writer.append(Kind.group.rawValue)
             answer.write(to: &writer)
+        case .many(let answers):
+            writer.append(Kind.many.rawValue)
+            writer.append(list: answers) { $1.write(to: &$0) }
         }
     }
 
     package init(reading bytes: Span<UInt8>) throws(WireFault) {
         var reader = WireReader(bytes)
+        try self.init(reading: &reader, isPart: false)
+        try reader.finish()
+    }
+
+    private init(reading reader: inout WireReader, isPart: Bool) throws(WireFault) {
         guard try reader.number(UInt8.self) == Self.format else { throw .invalid }
         let (kind, jobsMax) = (try reader.word(Kind.self), JobLimits.jobsPerEntryMax)
+        guard !isPart || kind == .enqueued || kind == .refused else { throw .invalid }
         switch kind {
         case .enqueued:
             self = .enqueued(
@@ -154,7 +165,8 @@ extension JobAnswer {
             self = .found(jobs, next: try reader.optional(JobPosition.init(reading:)))
         case .runTimes: self = .runTimes(try reader.list(max: JobLimits.rowsPerPageMax, RunTimes.init(reading:)))
         case .group: self = .group(try GroupAnswer(reading: &reader))
+        case .many:
+            self = .many(try reader.list(max: jobsMax) { reader throws(WireFault) in try Self(reading: &reader, isPart: true) })
         }
-        try reader.finish()
     }
 }

@@ -16,7 +16,7 @@ package struct JobEntry: Hashable, Sendable {
     static let format: UInt8 = 1
     /// The entry that gives a file the tables of version 3 (Job rule 46).
     static let raise: [UInt8] = [format, 11]
-    static let kindMax = Kind.group.rawValue
+    static let kindMax = Kind.many.rawValue
     private static let noID = WriteID(high: 0, low: 0)
 
     enum Kind: UInt8 {
@@ -36,6 +36,7 @@ package struct JobEntry: Hashable, Sendable {
         case removeDead = 16
         case resume = 17
         case group = 18
+        case many = 19
     }
 
     package init(_ command: JobCommand, id: WriteID? = nil, time: UInt64 = 0) {
@@ -91,6 +92,7 @@ extension JobCommand {
         case .removeDead: .removeDead
         case .resume: .resume
         case .group: .group
+        case .many: .many
         }
     }
 
@@ -124,6 +126,7 @@ extension JobCommand {
         case .removeDead(let ids): writer.append(list: ids) { $0.append($1.rawValue) }
         case .resume: break
         case .group(let call): call.write(to: &writer)
+        case .many(let requests): writer.append(list: requests) { $1.write(to: &$0) }
         }
     }
 
@@ -175,6 +178,11 @@ extension JobCommand {
                 try reader.list(max: JobLimits.jobsPerEntryMax) { reader throws(WireFault) in try reader.jobID() })
         case .resume: self = .resume
         case .group: self = .group(try GroupCall(reading: &reader, isChange: true))
+        case .many:
+            self = .many(
+                try reader.list(max: JobLimits.jobsPerEntryMax) { reader throws(WireFault) in
+                    try EnqueueRequest(reading: &reader)
+                })
         }
     }
 }

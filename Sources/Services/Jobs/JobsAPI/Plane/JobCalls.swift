@@ -20,6 +20,23 @@ final class JobCalls {
         let completion: (JobReply?) -> Void
     }
 
+    /// Commands of this turn that have not left yet.
+    private struct Gathered {
+        var bundle = JobBundle()
+        /// That of the first command serves for all.
+        let id: WriteID?
+        let time: UInt64
+        var completions: [(JobReply) -> Void] = []
+
+        mutating func add(_ command: JobCommand, time: UInt64, _ completion: @escaping (JobReply) -> Void) -> Bool {
+            guard time == self.time, bundle.add(command) else { return false }
+            completions.append(completion)
+            return true
+        }
+    }
+
+    /// By partition.
+    private var gathered: [Gathered?]
     private var table = JobRequestTable()
     private var calls: [UInt64: Call] = [:]
     /// Above all numbers of earlier starts of this node.
@@ -51,6 +68,7 @@ final class JobCalls {
 
     init(_ held: HeldPartitions, _ leases: WaitingLeases, send: @escaping ([PeerMessage]) -> Void) {
         (own, loop, self.held, self.leases, self.send) = (held.own.id, held.loop, held, leases, send)
+        gathered = held.all.map { _ in nil }
         var random = LoopRandom()
         sender = random.next() | 1
         firstNumber = loop.now << 20
@@ -76,12 +94,35 @@ final class JobCalls {
 extension JobCalls {
     /// `completion` is called on this loop, at the latest when `time` milliseconds are over.
     func begin(_ work: Work, in partition: JobPartitionID, time: UInt64, completion: @escaping (JobReply) -> Void) {
+        let place = Int(partition.rawValue)
+        if case .command(let command, let id) = work, held.isGateOpen, place < gathered.count {
+            if gathered[place]?.add(command, time: time, completion) == true { return }
+            sendGathered(to: partition)
+            var new = Gathered(id: id, time: time)
+            if new.add(command, time: time, completion) {
+                gathered[place] = new
+                return loop.atEndOfTurn { [self] in sendGathered(to: partition) }
+            }
+        }
         _ = begin(work, partition, time, isPatient: false) { $0.map(completion) }
+    }
+
+    private func sendGathered(to partition: JobPartitionID) {
+        guard let all = gathered[Int(partition.rawValue)].take() else { return }
+        _ = begin(.command(all.bundle.command, id: all.id), partition, all.time, isPatient: false) { reply in
+            guard case .answer(let answer) = reply, all.completions.count > 1 else {
+                for completion in all.completions { reply.map(completion) }
+                return
+            }
+            for (completion, answer) in zip(all.completions, all.bundle.split(answer)) { completion(.answer(answer)) }
+        }
     }
 
     /// Returns the call's number. No reply: its partitions no longer have one leader, so the caller has to split it.
     func lease(_ call: LeaseCall, time: UInt64, completion: @escaping (JobReply?) -> Void) -> UInt64 {
-        begin(.lease(call), call.parts[0].partition, time, isPatient: call.waits, completion)
+        // A worker settles a job and asks for the next in one go, and the first may free its queue's slot.
+        for part in call.parts { sendGathered(to: part.partition) }
+        return begin(.lease(call), call.parts[0].partition, time, isPatient: call.waits, completion)
     }
 
     private func begin(

@@ -339,7 +339,7 @@ extension JobCommand {
     /// What a partition answers that never had a job; nil: it needs its file.
     fileprivate var answerWithoutJobs: JobAnswer? {
         switch self {
-        case .enqueue, .configure, .setRules: nil
+        case .enqueue, .many, .configure, .setRules: nil
         case .schedule(let request): if case .put = request.change { nil } else { .refused(.notFound) }
         case .group(let call): call.request == .claim ? nil : .refused(.conflict)
         case .fire: .timings([])

@@ -1,0 +1,54 @@
+/// Enqueues, or settlements, that go to one partition as one command. A pure value.
+///
+/// Each would otherwise pay for its own routing, Raft entry and row in `requests`.
+package struct JobBundle {
+    private var enqueues: [EnqueueRequest] = []
+    private var settlements: [Settlement] = []
+    /// The jobs of each command.
+    private var counts: [Int] = []
+    private var (jobCount, byteCount) = (0, 0)
+
+    private static let bytesMax = 256 << 10
+
+    package init() {}
+
+    /// False: the command has to go without these, and nothing has changed.
+    package mutating func add(_ command: JobCommand) -> Bool {
+        let (count, bytes): (Int, Int) = (Self.jobCount(of: command), command.byteCount)
+        guard count > 0, jobCount + count <= JobLimits.jobsPerEntryMax, byteCount + bytes <= Self.bytesMax else {
+            return false
+        }
+        if case .enqueue(let request) = command, settlements.isEmpty {
+            enqueues.append(request)
+        } else if case .settle(let more) = command, enqueues.isEmpty {
+            settlements += more
+        } else {
+            return false
+        }
+        counts.append(count)
+        (jobCount, byteCount) = (jobCount + count, byteCount + bytes)
+        return true
+    }
+
+    /// Zero for a command that joins no bundle.
+    private static func jobCount(of command: JobCommand) -> Int {
+        if case .settle(let settlements) = command { return settlements.count }
+        if case .enqueue(let request) = command, !command.needsRaise { return request.jobs.count }
+        return 0
+    }
+
+    package var command: JobCommand {
+        enqueues.isEmpty ? .settle(settlements) : enqueues.count == 1 ? .enqueue(enqueues[0]) : .many(enqueues)
+    }
+
+    /// The answer of each command, in the order of `add`. A refusal is for all.
+    package func split(_ answer: JobAnswer) -> [JobAnswer] {
+        if case .many(let answers) = answer, answers.count == counts.count { return answers }
+        guard case .settled(let all) = answer, all.count == jobCount else { return counts.map { _ in answer } }
+        var rest = all[...]
+        return counts.map { count in
+            defer { rest = rest.dropFirst(count) }
+            return .settled(Array(rest.prefix(count)))
+        }
+    }
+}
