@@ -151,6 +151,41 @@ extension ElementNode {
         }
     }
 
+    /// Shows the elements from the first that is not below `probe` to the end of its leaf, until `body` returns false.
+    /// Returns the position of that element, or the one behind the leaf, and whether `body` stopped.
+    func scan(from probe: Span<UInt8>, prefix: UInt64, _ body: (Span<UInt8>) -> Bool) -> (index: Int, isStopped: Bool) {
+        var (leaf, level, before) = (leaf, children, 0)
+        while !level.isEmpty {
+            let (place, start) = Self.child(below: probe, prefix: prefix, in: level.span)
+            before += start
+            if level[place].isLeaf {
+                leaf = level[place].leaf
+                break
+            }
+            level = level[place].children
+        }
+        let (index, offset) = Self.scan(leaf.span, from: probe, prefix: prefix, body)
+        return (before + index, offset < leaf.count)
+    }
+
+    /// Returns the position and the offset of the element at which `body` stopped, or the end.
+    @inline(__always)
+    private static func scan(
+        _ bytes: Span<UInt8>, from probe: Span<UInt8>, prefix: UInt64, _ body: (Span<UInt8>) -> Bool
+    ) -> (index: Int, offset: Int) {
+        var (index, offset, isBelow) = (0, 0, true)
+        while let range = ElementRun.element(in: bytes, at: offset) {
+            let element = bytes.extracting(range)
+            if isBelow {
+                let first = ElementRun.prefix(of: element)
+                isBelow = first == prefix ? ElementRun.isBelow(element, probe) : first < prefix
+            }
+            guard isBelow || body(element) else { break }
+            (index, offset) = (index &+ 1, range.upperBound)
+        }
+        return (index, offset)
+    }
+
     /// The last child that begins below the probe, or the first, and the number of elements before it.
     @inline(__always)
     private static func child(below probe: Span<UInt8>, prefix: UInt64, in children: Span<ElementNode>) -> (
@@ -175,15 +210,7 @@ extension ElementNode {
     }
 
     private func firstIndexInLeaf(notBelow probe: Span<UInt8>, prefix: UInt64) -> Int {
-        let bytes = leaf.span
-        var (index, offset) = (0, 0)
-        while let range = ElementRun.element(in: bytes, at: offset) {
-            let element = bytes.extracting(range)
-            let first = ElementRun.prefix(of: element)
-            guard first == prefix ? ElementRun.isBelow(element, probe) : first < prefix else { break }
-            (index, offset) = (index &+ 1, range.upperBound)
-        }
-        return index
+        Self.scan(leaf.span, from: probe, prefix: prefix) { _ in false }.index
     }
 }
 
@@ -204,6 +231,33 @@ extension ElementNode {
         }
         tally(place, -1)
         children[place].put(element, at: index - start, replaces: replaces)
+        settle(child: place)
+    }
+
+    /// See `Elements.put(_:notBelow:)`. Nil: the leaf ended first, and nothing was done.
+    mutating func put(
+        _ element: Span<UInt8>, notBelow probe: Span<UInt8>, prefix: UInt64, _ judge: (Span<UInt8>) -> Elements.Verdict
+    ) -> (index: Int, replaces: Bool)? {
+        guard !isLeaf else {
+            var verdict = Elements.Verdict.pass
+            let (index, offset) = Self.scan(leaf.span, from: probe, prefix: prefix) { found in
+                verdict = judge(found)
+                return verdict == .pass
+            }
+            guard verdict != .pass else { return nil }
+            putInLeaf(element, atOffset: offset, replaces: verdict == .replace)
+            return (index, verdict == .replace)
+        }
+        let (place, start) = Self.child(below: probe, prefix: prefix, in: children.span)
+        tally(place, -1)
+        let done = children[place].put(element, notBelow: probe, prefix: prefix, judge)
+        settle(child: place)
+        return done.map { (start + $0.index, $0.replaces) }
+    }
+
+    /// Counts a child again that has been changed.
+    @inline(__always)
+    private mutating func settle(child place: Int) {
         tally(place, 1)
         if children[place].isOverfull {
             children.replaceSubrange(place...place, with: children[place].pieces)
@@ -215,6 +269,10 @@ extension ElementNode {
 
     private mutating func putInLeaf(_ element: Span<UInt8>, at index: Int, replaces: Bool) {
         let start = index == count ? leaf.count : ElementRun.skip(index, in: leaf.span)
+        putInLeaf(element, atOffset: start, replaces: replaces)
+    }
+
+    private mutating func putInLeaf(_ element: Span<UInt8>, atOffset start: Int, replaces: Bool) {
         let end = replaces ? ElementRun.skip(1, in: leaf.span, from: start) : start
         let length = leaf.count - (end - start) + ElementRun.length(of: element.count)
         if length > leaf.capacity {

@@ -67,6 +67,19 @@ package struct Elements: Sendable {
         root.firstIndex(notBelow: probe, prefix: ElementRun.prefix(of: probe))
     }
 
+    /// Shows the elements from `firstIndex(notBelow:)` on until `body` returns false, mostly in one descent. Returns
+    /// the position of that element, or `count`.
+    package func scan(from probe: Span<UInt8>, _ body: (Span<UInt8>) -> Bool) -> Int {
+        var (index, isStopped) = root.scan(from: probe, prefix: ElementRun.prefix(of: probe), body)
+        guard !isStopped else { return index }
+        forEach(in: index..<count) { element in
+            guard body(element) else { return false }
+            index += 1
+            return true
+        }
+        return index
+    }
+
     /// All elements as one `ElementRun`.
     package var flat: [UInt8] { root.isLeaf ? root.leaf : part(from: 0, bytesMax: .max).run }
 
@@ -100,6 +113,31 @@ package struct Elements: Sendable {
         root.put(element, at: index, replaces: true)
         finishSplice()
         journal?.note(at: index, removed: 1, inserted: element)
+    }
+
+    /// Where a new element belongs, judged by one that is there.
+    package enum Verdict {
+        case pass, insertBefore, replace
+    }
+
+    /// Shows the elements from `firstIndex(notBelow:)` on to `judge`, and splices where it says, or at the end. Mostly
+    /// that takes one descent; otherwise `judge` sees some elements twice. Returns whether one was replaced.
+    @discardableResult
+    package mutating func put(_ element: Span<UInt8>, notBelow probe: Span<UInt8>, _ judge: (Span<UInt8>) -> Verdict)
+        -> Bool
+    {
+        if let (index, replaces) = root.put(element, notBelow: probe, prefix: ElementRun.prefix(of: probe), judge) {
+            finishSplice()
+            journal?.note(at: index, removed: replaces ? 1 : 0, inserted: element)
+            return replaces
+        }
+        var verdict = Verdict.pass
+        let index = scan(from: probe) { found in
+            verdict = judge(found)
+            return verdict == .pass
+        }
+        if verdict == .replace { replace(at: index, with: element) } else { insert(element, at: index) }
+        return verdict == .replace
     }
 
     package mutating func remove(_ range: Range<Int>) {

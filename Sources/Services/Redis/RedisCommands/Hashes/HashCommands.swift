@@ -19,7 +19,7 @@ package enum HashCommands {
         return try keys.change(arguments[1], growth: arguments.growth) { (hash: inout HashValue) in
             let before = hash.count
             for index in stride(from: 2, to: arguments.count, by: 2) {
-                hash.table.put(arguments[index], arguments[index + 1], at: hash.table.find(arguments[index]))
+                hash.table.put(arguments[index], arguments[index + 1])
             }
             return hash.count - before
         }

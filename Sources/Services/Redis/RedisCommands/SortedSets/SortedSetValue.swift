@@ -47,15 +47,14 @@ struct SortedSetValue: StructureValue {
             return found
         }
         let hash = header.hash(of: member)
-        var position = elements.position(ofHash: hash)
-        elements.forEach(in: position..<elements.count) { element in
+        let probe = ElementHead(hash: hash)
+        let position = elements.scan(from: probe.span) { element in
             guard element.bigEndian(UInt32.self, at: 0) == hash else { return false }
             let score = Score.value(element.bigEndian(UInt64.self, at: 4))
-            found = rank(of: member, score).map { Entry(score: score, rank: $0, indexPosition: position) }
-            position += 1
+            found = rank(of: member, score).map { Entry(score: score, rank: $0, indexPosition: nil) }
             return found == nil
         }
-        return found
+        return found.map { Entry(score: $0.score, rank: $0.rank, indexPosition: position) }
     }
 
     /// Shows the members with these ranks and their scores until `body` returns false.
@@ -110,9 +109,12 @@ struct SortedSetValue: StructureValue {
 
     private func rank(of member: Span<UInt8>, _ score: Double) -> Int? {
         Self.head(Score.bits(score)).joined(member, Span()) { element in
-            let position = elements.firstIndex(notBelow: element)
-            guard position >= 1, position <= count else { return nil }
-            return elements.withElement(at: position) { $0.isEqual(to: element) } ? position - 1 : nil
+            var isThere = false
+            let position = elements.scan(from: element) { found in
+                isThere = found.isEqual(to: element)
+                return false
+            }
+            return isThere && position >= 1 && position <= count ? position - 1 : nil
         }
     }
 
@@ -127,8 +129,11 @@ struct SortedSetValue: StructureValue {
         let bits = Score.bits(score)
         if isHashed { index(member, bits, at: old?.indexPosition) }
         Self.head(bits).joined(member, Span()) { element in
+            guard let own = old.map({ $0.rank + 1 }) else {
+                elements.put(element, notBelow: element) { _ in .insertBefore }
+                return
+            }
             let position = max(1, elements.firstIndex(notBelow: element))
-            guard let own = old.map({ $0.rank + 1 }) else { return elements.insert(element, at: position) }
             guard position != own, position != own + 1 else { return elements.replace(at: own, with: element) }
             elements.remove(own..<own + 1)
             elements.insert(element, at: position > own ? position - 1 : position)
@@ -166,7 +171,8 @@ struct SortedSetValue: StructureValue {
         if let position {
             elements.replace(at: position, with: entry.span)
         } else {
-            elements.insert(entry.span, at: elements.position(ofHash: hash))
+            let probe = ElementHead(hash: hash)
+            elements.put(entry.span, notBelow: probe.span) { _ in .insertBefore }
         }
     }
 

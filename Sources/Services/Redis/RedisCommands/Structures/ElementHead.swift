@@ -3,6 +3,12 @@ struct ElementHead {
     private var bytes = InlineArray<16, UInt8>(repeating: 0)
     private var count = 0
 
+    init() {}
+
+    /// The start of the elements with this hash.
+    @inline(__always)
+    init(hash: UInt64) { append(hash, byteCount: 4) }
+
     var span: Span<UInt8> {
         @_lifetime(borrow self)
         get { bytes.span.extracting(first: count) }

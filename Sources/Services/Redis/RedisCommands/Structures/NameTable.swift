@@ -37,19 +37,49 @@ struct NameTable {
     @inline(__always)
     func find(_ name: Span<UInt8>, value show: (Span<UInt8>) -> Void = { _ in }) -> Slot {
         guard !elements.isEmpty else { return Slot(position: 1) }
-        var slot = Slot(position: 1)
-        if isHashed {
-            slot.hash = header.hash(of: name)
-            slot.position = elements.position(ofHash: slot.hash)
-        }
-        elements.forEach(in: slot.position..<elements.count) { element in
+        var slot = Slot(position: 1, hash: isHashed ? header.hash(of: name) : 0)
+        func passes(_ element: Span<UInt8>) -> Bool {
             guard !isHashed || element.bigEndian(UInt32.self, at: 0) == slot.hash else { return false }
             let range = nameRange(in: element)
             slot.isFound = range.count == name.count && element.extracting(range).isEqual(to: name)
-            if slot.isFound { show(element.extracting(range.upperBound...)) } else { slot.position += 1 }
+            if slot.isFound { show(element.extracting(range.upperBound...)) }
             return !slot.isFound
         }
+        var position = 1
+        if isHashed {
+            let probe = ElementHead(hash: slot.hash)
+            position = max(1, elements.scan(from: probe.span, passes))
+        } else {
+            elements.forEach(in: 1..<elements.count) { element in
+                guard passes(element) else { return false }
+                position += 1
+                return true
+            }
+        }
+        slot.position = position
         return slot
+    }
+
+    /// Adds or overwrites a member. Returns whether it is new.
+    @discardableResult
+    mutating func put(_ name: Span<UInt8>, _ value: Span<UInt8>) -> Bool {
+        guard isHashed, !elements.isEmpty else {
+            let slot = find(name)
+            put(name, value, at: slot)
+            return !slot.isFound
+        }
+        let (hash, hasValues) = (header.hash(of: name), hasValues)
+        let probe = ElementHead(hash: hash)
+        var head = probe
+        if hasValues { head.append(length: name.count) }
+        let nameEnd = head.span.count + name.count
+        return head.joined(name, value) { new in
+            !elements.put(new, notBelow: probe.span) { old in
+                guard old.bigEndian(UInt32.self, at: 0) == hash else { return .insertBefore }
+                let start = hasValues ? old.extracting(first: nameEnd) : old
+                return start.isEqual(to: new.extracting(first: nameEnd)) ? .replace : .pass
+            }
+        }
     }
 
     /// Adds or overwrites the member that `find` has just looked for.
@@ -124,7 +154,7 @@ struct NameTable {
         let old = self
         begin(.hashed)
         old.forEach(in: 0..<old.count) { name, value in
-            put(name, value, at: find(name))
+            put(name, value)
             return true
         }
     }

@@ -66,11 +66,7 @@ extension Elements {
 
     /// The first position whose element begins with `hash` or a greater one.
     @inline(__always)
-    func position(ofHash hash: UInt64) -> Int {
-        var head = ElementHead()
-        head.append(hash, byteCount: 4)
-        return position(notBelow: head)
-    }
+    func position(ofHash hash: UInt64) -> Int { position(notBelow: ElementHead(hash: hash)) }
 
     /// Removes members, and the header with the last of them.
     mutating func removeMembers(_ positions: Range<Int>) {
