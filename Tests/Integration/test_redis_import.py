@@ -56,7 +56,7 @@ def stream_contents(call, key: bytes) -> dict:
             "counters": [counters[name] for name in (b"last-generated-id", b"entries-added", b"max-deleted-entry-id")]}
 
 
-def contents(server, database: int = 0) -> dict:
+def contents(server, database: int = 0, pattern: str = "*") -> dict:
     with RESPConnection(server.resp_port) as connection:
         call = connection.call
         readers = {
@@ -69,7 +69,7 @@ def contents(server, database: int = 0) -> dict:
             b"stream": lambda key: stream_contents(call, key),
         }
         assert call("SELECT", database) == OK
-        return {key: readers[call("TYPE", key).text](key) for key in call("KEYS", "*")}
+        return {key: readers[call("TYPE", key).text](key) for key in call("KEYS", pattern)}
 
 
 def fill(source, database: int = 0):

@@ -18,6 +18,7 @@ private struct Reports {
     var copies: [RaftMember: JobReport.Copy] = [:]
     var leaving: Set<RaftMember> = []
     var others: [NodeID: JobPeer] = [:]
+    var favourite: NodeID?
 
     init() {
         for voter in homes {
@@ -37,11 +38,21 @@ private struct Reports {
             peers[member.id] = .linked(member.uid, report)
         }
         let plane = JobPlane(id: 1, revision: 1, partitions: [JobPlane.Partition(log: 7, founder: a)])
-        return JobGroup(partition, plane, homes: homes.map(\.id), peers: peers)
+        return JobGroup(partition, plane, homes: homes.map(\.id), favourite: favourite, peers: peers)
     }
 }
 
 struct JobGroupTests {
+    @Test func thePrimaryOfADatabaseIsPreferredWhileItCanLead() {
+        var reports = Reports()
+        reports.favourite = c.id
+        #expect(reports.group.target.leader == c.id && reports.group.isMoving)
+        reports.leaving = [c]
+        #expect(reports.group.target.leader == a.id)
+        reports.favourite = NodeID("elsewhere")
+        #expect(reports.group.target.leader == a.id && !reports.group.isMoving)
+    }
+
     @Test func requestsGoToTheLeaderOfTheHighestTerm() {
         var reports = Reports()
         #expect(reports.group.route == .leader(a.id) && reports.group.state == .ok && !reports.group.isMoving)

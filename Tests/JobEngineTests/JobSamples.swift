@@ -82,6 +82,7 @@ enum JobSamples {
             ("entry-schedule", .schedule(ScheduleRequest(name, .put(schedule, isPaused: true, rules: rules)))),
             ("entry-fire", .fire([Firing(number: 1, revision: 2, last: 3, through: 4, tick: 5)])),
             ("entry-remove-dead", .removeDead([id, other])), ("entry-resume", .resume),
+            ("entry-many", .many(["a", "b"].map { EnqueueRequest(queue: $0, jobs: [.make()]) })),
             ("entry-group-claim", .group(GroupCall(group: 8, .claim))),
             ("entry-group-append", .group(GroupCall(group: 15, .append(.sample)))),
         ]
@@ -165,6 +166,7 @@ enum JobSamples {
             ),
             ("answer-found", .found([FoundJob(summary, lastError: JobError(kind: "E", message: "m"))], next: nil)),
             ("answer-run-times", .runTimes([RunTimes(type: "send_email", times: [3, 1, 2])])),
+            ("answer-many", .many([.enqueued([Enqueued(id: id)]), .refused(.keyReused)])),
             ("answer-group", .group(GroupAnswer(GroupState(), chunks: [GroupChunk(number: 1, epoch: 2, bytes: [3])]))),
             ("answer-jobs", .jobs([summary], next: JobPosition(rank: 5 << 48, id: id))),
             ("answer-queues", .queues([figures])),

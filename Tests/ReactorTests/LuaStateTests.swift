@@ -46,7 +46,8 @@ struct LuaStateTests {
         var list = ArgumentList()
         for word in words { list.append(word.utf8.span) }
         let name = SHA1Digest(of: text.utf8.span).hex
-        return state.run(text.utf8.span, name: name.span, list.arguments, at: ScriptWords(keys: 0..<keys, of: list.arguments))
+        return state.run(
+            text.utf8.span, name: name.span, list.arguments, at: ScriptWords(keys: 0..<keys, of: list.arguments))
     }
 
     private func error(_ text: String) -> String {
@@ -77,6 +78,8 @@ struct LuaStateTests {
     @Test func numbersHave17DigitsForCommandsAnd14AsText() {
         #expect(run("redis.call('x', 1/3, 2^53, 1e20, -0.5) return tostring(1/3)") == string("0.33333333333333"))
         #expect(host.calls == [["x", "0.33333333333333331", "9007199254740992", "1e+20", "-0.5"]])
+        _ = run("local zero = 0 redis.call('x', zero, -zero, -7, 1 - 2^53, 1/0)")
+        #expect(host.calls[1] == ["x", "0", "-0", "-7", "-9007199254740991", "inf"])
     }
 
     @Test func anErrorOfACommandEndsTheScriptUnlessItIsCaught() {

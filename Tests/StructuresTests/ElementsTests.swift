@@ -81,6 +81,28 @@ struct ElementsTests {
         }
     }
 
+    /// Elements are a key of 1 byte, a name of 1 byte and a value. Those with one key span several leaves.
+    @Test func aPutInOneDescentMakesTheSameSplicesAsASearchAndASplice() {
+        var random = SeededRandom(seed: 1)
+        var (quick, plain) = (Elements(), Elements())
+        (quick.journal, plain.journal) = (Journal(base: Self.base), Journal(base: Self.base))
+        for _ in 0..<5_000 {
+            let new =
+                [UInt8.random(in: 0...30, using: &random), .random(in: 0...70, using: &random)] + element(&random)
+            let probe = [new[0]]
+            var index = plain.firstIndex(notBelow: probe.span)
+            while index < plain.count, plain[index][0] == new[0], plain[index][1] != new[1] { index += 1 }
+            #expect(quick.scan(from: probe.span) { $0[0] == new[0] && $0[1] != new[1] } == index)
+            let replaces = index < plain.count && plain[index][..<2] == new[..<2]
+            if replaces { plain.replace(at: index, with: new.span) } else { plain.insert(new.span, at: index) }
+            let replaced = quick.put(new.span, notBelow: probe.span) {
+                $0[0] != new[0] ? .insertBefore : $0[1] == new[1] ? .replace : .pass
+            }
+            #expect(replaced == replaces)
+        }
+        #expect(quick.flat == plain.flat && quick.journal == plain.journal && quick.byteCount == plain.byteCount)
+    }
+
     @Test func partsAddUpToTheWhole() {
         var random = SeededRandom(seed: 3)
         var (elements, copy) = (Elements(), Elements())

@@ -6,114 +6,9 @@ import Testing
 
 @testable import CacheEngine
 
-private let group = DatabaseID(exactly: 8)!.durable
-private let names = (0..<6).map { Array("key\($0)".utf8) }
+private typealias Primary = GroupNode
 
-private func key(_ index: Int) -> [UInt8] {
-    let name = names[index]
-    return group.key(for: name.span)
-}
-
-/// The log's rules, without a disk.
-private final class NaiveLog {
-    var state = GroupState()
-    var lanes: [GroupLane: [GroupChunk]] = [:]
-    var seals = 0
-
-    func perform(_ request: GroupRequest) -> GroupAnswer? {
-        switch request {
-        case .claim: state.epoch += 1
-        case .figures: break
-        case .check(let epoch, let last): guard (epoch, last) == (state.epoch, state.last) else { return nil }
-        case .page(let epoch, let lane, let from):
-            let chunks = lanes[lane, default: []].filter {
-                $0.number >= from && (lane == .tail || $0.number <= state.sealed)
-            }
-            return epoch == state.epoch ? GroupAnswer(state, chunks: Array(chunks.prefix(40))) : nil
-        case .append(let append):
-            guard append.epoch == state.epoch, state.last...state.last + 1 ~= append.number else { return nil }
-            guard append.number > state.last else { break }
-            for (lane, bytes) in [(GroupLane.base, append.base), (.tail, append.tail)] where !bytes.isEmpty {
-                lanes[lane, default: []].append(GroupChunk(number: append.number, epoch: append.epoch, bytes: bytes))
-            }
-            (state.last, state.size) = (append.number, append.size)
-            guard let start = append.seals else { break }
-            (state.start, state.sealed, seals) = (start, append.number, seals + 1)
-            lanes = lanes.mapValues { $0.filter { $0.number >= start } }
-        }
-        return GroupAnswer(state)
-    }
-}
-
-/// A node that takes itself for the primary.
-private final class Primary {
-    var harness: TableHarness
-    var core: GroupCore<() -> Void>
-    var time: UInt64 = 0
-
-    init(loops: Int = 1, chunkBytes: Int = 4_000, seed: UInt64 = TableHarness.seed) throws {
-        harness = try TableHarness(loop: 8 % loops, loopCount: loops, seed: seed)
-        core = GroupCore(group, GroupLimits(chunkBytes: chunkBytes, tailBytesMin: 500, outcomeTime: 50, restTime: 5))
-        core.home = .here(isWhole: true)
-    }
-
-    func nextCall() -> (ticket: UInt64, request: GroupRequest)? {
-        (time, core.isWanted) = (time + 1, true)
-        return core.nextCall(&harness.table, now: time)
-    }
-
-    func answered(_ ticket: UInt64, _ answer: GroupAnswer?) {
-        core.answered(ticket, answer, &harness.table, at: Moment(monotonic: time, wall: harness.now))
-        for (reply, copies) in core.takeEnded() where copies != nil { reply() }
-    }
-
-    func step(_ log: NaiveLog) {
-        if let (ticket, request) = nextCall() { answered(ticket, log.perform(request)) }
-    }
-
-    func load(_ log: NaiveLog) throws {
-        while core.phase != .serving, core.fault == nil { step(log) }
-        try #require(core.fault == nil)
-    }
-
-    var report: GroupReport { core.report(harness.table, now: time) }
-
-    func commit(reply: @escaping () -> Void) {
-        for part in harness.table.takeDurableChanges().parts { core.record(part.written + part.dropped, now: time) }
-        core.hold(reply)
-    }
-
-    func store(_ log: NaiveLog) {
-        var isStored = false
-        commit { isStored = true }
-        while !isStored { step(log) }
-    }
-
-    func edit(_ name: [UInt8], in database: DatabaseID = group, _ body: (inout Elements) -> Void) {
-        let (key, version) = (database.key(for: name.span), harness.stamp())
-        _ = try? harness.table.edit(
-            harness.table.key(key.span), .list, growth: 0, now: harness.now, version: version, tags: harness.tags, body)
-    }
-
-    func change(in database: DatabaseID = group, using random: inout SeededRandom) throws {
-        let (name, count) = (names.randomElement(using: &random)!, Int.random(in: 1...20, using: &random))
-        let element = [UInt8](repeating: .random(in: 0...255, using: &random), count: 60)
-        switch Int.random(in: 0..<100, using: &random) {
-        case 0: edit(name, in: database) { list in for _ in 0..<1_200 { list.append(element.span) } }
-        case 1..<60: edit(name, in: database) { list in for _ in 0..<count { list.append(element.span) } }
-        case 60..<88: edit(name, in: database) { $0.remove(0..<min(count, $0.count)) }
-        case 88..<92: try harness.putPlain(database.key(for: name.span), element)
-        case 92..<99: harness.remove(database.key(for: name.span))
-        default:
-            let version = harness.stamp()
-            harness.table.clear(database.partition!, of: database, before: version)
-        }
-    }
-
-    func contents(of database: DatabaseID = group) -> [[UInt8]?] {
-        names.map { harness.encoded(database.key(for: $0.span)) }
-    }
-}
+private let (group, names) = (testGroup, groupNames)
 
 struct GroupCoreTests {
     /// Each successor's clock is behind, and it takes over in the middle of a record or of a compaction. Every
@@ -214,7 +109,7 @@ struct GroupCoreTests {
         first.edit(names[0]) { list in for _ in 0..<3_000 { list.append(element.span) } }
         first.store(log)
         first.edit(names[0]) { $0.remove(0..<1) }
-        first.harness.remove(key(1))
+        first.harness.remove(groupKey(1))
         first.store(log)
 
         let interrupted = try Primary(seed: 2)
@@ -226,7 +121,7 @@ struct GroupCoreTests {
         try second.load(log)
         #expect(second.contents() == first.contents())
         second.edit(names[0]) { $0.remove(0..<1) }
-        second.harness.remove(key(2))
+        second.harness.remove(groupKey(2))
         second.store(log)
 
         let third = try Primary(seed: 3)
@@ -239,7 +134,7 @@ struct GroupCoreTests {
         let (log, primary) = (NaiveLog(), try Primary(chunkBytes: 300))
         try primary.load(log)
         for index in names.indices {
-            try primary.harness.putPlain(key(index), .init(repeating: 1, count: 5_000))
+            try primary.harness.putPlain(groupKey(index), .init(repeating: 1, count: 5_000))
             primary.store(log)
         }
         return log

@@ -35,7 +35,9 @@ final class LuaScript {
         let text = text
         let name = name
         let list = ArgumentList(words)
-        guard case .value(let value) = state.run(text.span, name: name.span, list.arguments, at: ScriptWords(keys: 0..<0, of: list.arguments))
+        guard
+            case .value(let value) = state.run(
+                text.span, name: name.span, list.arguments, at: ScriptWords(keys: 0..<0, of: list.arguments))
         else { return nil }
         if case .error(let message) = value { fatalError(String(decoding: message, as: UTF8.self)) }
         return value

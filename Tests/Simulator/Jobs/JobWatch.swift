@@ -114,7 +114,8 @@ final class JobWatch {
         // Clocks jump by hours in some runs, and a key must outlast that.
         let key = random.happens(permille: 200) ? IdempotencyKey(key: "\(serial)", body: 1, keptFor: .max) : nil
         let queue = random.happens(permille: 200) ? Self.awaitedQueue : "q"
-        let command = JobCommand.enqueue(EnqueueRequest(queue: queue, jobs: [job], idempotency: key))
+        let request = EnqueueRequest(queue: queue, jobs: [job], idempotency: key)
+        let command: JobCommand = serial % 4 == 1 ? .many([request]) : .enqueue(request)
         begin(command, world)
         if key != nil { begin(command, after: 20_000, world) }
     }
@@ -154,7 +155,11 @@ final class JobWatch {
     private func answered(_ request: Request, _ answer: JobAnswer, _ world: JobWorld) {
         counts.done += 1
         lastAnswerAt = world.now
-        switch (request.entry?.command, answer) {
+        var (command, answer) = (request.entry?.command, answer)
+        if case .many(let requests) = command, case .many(let answers) = answer {
+            (command, answer) = (.enqueue(requests[0]), answers[0])
+        }
+        switch (command, answer) {
         case (.enqueue(let request), .enqueued(let all)):
             acknowledged.insert(all[0].id)
             if request.jobs[0].start != .now { delayed.insert(all[0].id) }

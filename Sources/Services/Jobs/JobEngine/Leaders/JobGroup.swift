@@ -51,7 +51,9 @@ package struct JobGroup: Sendable {
     private let peers: [NodeID: JobPeer]
 
     /// - Parameter peers: nodes that aren't among them are unreachable.
-    package init(_ id: JobPartitionID, _ plane: JobPlane, homes: [NodeID], favourite: NodeID? = nil, peers: [NodeID: JobPeer]) {
+    package init(
+        _ id: JobPartitionID, _ plane: JobPlane, homes: [NodeID], favourite: NodeID? = nil, peers: [NodeID: JobPeer]
+    ) {
         let origin = plane[id]
         var copies: [RaftMember: JobReport.Copy] = [:]
         for case (let node, .linked(let uid, let report)) in peers where report.copies[id]?.log == origin.log {

@@ -166,7 +166,8 @@ extension JobAnswer {
         case .runTimes: self = .runTimes(try reader.list(max: JobLimits.rowsPerPageMax, RunTimes.init(reading:)))
         case .group: self = .group(try GroupAnswer(reading: &reader))
         case .many:
-            self = .many(try reader.list(max: jobsMax) { reader throws(WireFault) in try Self(reading: &reader, isPart: true) })
+            self = .many(
+                try reader.list(max: jobsMax) { reader throws(WireFault) in try Self(reading: &reader, isPart: true) })
         }
     }
 }

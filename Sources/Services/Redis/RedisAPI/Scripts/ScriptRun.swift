@@ -92,7 +92,11 @@ final class ScriptRun {
         trace.report(to: LoopRedis.of(executor.loop), in: scope.database)
         if !messages.isEmpty { publishMessages() }
         if declared.count > Self.reusedMax { declared = ArgumentList() } else { declared.removeAll() }
-        if written.count > Self.reusedMax { (written, writtenLater) = (ArgumentList(), []) } else { written.removeAll() }
+        if written.count > Self.reusedMax {
+            (written, writtenLater) = (ArgumentList(), [])
+        } else {
+            written.removeAll()
+        }
         replaced.removeAll(keepingCapacity: replaced.count <= Self.reusedMax)
         (keyspace, lookup, heldBytes) = (nil, nil, 0)
     }

@@ -88,7 +88,9 @@ final class PartitionWatch: @unchecked Sendable {
         }
         if let states = replication.partitions {
             for group in Self.groups {
-                if let primary = group.partition.flatMap({ states[$0].primary }) { summary.groupPrimaries[group] = primary }
+                if let primary = group.partition.flatMap({ states[$0].primary }) {
+                    summary.groupPrimaries[group] = primary
+                }
             }
         }
         let news = summary.census.flatMap { progress.look(moving: $0.moving, now: group.loops[0].monotonicNow) }

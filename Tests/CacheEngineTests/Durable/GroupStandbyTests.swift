@@ -1,0 +1,134 @@
+import Cluster
+import Structures
+import TestSupport
+import Testing
+
+@testable import CacheEngine
+
+extension GroupNode {
+    fileprivate static func standby() throws -> GroupNode {
+        let node = try GroupNode()
+        (node.core.home, node.core.isOwner) = (.away, true)
+        return node
+    }
+
+    /// Lets a second pass, and then reads as far as the log goes.
+    fileprivate func look(_ log: NaiveLog) {
+        time += 10_000
+        for _ in 0..<300 { step(log) }
+    }
+
+    fileprivate func takeOver(_ log: NaiveLog) throws {
+        core.home = .here(isWhole: true)
+        try load(log)
+    }
+
+    fileprivate func put(_ index: Int, _ value: UInt8, _ log: NaiveLog) throws {
+        try harness.putPlain(groupKey(index), Array(repeating: value, count: 100))
+        store(log)
+    }
+
+    fileprivate func compact(_ log: NaiveLog) throws {
+        let seals = log.seals
+        for _ in 0..<30 { try harness.putPlain(groupKey(5), Array(repeating: 0, count: 1_000)) }
+        edit(groupNames[4]) { list in for _ in 0..<(log.seals * 2_000) { list.append(Span()) } }
+        store(log)
+        for _ in 0..<200 where log.seals == seals { step(log) }
+        try #require(log.seals > seals)
+    }
+}
+
+struct GroupStandbyTests {
+    private let log = NaiveLog()
+    private let primary: GroupNode
+    private let standby: GroupNode
+
+    init() throws {
+        (primary, standby) = (try GroupNode(), try .standby())
+        try primary.load(log)
+        try primary.put(0, 1, log)
+    }
+
+    /// The roles change in the middle of records and of compactions, and some calls of the standby fail.
+    @Test(arguments: UInt64(1)...6) func aStandbyTakesOverWithWholeRequestsAndAllThatWereAnswered(seed: UInt64) throws {
+        var random = SeededRandom(seed: seed)
+        var (primary, standby, warm) = (primary, standby, 0)
+        for round in 0..<20 {
+            var (history, answered) = ([primary.contents()], 0)
+            for number in 1...Int.random(in: 1...150, using: &random) {
+                try primary.change(using: &random)
+                history.append(primary.contents())
+                primary.commit { answered = number }
+                for _ in 0..<Int.random(in: 0...2, using: &random) { primary.step(log) }
+                standby.time += .random(in: 0...(round % 4 == 0 ? 30 : 1_000), using: &random)
+                guard let (ticket, request) = standby.nextCall() else { continue }
+                standby.answered(ticket, Int.random(in: 0..<20, using: &random) == 0 ? nil : log.perform(request))
+            }
+            let reads = log.baseReads
+            try standby.takeOver(log)
+            warm += log.baseReads == reads ? 1 : 0
+            let isKnown = history[answered...].contains(standby.contents())
+            try #require(isKnown, "round \(round)")
+            (primary.core.home, primary.core.isOwner) = (.away, true)
+            while primary.core.phase == .serving { primary.step(log) }
+            swap(&primary, &standby)
+        }
+        #expect(warm > 8 && log.seals > 5)
+    }
+
+    @Test func aStandbyAnswersNothingAndExpiresNothing() throws {
+        standby.look(log)
+        #expect(standby.report.isStandby && !standby.core.takesRequests && standby.contents() == primary.contents())
+        #expect(standby.report.bytesElsewhere == 0)
+        let place = standby.harness.table.place(of: testGroup)
+        let (counted, isOwn) = (standby.harness.table.statistics.entries, standby.harness.table.isOwn(place))
+        #expect(counted == 0 && !isOwn, "expiry visits only a node's own partitions")
+    }
+
+    @Test func aStandbyStaysWarmWhenACompactionRemovesItsLastChunk() throws {
+        standby.look(log)
+        let seals = log.seals
+        for value in UInt8(2)...20 { try primary.put(1, value, log) }
+        while log.seals == seals {
+            standby.look(log)
+            primary.step(log)
+        }
+        standby.look(log)
+        let reads = log.baseReads
+        try standby.takeOver(log)
+        #expect(standby.contents() == primary.contents() && log.baseReads == reads)
+    }
+
+    @Test func aStandbyThatACompactionHasOvertakenLoadsAgain() throws {
+        standby.look(log)
+        primary.harness.remove(groupKey(0))
+        try primary.compact(log)
+        try standby.takeOver(log)
+        #expect(standby.contents() == primary.contents())
+    }
+
+    /// As after a recovery from a copy that was behind.
+    @Test func aStandbyDropsWhatAReplacedLogNeverHad() throws {
+        let earlier = (log.state, log.lanes)
+        try primary.put(1, 2, log)
+        standby.look(log)
+        (log.state, log.lanes) = earlier
+        let next = try GroupNode()
+        try next.load(log)
+        for index in 2...3 { try next.put(index, 3, log) }
+        standby.look(log)
+        #expect(standby.report.isStandby && standby.contents() == next.contents() && next.contents()[1] == nil)
+    }
+
+    @Test func aNodeIsColdUntilItsStandbyHasCaughtUpOrAMinuteIsOver() throws {
+        #expect(standby.core.isCold(now: 0))
+        for _ in 0..<2 { standby.step(log) }
+        #expect(standby.core.phase == .following && standby.core.isCold(now: standby.time))
+        #expect(!standby.core.isCold(now: standby.time + 60_000))
+        standby.look(log)
+        #expect(!standby.core.isCold(now: standby.time))
+        standby.core.isOwner = false
+        standby.look(log)
+        #expect(standby.contents().allSatisfy { $0 == nil } && !standby.core.isCold(now: standby.time))
+    }
+}
