@@ -24,10 +24,6 @@ jobs:
       - uses: actions/checkout@v4
         with:
           persist-credentials: false
-      # The client needs Web Crypto to check pushes, and Debian 12 has only Node.js 18.
-      - uses: actions/setup-node@v4
-        with:
-          node-version: 20
       - name: Let root use the runner's checkout
         run: git config --system --add safe.directory "$GITHUB_WORKSPACE"
       - run: .ci/run

@@ -13,7 +13,7 @@ export const findTours = async () => [{ id: 1, name: 'Old town on foot' }]
 export const countBookings = async () => bookings.length
 
 export async function addBooking(email: string) {
-  const booking = { id: crypto.randomUUID(), email }
+  const booking = { id: `${Date.now()}-${Math.random()}`, email }
   bookings.push(booking)
   return booking
 }
