@@ -4,6 +4,7 @@ import os
 import re
 import shlex
 import subprocess
+from pathlib import Path
 
 import pytest
 from expectations import is_served
@@ -15,7 +16,7 @@ from waiting import wait_until
 README = (REPOSITORY / "README.md").read_text()
 RUN, TEST = re.findall(r"(?m)^    (\S+) +#", README)
 # A new block fails here until it has a test.
-INSTALL, CODE, ANY_NODE, SHOP = re.findall(r"```\w*\n(.*?)```", README, re.DOTALL)
+PATH_LINE, INSTALL, CODE, ANY_NODE, SHOP = re.findall(r"```\w*\n(.*?)```", README, re.DOTALL)
 
 STAND_INS = """
 const database = { findTours: async () => ['Bruges'] }
@@ -48,19 +49,42 @@ class Terminal(Server):
 
 
 @pytest.fixture(scope="module")
-def moved():
-    """Starts the nodes, and gives a function that puts their ports into a text."""
-    http, resp, peer = (free_range(3) for _ in range(3))
-    first = {"808": http, "638": resp}
+def ports() -> tuple[int, ...]:
+    return tuple(free_range(3) for _ in range(3))
+
+
+@pytest.fixture(scope="module")
+def running(ports, tmp_path_factory):
+    """The nodes, from a program that lies where a build in a folder with a space in its name would put it."""
+    http, resp, peer = ports
+    program = tmp_path_factory.mktemp("a clone") / ".build/release/tribe"
+    program.parent.mkdir(parents=True)
+    program.symlink_to(TRIBE.resolve())
     # With TRIBE_BINARY the script builds nothing.
-    with Terminal(f"exec {RUN} --http {http} --resp {resp} --peer {peer}", "ready. Settings", TRIBE_BINARY=str(TRIBE)):
+    command = f"exec {RUN} --http {http} --resp {resp} --peer {peer}"
+    with Terminal(command, "export PATH=", TRIBE_BINARY=str(program)) as terminal:
         wait_until(lambda: all(is_served(http + index) for index in range(3)), "all nodes are ready", 30)
-        yield lambda text: re.sub(r"\b(808|638)([012])\b", lambda port: str(first[port[1]] + int(port[2])), text)
+        yield terminal
+
+
+@pytest.fixture(scope="module")
+def moved(ports, running):
+    """A function that puts the ports of the running nodes into a text."""
+    first = {"808": ports[0], "638": ports[1]}
+    return lambda text: re.sub(r"\b(808|638)([012])\b", lambda port: str(first[port[1]] + int(port[2])), text)
 
 
 def test_it_opens_with_the_two_commands():
     assert (RUN, TEST) == ("scripts/run", "scripts/test")
     assert TEST in README.partition("\n## ")[0]
+
+
+def test_the_printed_line_and_that_of_the_readme_put_tribe_on_the_path(running):
+    program = Path(running.variables["TRIBE_BINARY"])
+    printed = re.search(r"(?s)Ctrl-C stops.*(export PATH=[^\n]*\n)", running.output())[1]
+    for line, folder in [(printed, "/"), (PATH_LINE, program.parents[2])]:
+        found = subprocess.check_output(["bash", "-ec", line + "command -v tribe"], cwd=folder, text=True)
+        assert found == f"{program}\n"
 
 
 def test_the_application_caches_mails_schedules_falls_back_and_is_counted(moved, tmp_path):
@@ -70,6 +94,7 @@ def test_the_application_caches_mails_schedules_falls_back_and_is_counted(moved,
     node = moved("http://localhost:8082")
     with Terminal(moved(INSTALL) + "exec node app.mjs", "page {", tmp_path) as app:
         assert json.loads(re.search(r"page (.*)", app.output())[1]) == {"tours": ["Bruges"], "rates": {"USD": 1.1}}
+        assert "localhost" not in (tmp_path / "package.json").read_text()
         wait_until(lambda: "mail to ada@example.com" in app.output(), "the mail is sent", 30)
         wait_until(lambda: ask(f"{node}/v1/cache/top-tours") == (200, ["Bruges"]), "the tours are cached")
         assert ask(f"{node}/v1/queues/default/schedules/nightly")[1]["timeZone"] == "Europe/Brussels"
