@@ -69,6 +69,14 @@ def test_the_archive_brings_its_libraries(debian):
     assert archive.name.startswith(f"tribe-{version.stdout.strip()}-linux-")
 
 
+def test_the_archive_has_the_manual_and_the_settings_for_one_node(debian):
+    with tarfile.open(next(debian.glob("tribe-*.tar.gz"))) as archive:
+        root = archive.getnames()[0]
+        assert f"{root}/clients/typescript/README.md" in archive.getnames()
+        settings = archive.extractfile(f"{root}/cluster.json").read()
+    assert settings == (REPOSITORY / "scripts/deploy/debian/cluster.json").read_bytes()
+
+
 def test_the_archive_has_the_notices_of_all_its_libraries(debian):
     with tarfile.open(next(debian.glob("tribe-*.tar.gz"))) as archive:
         libraries = [Path(name).name for name in archive.getnames() if "/lib/tribe/" in name]

@@ -1,0 +1,31 @@
+"""The manual as the packages and the image hold it."""
+import subprocess
+from pathlib import Path
+
+import pytest
+import rules
+
+ROOT = Path(__file__).resolve().parents[2]
+
+
+@pytest.fixture(scope="module")
+def installed(tmp_path_factory) -> list[rules.File]:
+    folder = tmp_path_factory.mktemp("manual")
+    subprocess.run([ROOT / "scripts/deploy/manual", folder], check=True)
+    return [rules.File(str(path.relative_to(folder)), path.read_text(errors="replace"))
+            for path in folder.rglob("*") if path.is_file()]
+
+
+def test_every_link_leads_somewhere(installed):
+    assert rules.links_lead_somewhere(installed) == []
+
+
+def test_the_pages_for_users_keep_all_their_links(installed):
+    texts = {file.path: file.text for file in installed}
+    for page in [ROOT / "README.md", ROOT / "CHANGELOG.md", *ROOT.glob("docs/*.md")]:
+        assert texts[str(page.relative_to(ROOT))] == page.read_text(), page
+
+
+def test_a_link_to_the_source_keeps_its_text(installed):
+    page = next(file for file in installed if file.path == "docs/internals/development.md")
+    assert "Set the version in TribeVersion and" in page.text
