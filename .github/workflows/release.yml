@@ -1,4 +1,5 @@
-# Builds the packages and the image for a tag such as v0.3.0, and keeps them as artifacts of the run.
+# For a tag such as v0.3.0, attaches the packages and their checksums to a GitHub release. The image is kept as an
+# artifact of the run.
 name: Release
 
 on:
@@ -31,6 +32,31 @@ jobs:
           path: .build/packages/*
           include-hidden-files: true
           if-no-files-found: error
+
+  # A job of its own, so that the build never has a token that can write.
+  publish:
+    needs: packages
+    runs-on: ubuntu-24.04
+    timeout-minutes: 10
+    permissions:
+      contents: write
+    env:
+      GH_TOKEN: ${{ github.token }}
+      GH_REPO: ${{ github.repository }}
+    steps:
+      - uses: actions/download-artifact@v4
+        with:
+          name: packages
+      - name: Attach the packages and their checksums to the release
+        run: |
+          sha256sum tribe_*.deb tribe-*.tar.gz > SHA256SUMS
+          files=(tribe_*.deb tribe-*.tar.gz SHA256SUMS)
+          if gh release view "$GITHUB_REF_NAME" > /dev/null 2>&1; then
+            gh release upload "$GITHUB_REF_NAME" --clobber "${files[@]}"
+          else
+            gh release create "$GITHUB_REF_NAME" --verify-tag --title "Tribe ${GITHUB_REF_NAME#v}" \
+              --notes "CHANGELOG.md lists the changes and the upgrade steps." "${files[@]}"
+          fi
 
   image:
     runs-on: ubuntu-24.04
