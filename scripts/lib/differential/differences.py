@@ -1,4 +1,7 @@
-"""Where Tribe answers otherwise than Redis, each with its reason. docs/redis.md lists them for users."""
+"""Where Tribe answers otherwise than Redis, each with its reason.
+
+docs/redis.md and docs/internals/edge-cases.md list them for users.
+"""
 import time
 from dataclasses import dataclass
 from typing import Any, Callable

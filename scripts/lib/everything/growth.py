@@ -17,7 +17,7 @@ MEMORY_GROWTH_MAX_MIB = 3
 LIFE_GROWTH_MAX_MIB = 8
 FILES_GROWTH_MAX = 8
 DISK_GROWTH_MAX_MIB = 2
-# 16 MiB (docs/job-store.md), and the transaction that crosses the line.
+# 16 MiB (docs/internals/formats.md), and the transaction that crosses the line.
 LOG_MAX_MIB = 17
 
 
