@@ -86,7 +86,7 @@ final class ListInvariants {
         return version == ancestor
     }
 
-    /// The losses that docs/promises.md lists: a second node was out, or clocks were too far apart to order writes.
+    /// The losses that edge-cases.md lists: a second node was out, or clocks were too far apart to order writes.
     private func isExcused(
         _ change: Change, _ version: Version, _ history: History, _ place: CacheClients.Place, _ world: CacheWorld
     ) -> Bool {

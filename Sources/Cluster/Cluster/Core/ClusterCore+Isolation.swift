@@ -44,10 +44,7 @@ extension LinkObstacle {
     package func likelyCause(at node: RosterNode) -> String {
         switch self {
         case .dial(.refused):
-            """
-            nothing listens at \(node.peerAddress); the node may be down, or its host may resolve to a loopback \
-            address there (127.0.1.1 in /etc/hosts)
-            """
+            "nothing listens at \(node.peerAddress); the node may be down, or may listen on another address or port"
         case .dial(.unreachable): "\(node.host) does not resolve, or there is no route to it"
         case .dial(.timedOut): "\(node.peerAddress) does not answer; a firewall may block the port"
         case .dial(.handshake): "it has another secret; compare the secretFile of both nodes"

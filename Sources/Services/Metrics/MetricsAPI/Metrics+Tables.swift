@@ -30,8 +30,8 @@ extension Metrics {
         Setting(
             "metrics.seriesMax", \.seriesMax, .number(1...10_000_000), .live,
             """
-            Separate series of application metrics, 24 KiB each. Further ones are counted together as `other`. At \
-            most \(seriesCeiling) are used.
+            Separate series of application metrics, 24 KiB each. Further ones are counted together as `other`. \
+            Values above \(seriesCeiling) count as \(seriesCeiling).
             """)
     ]
 }

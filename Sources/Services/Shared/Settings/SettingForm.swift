@@ -72,8 +72,11 @@ extension SettingForm {
         _ value: Number, _ range: ClosedRange<Number>, _ render: (Number) -> String
     ) -> SettingProblem? {
         guard !range.contains(value) else { return nil }
-        return SettingProblem(
-            .outOfRange, "expected \(render(range.lowerBound)) to \(render(range.upperBound))")
+        return SettingProblem(.outOfRange, "expected \(text(of: range, render))")
+    }
+
+    fileprivate static func text<Number>(of range: ClosedRange<Number>, _ render: (Number) -> String) -> String {
+        render(range.lowerBound) + (range.lowerBound == range.upperBound ? "" : " to " + render(range.upperBound))
     }
 }
 
@@ -92,7 +95,7 @@ extension JSONValue {
 extension SettingForm where Value == Int {
     package static func number(_ range: ClosedRange<Int>) -> SettingForm {
         SettingForm(
-            noun: "a whole number", phrase: "a whole number", bounds: "\(range.lowerBound) to \(range.upperBound)",
+            noun: "a whole number", phrase: "a whole number", bounds: text(of: range) { "\($0)" },
             kinds: [.number],
             parse: { text, _ in
                 guard let number = Int(text) else {

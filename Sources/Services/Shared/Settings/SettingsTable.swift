@@ -30,7 +30,7 @@ package struct SettingsTable: Sendable {
         ),
         Setting(
             "generation", \.generation, .number(0...Int(UInt32.max)), .live, default: "none", is: .required,
-            "Version of the roster. Raise it when `nodes` or `replicas` change: the highest spreads to all nodes."),
+            "Version of the roster. Raise it when `cluster`, `nodes` or `replicas` change. The highest one spreads."),
         Setting(
             "nodes", \.roster, .roster, .live, default: "none", from: .file, is: .required,
             """
