@@ -47,12 +47,6 @@ struct ImportReport {
         if information["number_of_functions", default: "0"] != "0" {
             notes.append("The source has functions, which Tribe cannot run.")
         }
-        let figures = information["db\(database)"]?.split(separator: ",") ?? []
-        // Redis 7.4 and Valkey 9 count such hashes under different names.
-        let expiring = figures.filter { $0.hasPrefix("subexpiry=") || $0.hasPrefix("keys_with_volatile_items=") }
-        if expiring.contains(where: { !$0.hasSuffix("=0") }) {
-            notes.append("Some hash fields expire in the source. Their copies do not.")
-        }
     }
 
     func print(asJSON: Bool) {

@@ -15,6 +15,8 @@ struct KeyWalk {
         /// The elements of a list or sorted set from this position on.
         case range(Int)
         case scan(cursor: [UInt8])
+        /// The times to live of a page of a hash, which is written only once they are known.
+        case fieldTimes(pairs: Words)
         case entries(from: String)
         case counters
         case groups
@@ -59,6 +61,8 @@ struct KeyWalk {
         case .range(let start) where kind == .list: words("LRANGE", key, start, start + pageCount - 1)
         case .range(let start): words("ZRANGE", key, start, start + pageCount - 1, "WITHSCORES")
         case .scan(let cursor): words(kind == .set ? "SSCAN" : "HSCAN", key, cursor, "COUNT", pageCount)
+        case .fieldTimes(let pairs):
+            words("HPTTL", key, "FIELDS", pairs.count / 2) + stride(from: 0, to: pairs.count, by: 2).map { pairs[$0] }
         case .entries(let start): words("XRANGE", key, start, "+", "COUNT", pageCount)
         case .counters: words("XINFO STREAM", key)
         case .groups: words("XINFO GROUPS", key)
@@ -75,7 +79,7 @@ struct KeyWalk {
             return []
         }
         let bytes = writes.reduce(0) { $0 + $1.reduce(0) { $0 + $1.count } }
-        pageCount = max(1, min(Self.pageCountMax, pageCount * Self.pageBytes / max(1, bytes)))
+        if bytes > 0 { pageCount = max(1, min(Self.pageCountMax, pageCount * Self.pageBytes / bytes)) }
         guard steps.isEmpty, let deadline else { return writes }
         let left = max(1, deadline - now)
         if kind == .string, reply != .null { return [writes[0] + words("PX", left)] }
@@ -97,6 +101,7 @@ struct KeyWalk {
         case .value: value(reply)
         case .range(let start): kind == .list ? listPage(reply, at: start) : sortedSetPage(reply, at: start)
         case .scan: scanPage(reply)
+        case .fieldTimes(let pairs): hashPage(pairs, times: reply)
         case .entries: entries(reply)
         case .counters: counters(reply)
         case .groups: groups(reply)
@@ -134,9 +139,31 @@ struct KeyWalk {
     private mutating func scanPage(_ reply: RedisReply) -> [Words]? {
         let width = kind == .hash ? 2 : 1
         guard let (cursor, found) = reply.scanResult, found.count.isMultiple(of: width) else { return nil }
-        for index in stride(from: 0, to: found.count, by: width) { note(Array(found[index..<index + width])) }
         if let cursor { steps.append(.scan(cursor: cursor)) }
-        return found.isEmpty ? [] : [words(kind == .hash ? "HSET" : "SADD", key) + found]
+        guard kind == .set else {
+            if !found.isEmpty { steps.append(.fieldTimes(pairs: found)) }
+            return []
+        }
+        for member in found { note([member]) }
+        return found.isEmpty ? [] : [words("SADD", key) + found]
+    }
+
+    /// Fields with a deadline stay out of the digest, since they may end between the two walks.
+    private mutating func hashPage(_ pairs: Words, times reply: RedisReply) -> [Words]? {
+        let lacksDeadlines = reply.errorText?.lowercased().contains("unknown command") == true
+        let times = lacksDeadlines ? Array(repeating: -1, count: pairs.count / 2) : reply.items?.compactMap(\.number)
+        guard let times, times.count == pairs.count / 2 else { return nil }
+        var (live, deadlines): (Words, [Words]) = ([], [])
+        for (index, time) in times.enumerated() where time != -2 {
+            let pair = Array(pairs[2 * index...2 * index + 1])
+            live += pair
+            if time < 0 {
+                note(pair)
+            } else {
+                deadlines.append(words("HPEXPIRE", key, max(1, time), "FIELDS", 1, pair[0]))
+            }
+        }
+        return live.isEmpty ? [] : [words("HSET", key) + live] + deadlines
     }
 }
 

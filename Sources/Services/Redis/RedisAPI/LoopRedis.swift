@@ -14,6 +14,7 @@ final class LoopRedis: LoopPart {
     let events: KeyEventPublisher
     let resp: RESPLoopServer
     let waits: LoopWaits
+    private let sweeper: FieldSweeper
     /// Of the databases that RANDOMKEY was called in.
     var partitionSizes: [DatabaseID: PartitionSizes] = [:]
 
@@ -25,6 +26,7 @@ final class LoopRedis: LoopPart {
         events = KeyEventPublisher(hub: pubsub, keyspace: executor.keyspace)
         resp = RESPLoopServer(executor: executor, access: access, connections: executor.redis.connections)
         waits = LoopWaits(executor)
+        sweeper = FieldSweeper(executor)
         parts.api.fallback = upstash
         executor.coordinator.commands = PeerCommands(pool: executor.commandPool, waits: waits)
     }
@@ -53,9 +55,13 @@ final class LoopRedis: LoopPart {
         }
     }
 
-    func look(lateness: UInt64) { resp.look(lateness: lateness) }
+    func look(lateness: UInt64) {
+        resp.look(lateness: lateness)
+        sweeper.sweepIfDue()
+    }
 
     func drain(time: UInt64, completion: @escaping (_ cut: Int) -> Void) {
+        sweeper.isStopped = true
         upstash.endEvents()
         resp.drain(time: time, completion: completion)
     }

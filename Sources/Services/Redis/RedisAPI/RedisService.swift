@@ -66,7 +66,11 @@ package actor RedisService: NodeService {
         keyEvents.adopt(settings)
     }
 
-    package func registryChanged(_ view: RegistryView) { keyEvents.adopt(view) }
+    package func registryChanged(_ view: RegistryView) {
+        keyEvents.adopt(view)
+        // Without a settings file there are no peers, and no gate.
+        cluster.node.cache.account.allowsFieldDeadlines = view.isGateOpen || cluster.node.settings.ownNode == nil
+    }
 
     package func clusterChanged(_ view: ClusterView) {
         if case let has = view.hasMajority, has != hasMajority {

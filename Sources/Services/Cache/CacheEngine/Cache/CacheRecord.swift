@@ -305,11 +305,13 @@ extension CacheRecord {
         self.flags = flags
     }
 
-    /// Past `expiresAt`: a plain get misses.
+    /// Past `expiresAt`, or past the deadline of a hash's last field: a plain get misses.
     @inline(__always)
     func isExpired(_ now: UInt64) -> Bool {
         let expiresAt = expiresAt
-        return expiresAt != 0 && now >= expiresAt
+        if expiresAt != 0, now >= expiresAt { return true }
+        let end = fieldTimes.end
+        return end != 0 && now >= end
     }
 
     /// Past all its deadlines.

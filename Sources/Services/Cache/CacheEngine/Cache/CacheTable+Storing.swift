@@ -174,6 +174,7 @@ extension CacheTable {
         if shape.hasBlob {
             holdBlobs(record.blobBytes)
         }
+        noteFieldTimes(of: record)
     }
 
     private func newBlob(_ bytes: Span<UInt8>) -> Blob {

@@ -8,6 +8,8 @@ package final class StoredTree {
     static let flatMax = 1 << 10
 
     var elements: Elements
+    /// A copy of those in the header of a hash, which every lookup needs.
+    var fieldTimes = FieldTimes()
 
     init(_ elements: Elements) { self.elements = elements }
 }
@@ -67,6 +69,7 @@ extension CacheTable {
         let (revision, footprint) = (tree.elements.revision, tree.elements.footprint)
         body(&tree.elements)
         guard tree.elements.revision != revision else { return false }
+        noteFieldTimes(of: record)
         let growth = tree.elements.footprint - footprint
         guard growth != 0 else { return true }
         holdTrees(growth)

@@ -1,4 +1,5 @@
 package import Cluster
+import Reactor
 
 extension CacheTable {
     private static let upkeepPartitions = 16
@@ -23,7 +24,7 @@ extension CacheTable {
                 continue
             }
             let ahead = place..<place + min(left, partitions.count - place)
-            let due = ahead.first { partitions[$0].deadlines > 0 && isOwn($0) } ?? ahead.upperBound
+            let due = ahead.first { mayExpire(at: $0) } ?? ahead.upperBound
             guard due == place else {
                 expiryCursor = Self.cursor(after: partitions.id(at: due - 1))
                 left -= due - place
@@ -35,12 +36,23 @@ extension CacheTable {
                 hash: expiryCursor.partition == Int(id.rawValue) ? expiryCursor.hash : 0)
             let next = step(from: here, .partitions(first: id, last: id), entriesMax: left, visits: &left)
             expiryCursor = next ?? Self.cursor(after: id)
-            for ref in collected where arena.record(ref).isGone(now) {
-                drop(ref, key(arena.record(ref).key), .expired, arena.record(ref).version)
-                removed += 1
+            for ref in collected {
+                let record = arena.record(ref)
+                if record.isGone(now) {
+                    drop(ref, key(record.key), .expired, record.version)
+                    removed += 1
+                } else if case let first = record.fieldTimes.first, first != 0, first <= now,
+                    dueHashes.count < Self.dueHashesMax
+                {
+                    dueHashes.insert([UInt8](span: record.key))
+                }
             }
         }
         return removed
+    }
+
+    private func mayExpire(at place: Int) -> Bool {
+        (partitions[place].deadlines > 0 || hasFieldDeadlines && partitions[place].index.count > 0) && isOwn(place)
     }
 
     /// Voids every entry that was written before `version`; `clear` gives their memory back, partition by partition.

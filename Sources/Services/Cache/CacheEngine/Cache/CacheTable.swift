@@ -97,6 +97,10 @@ package struct CacheTable: ~Copyable {
     /// The bytes of `queues.kept` that the account knows about.
     var keptReported = 0
     var unloggedReported = 0
+    /// A hash with deadlines for its fields has been here, so `expireSome` has to look at every partition.
+    var hasFieldDeadlines = false
+    /// Keys of the hashes in which it has found expired fields.
+    var dueHashes: Set<[UInt8]> = []
     /// Where `expireSome` goes on.
     var expiryCursor = ScanCursor.start
     /// The place of the partition that `maintain` looks at next.

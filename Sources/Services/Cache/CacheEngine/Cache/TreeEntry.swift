@@ -38,7 +38,7 @@ package struct TreeEntry: ReplicaTree {
         let (run, end) = elements.part(from: min(start, total), bytesMax: bytesMax)
         let bytes = EntryCodec.encode(
             key: key.span, run.span, CacheMetadata(kind: kind, deadlines: deadlines),
-            part: EntryCodec.Part(start: start, total: total))
+            kind == .hash ? FieldTimes(elements) : FieldTimes(), part: EntryCodec.Part(start: start, total: total))
         return (bytes, end < total ? end : nil)
     }
 

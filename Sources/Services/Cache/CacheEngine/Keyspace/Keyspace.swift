@@ -17,6 +17,9 @@ package protocol Keyspace: AnyObject {
     /// Bytes of the largest value that commands may make.
     var valueMax: Int { get }
 
+    /// False while a node of 0.2.0 may be in the cluster, which would show the deadlines of hash fields as fields.
+    var allowsFieldDeadlines: Bool { get }
+
     /// Bytes that the whole cache may use.
     var budget: Int { get }
 
@@ -240,7 +243,8 @@ package struct StoredEntry: Sendable {
         var (bytes, flat) = ([UInt8](), value)
         if case .tree(let elements) = value { flat = .bytes(elements.flat) }
         flat.withBytes { value in
-            withParts { _, metadata in bytes = EntryCodec.encode(key: Span(), value, metadata) }
+            let times = kind == .hash ? FieldTimes(flat: value) : FieldTimes()
+            withParts { _, metadata in bytes = EntryCodec.encode(key: Span(), value, metadata, times) }
         }
         return bytes
     }

@@ -20,6 +20,8 @@ package final class ShardKeyspace: Keyspace {
     package var now: UInt64 { loop.now }
 
     package var valueMax: Int { shard.valueMax }
+
+    package var allowsFieldDeadlines: Bool { account.allowsFieldDeadlines }
     package var budget: Int { account.budget }
 
     var account: MemoryAccount { shard.account }

@@ -90,7 +90,8 @@ extension CacheTable {
         for ref in refs(at: place) {
             let record = arena.record(ref)
             guard record.expiresAt != 0 else { continue }
-            guard record.isGone(wall) else {
+            // Not `isGone`: the check above knows only the keys' own deadlines, and all copies must decide alike.
+            guard max(record.expiresAt, record.staleUntil) <= wall else {
                 earliest = min(earliest, max(record.expiresAt, record.staleUntil))
                 continue
             }

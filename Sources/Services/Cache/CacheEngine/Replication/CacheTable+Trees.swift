@@ -19,7 +19,7 @@ extension CacheTable {
             return isPulled ? .stub : .put(EntryCodec.encode(record))
         }
         let splices = journal.splices
-        return .edit(base: base, EntryCodec.encode(key: record.key, splices.span, record.metadata))
+        return .edit(base: base, EntryCodec.encode(key: record.key, splices.span, record.metadata, record.fieldTimes))
     }
 
     func version(of keyHash: UInt64, at place: Int) -> Version? {

@@ -3,7 +3,8 @@ import Structures
 
 /// An entry as it goes from copy to copy, and the only form of it: equal entries are equal bytes.
 ///
-///     u8   what there is: 1 deadline, 2 stale deadline, 4 content type, 8 content encoding, 16 tags, 32 part
+///     u8   what there is: 1 deadline, 2 stale deadline, 4 content type, 8 content encoding, 16 tags, 32 part,
+///          64 deadlines of hash fields, which only makes 0.2.0 refuse what it would misread
 ///     u8   kind of the value (`ValueKind`)
 ///     u16  length of the key
 ///     u64  when it expires, milliseconds since 1970                1
@@ -25,7 +26,10 @@ enum EntryCodec {
         static let contentEncoding = Presence(rawValue: 8)
         static let tags = Presence(rawValue: 16)
         static let part = Presence(rawValue: 32)
-        static let all: Presence = [.deadline, .staleDeadline, .contentType, .contentEncoding, .tags, .part]
+        static let fieldDeadlines = Presence(rawValue: 64)
+        static let all: Presence = [
+            .deadline, .staleDeadline, .contentType, .contentEncoding, .tags, .part, .fieldDeadlines,
+        ]
     }
 
     /// The entry has only some elements of its structure: see `TreeEntry`.
@@ -39,15 +43,18 @@ enum EntryCodec {
         20 + 1 + CacheMetadata.contentTypeMax + 1 + CacheMetadata.contentEncodingMax + 1 + 8 * CacheMetadata.tagsMax
 
     static func encode(_ record: CacheRecord) -> [UInt8] {
-        guard record.flags.hasTree else { return encode(key: record.key, record.value, record.metadata) }
+        let times = record.fieldTimes
+        guard record.flags.hasTree else { return encode(key: record.key, record.value, record.metadata, times) }
         let run = record.tree.elements.flat
-        return encode(key: record.key, run.span, record.metadata)
+        return encode(key: record.key, run.span, record.metadata, times)
     }
 
     static func encode(
-        key: Span<UInt8>, _ value: Span<UInt8>, _ metadata: borrowing CacheMetadata, part: Part? = nil
+        key: Span<UInt8>, _ value: Span<UInt8>, _ metadata: borrowing CacheMetadata,
+        _ fieldTimes: FieldTimes = FieldTimes(), part: Part? = nil
     ) -> [UInt8] {
         var presence: Presence = part == nil ? [] : .part
+        if fieldTimes.first != 0 { presence.insert(.fieldDeadlines) }
         if metadata.deadlines.expiresAt != 0 { presence.insert(.deadline) }
         if metadata.deadlines.staleUntil != 0 { presence.insert(.staleDeadline) }
         if metadata.contentType.count > 0 { presence.insert(.contentType) }

@@ -92,7 +92,8 @@ struct KeyUse {
             { [KeyUse($0, ["RW", "delete"])] }
         ),
         ("hsetnx linsert lpush lpushx rpush rpushx sadd pfadd", { [KeyUse($0, ["RW", "insert"])] }),
-        ("hincrby hincrbyfloat zincrby", { [KeyUse($0, ["RW", "access", "update"])] }),
+        ("hexpire hpexpire hexpireat hpexpireat hpersist hsetex", { [KeyUse($0, ["RW", "update"])] }),
+        ("hgetex hincrby hincrbyfloat zincrby", { [KeyUse($0, ["RW", "access", "update"])] }),
         ("hexists hlen hstrlen llen scard sismember zcard", { [KeyUse($0, ["RO"])] }),
         (
             "lmove rpoplpush smove blmove brpoplpush",

@@ -69,7 +69,7 @@ extension Command {
 extension CommandTable {
     /// Commands that binding produces. Nodes send them to each other; clients cannot call them.
     static let hidden = CommandTable(
-        TransferCommands.keyed + ScriptScope.commands + BorrowingRun.commands + [lastStreamID])
+        TransferCommands.keyed + ScriptScope.commands + BorrowingRun.commands + [lastStreamID, hashSweep])
 }
 
 extension Command {

@@ -85,7 +85,7 @@ package struct KeyEventRule: Sendable {
 // MARK: - The table
 
 extension KeyEventRule {
-    private static let rules = Dictionary(uniqueKeysWithValues: generic + strings + lists + keyed + streams)
+    private static let rules = Dictionary(uniqueKeysWithValues: generic + strings + lists + hashes + keyed + streams)
 
     private typealias Rows = [(String, KeyEventRule)]
 
@@ -113,10 +113,15 @@ extension KeyEventRule {
             $0.has("left", at: 4) ? "lpush" : "rpush"
         }
 
-    private static let keyed: Rows =
+    private static let hashes: Rows =
         rows(.hash, "hset hmset", as: "hset", .always(place: 1)) + rows(.hash, "hsetnx", as: "hset")
         + rows(.hash, "hincrby hincrbyfloat", .always(place: 1)) + rows(.hash, "hdel hgetdel", as: "hdel")
-        + rows(.set, "sadd srem spop sinterstore sunionstore sdiffstore") + rows(.set, "smove", as: "sadd", .setMove)
+        + rows(.hash, "hexpire hpexpire hexpireat hpexpireat", as: "hexpire") + rows(.hash, "hpersist")
+        + rows(.hash, "hgetex") { $0.has("persist", at: 2) ? "hpersist" : "hexpire" }
+        + rows(.hash, "hsetex", as: "hset") + rows(.hash, "hash-sweep", as: "hexpired")
+
+    private static let keyed: Rows =
+        rows(.set, "sadd srem spop sinterstore sunionstore sdiffstore") + rows(.set, "smove", as: "sadd", .setMove)
         + rows(.sortedSet, "zadd") { isIncrement($0) ? "zincr" : "zadd" }
         + rows(.sortedSet, "zincrby", as: "zincr") + rows(.sortedSet, "geoadd", as: "zadd")
         + rows(.sortedSet, "zrem zremrangebyrank zremrangebyscore zremrangebylex")

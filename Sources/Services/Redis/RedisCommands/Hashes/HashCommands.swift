@@ -1,5 +1,6 @@
 import CacheEngine
 import Reactor
+import Structures
 
 /// The commands for hashes.
 package enum HashCommands {
@@ -16,27 +17,27 @@ package enum HashCommands {
     private static func setPairs(_ keys: any Keyspace, _ arguments: Arguments, name: String) throws(CommandError) -> Int
     {
         guard arguments.count % 2 == 0 else { throw .arity(name) }
-        return try keys.change(arguments[1], growth: arguments.growth) { (hash: inout HashValue) in
-            let before = hash.count
+        return try keys.changeHash(arguments[1], growth: arguments.growth) { hash in
+            var added = 0
             for index in stride(from: 2, to: arguments.count, by: 2) {
-                hash.table.put(arguments[index], arguments[index + 1])
+                if hash.set(arguments[index], arguments[index + 1]) { added += 1 }
             }
-            return hash.count - before
+            return added
         }
     }
 
     package static let setIfAbsent: KeyedHandler = { keys, arguments throws(CommandError) in
-        try keys.change(arguments[1], growth: arguments.growth) { (hash: inout HashValue) in
-            let slot = hash.table.find(arguments[2])
+        try keys.changeHash(arguments[1], growth: arguments.growth) { hash in
+            let slot = hash.slot(of: arguments[2])
             if !slot.isFound { hash.table.put(arguments[2], arguments[3], at: slot) }
             return .flag(!slot.isFound)
         }
     }
 
     package static let remove: KeyedHandler = { keys, arguments throws(CommandError) in
-        try keys.change(arguments[1]) { (hash: inout HashValue) in
+        try keys.changeHash(arguments[1]) { hash in
             var removed = 0
-            for index in 2..<arguments.count where hash.table.remove(arguments[index]) { removed += 1 }
+            for index in 2..<arguments.count where hash.remove(arguments[index]) { removed += 1 }
             return .integer(removed)
         }
     }
@@ -47,20 +48,20 @@ package enum HashCommands {
             throw CommandError("ERR the number after FIELDS must be that of the fields")
         }
         let bytesMax = keys.repeatedBytesMax
-        return try keys.change(arguments[1]) { (hash: inout HashValue) throws(CommandError) in
+        return try keys.changeHash(arguments[1]) { hash throws(CommandError) in
             // Nothing is removed if the reply would be too large.
             var values = try values(in: hash, arguments, from: 4, bytesMax: bytesMax)
             // A field that is named twice is gone the second time.
-            for index in values.indices where !hash.table.remove(arguments[4 + index]) { values[index] = .null }
+            for index in values.indices where !hash.remove(arguments[4 + index]) { values[index] = .null }
             return .array(values)
         }
     }
 
     package static let incrementBy: KeyedHandler = { keys, arguments throws(CommandError) in
         let amount = try arguments.integer(3)
-        return try keys.change(arguments[1], growth: arguments.growth) { (hash: inout HashValue) throws(CommandError) in
+        return try keys.changeHash(arguments[1], growth: arguments.growth) { hash throws(CommandError) in
             var old: Int64? = 0
-            let slot = hash.table.find(arguments[2]) { old = DecimalText.parse($0) }
+            let slot = hash.slot(of: arguments[2]) { old = DecimalText.parse($0) }
             guard let old else { throw CommandError("ERR hash value is not an integer") }
             let (sum, isOverflow) = old.addingReportingOverflow(amount)
             guard !isOverflow else { throw .overflow }
@@ -73,9 +74,9 @@ package enum HashCommands {
     package static let incrementByFloat: KeyedHandler = { keys, arguments throws(CommandError) in
         guard let amount = LongDecimal(parsing: arguments[3]) else { throw .notAFloat }
         guard amount.value.isFinite else { throw CommandError("ERR value is NaN or Infinity") }
-        return try keys.change(arguments[1], growth: arguments.growth) { (hash: inout HashValue) throws(CommandError) in
+        return try keys.changeHash(arguments[1], growth: arguments.growth) { hash throws(CommandError) in
             var old: LongDecimal? = LongDecimal(0)
-            let slot = hash.table.find(arguments[2]) { old = LongDecimal(parsing: $0) }
+            let slot = hash.slot(of: arguments[2]) { old = LongDecimal(parsing: $0) }
             guard let old else { throw CommandError("ERR hash value is not a float") }
             let sum = old.value + amount.value
             guard sum.isFinite else { throw CommandError("ERR increment would produce NaN or Infinity") }
@@ -86,15 +87,15 @@ package enum HashCommands {
     }
 
     package static let get: KeyedHandler = { keys, arguments throws(CommandError) in
-        try keys.read(HashValue.self, arguments[1]).value(of: arguments[2]).map { .bytes($0) } ?? .null
+        try keys.readHash(arguments[1]).value(of: arguments[2]).map { .bytes($0) } ?? .null
     }
 
     package static let getMany: KeyedHandler = { keys, arguments throws(CommandError) in
-        let hash = try keys.read(HashValue.self, arguments[1])
+        let hash = try keys.readHash(arguments[1])
         return .array(try values(in: hash, arguments, from: 2, bytesMax: keys.repeatedBytesMax))
     }
 
-    private static func values(in hash: HashValue, _ arguments: Arguments, from start: Int, bytesMax: Int)
+    static func values(in hash: HashValue, _ arguments: Arguments, from start: Int, bytesMax: Int)
         throws(CommandError) -> [Reply]
     {
         var (items, copied) = ([Reply](), 0)
@@ -110,30 +111,35 @@ package enum HashCommands {
 
     package static func all(fields: Bool, values: Bool) -> KeyedHandler {
         { keys, arguments throws(CommandError) in
-            let hash = try keys.read(HashValue.self, arguments[1])
+            let hash = try keys.readHash(arguments[1])
             var list = StringList(fields && values ? .map : .array)
-            hash.append(0..<hash.count, fields: fields, values: values, to: &list)
+            hash.append(0..<hash.table.count, fields: fields, values: values, to: &list)
             return try list.reply()
         }
     }
 
     package static let length: KeyedHandler = { keys, arguments throws(CommandError) in
-        .integer(try keys.read(HashValue.self, arguments[1]).count)
+        .integer(try keys.readHash(arguments[1]).count)
     }
 
     package static let exists: KeyedHandler = { keys, arguments throws(CommandError) in
-        .flag(try keys.read(HashValue.self, arguments[1]).table.find(arguments[2]).isFound)
+        .flag(try keys.readHash(arguments[1]).has(arguments[2]))
     }
 
     package static let valueLength: KeyedHandler = { keys, arguments throws(CommandError) in
         var length = 0
-        _ = try keys.read(HashValue.self, arguments[1]).table.find(arguments[2]) { length = $0.count }
+        _ = try keys.readHash(arguments[1]).has(arguments[2]) { length = $0.count }
         return .integer(length)
     }
 
     package static let random: KeyedHandler = { keys, arguments throws(CommandError) in
         let request = arguments.count > 2 ? try SampleRequest(arguments, pairedBy: "withvalues") : nil
-        let hash = try keys.read(HashValue.self, arguments[1])
+        var hash = try keys.readHash(arguments[1])
+        if hash.count < hash.table.count {
+            // Only this copy changes.
+            hash.elements.journal = nil
+            hash.table.removeExpired(at: hash.now)
+        }
         let isPaired = request?.isPaired ?? false
         var list = StringList(isPaired ? .pairs : .array, bytesMax: keys.repeatedBytesMax)
         for rank in try Sampling.positions(request?.count ?? -1, among: hash.count) where !list.isOverfull {
@@ -144,9 +150,9 @@ package enum HashCommands {
 
     package static let scan: KeyedHandler = { keys, arguments throws(CommandError) in
         var scan = try MemberScan(arguments)
-        let hash = try keys.read(HashValue.self, arguments[1])
+        let hash = try keys.readHash(arguments[1])
         if hash.count > 0 { try scan.readOptions(arguments, isSmall: !hash.table.isHashed, isHash: true) }
-        hash.table.continueScan(&scan)
+        hash.table.continueScan(&scan, skipping: hash.isExpired)
         return try scan.reply()
     }
 }

@@ -2,7 +2,7 @@ import CacheEngine
 
 /// A moment from which on a key is gone, as commands name it.
 package struct ExpireTime: Equatable {
-    package enum Unit {
+    package enum Unit: Sendable {
         case seconds, milliseconds
     }
 

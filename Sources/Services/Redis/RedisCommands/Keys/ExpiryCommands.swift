@@ -3,7 +3,7 @@ package import Reactor
 
 package enum ExpiryCommands {
     /// Under which circumstances EXPIRE does anything.
-    private struct Conditions: OptionSet {
+    struct Conditions: OptionSet {
         let rawValue: UInt8
 
         static let ifNone = Conditions(rawValue: 1)

@@ -89,7 +89,7 @@ enum SortPattern {
             let name = prefix + item + suffix
             guard !DatabaseID.isReserved(name.span) else { return nil }
             let key = database.key(for: name.span)
-            if let field { return (try? keys.read(HashValue.self, key.span))?.value(of: field.span) }
+            if let field { return (try? keys.readHash(key.span))?.value(of: field.span) }
             var value: [UInt8]?
             let facts = keys.read(key.span) { value = [UInt8](span: $0) }
             return facts?.kind == .bytes ? value : nil

@@ -1,3 +1,4 @@
+import CacheEngine
 import Reactor
 import Structures
 
@@ -10,10 +11,12 @@ import Structures
 ///     name
 ///     value
 ///
-/// In the layout `small` the members are in the order of their insertion.
+/// In the layout `small` the members are in the order of their insertion. A hash may have `FieldDeadlines` before them.
 struct NameTable {
     var elements: Elements
-    private(set) var header: StructureHeader
+    var header: StructureHeader
+    /// Members with a deadline. Each has two elements between the header and the members.
+    var deadlineCount = 0
     private let hasValues: Bool
 
     /// Where a name is, or where it would be inserted.
@@ -28,9 +31,11 @@ struct NameTable {
         header = StructureHeader(of: elements)
         self.elements = elements
         self.hasValues = hasValues
+        if header.times.first != 0 { countDeadlines() }
     }
 
-    var count: Int { max(0, elements.count - 1) }
+    private var firstMember: Int { 1 + 2 * deadlineCount }
+    var count: Int { max(0, elements.count - firstMember) }
     var isHashed: Bool { header.layout == .hashed }
 
     /// Looks for a name, and shows its value if it is there.
@@ -101,12 +106,13 @@ struct NameTable {
     /// Removes all members and starts again in `layout`.
     mutating func begin(_ layout: StructureHeader.Layout) {
         elements.remove(0..<elements.count)
-        header = StructureHeader(layout)
+        (header, deadlineCount) = (StructureHeader(layout), 0)
         header.write(to: &elements)
     }
 
     /// False if there is no such member.
     mutating func remove(_ name: Span<UInt8>) -> Bool {
+        if deadlineCount > 0 { setDeadline(0, of: name) }
         let slot = find(name)
         if slot.isFound { elements.removeMembers(slot.position..<slot.position + 1) }
         return slot.isFound
@@ -116,20 +122,20 @@ struct NameTable {
     @inline(__always)
     func forEach(in range: Range<Int>, _ body: (Span<UInt8>, Span<UInt8>) -> Bool) {
         guard !range.isEmpty else { return }
-        elements.forEach(in: range.lowerBound + 1..<range.upperBound + 1) { element in
+        elements.forEach(in: range.lowerBound + firstMember..<range.upperBound + firstMember) { element in
             let name = nameRange(in: element)
             return body(element.extracting(name), element.extracting(name.upperBound...))
         }
     }
 
     /// The cursor is the hash of a name.
-    func continueScan(_ scan: inout MemberScan) {
+    func continueScan(_ scan: inout MemberScan, skipping isHidden: (Span<UInt8>) -> Bool = { _ in false }) {
         guard count > 0, !isHashed || scan.cursor <= UInt32.max else { return }
-        let start = isHashed ? elements.position(ofHash: scan.cursor) : 1
+        let start = isHashed ? elements.position(ofHash: max(scan.cursor, StructureHeader.hashMin)) : 1
         elements.forEach(in: start..<elements.count) { element in
             guard scan.reaches(UInt64(element.bigEndian(UInt32.self, at: 0))) else { return false }
             let name = nameRange(in: element)
-            guard scan.matches(element.extracting(name)) else { return true }
+            guard scan.matches(element.extracting(name)), !isHidden(element.extracting(name)) else { return true }
             scan.found.append(element.extracting(name))
             if hasValues, !scan.omitsValues { scan.found.append(element.extracting(name.upperBound...)) }
             return true
@@ -150,7 +156,7 @@ struct NameTable {
         return min(start, element.count)..<min(start + length, element.count)
     }
 
-    private mutating func convertToHashed() {
+    mutating func convertToHashed() {
         let old = self
         begin(.hashed)
         old.forEach(in: 0..<old.count) { name, value in

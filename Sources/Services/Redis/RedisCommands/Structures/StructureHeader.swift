@@ -1,8 +1,9 @@
+import CacheEngine
 import Reactor
 import Structures
 
-/// Element 0 of a hash, set or sorted set: a zero byte, the layout, and for `hashed` a salt of 8 bytes. It comes with
-/// the first member and goes with the last.
+/// Element 0 of a hash, set or sorted set: a zero byte, the layout, and for `hashed` a salt of 8 bytes. A hash with
+/// deadlines adds its `FieldTimes`. The header comes with the first member and goes with the last.
 struct StructureHeader {
     /// A structure never returns to `small` or `integers`, as in Redis.
     enum Layout: UInt8 {
@@ -18,11 +19,12 @@ struct StructureHeader {
     static let smallCountMax = 128
     /// Redis leaves its compact encodings for a longer member. Here that matters only to OBJECT ENCODING.
     static let compactLengthMax = 64
-    /// Lower first bytes are left to the header and to the scores of a sorted set.
+    /// Lower first bytes are left to the header, to the scores of a sorted set, and to the deadlines of fields.
     static let hashMin: UInt64 = 0x0200_0000
 
     let layout: Layout
     private let salt: UInt64
+    var times = FieldTimes()
 
     init(_ layout: Layout) {
         self.layout = layout
@@ -31,15 +33,16 @@ struct StructureHeader {
 
     @inline(__always)
     init(of elements: borrowing Elements) {
-        var (layout, salt) = (UInt8(0), UInt64(0))
+        var (layout, salt, times) = (UInt8(0), UInt64(0), FieldTimes())
         if !elements.isEmpty {
             elements.withElement(at: 0) { header in
                 layout = header.bigEndian(UInt8.self, at: 1)
                 if header.count > 2 { salt = header.bigEndian(UInt64.self, at: 2) }
+                times = FieldTimes(header: header)
             }
         }
         self.layout = Layout(rawValue: layout) ?? .small
-        self.salt = salt
+        (self.salt, self.times) = (salt, times)
     }
 
     /// Adds or replaces element 0.
@@ -47,7 +50,11 @@ struct StructureHeader {
         var head = ElementHead()
         head.append(UInt64(layout.rawValue), byteCount: 2)
         if layout == .hashed { head.append(salt, byteCount: 8) }
-        if elements.isEmpty { elements.append(head.span) } else { elements.replace(at: 0, with: head.span) }
+        var more = ElementHead()
+        if times.first != 0 { for time in [times.first, times.end] { more.append(time, byteCount: 8) } }
+        head.joined(more.span, Span()) { element in
+            if elements.isEmpty { elements.append(element) } else { elements.replace(at: 0, with: element) }
+        }
     }
 
     /// From `hashMin` to 2^32 - 1.

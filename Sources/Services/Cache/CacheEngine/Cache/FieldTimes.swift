@@ -1,0 +1,71 @@
+import Reactor
+import Structures
+
+/// The table's whole knowledge of a hash whose fields have deadlines: two times at the end of its header, in
+/// milliseconds since 1970. `FieldDeadlines` has the rest of the layout.
+package struct FieldTimes: Equatable, Sendable {
+    /// The earliest deadline. Zero: no field has one, and the header is short.
+    package var first: UInt64 = 0
+    /// The latest deadline if every field has one, else zero. The key ends with it.
+    package var end: UInt64 = 0
+
+    /// Where the times begin, behind the layout and the salt.
+    private static let offset = 10
+    private static let headerBytes = offset + 16
+
+    package init() {}
+
+    package init(first: UInt64, end: UInt64) { (self.first, self.end) = (first, end) }
+
+    @inline(__always)
+    package init(header: Span<UInt8>) {
+        if header.count == Self.headerBytes { read(header) }
+    }
+
+    /// From a hash as one `ElementRun`, in which a short element follows one byte of length.
+    @inline(__always)
+    init(flat run: Span<UInt8>) {
+        if run.count > Self.headerBytes, run[0] == Self.headerBytes { read(run.extracting(1..<Self.headerBytes + 1)) }
+    }
+
+    init(_ hash: borrowing Elements) {
+        self = hash.isEmpty ? FieldTimes() : hash.withElement(at: 0) { FieldTimes(header: $0) }
+    }
+
+    private mutating func read(_ header: Span<UInt8>) {
+        for index in Self.offset..<Self.offset + 8 {
+            (first, end) = (first << 8 | UInt64(header[index]), end << 8 | UInt64(header[index + 8]))
+        }
+    }
+}
+
+extension CacheRecord {
+    /// Zeros unless it is a hash.
+    @inline(__always)
+    var fieldTimes: FieldTimes { flags.kind == ValueKind.hash.rawValue ? timesOfHash : FieldTimes() }
+
+    @inline(never)
+    private var timesOfHash: FieldTimes { flags.hasTree ? tree.fieldTimes : FieldTimes(flat: value) }
+}
+
+extension CacheTable {
+    /// Further due hashes are found by a later round of `expireSome`.
+    static let dueHashesMax = 1_000
+
+    /// Call it after the value of a record has changed.
+    @inline(__always)
+    mutating func noteFieldTimes(of record: CacheRecord) {
+        guard record.flags.kind == ValueKind.hash.rawValue else { return }
+        if record.flags.hasTree { record.tree.fieldTimes = FieldTimes(record.tree.elements) }
+        if record.fieldTimes.first != 0 { hasFieldDeadlines = true }
+    }
+}
+
+extension ShardKeyspace {
+    /// Keys of hashes with expired fields. Only a command may remove those, so that it is replicated like any write.
+    package func takeDueHashes(countMax: Int) -> [[UInt8]] {
+        var keys: [[UInt8]] = []
+        while keys.count < countMax, let key = box.contents.table.dueHashes.popFirst() { keys.append(key) }
+        return keys
+    }
+}
