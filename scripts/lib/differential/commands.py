@@ -175,6 +175,8 @@ LEFT_OUT = {
     "hgetdel": "Redis has it from 8.0 on; test_redis_later_options.py has it",
     "config|set": "what can be set differs, and what was set would change what follows",
 } | dict.fromkeys(
+    ["hexpire", "hpexpire", "hexpireat", "hpexpireat", "httl", "hpttl", "hexpiretime", "hpexpiretime", "hpersist",
+     "hgetex", "hsetex"], "Redis has it from 7.4 or 8.0 on; test_redis_field_deadlines.py has it") | dict.fromkeys(
     ["cluster", "cluster|help", "cluster|info", "cluster|keyslot", "cluster|myid", "cluster|nodes", "cluster|shards",
      "cluster|slots", "readonly", "readwrite"],
     "errors in a Redis that is no cluster; transcripts and test_redis_cluster.py have it") | dict.fromkeys(
