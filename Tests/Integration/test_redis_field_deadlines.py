@@ -58,7 +58,8 @@ def test_a_half_expired_hash_answers_as_one_without_those_fields(call, count):
     call("COPY K2 K")
     for line in ["HLEN K", "HGETALL K", "HKEYS K", "HVALS K", "HMGET K gone0 live0", "HGET K gone0", "HEXISTS K gone0",
                  "HSTRLEN K gone0", "HRANDFIELD K 9999", "HSCAN K 0 COUNT 9999", "HTTL K FIELDS 1 gone0",
-                 "HDEL K gone0", "HINCRBY K gone0 5", "HDEL K gone0", "HSETNX K gone1 7", "HSET K gone0 7", "HGETALL K"]:
+                 "HDEL K gone0", "HINCRBY K gone0 5", "HDEL K gone0", "HSETNX K gone1 7", "HSET K gone0 7",
+                 "HGETALL K"]:
         if not call("HEXISTS K2 gone0") and not call("HEXISTS K2 gone1"):
             call(f"HSETEX K PX 1 FIELDS {count}", *[word for name in gone for word in (name, 1)])
             wait_until(lambda: call("HEXISTS K gone0") == 0, "the fields expire")
@@ -131,7 +132,8 @@ def test_a_sweep_and_the_remaining_deadlines_outlive_the_primary(start_cluster):
     wait_until(lambda: ask(victim, ["MEMORY", "USAGE", "h"])[0] < 5_000, "the sweep")
     assert ask(victim, ["HLEN", "h"]) == [1]
     victim.kill()
-    size, deadlines = ask(cluster.others(victim)[0], ["MEMORY", "USAGE", "h"], ["HEXPIRETIME", "h", "FIELDS", 1, "kept"])
+    heir = cluster.others(victim)[0]
+    size, deadlines = ask(heir, ["MEMORY", "USAGE", "h"], ["HEXPIRETIME", "h", "FIELDS", 1, "kept"])
     assert size < 5_000 and deadlines == [4_000_000_000]
 
 

@@ -118,7 +118,7 @@ private struct Race: ~Copyable {
         lruHits += isLRUHit ? 1 : 0
     }
 
-    /// One line of the table in docs/benchmarks.md.
+    /// One line of the table in docs/internals/measurements.md.
     func report(_ name: String) {
         print("hit rate | \(name) | \((tableRate * 1_000).rounded() / 1_000) | \((lruRate * 1_000).rounded() / 1_000)")
     }

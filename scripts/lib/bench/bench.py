@@ -26,6 +26,12 @@ BENCHES = {"http": bench_http, "resp": bench_resp, "upstash": bench_upstash, "me
            "snapshot": bench_snapshot, "page": bench_page, "services": bench_services,
            "forwarding": bench_forwarding, "count": bench_count, "push": bench_push, "types": bench_types,
            "groups": bench_groups}
+# These help a user choose. The others are for contributors.
+COMPARISONS = {"resp", "cluster", "types", "groups", "jobs", "http", "memory"}
+
+
+def page(name: str) -> str:
+    return "benchmarks.md" if name in COMPARISONS else "internals/measurements.md"
 
 
 def parse_arguments() -> argparse.Namespace:
@@ -35,7 +41,7 @@ def parse_arguments() -> argparse.Namespace:
         summary = bench.__doc__.partition("\n")[0]
         subparser = names.add_parser(name, help=summary, description=summary)
         bench.add_arguments(subparser)
-        subparser.add_argument("--write", action="store_true", help="put the result into docs/benchmarks.md")
+        subparser.add_argument("--write", action="store_true", help=f"put the result into docs/{page(name)}")
     return parser.parse_args()
 
 
@@ -47,7 +53,7 @@ def main() -> int:
     text = report.section(" ".join(["scripts/bench", *words]), result, report.verdicts(targets))
     print(text)
     if arguments.write:
-        report.write_section("benchmarks.md", arguments.name, text)
+        report.write_section(page(arguments.name), arguments.name, text)
     return 0 if all(target.is_met for target in targets) else 1
 
 
