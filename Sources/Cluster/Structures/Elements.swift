@@ -14,6 +14,8 @@ package struct Elements: Sendable {
     package var journal: Journal?
     /// Rises with every splice.
     package private(set) var revision = 0
+    /// The revision of the last splice at position 0. It spares a descent to a header that has not changed.
+    package private(set) var headRevision = 0
     // The root's figures are stored again here: other modules would copy the whole value to call a getter.
     package private(set) var count = 0
     package private(set) var isEmpty = true
@@ -35,10 +37,11 @@ package struct Elements: Sendable {
         (count, isEmpty, byteCount, footprint) = (root.count, root.count == 0, root.byteCount, root.footprint)
     }
 
-    private mutating func finishSplice() {
+    private mutating func finishSplice(at index: Int) {
         root.settleAsRoot()
         measure()
         revision += 1
+        if index == 0 { headRevision = revision }
     }
 
     // MARK: Reading
@@ -102,7 +105,7 @@ package struct Elements: Sendable {
     package mutating func insert(_ element: Span<UInt8>, at index: Int) {
         precondition(index >= 0 && index <= count, "inserting at \(index) of \(count)")
         root.put(element, at: index, replaces: false)
-        finishSplice()
+        finishSplice(at: index)
         journal?.note(at: index, removed: 0, inserted: element)
     }
 
@@ -111,7 +114,7 @@ package struct Elements: Sendable {
     package mutating func replace(at index: Int, with element: Span<UInt8>) {
         precondition(index >= 0 && index < count, "replacing \(index) of \(count)")
         root.put(element, at: index, replaces: true)
-        finishSplice()
+        finishSplice(at: index)
         journal?.note(at: index, removed: 1, inserted: element)
     }
 
@@ -127,7 +130,7 @@ package struct Elements: Sendable {
         -> Bool
     {
         if let (index, replaces) = root.put(element, notBelow: probe, prefix: ElementRun.prefix(of: probe), judge) {
-            finishSplice()
+            finishSplice(at: index)
             journal?.note(at: index, removed: replaces ? 1 : 0, inserted: element)
             return replaces
         }
@@ -144,14 +147,14 @@ package struct Elements: Sendable {
         precondition(range.lowerBound >= 0 && range.upperBound <= count, "removing \(range) of \(count)")
         guard !range.isEmpty else { return }
         if range.count == count { root = ElementNode() } else { root.remove(range) }
-        finishSplice()
+        finishSplice(at: range.lowerBound)
         journal?.note(at: range.lowerBound, removed: range.count)
     }
 
     /// Replaces all elements.
     package mutating func assign(_ other: Elements) {
         root = other.root
-        finishSplice()
+        finishSplice(at: 0)
         if journal != nil { journal = Journal(base: nil) }
     }
 

@@ -5,8 +5,8 @@ extension SettingsTable {
     static let limits: [Setting] = [
         Setting(
             "limits.connections", \.limits.connections, .number(1...1_000_000), .live,
-            "Open connections, for HTTP and Redis each. One takes a descriptor, and 1 to 2 KiB while idle, or 20 with TLS."
-        ),
+            "Open connections, for HTTP and Redis each. "
+                + "One takes a descriptor, and 1 to 2 KiB while idle, or 20 with TLS."),
         Setting(
             "limits.headerMax", \.limits.headerMax, .size(1_024...65_535), .live,
             "Size of the head of a request, for new connections."),

@@ -69,8 +69,8 @@ extension CacheTable {
         let (revision, footprint) = (tree.elements.revision, tree.elements.footprint)
         body(&tree.elements)
         guard tree.elements.revision != revision else { return false }
-        noteFieldTimes(of: record)
-        let growth = tree.elements.footprint - footprint
+        let (growth, hasNewHead) = (tree.elements.footprint - footprint, tree.elements.headRevision > revision)
+        if hasNewHead { noteFieldTimes(of: record) }
         guard growth != 0 else { return true }
         holdTrees(growth)
         queues.resize(ref, growth: growth, arena)
