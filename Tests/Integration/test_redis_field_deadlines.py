@@ -1,6 +1,6 @@
 """Deadlines of hash fields, which the Redis 7.0 of the differential tests lacks."""
 import pytest
-from cluster import Cluster
+from cluster import Cluster, tribe
 from resp_client import OK, Error, RESPConnection
 from test_groups import ask, durable, primary
 from test_redis_events import Listener, configure
@@ -149,3 +149,23 @@ def test_an_import_keeps_the_deadlines_of_fields(start_node):
     found, expected = (run(node, ["HGETALL", "h"], ["HPEXPIRETIME", "h", "FIELDS", len(names), *names])
                        for node in (target, source))
     assert pairs(found[0]) == pairs(expected[0]) and found[1] == pytest.approx(expected[1], abs=5_000)
+
+
+def test_an_import_does_not_miss_hashes_that_end_meanwhile(start_node):
+    source, target = start_node(), start_node()
+    for node in (source, target):
+        allow_deadlines(node)
+    run(source, *[["HSETEX", number, "PX", 1 + number // 2, "FIELDS", 1, "a", 1] for number in range(6_000)])
+    result = run_import(url(source), target)
+    assert result.returncode == 0, result
+
+
+def test_a_backup_keeps_the_deadlines_of_fields(start_cluster, tmp_path):
+    source, target, file = start_cluster(1)["n1"], start_cluster(3)["n1"], str(tmp_path / "backup")
+    for node in (source, target):
+        allow_deadlines(node)
+    run(source, ["HSETEX", "h", "EXAT", 4_000_000_000, "FIELDS", 1, "a", 1])
+    assert tribe("backup", file, "--cache", "--url", source.url).returncode == 0
+    result = tribe("restore", file, "--url", target.url)
+    assert result.returncode == 0, result
+    assert run(target, ["HEXPIRETIME", "h", "FIELDS", 1, "a"]) == [[4_000_000_000]]

@@ -49,6 +49,17 @@ struct GroupStandbyTests {
         try primary.put(0, 1, log)
     }
 
+    @Test func aStandbyThatSawALogOfAnotherNameRewrittenDoesNotRewriteItAgain() throws {
+        let (renamed, follower) = (try GroupNode(seed: 2), try GroupNode(seed: 2))
+        (follower.core.home, follower.core.isOwner) = (.away, true)
+        follower.look(log)
+        try renamed.load(log)
+        follower.look(log)
+        let (seals, reads) = (log.seals, log.baseReads)
+        try follower.takeOver(log)
+        #expect([log.seals, log.baseReads] == [seals, reads] && follower.contents() == renamed.contents())
+    }
+
     /// The roles change in the middle of records and of compactions, and some calls of the standby fail.
     @Test(arguments: UInt64(1)...6) func aStandbyTakesOverWithWholeRequestsAndAllThatWereAnswered(seed: UInt64) throws {
         var random = SeededRandom(seed: seed)

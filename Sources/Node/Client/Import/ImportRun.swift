@@ -168,7 +168,10 @@ extension ImportRun {
     private func compare(_ batch: [KeyDescription]) throws(CommandFailure) {
         let copies = try KeyDescription.of(batch.map(\.key), on: target, withSize: false)
         var alike: [KeyDescription] = []
-        for (original, copy) in zip(batch, copies) {
+        // A hash ends with its last field, which its own time to live does not show.
+        let missing = zip(batch, copies).filter { $0.kind == .hash && $1.isAbsent }.map(\.0.key)
+        let ended = Set(try KeyDescription.of(missing, on: source, withSize: false).filter(\.isAbsent).map(\.key))
+        for (original, copy) in zip(batch, copies) where !ended.contains(original.key) {
             if let reason = difference(original, copy) { differs(original, reason) } else { alike.append(original) }
         }
         var (ours, theirs) = (alike.compactMap(\.walk), alike.compactMap(\.walk))

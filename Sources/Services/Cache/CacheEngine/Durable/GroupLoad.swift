@@ -95,7 +95,8 @@ struct GroupLoad {
         }
         let needsSameBase = lane == .base || isUnchecked && anchor == nil
         guard hasSameBase || !needsSameBase && page.state.start <= needed else { throw .outdated }
-        if !hasSameBase { bytes = (page.state.size.bytes, 0) }
+        // A new base has only today's hashes, and so has the tail behind it.
+        if !hasSameBase { (bytes, rehashed) = ((page.state.size.bytes, 0), [:]) }
         (state, isUnchecked) = (page.state, false)
         return chunks
     }

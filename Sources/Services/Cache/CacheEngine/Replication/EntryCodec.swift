@@ -91,6 +91,10 @@ enum EntryCodec {
 
     static func isPart(_ entry: Span<UInt8>) -> Bool { !entry.isEmpty && Presence(rawValue: entry[0]).contains(.part) }
 
+    static func hasFieldDeadlines(_ entry: Span<UInt8>) -> Bool {
+        !entry.isEmpty && Presence(rawValue: entry[0]).contains(.fieldDeadlines)
+    }
+
     /// What stands in the bytes of an entry, where it stands.
     struct Parts: ~Escapable {
         let kind: ValueKind
