@@ -1,10 +1,11 @@
 """Lists, hashes, sets, sorted sets, geo, HyperLogLog and SORT: all that test_differential.py cannot compare."""
 import random
 from collections import Counter
+from contextlib import suppress
 
 import pytest
 import tokens
-from resp_client import OK, Double, Error, RESPConnection
+from resp_client import OK, BrokenReply, Double, Error, RESPConnection
 from servers import Redis
 from upstash import run
 from waiting import wait_until
@@ -78,13 +79,15 @@ def test_random_members_are_distinct_or_repeat_evenly(db, kind, command):
     assert db.call(command, "k", -2**20 - 1) == Error(b"ERR value is out of range")
 
 
-def test_a_reply_past_the_limit_is_refused(db):
+def test_a_reply_past_the_limit_is_refused(node, db):
     assert db.call("SADD", "k", "x" * 500_000) == 1
 
     def refusal():
-        """On a busy machine the primary may take longer to reach the limit than another node waits for it."""
-        text = db.call("SRANDMEMBER", "k", -1_000).text
-        return not text.startswith(b"CLUSTERDOWN") and text
+        """On a busy machine the primary may take longer to reach the limit than another node waits for it. That
+        node then answers CLUSTERDOWN, or closes the connection if it was frozen itself."""
+        with suppress(BrokenReply), RESPConnection(node.resp_port) as connection:
+            text = connection.pipeline([["SELECT", 8], ["SRANDMEMBER", "k", -1_000]])[1].text
+            return not text.startswith(b"CLUSTERDOWN") and text
 
     assert wait_until(refusal, "the primary answers", 60).startswith(b"ERR the strings of a reply have at most")
 

@@ -18,8 +18,8 @@ struct DoctorCommand: ParsableCommand {
             same unit or container, as the node. Stop the node first: a port it holds counts as an error.
 
             EXAMPLES
-              tribe doctor                                         for this server, or `tribe dev`
-              tribe doctor --config cluster.json --node n1         for `tribe start`
+              tribe doctor                                  for this server, or `tribe dev`
+              tribe doctor --config cluster.json --node n1  for `tribe start`
               tribe doctor --json
             """)
 
