@@ -78,7 +78,7 @@ import Testing
         let zeros = [UInt8](repeating: 0, count: 300)
         #expect(Self.fault([]) == .truncated)
         #expect(Self.fault([0, 0, 2, 0, 1]) == .truncated)
-        #expect(Self.fault([64, 0, 0, 0]) == .invalid)
+        #expect(Self.fault([128, 0, 0, 0]) == .invalid)
         #expect(Self.fault([32, 1, 0, 0] + zeros) == .invalid)
         #expect(Self.fault([0, 9, 0, 0]) == .invalid)
         #expect(Self.fault([0, 0, 9, 128]) == .tooLong)
