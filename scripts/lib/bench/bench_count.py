@@ -79,11 +79,12 @@ def load(nodes: CountedCluster, name: str) -> Iterator[Callable[[int], int]]:
     """Yields a function that runs so many rounds, and counts the requests."""
     def bullmq(rounds: int) -> int:
         program = [str(REPOSITORY / ".build-python/bin/python"), str(Path(__file__).with_name("bullmq_load.py"))]
-        url = f"redis://127.0.0.1:{nodes.durable_primary.resp_port}/{DURABLE}"
         subprocess.run([*program, url, str(rounds * 25)], check=True, capture_output=True, timeout=PATIENCE_SECONDS)
         return rounds * 25
 
     if name == BULLMQ:
+        # Finding the primary asks a node, which must not be counted.
+        url = f"redis://127.0.0.1:{nodes.durable_primary.resp_port}/{DURABLE}"
         yield bullmq
         return
     with nodes.load(name.removesuffix(LONE), 1 if name.endswith(LONE) else CLIENTS) as run:
