@@ -127,7 +127,8 @@ extension RaftCore {
     /// Leaders: "If there exists an N such that N > commitIndex, a majority of matchIndex[i] ≥ N, and log[N].term ==
     /// currentTerm: set commitIndex = N (§5.3, §5.4)."
     mutating func advanceCommitted() {
-        guard let reached = members.reachedByQuorum(match), reached > committed else { return }
+        guard committed < log.lastIndex else { return }
+        guard let reached = members.reachedByQuorum({ match($0) }), reached > committed else { return }
         guard log.term(at: reached) == promise.term else { return }
         commit(reached)
     }

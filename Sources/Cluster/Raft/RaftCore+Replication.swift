@@ -148,9 +148,8 @@ extension RaftCore {
             if leadership.isBeatDue, !hasSent { sendHeartbeat(to: place, released) }
         }
         leadership.isBeatDue = false
-        leadership.recent.trim(
-            acknowledged: leadership.followers.map(\.match).min() ?? committed, committed: committed,
-            bytesMax: settings.recentMax)
+        let acknowledged = leadership.followers.indices.reduce(committed) { min($0, leadership.followers[$1].match) }
+        leadership.recent.trim(acknowledged: acknowledged, committed: committed, bytesMax: settings.recentMax)
     }
 
     /// Other members are sent only once they are on the leader's disk. Otherwise a crash could leave a leader that
@@ -251,8 +250,12 @@ extension RaftCore {
     /// Applied entries up to here are no longer needed: all members that are present have them.
     package var releasable: LogIndex {
         guard role == .leader else { return min(released, committed) }
-        let present = leadership.followers.filter { now < $0.heardAt + settings.absenceMax }
-        return present.map(\.match).reduce(committed, min)
+        var lowest = committed
+        for place in leadership.followers.indices where now < leadership.followers[place].heardAt + settings.absenceMax
+        {
+            lowest = min(lowest, leadership.followers[place].match)
+        }
+        return lowest
     }
 
     /// The store has deleted entries up to this one, all of them applied.

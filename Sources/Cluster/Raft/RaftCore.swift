@@ -178,7 +178,7 @@ extension RaftCore {
         sendToFollowers()
         var taken = RaftWork()
         swap(&taken, &work)
-        taken.write = writes.take(committed: committedOnceWritten, isForMachineAlone: members.all == [own])
+        taken.write = writes.take(committed: committedOnceWritten, isForMachineAlone: members.isOnly(own))
         if standing != toldStanding {
             taken.standing = standing
             toldStanding = standing

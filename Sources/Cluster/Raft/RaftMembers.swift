@@ -47,6 +47,8 @@ package struct RaftMembers: Hashable, Sendable {
         !voters.isEmpty && voters.count(where: agrees) >= quorum
     }
 
+    func isOnly(_ member: RaftMember) -> Bool { voters.count + learners.count == 1 && all[0] == member }
+
     /// The highest value that a majority has reached.
     package func reachedByQuorum<Value: Comparable>(_ value: (RaftMember) -> Value) -> Value? {
         voters.isEmpty ? nil : voters.map(value).sorted(by: >)[quorum - 1]

@@ -79,11 +79,14 @@ extension WireWriter {
     }
 
     fileprivate mutating func append(_ append: RaftAppend) {
-        self.append(append.number)
-        self.append(append.previous)
-        self.append(append.committed.rawValue)
-        self.append(append.released.rawValue)
-        self.append(UInt32(append.entries.count))
+        appendNumbers {
+            $0.append(append.number)
+            $0.append(append.previous.index.rawValue)
+            $0.append(append.previous.term.rawValue)
+            $0.append(append.committed.rawValue)
+            $0.append(append.released.rawValue)
+            $0.append(UInt32(append.entries.count))
+        }
         for entry in append.entries {
             self.append(entry.term.rawValue)
             self.append(entry.content.kind.rawValue)

@@ -24,15 +24,19 @@ package struct NodeID: Hashable, Comparable, Sendable, CustomStringConvertible {
     }
 
     package var text: String {
-        var letters: [UInt8] = []
-        letters.reserveCapacity(Self.lengthMax)
-        for var word in [words.0, words.1, words.2, words.3] {
-            while word != 0 {
-                letters.append(UInt8(word >> 56))
-                word <<= 8
-            }
+        withLetters { letters in unsafe letters.withUnsafeBufferPointer { unsafe String(decoding: $0, as: UTF8.self) } }
+    }
+
+    func withLetters<Answer>(_ body: (Span<UInt8>) -> Answer) -> Answer {
+        let words: InlineArray<4, UInt64> = [words.0, words.1, words.2, words.3]
+        var letters = InlineArray<32, UInt8>(repeating: 0)
+        var count = 0
+        while count < Self.lengthMax {
+            letters[count] = UInt8(truncatingIfNeeded: words[count / 8] >> (56 - count % 8 * 8))
+            guard letters[count] != 0 else { break }
+            count += 1
         }
-        return String(decoding: letters, as: UTF8.self)
+        return body(letters.span.extracting(first: count))
     }
 
     @inlinable

@@ -105,9 +105,7 @@ package struct DatabaseID: Hashable, Sendable {
     package static func isReserved(_ name: Span<UInt8>) -> Bool { DatabaseID(of: name).number != 0 }
 
     private static func number(inPrefixOf key: Span<UInt8>) -> UInt8 {
-        var prefix: UInt64 = 0
-        for index in 0..<prefixBytes { prefix = prefix << 8 | UInt64(key[index]) }
-        let number = prefix ^ marker
+        let number = UInt64(bigEndian: unsafe key.bytes.unsafeLoadUnaligned(as: UInt64.self)) ^ marker
         return number < storedCount ? UInt8(number) : 0
     }
 }

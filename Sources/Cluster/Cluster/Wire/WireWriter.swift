@@ -27,9 +27,10 @@ package struct WireWriter: Sendable {
 
     /// Its length in one byte, then its letters.
     package mutating func append(_ id: NodeID) {
-        let text = id.text
-        bytes.append(UInt8(text.utf8.count))
-        bytes.append(span: text.utf8.span)
+        id.withLetters { letters in
+            bytes.append(UInt8(letters.count))
+            bytes.append(span: letters)
+        }
     }
 
     package mutating func append(_ identity: PeerIdentity) {

@@ -41,13 +41,19 @@ final class GroupHost {
 
     var isCold: Bool { core.isCold(now: loop.monotonicNow) }
 
+    /// Looks at the core in place. A method that is called on `core` may get a copy, with all its references.
+    private func read<Answer>(_ question: (borrowing GroupCore<Waiter>) -> Answer) -> Answer {
+        func ask(_ core: inout GroupCore<Waiter>) -> Answer { question(core) }
+        return ask(&core)
+    }
+
     // MARK: Requests
 
     /// No copy may answer, so reads go the way of the home's writes (Group rule 1).
     func route(hops: Int) -> ReplicaRoute {
         let route = replicas.route(partition.home, isRead: false, hops: hops)
         guard route == .execute else { return route }
-        guard !core.takesRequests else { return .execute }
+        guard !read({ $0.takesRequests }) else { return .execute }
         (core.isWanted, hasParked) = (true, true)
         advanceAtEndOfTurn()
         return .wait
@@ -134,7 +140,8 @@ final class GroupHost {
             wasServing.toggle()
             if wasServing { breakWatches() } else { keyspace.box.contents.waitingRoom?.noteReignLost(partition) }
         }
-        if case let new = core.report(keyspace.box.contents.table, now: loop.monotonicNow), new != report {
+        let new = read { $0.report(keyspace.box.contents.table, now: loop.monotonicNow) }
+        if new != report {
             keyspace.account.keepElsewhere(new.bytesElsewhere - report.bytesElsewhere)
             reportChanged(core.database, report, new)
             (report, board[core.database]) = (new, new)

@@ -92,7 +92,7 @@ extension CopyMessage {
         switch self {
         case .raft(let message):
             writer.append(Kind.raft.rawValue)
-            writer.append(sized: message.write)
+            writer.append(sized: { message.write(to: &$0) })
         case .noCopy(let log):
             writer.append(Kind.noCopy.rawValue)
             writer.append(log)

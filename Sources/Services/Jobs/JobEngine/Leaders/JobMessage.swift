@@ -46,12 +46,20 @@ package struct JobMessage: Hashable, Sendable {
 
     /// The whole message. `capacity`: about the length of the body.
     package func bytes(capacity: Int = 0, body write: (inout WireWriter) -> Void = { _ in }) -> [UInt8] {
-        var writer = WireWriter(capacity: Self.size + capacity)
-        writer.append(kind.rawValue)
-        writer.append(number)
-        writer.append(partition.rawValue)
+        var writer = writer(capacity: capacity)
         write(&writer)
         return writer.bytes
+    }
+
+    /// Holds the head, and has room for a body of `capacity` bytes.
+    package func writer(capacity: Int) -> WireWriter {
+        var writer = WireWriter(capacity: Self.size + capacity)
+        writer.appendNumbers {
+            $0.append(kind.rawValue)
+            $0.append(number)
+            $0.append(partition.rawValue)
+        }
+        return writer
     }
 
     /// Reads the head of a message.

@@ -314,13 +314,14 @@ extension JobReplica {
                 work.tasks.append(.read(ticket: first.ticket, first.read))
             }
         }
-        work.tasks += next.fetches.map { .fetch($0) }
-        work.messages += next.messages.map { ($0.to, .raft($0.message)) }
+        for fetch in next.fetches { work.tasks.append(.fetch(fetch)) }
+        for sent in next.messages { work.messages.append((sent.to, .raft(sent.message))) }
         if tidyAt <= moment.monotonic { tidy(at: moment) }
         (work.snapshots, work.faults) = (next.snapshots, next.faults)
         for case .contradiction in next.faults { work.isDiverged = true }
-        defer { work = Work() }
-        return work
+        var taken = Work()
+        swap(&taken, &work)
+        return taken
     }
 
     /// Every read of a durable group waits for a check, so one that passes does not go to the disk's thread.

@@ -5,12 +5,14 @@ import Reactor
 /// Gathers what all partitions have for a peer in one turn of the first loop, and sends it as one message for each
 /// kind of link (Job rule 33).
 final class CopyOutbox {
-    private struct Address: Hashable {
+    private struct Parcel {
         let node: NodeID
         let link: LinkKind
+        var writer: WireWriter
     }
 
-    private var queues: [Address: [(JobPartitionID, CopyMessage)]] = [:]
+    /// In the order of sending. Only the last one for a node and link takes more.
+    private var parcels: [Parcel] = []
     private let loop: EventLoop
     private let send: ([PeerMessage]) -> Void
 
@@ -20,30 +22,21 @@ final class CopyOutbox {
     init(loop: EventLoop, send: @escaping ([PeerMessage]) -> Void) { (self.loop, self.send) = (loop, send) }
 
     func add(_ message: CopyMessage, of partition: JobPartitionID, to node: NodeID) {
-        if queues.isEmpty { loop.atEndOfTurn { [self] in flush() } }
-        queues[Address(node: node, link: message.isBulk ? .bulk : .control), default: []].append((partition, message))
+        if parcels.isEmpty { loop.atEndOfTurn { [self] in flush() } }
+        let (link, size) = (message.isBulk ? LinkKind.bulk : .control, message.size)
+        if let last = parcels.lastIndex(where: { $0.node == node && $0.link == link }),
+            parcels[last].writer.bytes.count + size <= Self.bytesMax
+        {
+            return message.write(partition, to: &parcels[last].writer)
+        }
+        var writer = JobMessage(.copies).writer(capacity: size)
+        message.write(partition, to: &writer)
+        parcels.append(Parcel(node: node, link: link, writer: writer))
     }
 
     private func flush() {
-        var messages: [PeerMessage] = []
-        for (address, queue) in queues {
-            var rest = queue[...]
-            while let first = rest.first {
-                var size = first.1.size
-                let share =
-                    [first]
-                    + rest.dropFirst().prefix {
-                        size += $0.1.size
-                        return size <= Self.bytesMax
-                    }
-                rest = rest.dropFirst(share.count)
-                let bytes = JobMessage(.copies).bytes(capacity: share.reduce(0) { $0 + $1.1.size }) { writer in
-                    for (partition, message) in share { message.write(partition, to: &writer) }
-                }
-                messages.append(PeerMessage(.jobs, bytes, to: address.node, over: address.link))
-            }
-        }
-        queues = [:]
+        let messages = parcels.map { PeerMessage(.jobs, $0.writer.bytes, to: $0.node, over: $0.link) }
+        parcels.removeAll(keepingCapacity: true)
         send(messages)
     }
 }

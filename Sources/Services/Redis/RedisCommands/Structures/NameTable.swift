@@ -43,12 +43,14 @@ struct NameTable {
     func find(_ name: Span<UInt8>, value show: (Span<UInt8>) -> Void = { _ in }) -> Slot {
         guard !elements.isEmpty else { return Slot(position: 1) }
         var slot = Slot(position: 1, hash: isHashed ? header.hash(of: name) : 0)
+        let hash = slot.hash
         func passes(_ element: Span<UInt8>) -> Bool {
-            guard !isHashed || element.bigEndian(UInt32.self, at: 0) == slot.hash else { return false }
+            guard !isHashed || element.bigEndian(UInt32.self, at: 0) == hash else { return false }
             let range = nameRange(in: element)
-            slot.isFound = range.count == name.count && element.extracting(range).isEqual(to: name)
-            if slot.isFound { show(element.extracting(range.upperBound...)) }
-            return !slot.isFound
+            guard range.count == name.count, element.extracting(range).isEqual(to: name) else { return true }
+            slot.isFound = true
+            show(element.extracting(range.upperBound...))
+            return false
         }
         var position = 1
         if isHashed {
