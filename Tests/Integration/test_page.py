@@ -89,7 +89,8 @@ def test_everybody_can_use_every_view(browser, shop, axe):
         show(page, view)
         judge(page, view)
     assert page.errors == []
-    assert {url.split("/")[2] for url in page.requests if not url.startswith("about:")} == {f"127.0.0.1:{shop.port}"}
+    urls = [request["url"] for request in page.requests]
+    assert {url.split("/")[2] for url in urls if not url.startswith("about:")} == {f"127.0.0.1:{shop.port}"}
 
 
 def test_markup_in_keys_payloads_and_names_stays_text(browser, shop):

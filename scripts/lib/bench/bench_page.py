@@ -8,6 +8,7 @@ import json
 import sys
 import time
 from concurrent.futures import ThreadPoolExecutor
+from typing import NamedTuple
 
 from browser import Browser
 from cluster import Cluster, ClusterMember
@@ -20,6 +21,12 @@ VIEWS = ["overview", "jobs", "cache", "breakers", "alerts", "cluster"]
 STREAM = "/v1/metrics/stream"
 PAGES = 50
 PERCENT_MAX = 2
+
+
+class Request(NamedTuple):
+    method: str
+    path: str
+    body: bytes | None
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
@@ -55,8 +62,8 @@ def fill(node: ClusterMember) -> None:
                 assert answer.status < 300, answer
 
 
-def record(node: ClusterMember, seconds: int) -> list[list[str]]:
-    """For each view, the paths that it requests once it has loaded."""
+def record(node: ClusterMember, seconds: int) -> list[list[Request]]:
+    """For each view, the requests that it makes once it has loaded."""
     print("recording", file=sys.stderr)
     with Browser() as browser:
         pages = [browser.open(f"{node.url}/#/{view}") for view in VIEWS]
@@ -66,17 +73,19 @@ def record(node: ClusterMember, seconds: int) -> list[list[str]]:
             page.requests.clear()
         time.sleep(seconds)
         assert not any(page.evaluate("document.hidden") for page in pages), "hidden pages request nothing"
-        return [[url.removeprefix(node.url) for url in page.requests if not url.endswith(STREAM)] for page in pages]
+        return [[Request(sent["method"], sent["url"].removeprefix(node.url), sent.get("postData", "").encode() or None)
+                 for sent in page.requests if not sent["url"].endswith(STREAM)] for page in pages]
 
 
-def replay(node: ClusterMember, pages: list[list[str]], seconds: int) -> float:
+def replay(node: ClusterMember, pages: list[list[Request]], seconds: int) -> float:
     """Percent of a core that the node uses while these pages are open."""
-    def watch(paths: list[str]) -> None:
+    def watch(requests: list[Request]) -> None:
         with EventStream(node.port, STREAM) as stream, Connection(node.port) as client:
             for second in range(seconds):
                 stream.next_event()
-                for path in paths[second * len(paths) // seconds:(second + 1) * len(paths) // seconds]:
-                    assert client.request("GET", path).status == 200, path
+                due = requests[second * len(requests) // seconds:(second + 1) * len(requests) // seconds]
+                for method, path, body in due:
+                    assert client.request(method, path, body=body).status == 200, path
 
     print(f"{len(pages)} pages, {sum(map(len, pages))} requests", file=sys.stderr)
     used = node.cpu_seconds()

@@ -105,13 +105,13 @@ class Page:
         self.browser = browser
         self.session = session
         self.target = target
-        # What the console shows as an error, and every address that was asked for.
+        # What the console shows as an error, and every request as the DevTools protocol describes it.
         self.errors: list[str] = []
-        self.requests: list[str] = []
+        self.requests: list[dict[str, Any]] = []
 
     def heard(self, method: str, parameters: dict[str, Any]) -> None:
         if method == "Network.requestWillBeSent":
-            self.requests.append(parameters["request"]["url"])
+            self.requests.append(parameters["request"])
         elif method == "Runtime.exceptionThrown":
             details = parameters["exceptionDetails"]
             self.errors.append(details.get("exception", {}).get("description", details["text"]))
