@@ -48,6 +48,8 @@ def test_a_database_that_cannot_be_loaded_fails_status_and_health_and_is_logged_
             checksum = ctypes.c_int64(xxh3(UNKNOWN_RECORD, number ^ epoch)).value
             file.execute("UPDATE chunks SET bytes = ?, checksum = ? WHERE id = ?", (UNKNOWN_RECORD, checksum, number))
         status_says(node.start(), "n1 cannot load database 8, whose log has a record that this release cannot read")
+        # Every node that starts says `filling` for a moment, and may have reported the database by then.
+        wait_until(node.takes_traffic, "it is ready")
         wait_until(lambda: request(node, "GET", "/api/health").status == 503, "health fails")
         assert node.takes_traffic()
         assert ask(node, ("SET", "a", 1), number=9) == [OK]
