@@ -2,6 +2,7 @@
 import pytest
 from cluster import Cluster, tribe
 from resp_client import OK, Error, RESPConnection
+from test_backup import succeed
 from test_groups import ask, durable, primary
 from test_redis_events import Listener, configure
 from test_redis_import import pairs, run, run_import, url
@@ -120,6 +121,18 @@ def test_deadlines_are_refused_until_every_node_has_been_seen(request):
         assert [db.call("HLEN", "h"), db.call("HTTL", "h", "FIELDS", 1, "a")] == [1, [-1]]
         cluster["n3"].start()
         wait_until(lambda: db.call("HEXPIRE", "h", 99, "FIELDS", 1, "a") == [1], "all nodes have been seen", 60)
+
+
+def test_a_restore_keeps_deadlines(start_cluster, tmp_path):
+    origin, target = (start_cluster(count, settings=durable())["n1"] for count in (1, 3))
+    for node in (origin, target):
+        allow_deadlines(node)
+    for number in (0, 8):
+        ask(origin, ["HSET", "h", "b", 2], ["HSETEX", "h", "EXAT", 4_000_000_000, "FIELDS", 1, "a", 1], number=number)
+    succeed(origin, "backup", tmp_path / "file", "--cache")
+    succeed(target, "restore", tmp_path / "file")
+    for number in (0, 8):
+        assert ask(target, ["HEXPIRETIME", "h", "FIELDS", 2, "a", "b"], number=number) == [[4_000_000_000, -1]]
 
 
 def test_a_sweep_and_the_remaining_deadlines_outlive_the_primary(start_cluster):

@@ -12,6 +12,11 @@ extension RegistryView {
 }
 
 extension NodeCluster {
+    /// Whether another node runs 0.2.0 or older, or has not been met yet.
+    package var mayHaveOlderNodes: Bool {
+        !registry.view.isGateOpen && shell?.hasMetAll(at: Hello.versionWithGate) == false
+    }
+
     /// Called when the links or the registry have changed.
     func reviewGate() {
         guard let shell else { return }
