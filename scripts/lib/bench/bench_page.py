@@ -8,7 +8,7 @@ import json
 import sys
 import time
 from concurrent.futures import ThreadPoolExecutor
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from browser import Browser
 from cluster import Cluster, ClusterMember
@@ -19,6 +19,8 @@ from report import Target
 
 VIEWS = ["overview", "jobs", "cache", "breakers", "alerts", "cluster"]
 STREAM = "/v1/metrics/stream"
+# The headers that change the node's work.
+HEADERS = ("content-type", "upstash-encoding")
 PAGES = 50
 PERCENT_MAX = 2
 
@@ -26,7 +28,14 @@ PERCENT_MAX = 2
 class Request(NamedTuple):
     method: str
     path: str
+    headers: dict[str, str]
     body: bytes | None
+
+    @classmethod
+    def as_sent(cls, sent: dict[str, Any], node: ClusterMember) -> "Request":
+        headers = {name: value for name, value in sent["headers"].items() if name.lower() in HEADERS}
+        return cls(sent["method"], sent["url"].removeprefix(node.url), headers,
+                   sent.get("postData", "").encode() or None)
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
@@ -73,8 +82,8 @@ def record(node: ClusterMember, seconds: int) -> list[list[Request]]:
             page.requests.clear()
         time.sleep(seconds)
         assert not any(page.evaluate("document.hidden") for page in pages), "hidden pages request nothing"
-        return [[Request(sent["method"], sent["url"].removeprefix(node.url), sent.get("postData", "").encode() or None)
-                 for sent in page.requests if not sent["url"].endswith(STREAM)] for page in pages]
+        return [[Request.as_sent(sent, node) for sent in page.requests if not sent["url"].endswith(STREAM)]
+                for page in pages]
 
 
 def replay(node: ClusterMember, pages: list[list[Request]], seconds: int) -> float:
@@ -84,8 +93,8 @@ def replay(node: ClusterMember, pages: list[list[Request]], seconds: int) -> flo
             for second in range(seconds):
                 stream.next_event()
                 due = requests[second * len(requests) // seconds:(second + 1) * len(requests) // seconds]
-                for method, path, body in due:
-                    assert client.request(method, path, body=body).status == 200, path
+                for method, path, headers, body in due:
+                    assert client.request(method, path, headers, body).status == 200, path
 
     print(f"{len(pages)} pages, {sum(map(len, pages))} requests", file=sys.stderr)
     used = node.cpu_seconds()

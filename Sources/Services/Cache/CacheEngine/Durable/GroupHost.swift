@@ -41,19 +41,13 @@ final class GroupHost {
 
     var isCold: Bool { core.isCold(now: loop.monotonicNow) }
 
-    /// Looks at the core in place. A method that is called on `core` may get a copy, with all its references.
-    private func read<Answer>(_ question: (borrowing GroupCore<Waiter>) -> Answer) -> Answer {
-        func ask(_ core: inout GroupCore<Waiter>) -> Answer { question(core) }
-        return ask(&core)
-    }
-
     // MARK: Requests
 
     /// No copy may answer, so reads go the way of the home's writes (Group rule 1).
     func route(hops: Int) -> ReplicaRoute {
         let route = replicas.route(partition.home, isRead: false, hops: hops)
         guard route == .execute else { return route }
-        guard !read({ $0.takesRequests }) else { return .execute }
+        guard !inPlace(&core, { $0.takesRequests }) else { return .execute }
         (core.isWanted, hasParked) = (true, true)
         advanceAtEndOfTurn()
         return .wait
@@ -140,7 +134,7 @@ final class GroupHost {
             wasServing.toggle()
             if wasServing { breakWatches() } else { keyspace.box.contents.waitingRoom?.noteReignLost(partition) }
         }
-        let new = read { $0.report(keyspace.box.contents.table, now: loop.monotonicNow) }
+        let new = inPlace(&core) { $0.report(keyspace.box.contents.table, now: loop.monotonicNow) }
         if new != report {
             keyspace.account.keepElsewhere(new.bytesElsewhere - report.bytesElsewhere)
             reportChanged(core.database, report, new)

@@ -135,10 +135,7 @@ package final class JobStore {
     package var raft: RaftCore { replica.raft }
 
     /// Looks at the replica in place. Each use of `replica` or `raft` may copy it, with all its references.
-    package func read<Answer>(_ question: (borrowing JobReplica) -> Answer) -> Answer {
-        func ask(_ replica: inout JobReplica) -> Answer { question(replica) }
-        return ask(&replica)
-    }
+    package func read<Answer>(_ question: (borrowing JobReplica) -> Answer) -> Answer { inPlace(&replica, question) }
 
     private var now: UInt64 { loop.monotonicNow }
     private var moment: Moment { Moment(monotonic: now, wall: loop.now) }
