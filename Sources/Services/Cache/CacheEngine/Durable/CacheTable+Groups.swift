@@ -10,8 +10,11 @@ extension CacheTable {
         GroupSize(keys: entries(of: group), bytes: queues.keptBytes[group.index])
     }
 
-    /// Whether the keys of `database` are those of a standby, or are being loaded.
-    func isStandby(_ database: DatabaseID) -> Bool { database.isDurable && !isOwn(place(of: database)) }
+    /// Whether the keys of `database` are those of a standby, or are being loaded. False for another loop's group.
+    func isStandby(_ database: DatabaseID) -> Bool {
+        guard database.isDurable, let partition = database.partition else { return false }
+        return partitions.contains(partition) && !isOwn(partition)
+    }
 
     mutating func reserve(keys: Int, at place: Int) {
         changePartition(place) { $0.index.reserve(keys) }
