@@ -1,6 +1,7 @@
 """examples/shop as its README starts it, on three nodes."""
 import json
 import re
+import subprocess
 import threading
 import urllib.error
 import urllib.request
@@ -30,6 +31,7 @@ def ask(url: str, content=None, method: str | None = None) -> tuple[int, object]
 
 class Shop(Server):
     name = "shop"
+    root = REPOSITORY
 
     def __init__(self, cluster: Cluster, **variables: str):
         super().__init__()
@@ -39,7 +41,7 @@ class Shop(Server):
         self.domain = f"{self.port}.example.com"
 
     def command(self) -> list[str]:
-        return ["node", str(REPOSITORY / "examples/shop")]
+        return ["node", str(self.root / "examples/shop")]
 
     def environment(self) -> dict[str, str]:
         return super().environment() | {"PORT": "0", "TRIBE_URL": self.urls} | self.variables
@@ -233,3 +235,12 @@ def test_no_page_fails_and_no_mail_is_lost_when_a_node_is_killed(cluster, shop):
         visitor.join()
     assert not failures
     assert set(shop.mails().values()) == {1}
+
+
+def test_the_shop_that_the_packages_install_takes_a_booking_and_mails_it(cluster, tmp_path):
+    subprocess.run([REPOSITORY / "scripts/deploy/manual", tmp_path], check=True)
+    shop = Shop(cluster)
+    shop.root = tmp_path
+    with shop:
+        assert shop.book(1)["payment"] == "paid"
+        wait_until(lambda: shop.send_mail() == 200 and shop.mails(), "the mail is sent", 30)

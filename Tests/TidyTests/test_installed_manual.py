@@ -1,4 +1,6 @@
 """The manual as the packages and the image hold it."""
+import posixpath
+import re
 import subprocess
 from pathlib import Path
 
@@ -29,3 +31,12 @@ def test_the_pages_for_users_keep_all_their_links(installed):
 def test_a_link_to_the_source_keeps_its_text(installed):
     page = next(file for file in installed if file.path == "docs/internals/development.md")
     assert "Set the version in TribeVersion and" in page.text
+
+
+def test_the_examples_find_the_files_that_they_import(installed):
+    paths = {file.path for file in installed}
+    imported = {posixpath.normpath(posixpath.join(posixpath.dirname(file.path), name))
+                for file in installed if file.path.startswith("examples/")
+                for name in re.findall(r"from '(\.[^']*)'", file.text)}
+    # The first step of docs/nextjs.md fetches this file from a node.
+    assert {name for name in imported if not {name, f"{name}.ts"} & paths} == {"examples/nextjs/lib/tribe"}
