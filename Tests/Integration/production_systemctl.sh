@@ -16,7 +16,8 @@ start() {
         echo $! > "$pid_file"
         ;;
     *.timer) test -e "/etc/systemd/system/$1" ;;
-    tribe-backup) env -i PATH="$PATH" "$WORLD/package$(setting "$1" ExecStart | sed 's|^/usr/lib||')" ;;
+    # After a failure, the script pauses for longer than the test may take.
+    tribe-backup) env -i PATH="$PATH" timeout 120 "$WORLD/package$(setting "$1" ExecStart | sed 's|^/usr/lib||')" ;;
     *)
         env -i PATH="$PATH" $(cat "$(setting "$1" EnvironmentFile)") $(setting "$1" ExecStart | sed 's|^/usr/bin/||') \
             >> "$WORLD/$1.log" 2>&1 &

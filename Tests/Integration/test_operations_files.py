@@ -1,4 +1,5 @@
 """The files that operators install: the unit of systemd, and the container."""
+import os
 import re
 import subprocess
 from pathlib import Path
@@ -88,3 +89,30 @@ def test_systemd_understands_the_backup_timer(tmp_path):
     verified = subprocess.run(["systemd-analyze", "verify", *tmp_path.iterdir()], capture_output=True, text=True,
                               timeout=60, check=False)
     assert verified.returncode == 0 and "tribe-backup" not in verified.stderr, verified.stderr
+
+
+def test_the_backup_unit_leaves_the_tries_to_its_script():
+    """A start limit would count good backups too, and a time limit would end the script between two tries."""
+    unit = (DEPLOY / "tribe-backup.service").read_text()
+    assert re.findall(r"^(?:Restart|StartLimit|Timeout).*", unit, re.MULTILINE) == ["TimeoutStartSec=infinity"]
+
+
+@pytest.mark.parametrize("failures, tries, status", [(0, 1, 0), (1, 2, 0), (4, 5, 0), (5, 5, 3)])
+def test_the_backup_script_tries_five_times_and_deletes_old_backups_only_after_a_success(
+        tmp_path, failures, tries, status):
+    calls, old = tmp_path / "calls", tmp_path / "backups/old.backup"
+    old.parent.mkdir()
+    old.touch()
+    os.utime(old, (0, 0))
+    for name, text in {
+        "backup": (DEPLOY / "backup").read_text().replace("/var/backups/tribe", str(old.parent)),
+        "tribe": f'#!/bin/sh\necho try >> {calls}\n[ "$(grep -c try {calls})" -gt {failures} ] || exit 3\n',
+        "sleep": f'#!/bin/sh\necho "pause $1" >> {calls}\n',
+    }.items():
+        (tmp_path / name).write_text(text)
+        (tmp_path / name).chmod(0o755)
+    ran = subprocess.run([tmp_path / "backup"], env={"PATH": f"{tmp_path}:/usr/bin:/bin"}, capture_output=True,
+                         text=True, timeout=60, check=False)
+    assert ran.returncode == status, ran.stderr
+    assert calls.read_text().splitlines() == ["try"] + ["pause 900", "try"] * (tries - 1)
+    assert old.exists() == (status != 0)
