@@ -82,3 +82,13 @@ def test_haproxy_serves_both_ports_when_a_node_is_killed_and_none_without_a_majo
             assert [count for _ in range(3) for count in proxy.count_twice()] == [*range(7, 13)]
             cluster["n2"].kill()
             wait_until(lambda: b"No server is available" in proxy.ask("PING")[1], "the last node is left out", 30, 0.2)
+
+
+def test_the_manual_lets_a_node_drain_until_haproxy_has_noticed():
+    interval, failures = re.search(r"check inter (\d+)s fall (\d+)", (DEPLOY / "haproxy.cfg").read_text()).groups()
+    assert f'"drainDelay": "{int(interval) * int(failures) + 1}s"' in (REPOSITORY / "docs/production.md").read_text()
+
+
+def test_haproxy_keeps_an_address_for_a_day_however_dns_fails():
+    held = re.findall(r"^ +hold (\w+) 1d$", (DEPLOY / "haproxy.cfg").read_text(), re.MULTILINE)
+    assert set(held) == {"nx", "other", "refused", "timeout"}
