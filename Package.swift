@@ -103,13 +103,15 @@ let package = Package(
         library("CSQLite", pkgConfig: "sqlite3", apt: "libsqlite3-dev"),
         // Debian's liblua5.1-0-dev, and the C between it and Swift.
         .target(name: "CLua", path: "Sources/C/CLua", linkerSettings: [.linkedLibrary("lua5.1")]),
+        // The signal handler that reports a crash.
+        .target(name: "CCrash", path: "Sources/C/CCrash"),
         // Embeds Sources/Node/Dashboard and the TypeScript client.
         .target(name: "CAssets", path: "Sources/C/CAssets"),
 
         .target(
             name: "Reactor",
             dependencies: [
-                "CLibuv", "CHTTPParser", "CXXHash", "COpenSSL", "CCURL", "CSQLite", "CLua", "CAssets", deque,
+                "CLibuv", "CHTTPParser", "CXXHash", "COpenSSL", "CCURL", "CSQLite", "CLua", "CCrash", "CAssets", deque,
             ],
             swiftSettings: strict),
 

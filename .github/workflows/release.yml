@@ -49,8 +49,8 @@ jobs:
           name: packages
       - name: Attach the packages and their checksums to the release
         run: |
-          sha256sum tribe_*.deb tribe-*.tar.gz > SHA256SUMS
-          files=(tribe_*.deb tribe-*.tar.gz SHA256SUMS)
+          sha256sum tribe_*.deb tribe-*.tar.gz tribe-*.symbols > SHA256SUMS
+          files=(tribe_*.deb tribe-*.tar.gz tribe-*.symbols SHA256SUMS)
           if gh release view "$GITHUB_REF_NAME" > /dev/null 2>&1; then
             gh release upload "$GITHUB_REF_NAME" --clobber "${files[@]}"
           else

@@ -128,6 +128,7 @@ extension EventLoop {
     }
 
     private func runThread(started: OnceSignal) {
+        CrashReport.coverThread()
         thread = pthread_self()
         CurrentLoop.set(self)
         started.signal()

@@ -57,6 +57,7 @@ package final class WorkThread<Item: Sendable>: @unchecked Sendable {
     }
 
     private func run() {
+        CrashReport.coverThread()
         while let items = next() { work(items) }
     }
 

@@ -15,6 +15,7 @@ enum NodeProcess {
         _ reading: SettingsReading, _ reader: SettingsReader, log: NodeLogHandler.Style? = nil,
         welcome: (NodeRuntime) -> String
     ) throws -> Never {
+        CrashReport.install(version: TribeVersion.text)
         HostProcess.makeThreadsForFiles()
         let style = log ?? .standard
         let writer = try LogWriter { dropped in
