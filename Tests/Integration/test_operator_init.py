@@ -86,3 +86,60 @@ def test_the_join_file_has_the_files_of_today(tmp_path):
     (first / "cluster.json").write_text("{")
     damaged, absent = tribe("join-file", "--dir", str(first)), tribe("join-file", "--dir", str(tmp_path))
     assert "cluster.json" in damaged.stderr and "as root" in absent.stderr and not damaged.stdout + absent.stdout
+
+
+WEBHOOK = "https://hooks.example.com/services/T0/B0/x\n"
+USUAL = {"secretFile": "secret", "tokensFile": "tokens.json", "keysFile": "push.keys", "slackWebhookFile": "slack"}
+
+
+def move_files(folder: Path, path_of) -> str:
+    """Sets up a first server whose four files have other paths, and returns its join file."""
+    init(folder, "shop", *HOSTS, "--slack-webhook-file", "-", text=WEBHOOK)
+    settings = (folder / "cluster.json").read_text()
+    for key, name in USUAL.items():
+        path = folder / path_of(name).replace("{id}", "n1")
+        path.parent.mkdir(exist_ok=True)
+        (folder / name).rename(path)
+        settings = settings.replace(f'"{key}": "{name}"', f'"{key}": "{path_of(name)}"')
+    (folder / "cluster.json").write_text(settings)
+    (folder / "app.env").unlink()
+    printed = tribe("join-file", "--dir", str(folder))
+    assert printed.returncode == 0, printed.stderr
+    return printed.stdout
+
+
+@pytest.mark.parametrize("form", ["FOLDER/NAME", "FOLDER//./our-NAME", "our-NAME", "{id}-NAME"])
+def test_a_server_joins_with_the_names_in_the_settings(tmp_path, form):
+    folder = tmp_path / "tribe"
+    join = move_files(folder, lambda name: form.replace("FOLDER", str(folder)).replace("NAME", name))
+    before = files(folder)
+    shutil.rmtree(folder)
+    joined = init(Path(f"{folder}/."), "--join", "-", "--node", "n2", text=join)
+    assert joined.returncode == 0 and "Move" not in joined.stdout, joined
+    after = {name.replace("n2-", "n1-"): file for name, file in files(folder).items()}
+    assert {name for name, _ in before.items() ^ after.items()} == {"admin.env", "join.json"}
+    Certificate(folder)
+    assert tribe("config", "check", str(folder / "cluster.json"), "--node", "n2").returncode == 0
+
+
+@pytest.mark.parametrize("form", ["ROOT/keys/NAME", "../keys/NAME", "keys/NAME"])
+def test_a_joining_server_writes_only_into_its_folder_and_says_what_to_move(tmp_path, form):
+    folder = tmp_path / "tribe"
+    join = move_files(folder, lambda name: form.replace("ROOT", str(tmp_path)).replace("NAME", name))
+    for made in list(tmp_path.iterdir()):
+        shutil.rmtree(made)
+    joined = init(folder, "--join", "-", "--node", "n2", text=join)
+    assert list(tmp_path.iterdir()) == [folder] and files(folder)["slack"][0] == WEBHOOK, joined
+    assert files(folder)["cluster.json"][0] == json.loads(join)["cluster.json"]
+    for name in USUAL.values():
+        path = folder / form.replace("ROOT", str(tmp_path)).replace("NAME", name)
+        assert f"Move {folder / name} to {path}," in joined.stdout
+
+
+def test_a_join_is_refused_if_a_named_file_is_missing_damaged_or_would_replace_another(tmp_path):
+    whole = json.loads(move_files(tmp_path / "first", lambda name: f"our-{name}"))
+    clash = whole["cluster.json"].replace("our-slack", "admin.env")
+    for join, words in [({name: text for name, text in whole.items() if name != "secret"}, "no file our-secret"),
+                        (whole | {"slack": "\n"}, "no URL"), (whole | {"cluster.json": clash}, "called admin.env")]:
+        assert words in init(tmp_path / "second", "--join", "-", "--node", "n2", text=json.dumps(join)).stderr
+    assert not (tmp_path / "second").exists()

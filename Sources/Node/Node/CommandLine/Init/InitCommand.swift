@@ -63,11 +63,13 @@ struct InitCommand: ParsableCommand {
         try reportingFailures {
             do {
                 var files = try join.map { try ServerFiles(join: Self.read($0)) } ?? draw()
-                let settings = try ServerFolder.check(files, node: node ?? "n1")
+                let (settings, paths) = try ServerFolder.check(files, node: node ?? "n1")
                 files.putFirstInAdminFile("https://" + settings.http)
-                try ServerFolder(path: dir).fill(with: files)
-                guard !json else { return printJSON(settings, files) }
-                HostProcess.writeToStandardOutput(nextSteps(settings) + (join == nil ? advice(files) : ""))
+                let folder = ServerFolder(path: dir)
+                let layout = try ServerLayout(of: files, in: folder.fullPath, paths: paths)
+                try folder.fill(with: files, layout)
+                guard !json else { return printJSON(settings, files, layout) }
+                HostProcess.writeToStandardOutput(nextSteps(settings, layout) + (join == nil ? advice(files) : ""))
             } catch let fault as HostFile.Fault {
                 throw CommandFailure(kind: .usage, message: "nothing was written: \(fault)")
             }
@@ -86,8 +88,11 @@ struct InitCommand: ParsableCommand {
         return ServerFiles(cluster: cluster ?? "", hosts: hosts, listen: listen, slackURL: slack)
     }
 
-    private func printJSON(_ settings: NodeSettings, _ files: ServerFiles) {
+    private func printJSON(_ settings: NodeSettings, _ files: ServerFiles, _ layout: ServerLayout) {
         Terminal.print { json in
+            if !layout.moves.isEmpty {
+                json.object("moves") { json in for move in layout.moves { json.member(move.from, move.to) } }
+            }
             json.object("nodes") { json in for member in settings.roster { json.member(member.id.text, member.host) } }
             json.object("variables") { json in
                 for line in (files[.app] ?? "").split(separator: "\n") {
@@ -97,8 +102,11 @@ struct InitCommand: ParsableCommand {
         }
     }
 
-    private func nextSteps(_ settings: NodeSettings) -> String {
+    private func nextSteps(_ settings: NodeSettings, _ layout: ServerLayout) -> String {
         var text = "Wrote the settings and secrets of \(settings.cluster) to \(dir).\n"
+        for move in layout.moves {
+            text += Terminal.plain("Move \(move.from) to \(move.to), where cluster.json expects it.") + "\n"
+        }
         for member in settings.roster where join == nil || member == settings.ownNode {
             text += "\nOn \(member.host):\n"
             if member != settings.ownNode {

@@ -1,7 +1,9 @@
 import Client
 import Cluster
 import JobsAPI
+import MetricsAPI
 import Reactor
+import Settings
 import Web
 
 /// The files that all servers of a cluster share. Nothing here touches the disk.
@@ -15,6 +17,20 @@ struct ServerFiles {
         case admin = "admin.env"
         case join = "join.json"
         case settings = "cluster.json"
+
+        /// The setting that has the file's path. Nil: the file always has its usual name.
+        var setting: (key: String, path: KeyPath<NodeSettings, String?>)? {
+            switch self {
+            case .secret: ("secretFile", \.secretFile)
+            case .slack: ("alerts.slackWebhookFile", \.alerts.slackWebhookFile)
+            case .pushKeys: ("jobs.push.keysFile", \.jobs.pushKeysFile)
+            case .tokens: ("tokensFile", \.tokensFile)
+            case .app, .admin, .join, .settings: nil
+            }
+        }
+
+        /// A server needs no app.env, and the other files only if its settings name them.
+        var isRequired: Bool { self == .settings || self == .admin }
     }
 
     private var texts: [Name: String] = [:]
@@ -57,7 +73,7 @@ struct ServerFiles {
         texts[.settings] = Self.settings(cluster, hosts, listen: listen, hasSlack: slackURL != nil)
     }
 
-    /// Takes only known names, so join.json cannot place a file anywhere else.
+    /// Files travel under their usual names. `ServerLayout` decides where they are written.
     init(join bytes: [UInt8]) throws(CommandFailure) {
         let fault = CommandFailure(
             kind: .usage, message: "this is not a whole join file: pass the output of `tribe join-file`")
@@ -68,7 +84,7 @@ struct ServerFiles {
             }
             texts[name] = text
         }
-        guard Set(Name.allCases).subtracting(texts.keys).isSubset(of: [.slack, .join]) else { throw fault }
+        guard Name.allCases.allSatisfy({ !$0.isRequired || texts[$0] != nil }) else { throw fault }
     }
 
     /// Commands ask the first node that is ready, and `tribe reload` is meant for the server where it is typed.

@@ -1,4 +1,5 @@
 import Client
+import Cluster
 import Reactor
 import Settings
 
@@ -15,11 +16,19 @@ struct ServerFolder {
         """
 
     /// Reads the files as their node would, in a scratch folder. The certificate does not exist yet.
-    static func check(_ files: ServerFiles, node: String?) throws -> NodeSettings {
+    ///
+    /// - Returns: the settings, and the paths that they give the files: full, or relative to the settings' folder.
+    static func check(_ files: ServerFiles, node: String?) throws -> (NodeSettings, paths: [ServerFiles.Name: String]) {
         let scratch = ServerFolder(path: try HostFile.makeTemporaryFolder(prefix: "tribe-init"))
         defer { HostFile.removeFolder(scratch.path) }
-        try scratch.write(files)
-        let flags = ["tls.cert", "tls.key"].map { SettingsSources.Flag(name: $0, key: $0, text: "") }
+        try scratch.write(files, ServerLayout())
+        let paths = scratch.namedPaths(node: node).filter { files[$0.key] != nil }
+        let copies = ServerFiles.Name.allCases.compactMap { name in
+            paths[name] == nil ? nil : name.setting.map { ($0.key, scratch[name]) }
+        }
+        let flags = ([("tls.cert", ""), ("tls.key", "")] + copies).map {
+            SettingsSources.Flag(name: $0, key: $0, text: $1)
+        }
         let sources = SettingsSources(file: scratch[.settings], nodeID: node, flags: flags)
         let reading = SettingsReader(sources: sources).read()
         do throws(SettingFaults) {
@@ -29,18 +38,21 @@ struct ServerFolder {
             let lines = error.all.map { "\($0)".replacing(scratch.path + "/", with: "") }
             throw CommandFailure(kind: .usage, message: (["nothing was written:"] + lines).joined(separator: "\n"))
         }
-        return reading.settings
+        return (reading.settings, paths.mapValues { String($0.trimmingPrefix(scratch.path + "/")) })
     }
 
     subscript(name: ServerFiles.Name) -> String { "\(path)/\(name.rawValue)" }
 
-    /// The files as they are now. join.json is made from the others.
+    var fullPath: String { path.hasPrefix("/") ? path : "\(HostFile.workingFolder)/\(path)" }
+
+    /// The files as they are now, from the paths in the settings. join.json is made from the others.
     func read() throws(CommandFailure) -> ServerFiles {
+        let paths = namedPaths(node: ownNode)
         var texts: [ServerFiles.Name: String] = [:]
         for name in ServerFiles.Name.allCases where name != .join {
-            if name == .slack, HostFile.status(of: self[name]) == nil { continue }
+            if paths[name] == nil, !name.isRequired, HostFile.status(of: self[name]) == nil { continue }
             do {
-                let bytes = try HostFile.text(of: self[name], bytesMax: Self.fileBytesMax)
+                let bytes = try HostFile.text(of: paths[name] ?? self[name], bytesMax: Self.fileBytesMax)
                 texts[name] = String(decoding: bytes, as: UTF8.self)
             } catch {
                 throw CommandFailure(
@@ -50,18 +62,38 @@ struct ServerFolder {
         return ServerFiles(texts: texts)
     }
 
+    /// For paths with `{id}`: the first node whose files are all on this server.
+    private var ownNode: String? {
+        guard namedPaths(node: nil).values.contains(where: { $0.contains("{id}") }) else { return nil }
+        return settings(node: nil).roster.map(\.id.text).first { id in
+            namedPaths(node: id).values.allSatisfy { HostFile.status(of: $0) != nil }
+        }
+    }
+
+    private func namedPaths(node: String?) -> [ServerFiles.Name: String] {
+        let settings = settings(node: node)
+        var paths: [ServerFiles.Name: String] = [:]
+        for name in ServerFiles.Name.allCases { paths[name] = name.setting.flatMap { settings[keyPath: $0.path] } }
+        return paths
+    }
+
+    /// As far as they can be read. `check` reports their faults.
+    private func settings(node: String?) -> NodeSettings {
+        SettingsReader(sources: SettingsSources(file: self[.settings], nodeID: node)).read().settings
+    }
+
     /// Replaces no file but the package's own cluster.json.
-    func fill(with files: ServerFiles) throws {
+    func fill(with files: ServerFiles, _ layout: ServerLayout) throws {
         let present = (try? HostFile.contents(of: self[.settings], bytesMax: 4 << 10)) ?? []
         let isPackaged = present.filter { $0 > 0x20 }.elementsEqual(Self.packaged.utf8)
         let taken = ServerFiles.Name.allCases.filter {
-            files[$0] != nil && HostFile.status(of: self[$0]) != nil && !($0 == .settings && isPackaged)
+            files[$0] != nil && HostFile.status(of: "\(path)/\(layout[$0])") != nil && !($0 == .settings && isPackaged)
         }
         guard taken.isEmpty else {
             throw CommandFailure(
                 kind: .usage,
-                message: "\(path) already has \(taken.map(\.rawValue).joined(separator: ", ")). If no cluster needs "
-                    + "them, move them away; or name another folder with --dir")
+                message: "\(path) already has \(taken.map { layout[$0] }.joined(separator: ", ")). If no cluster "
+                    + "needs them, move them away; or name another folder with --dir")
         }
         if HostFile.status(of: path) == nil {
             try HostFile.makeFolder(path)
@@ -69,19 +101,20 @@ struct ServerFolder {
         }
         // The unit reads only this folder. With any other, tribe@n1 may be a node in production.
         if isPackaged, path.split(separator: "/") == AdminFile.folder.split(separator: "/") { try stopPackagedNode() }
-        try write(files)
+        try write(files, layout)
     }
 
-    private func write(_ files: ServerFiles) throws(HostFile.Fault) {
+    private func write(_ files: ServerFiles, _ layout: ServerLayout) throws(HostFile.Fault) {
         var written: [String] = []
         do {
             for name in ServerFiles.Name.allCases {
                 guard let text = files[name] else { continue }
-                try HostFile.replace(self[name], with: Array(text.utf8))
-                written.append(self[name])
+                let file = "\(path)/\(layout[name])"
+                try HostFile.replace(file, with: Array(text.utf8))
+                written.append(file)
                 switch name {
-                case .settings: try HostFile.share(self[name], mode: 0o644)
-                case .secret, .slack, .pushKeys, .tokens: try HostFile.shareWithService(self[name])
+                case .settings: try HostFile.share(file, mode: 0o644)
+                case .secret, .slack, .pushKeys, .tokens: try HostFile.shareWithService(file)
                 case .app, .admin, .join: break
                 }
             }
