@@ -1,5 +1,6 @@
 """The setting `listen`."""
 import socket
+from contextlib import ExitStack
 
 import pytest
 import tokens
@@ -42,3 +43,39 @@ def test_tokens_stay_for_as_long_as_the_node_listens_beyond_loopback():
 def test_an_open_or_malformed_address_is_refused(address, words):
     with planned(1, listen=address) as cluster:
         assert words in tribe("config", "check", str(cluster["n1"].settings_file)).stderr
+
+
+def ports_at(host: str, node) -> list[str]:
+    def answers(port: int) -> bool:
+        with socket.socket(socket.AF_INET6 if ":" in host else socket.AF_INET) as probe:
+            return probe.connect_ex((host, port)) == 0
+
+    return [port for port in ("http", "resp", "peer") if answers(node.entry[port])]
+
+
+def has_ipv6() -> bool:
+    try:
+        socket.create_server(("::1", 0), family=socket.AF_INET6).close()
+    except OSError:
+        return False
+    return True
+
+
+@pytest.mark.skipif(not has_ipv6(), reason="this machine has no IPv6")
+@pytest.mark.parametrize("is_insecure, host, taken, at_ipv6", [
+    (False, "127.0.0.1", None, ["http", "resp", "peer"]), (False, "127.0.0.1", "resp", ["http", "peer"]),
+    (True, "127.0.0.1", None, []), (True, "::1", None, ["http", "resp", "peer"])])
+def test_all_addresses_include_ipv6_unless_an_insecure_roster_has_none(is_insecure, host, taken, at_ipv6):
+    access = {"insecure": True} if is_insecure else {"tokensFile": "tokens.json", "secretFile": "secret"}
+    with planned(1, listen="0.0.0.0", loops=2, **access) as cluster, ExitStack() as others:
+        (node,) = cluster.nodes
+        node.entry["host"] = host
+        tokens.write(node.folder / "tokens.json", [tokens.entry("root")])
+        write_secret(node.folder / "secret", "ab" * 32)
+        cluster.give_settings(node)
+        if taken:
+            others.enter_context(socket.create_server(("::1", node.entry[taken]), family=socket.AF_INET6))
+        node.start()
+        others.close()
+        assert ports_at("127.0.0.2", node) == ["http", "resp", "peer"] and ports_at("::1", node) == at_ipv6
+        assert node.has_logged("not listening on IPv6") == bool(taken)

@@ -40,9 +40,14 @@ final class NodeRuntime: Sendable {
         let identity = dataDirectory?.identity ?? .random(id: settings.nodeID)
         let kept = try dataDirectory?.keptMembers(file: Roster(of: settings, own: identity.peer.id))
         // Before anything runs that would have to be taken apart again: a port may be taken.
-        let claim = try PortClaim(addresses.http, alsoAt: addresses.otherHosts)
-        let respClaim = try PortClaim(addresses.resp, alsoAt: addresses.otherHosts)
-        let peerClaim = try addresses.peer.map { try PortClaim($0, alsoAt: addresses.otherHosts) }
+        let (claim, respClaim) = try (addresses.claim(addresses.http), addresses.claim(addresses.resp))
+        let peerClaim = try addresses.peer.map(addresses.claim)
+        for fault in [claim, respClaim, peerClaim].compactMap({ $0?.ipv6Fault }) {
+            // Many servers have no IPv6 at all.
+            logger.log(
+                level: fault is PortClaim.Taken ? .warning : .info, "not listening on IPv6",
+                metadata: ["reason": "\(fault)"])
+        }
         let group = try LoopGroup(count: settings.loops)
         let services = try NodeServices(
             ServiceList.types,

@@ -31,6 +31,10 @@ package final class PortClaim: Sendable {
     package let address: SocketAddress
     /// The same port at further addresses of this machine.
     let others: [PortClaim]
+    /// The address is `::`, and leaves IPv4 to a claim on `0.0.0.0`.
+    let isIPv6Only: Bool
+    /// Why `::` was not claimed, although `alsoIPv6` asked for it.
+    package let ipv6Fault: (any Error)?
     /// The socket that has the name.
     private let descriptor: Int32
 
@@ -40,13 +44,39 @@ package final class PortClaim: Sendable {
     private static let backlog: Int32 = 128
 
     /// Claims `address` for this process. Throws `Taken`, or what else speaks against it.
-    package init(_ address: SocketAddress, alsoAt hosts: [String] = []) throws {
-        others = try hosts.map { try PortClaim(SocketAddress(host: $0, port: address.port)) }
+    ///
+    /// - Parameter alsoIPv6: also claim the port at every IPv6 address, if that is possible.
+    package init(_ address: SocketAddress, alsoAt hosts: [String] = [], alsoIPv6: Bool = false) throws {
+        var others = try hosts.map { try PortClaim(SocketAddress(host: $0, port: address.port)) }
+        do {
+            if alsoIPv6 { others.append(try PortClaim(ipv6Port: address.port)) }
+            ipv6Fault = nil
+        } catch {
+            ipv6Fault = error
+        }
+        (self.others, isIPv6Only) = (others, false)
         (self.address, descriptor) = try Self.take(address, attempts: Self.attemptsMax)
     }
 
-    private static func take(_ address: SocketAddress, attempts: Int) throws -> (SocketAddress, Int32) {
-        let bound = try bindOnce(address)
+    private init(ipv6Port: UInt16) throws {
+        (others, isIPv6Only, ipv6Fault) = ([], true, nil)
+        (address, descriptor) = try Self.take(SocketAddress(host: "::", port: ipv6Port), isIPv6Only: true, attempts: 1)
+    }
+
+    /// Whether a node has claimed `address`.
+    package static func exists(on address: SocketAddress) -> Bool {
+        guard let descriptor = try? makeSocket() else { return false }
+        defer { close(descriptor) }
+        // The holder accepts no connection, so its backlog may be full.
+        return unsafe withName(of: address, { unsafe connect(descriptor, $0, $1) }) == 0 || errno == EAGAIN
+    }
+
+    static func bindFlags(isIPv6Only: Bool) -> UInt32 { isIPv6Only ? UV_TCP_IPV6ONLY.rawValue : 0 }
+
+    private static func take(_ address: SocketAddress, isIPv6Only: Bool = false, attempts: Int) throws
+        -> (SocketAddress, Int32)
+    {
+        let bound = try bindOnce(address, flags: bindFlags(isIPv6Only: isIPv6Only))
         do {
             return (bound, try takeName(of: bound))
         } catch let taken as Taken {
@@ -60,16 +90,16 @@ package final class PortClaim: Sendable {
     // MARK: The port
 
     /// Finds by a plain bind whether anybody listens on `address`, and returns it with its port.
-    private static func bindOnce(_ address: SocketAddress) throws -> SocketAddress {
+    private static func bindOnce(_ address: SocketAddress, flags: UInt32) throws -> SocketAddress {
         do throws(UVError) {
-            return try bindPlainly(address)
+            return try bindPlainly(address, flags: flags)
         } catch {
             guard error.isAddressInUse else { throw error }
             throw Taken(address: address, holder: holder(of: address))
         }
     }
 
-    private static func bindPlainly(_ address: SocketAddress) throws(UVError) -> SocketAddress {
+    private static func bindPlainly(_ address: SocketAddress, flags: UInt32) throws(UVError) -> SocketAddress {
         // The handle and the loop's own lists keep pointing to the loop between calls.
         let scratch = UnsafeMutablePointer<uv_loop_t>.allocate(capacity: 1)
         defer { unsafe scratch.deallocate() }
@@ -82,7 +112,7 @@ package final class PortClaim: Sendable {
         }
         try UV.check(unsafe uv_tcp_init(scratch, handle), "cannot create a socket")
         defer { unsafe uv_close(tribe_handle_of_tcp(handle), nil) }
-        unsafe try UV.check(address.withPointer { unsafe uv_tcp_bind(handle, $0, 0) }, "cannot bind \(address)")
+        unsafe try UV.check(address.withPointer { unsafe uv_tcp_bind(handle, $0, flags) }, "cannot bind \(address)")
         var bound = sockaddr_storage()
         let status = unsafe withUnsafeMutablePointer(to: &bound) { pointer in
             var length = Int32(MemoryLayout<sockaddr_storage>.size)

@@ -26,7 +26,7 @@ package final class TCPListener {
         self.loop = loop
         self.claim = claim
         self.accepted = accepted
-        try listen(on: claim.address)
+        try listen(on: claim)
         do {
             for other in claim.others { others.append(try TCPListener(loop: loop, claim: other, accepted: accepted)) }
         } catch {
@@ -35,7 +35,8 @@ package final class TCPListener {
         }
     }
 
-    private func listen(on address: SocketAddress) throws {
+    private func listen(on claim: PortClaim) throws {
+        let (address, flags) = (claim.address, PortClaim.bindFlags(isIPv6Only: claim.isIPv6Only))
         let handle = UnsafeMutablePointer<uv_tcp_t>.allocate(capacity: 1)
         do {
             try UV.check(
@@ -48,7 +49,7 @@ package final class TCPListener {
         unsafe self.handle = handle
         do {
             try UV.check(unsafe tribe_set_reuse_port(handle), "cannot share port \(address.port)")
-            unsafe try UV.check(address.withPointer { unsafe uv_tcp_bind(handle, $0, 0) }, "cannot bind \(address)")
+            unsafe try UV.check(address.withPointer { unsafe uv_tcp_bind(handle, $0, flags) }, "cannot bind \(address)")
             let status = unsafe uv_listen(tribe_stream_of_tcp(handle), Self.backlog) { stream, status in
                 let listener = unsafe Unmanaged<TCPListener>.fromOpaque(stream!.pointee.data).takeUnretainedValue()
                 listener.didAccept(status)
@@ -80,7 +81,7 @@ package final class TCPListener {
     }
 
     private func listenAgain() {
-        guard let claim, (try? listen(on: claim.address)) != nil else { return }
+        guard let claim, (try? listen(on: claim)) != nil else { return }
         endRest()
     }
 

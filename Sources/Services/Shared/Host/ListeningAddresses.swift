@@ -17,6 +17,8 @@ package struct ListeningAddresses {
     package private(set) var otherHosts: [String] = []
     /// Addresses of the roster's host that this machine lacks, although it has others.
     package private(set) var foreignHosts: [String] = []
+    /// The node listens on every IPv4 address, and opens the same ports at every IPv6 address.
+    package private(set) var includesIPv6 = false
     /// The roster's host, if it is a loopback address on this machine alone.
     package let ownName: (host: String, address: String)?
     /// The roster's host, if it is a name or the node listens elsewhere.
@@ -33,6 +35,7 @@ package struct ListeningAddresses {
             self.resp = try SocketAddress(host: listen, port: UInt16(own.resp))
             self.peer = try SocketAddress(host: listen, port: UInt16(own.peer))
             (ownName, name) = (nil, own.host.contains(":") ? "[\(own.host)]" : own.host)
+            includesIPv6 = listen == Self.everyAddress && Self.mayOpenIPv6(settings)
             return
         }
         name = settings.ownNode.map(\.host).flatMap { SocketAddress.isNumeric(host: $0) ? nil : $0 }
@@ -50,9 +53,25 @@ package struct ListeningAddresses {
         resp = try SocketAddress(host: host, port: UInt16(own.resp))
         peer = try SocketAddress(host: host, port: UInt16(own.peer))
         ownName = hidden.map { (own.host, $0.host) }
+        includesIPv6 = hidden != nil && Self.mayOpenIPv6(settings)
         guard hidden == nil, !local.isEmpty else { return }
         (otherHosts, foreignHosts) = (Array(local.dropFirst()), all.map(\.host).filter { !local.contains($0) })
     }
+
+    /// An insecure node relies on a firewall, which may cover only IPv4. So it opens IPv6 only if the roster uses that.
+    private static func mayOpenIPv6(_ settings: NodeSettings) -> Bool {
+        guard settings.insecure else { return true }
+        return settings.roster.contains { node in
+            (try? SocketAddress.resolve(node.peerAddress))?.contains { $0.host.contains(":") } ?? false
+        }
+    }
+
+    /// Claims the port of `address` at every address that the node listens on.
+    package func claim(_ address: SocketAddress) throws -> PortClaim {
+        try PortClaim(address, alsoAt: otherHosts, alsoIPv6: includesIPv6)
+    }
+
+    package var all: [SocketAddress] { [http, resp, peer].compactMap(\.self) }
 
     private static func isLoopbackHereAlone(_ own: RosterNode, at address: SocketAddress, in roster: [RosterNode])
         -> Bool

@@ -52,7 +52,7 @@ package struct SettingsTable: Sendable {
     private static let node: [Setting] = [
         Setting(
             "listen", \.listen, SettingForm<String>.address.optional, .restart, default: "the node's `host`",
-            "Address of all three ports, such as `0.0.0.0` in a container or behind NAT. Others still use `host`."),
+            "Address of all three ports: in a container or behind NAT `0.0.0.0`, which adds IPv6. Others use `host`."),
         Setting(
             "dataDir", \.dataDir, .optionalPath, .restart, default: "`data/{id}`; none with `tribe dev`",
             "Folder for the node's identity, its jobs and its cache on disk. Created with mode 0700."),
