@@ -120,6 +120,22 @@ def test_a_host_that_is_a_name_is_no_fault_to_the_doctor(lone_node):
     assert len(ports) == 3 and all(finding["severity"] == "ok" for finding in ports), ports
 
 
+def test_the_doctor_minds_a_running_node_only_if_it_is_of_another_cluster(lone_node):
+    node, cluster = lone_node
+    cluster.give_settings(node)
+    node.start()
+
+    def ports(file) -> list[tuple[str, bool]]:
+        findings = json.loads(tribe("doctor", "--json", "--config", str(file), "--node", node.id).stdout)["findings"]
+        return [(each["severity"], "running node n1" in each["detail"]) for each in findings
+                if each["subject"] == "port"]
+
+    assert ports(node.settings_file) == [("ok", True)] * 3
+    other = node.folder / "other.json"
+    other.write_text(json.dumps(cluster.members() | {"cluster": "other"}))
+    assert ports(other) == [("fault", False)] * 3
+
+
 @pytest.mark.parametrize("held", ["peer", "http", "resp"])
 def test_a_port_that_is_taken_is_an_exit_status_of_its_own(lone_node, held):
     node, _ = lone_node

@@ -19,6 +19,8 @@ struct HostFacts {
     var isClockSynchronised: Bool?
     /// By address, as the settings have it: why it cannot be listened on.
     var portFaults: [(address: String, reason: String)]
+    /// By address: the id of this cluster's node that is listening there.
+    var portHolders: [String: String] = [:]
     var libraries: [(name: String, version: String)]
     /// Why the peers' secret cannot be read; nil: it can, or there is none.
     var secretFault: String?
@@ -141,7 +143,8 @@ struct Doctor: Equatable {
     private static func ports(_ settings: NodeSettings, _ host: HostFacts) -> [Finding] {
         settings.listeningAddresses.map { address in
             guard let fault = host.portFaults.first(where: { $0.address == address }) else {
-                return Finding(severity: .ok, subject: "port", detail: "\(address) is free")
+                let state = host.portHolders[address].map { "held by the running node \($0)" } ?? "free"
+                return Finding(severity: .ok, subject: "port", detail: "\(address) is \(state)")
             }
             return Finding(
                 severity: .fault, subject: "port", detail: "\(address): \(fault.reason)",

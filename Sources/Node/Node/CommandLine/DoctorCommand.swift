@@ -15,7 +15,7 @@ struct DoctorCommand: ParsableCommand {
         discussion: """
             Starts nothing, and says how to fix each problem. With --node it also tries to reach the other nodes. \
             Exits with 0 if there are no errors (warnings are fine), else with 1. Run it as the same user, and in the \
-            same unit or container, as the node. Stop the node first: a port it holds counts as an error.
+            same unit or container, as the node. The node may be running.
 
             EXAMPLES
               tribe doctor                                  for this server, or `tribe dev`
@@ -72,23 +72,32 @@ extension HostFacts {
                 return "\(error)"
             }
         }
+        portFaults = []
         do {
-            let addresses = try ListeningAddresses(of: settings)
-            ownName = addresses.ownName
-            let all = [addresses.http, addresses.resp, addresses.peer].compactMap(\.self)
-            portFaults = zip(settings.listeningAddresses, all).compactMap { text, address in
-                do throws(UVError) {
-                    try address.tryListening()
-                    return nil
-                } catch {
-                    return (text, "\(error)")
-                }
-            }
+            tryPorts(try ListeningAddresses(of: settings), settings)
         } catch {
             portFaults = settings.listeningAddresses.map { ($0, "\(error)") }
         }
         guard let own = settings.ownNode else { return }
         peers = try Self.probe(Array(settings.roster.filter { $0.id != own.id }.prefix(Self.peersMax)), own, settings)
+    }
+
+    private mutating func tryPorts(_ addresses: ListeningAddresses, _ settings: NodeSettings) {
+        ownName = addresses.ownName
+        let running = RunningNode.all.filter { $0.cluster == settings.cluster }
+        for (text, address) in zip(settings.listeningAddresses, addresses.all) {
+            do throws(UVError) {
+                try address.tryListening()
+            } catch {
+                // A node's settings may have changed since it started, so its claim must be there too.
+                let holder = running.first { $0.addresses.contains(address.description) }
+                if let holder, PortClaim.exists(on: address) {
+                    portHolders[text] = holder.id
+                } else {
+                    portFaults.append((text, "\(error)"))
+                }
+            }
+        }
     }
 
     private static let peersMax = 50

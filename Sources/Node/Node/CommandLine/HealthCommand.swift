@@ -27,9 +27,7 @@ struct HealthCommand: ParsableCommand {
 
     func run() throws {
         try reportingFailures {
-            let nodes = HostProcess.commandLines
-                .compactMap { RunningNode(process: $0.process, arguments: $0.arguments) }
-                .filter { node == nil || $0.id == node }
+            let nodes = RunningNode.all.filter { node == nil || $0.id == node }
             guard !nodes.isEmpty else {
                 throw CommandFailure(kind: .unreachable, message: "no node is running on this machine")
             }
@@ -52,6 +50,13 @@ struct RunningNode: Equatable {
     let id: String
     /// Where it takes HTTP.
     let url: String
+    let cluster: String
+    /// The addresses of its HTTP, Redis and peer ports.
+    let addresses: [String]
+
+    static var all: [RunningNode] {
+        HostProcess.commandLines.compactMap { RunningNode(process: $0.process, arguments: $0.arguments) }
+    }
 
     /// Nil: it is something else, or its settings can no longer be read.
     init?(process: Int32, arguments: [String]) {
@@ -66,7 +71,7 @@ struct RunningNode: Equatable {
         // A name that is loopback here stands for all addresses, this one among them.
         let loopback = address.ownName?.address ?? ["0.0.0.0": "127.0.0.1", "::": "[::1]"][address.http.host]
         let host = loopback.map { "\($0):\(address.http.port)" } ?? address.http.description
-        id = settings.nodeID
+        (id, cluster, addresses) = (settings.nodeID, settings.cluster, address.all.map(\.description))
         url = "\(settings.tls.files == nil ? "http" : "https")://\(host)"
     }
 }
