@@ -23,7 +23,7 @@ raise_descriptor_limit()
 
 THREE_NODES = "3-nodes"
 # With `groups.durable`: so many nodes, and loops in each.
-DURABLE = {"durable-alone": (1, 3), f"durable-{THREE_NODES}": (3, 1)}
+DURABLE = {"durable-alone": (1, 3), f"durable-{THREE_NODES}": (3, 2)}
 # `--quick` keeps the configuration with several loops, which has the ways within a loop and between loops.
 OTHER_CONFIGURATIONS = {"1-loop", THREE_NODES}
 # `--quick` starts with this file, so that no worker is left with it when the others have finished.
@@ -39,6 +39,7 @@ def pytest_configure(config):
     config.addinivalue_line("markers", "clustered: these tests run against three nodes too (of a file: pytestmark)")
     config.addinivalue_line("markers", "alone: but not this one, for the reason it gives")
     config.addinivalue_line("markers", "grouped: these tests run with durable groups too")
+    config.addinivalue_line("markers", "libraries: this file drives real clients, so its three nodes have two loops")
     config.addinivalue_line("markers", "memory: weighs the node, which means nothing of an instrumented one")
     config.addinivalue_line("markers", "heavy: gives nodes more work than instrumented ones do within their deadlines")
     config.addinivalue_line("markers", "release: looks into the program as it is shipped, which no instrumented one is")
@@ -106,7 +107,7 @@ class AsOneNode:
 def node(request):
     """A node under `tribe start`, shared by the tests of a file: each takes keys of its own."""
     if request.param in (THREE_NODES, *DURABLE):
-        count, loops = DURABLE.get(request.param, (3, 1))
+        count, loops = DURABLE.get(request.param, (3, 2 if request.node.get_closest_marker("libraries") else 1))
         nodes = AsOneNode(count, loops=loops, groups={"durable": request.param in DURABLE})
         yield nodes
         nodes.end()

@@ -9,7 +9,7 @@ import redis
 from django.conf import settings
 from django_redis.cache import RedisCache
 
-pytestmark = pytest.mark.clustered
+pytestmark = [pytest.mark.clustered, pytest.mark.libraries]
 
 NODE_REDIS = """
 const { createClient, defineScript } = require("redis");

@@ -7,7 +7,7 @@ import pytest
 
 from resp_client import OK, Error, RESPConnection, encode
 
-pytestmark = pytest.mark.clustered
+pytestmark = [pytest.mark.clustered, pytest.mark.libraries]
 
 # By what it prints. All that it measures by default but lists, sets, hashes and sorted sets, of which there are none.
 BENCHMARKS = {"PING_INLINE": "ping_inline", "PING_MBULK": "ping_mbulk", "SET": "set", "GET": "get", "INCR": "incr",

@@ -10,7 +10,7 @@ from cluster import HOST, Cluster
 
 @pytest.fixture(scope="module")
 def cluster():
-    cluster = Cluster(3).start()
+    cluster = Cluster(3, settings={"loops": 2}).start()
     yield cluster
     cluster.end()
 
@@ -47,7 +47,7 @@ def test_a_client_of_clusters_reads_from_replicas_too(cluster):
 
 
 def test_a_client_of_clusters_goes_on_when_the_node_that_it_asks_is_gone(start_cluster):
-    cluster = start_cluster()
+    cluster = start_cluster(settings={"loops": 2})
     with RedisCluster(HOST, cluster["n1"].entry["resp"]) as client:
         assert client.set("survives", "yes") is True
         cluster["n1"].kill()

@@ -78,10 +78,11 @@ class Worker(Server):
 
 
 class DefaultCluster(Cluster):
-    """Its settings name the nodes and nothing else."""
+    """Its settings name the nodes, and have nothing else that the test does not give."""
 
     def members(self, nodes=None) -> dict:
-        return {name: value for name, value in super().members(nodes).items() if name not in ("loops", "cache")}
+        members = {name: value for name, value in super().members(nodes).items() if name not in ("loops", "cache")}
+        return members | self.settings
 
 
 def running(cluster: Cluster):
@@ -101,12 +102,12 @@ def one_node():
 
 @pytest.fixture(scope="module")
 def three_nodes():
-    yield from running(DefaultCluster(3))
+    yield from running(DefaultCluster(3, {"loops": 2}))
 
 
 @pytest.fixture(scope="module")
 def durable_nodes():
-    yield from running(DefaultCluster(3, {"groups": {"durable": True}}))
+    yield from running(DefaultCluster(3, {"loops": 2, "groups": {"durable": True}}))
 
 
 def produce(worker: Worker, url: str) -> str:

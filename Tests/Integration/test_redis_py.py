@@ -12,7 +12,7 @@ from redis.cluster import RedisCluster
 
 from waiting import wait_until
 
-pytestmark = pytest.mark.clustered
+pytestmark = [pytest.mark.clustered, pytest.mark.libraries]
 
 
 DONE = (True, b"OK")

@@ -11,7 +11,7 @@ from test_groups import ask, primary
 from test_redis_import import pairs
 from waiting import wait_until
 
-DURABLE = {"groups": {"durable": True}, "jobPartitions": 1}
+DURABLE = {"groups": {"durable": True}, "jobPartitions": 1, "loops": 2}
 CHANNEL = b"+switch-master"
 CLOSED = "closed"
 

@@ -8,7 +8,7 @@ from upstash_redis.asyncio import Redis as AsyncRedis
 from upstash_redis.errors import UpstashError
 from upstash import Events
 
-pytestmark = pytest.mark.clustered
+pytestmark = [pytest.mark.clustered, pytest.mark.libraries]
 
 
 @pytest.fixture(params=["base64", None], ids=["base64", "text"])
