@@ -1,10 +1,13 @@
 """Three nodes asked through one of them: HTTP, and 32 Redis commands at once, with one loop and with two.
 
 Two of three requests are for another node's key. The nodes share core 0 and the client has core 1, so the processor
-time of all three nodes is the figure to compare.
+time of all three nodes is the figure to compare. Large single requests are timed too, against the node's own limits.
 """
 import argparse
+import json
+import math
 import time
+from collections.abc import Callable, Sequence
 
 import bench_http
 import bench_resp
@@ -12,12 +15,21 @@ import report
 import wrk
 from bench_cluster import TribeCluster, fill
 from bench_http import CLIENT_CORE, KEYS_COUNT, VALUE, Contestant
+from http_client import Connection
 from report import Target, median
+from resp_client import RESPConnection
 from servers import Server
 
 IDLE_SECONDS = 20
 IDLE_PERCENT_MAX = 2
 PIPELINED_REQUESTS = 300_000
+LARGE_COUNT = 20_000
+# Each value of this size makes the other commands of its pipeline wait.
+LONG_BYTES = 40_000
+LONG_COUNT = 200
+# The defaults of `limits.requestTimeout` and `lua-time-limit`.
+REQUEST_SECONDS_MAX = 5
+SCRIPT_SECONDS_MAX = 2
 
 
 class FirstNode(Server):
@@ -48,6 +60,7 @@ def measure(arguments: argparse.Namespace) -> tuple[str, list[Target]]:
                 targets.append(Target("three idle nodes, of a core", idle_percent(node), IDLE_PERCENT_MAX, True, " %"))
             fill(tribe)
             rows += [[name, str(loops), *figures] for name, figures in measure_node(node, arguments).items()]
+            targets += large_requests(node, loops, arguments.runs)
     return report.table(["", "loops", "requests/s", "CPU µs/request", "p99 ms"], rows), targets
 
 
@@ -55,6 +68,40 @@ def idle_percent(node: FirstNode) -> float:
     before = node.cpu_seconds()
     time.sleep(IDLE_SECONDS)
     return 100 * (node.cpu_seconds() - before) / IDLE_SECONDS
+
+
+def large_requests(node: FirstNode, loops: int, runs: int) -> list[Target]:
+    def target(what: str, is_answered: Callable[[], bool], limit: float) -> Target:
+        seconds = median([timed(is_answered) for _ in range(runs)])
+        return Target(f"{what}, loops: {loops}", seconds, limit, True, " s")
+
+    many = [["SET", f"many:{number}", str(number)] for number in range(LARGE_COUNT)]
+    long = [command for number in range(LONG_COUNT)
+            for command in (["SET", f"long:{number}", "v" * LONG_BYTES], ["GETDEL", f"long:{number}"])]
+    return [
+        target(f"HTTP pipeline of {LARGE_COUNT:,} SET", lambda: run_pipeline(node, many), REQUEST_SECONDS_MAX),
+        target(f"HTTP pipeline of {LONG_COUNT} SET and GETDEL of {LONG_BYTES:,} bytes",
+               lambda: run_pipeline(node, long), REQUEST_SECONDS_MAX),
+        target(f"script with {LARGE_COUNT:,} declared keys", lambda: run_script(node), SCRIPT_SECONDS_MAX)]
+
+
+def timed(is_answered: Callable[[], bool]) -> float:
+    """Seconds; a request that fails misses every target."""
+    began = time.monotonic()
+    return time.monotonic() - began if is_answered() else math.inf
+
+
+def run_pipeline(node: FirstNode, commands: Sequence[Sequence[str]]) -> bool:
+    with Connection(node.port) as client:
+        answer = client.request("POST", "/pipeline", body=json.dumps(commands).encode())
+    return answer.status == 200 and all("result" in reply for reply in answer.json())
+
+
+def run_script(node: FirstNode) -> bool:
+    script = "for _, key in ipairs(KEYS) do redis.call('EXISTS', key) end return 1"
+    keys = [f"{{script}}session:{number:08}" for number in range(LARGE_COUNT)]
+    with RESPConnection(node.resp_port) as client:
+        return bool(client.call("EVAL", script, len(keys), *keys) == 1)
 
 
 def measure_node(node: FirstNode, arguments: argparse.Namespace) -> dict[str, list[str]]:
