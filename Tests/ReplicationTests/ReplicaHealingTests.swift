@@ -26,6 +26,32 @@ struct ReplicaHealingTests {
         #expect(network[2].store.entryCount == 0)
     }
 
+    /// Cache rule 41.
+    @Test(arguments: [1, 2]) func aPrimaryThatKeptItsMajorityOverrulesACopyThatWasCutOff(_ away: Int) throws {
+        let network = try ReplicaNetwork.settled(copies: 3)
+        network.cut(away, 0)
+        network.cut(away, 3 - away)
+        network.run(for: 4_000)
+        #expect(network[away].replica.isServing && network[away].replica.mayHaveRival(at: .max - 1))
+        _ = try network.write(.put(100), key: 1, at: away)
+        _ = try network.write(.put(200), key: 2, at: 0)
+        network.heal()
+        network.run(for: 3_000) { #expect(network[0].replica.isServing) }
+        #expect(network.isSettled)
+        for place in 0..<3 { #expect([1, 2].map { network[place].store.value($0) } == [100, 200]) }
+    }
+
+    /// Cache rule 41: the majority has newer writes, which the old primary would not show.
+    @Test(arguments: [true, false]) func aPrimaryThatWasAwayOverrulesNobody(isPaused: Bool) throws {
+        let network = try ReplicaNetwork.settled(copies: 3)
+        network.run(for: 2_000)
+        if isPaused { network.pause(0, for: 4_000) } else { for other in 1...2 { network.cut(0, other) } }
+        network.run(for: 3_900)
+        #expect(network[1].replica.isServing)
+        network.heal()
+        #expect(network.run(atMost: 3_000) { network[0].replica.record?.primary == network[1].copy })
+    }
+
     /// Values may be long and the link slow.
     @Test func aCopyIsFilledThoughAnswersTakeLongerThanASessionWaits() throws {
         let network = try ReplicaNetwork.settled()

@@ -101,7 +101,7 @@ extension PartitionReplica {
             structureGrant.until = .max
             return
         }
-        let heard = view.peers.filter { $0.isLinked && $0.suspectSince == nil }.map(\.id)
+        let heard = heardPeers
         let since = isMajority(heard) ? nil : reigning?.lease.minoritySince ?? now
         reigning?.lease.minoritySince = since
         if let since, now >= since + Self.minorityPatience { structureGrant.otherwise = .noMajority }
@@ -121,7 +121,9 @@ extension PartitionReplica {
         if isLeaseWanted { poll(heard, record) }
     }
 
-    private func isMajority(_ others: some Sequence<NodeID>) -> Bool {
+    var heardPeers: [NodeID] { view.peers.filter { $0.isLinked && $0.suspectSince == nil }.map(\.id) }
+
+    func isMajority(_ others: some Sequence<NodeID>) -> Bool {
         ([own.node] + others).count(where: view.order.contains) * 2 > view.order.count
     }
 

@@ -1,7 +1,7 @@
 import Cluster
 import DequeModule
 
-/// Chooses between records, and begins and ends reigns (Cache rules 1 to 5, 17).
+/// Chooses between records, and begins and ends reigns (Cache rules 1 to 5, 17, 41).
 extension PartitionReplica {
     /// - Parameter sender: the node that sent the record, or nil for gossip. If its record loses, it is sent ours.
     mutating func learn(_ other: PartitionRecord, from sender: NodeID?) {
@@ -9,7 +9,12 @@ extension PartitionReplica {
         highest = max(highest, other.reign)
         guard let record else { return adopt(other, isNew: isNew) }
         guard other != record else { return }
-        if other.beats(record, order: view.order, isAlive: isAlive) { return adopt(other, isNew: isNew) }
+        if other.beats(record, order: view.order, isAlive: isAlive) {
+            guard mayOverrule(other) else { return adopt(other, isNew: isNew) }
+            overrule(other)
+            if let sender { answerRecord(to: sender) }
+            return
+        }
         // An older edit of this reign's own record, which gossip has brought back.
         if reigning != nil, other.isSameReign(as: record), other.edit < record.edit { return }
         // A record that loses here may win where different nodes seem alive. A higher reign makes ours win everywhere.
@@ -72,6 +77,30 @@ extension PartitionReplica {
         for follower in writes.followers { send(.record(new), to: follower.copy.node) }
     }
 
+    // MARK: Takeovers in a minority
+
+    /// Whether a later reign may exist that this node has not heard of (Cache rule 41).
+    package func mayHaveRival(at now: UInt64) -> Bool { needsMajority && now < informedAt }
+
+    mutating func noteMajority() {
+        informedAt = !isMistrusted && isMajority(heardPeers) ? min(informedAt, now + settings.informTime) : .max
+    }
+
+    /// A reign that the majority has not told its primary of was begun by a node that was cut off.
+    private func mayOverrule(_ rival: PartitionRecord) -> Bool {
+        isInServingPhase && needsMajority && now >= informedAt && record?.isPartial == false
+            && rival.primary.node != own.node && highest < .highest
+    }
+
+    private mutating func overrule(_ rival: PartitionRecord) {
+        raise()
+        // Any node may have taken writes from the rival.
+        reigning?.comparedAt = [:]
+        strike(Set(record?.complete.filter { $0.node == rival.primary.node } ?? []))
+        // If the rival overrules this reign in turn, it wins, so that the two cannot go on for ever.
+        informedAt = now + settings.informTime
+    }
+
     // MARK: Takeover
 
     mutating func takeOverIfDue() {
@@ -117,6 +146,8 @@ extension PartitionReplica {
         begin(since: isNew ? highest : highest.next)
         if isReady, isNew {
             reigning?.phase = .serving
+            // The predecessor has just shown that its reign was the latest.
+            if informedAt != .max { informedAt = now }
             reviewFollowers()
         } else {
             beginFetching()

@@ -49,6 +49,9 @@ package struct PartitionReplica: Sendable {
     /// True from the start or a stall until `trusted` is called. Meanwhile this node stamps no writes, releases nothing
     /// and does not take over (Cache rule 11).
     var isMistrusted = true
+    /// From this time on, a majority would have told this node of a later reign (Cache rule 41). `.max` while the node
+    /// hears no majority or mistrusts its state.
+    var informedAt = UInt64.max
     /// The outcomes of recent writes, for answering retries (Cache rule 16).
     package internal(set) var recent = RecentWrites()
     /// Write marks whose writes may not have arrived yet, by sender; see `+Marks`.
@@ -163,6 +166,7 @@ package struct PartitionReplica: Sendable {
         advance(to: moment)
         isReviewDue = true
         view = new
+        noteMajority()
         if let source, view.peer(source.primary.node)?.link != source.link { self.source = nil }
         forgetMarksAhead()
         reviewFollowers()
@@ -204,6 +208,7 @@ package struct PartitionReplica: Sendable {
     package mutating func stalled(at moment: Moment) -> [ReplicaDirective] {
         advance(to: moment)
         isMistrusted = true
+        noteMajority()
         revision += 1
         noteRoute()
         return take()
@@ -215,6 +220,7 @@ package struct PartitionReplica: Sendable {
         advance(to: moment)
         isReviewDue = true
         isMistrusted = false
+        noteMajority()
         if case .fetching(_, let waiting) = reigning?.phase {
             reigning?.phase = .fetching(until: now + settings.fetchTime, waiting: waiting)
         }

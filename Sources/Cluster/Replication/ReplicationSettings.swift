@@ -38,6 +38,8 @@ package struct ReplicationSettings: Hashable, Sendable {
     /// How long a node that has started or stalled waits for its peers' state (Cache rule 11). Also the delay before a
     /// failed handover is retried.
     package var mistrustTime: UInt64 = 1_000
+    /// A node that has heard a majority for this long knows every reign that the majority follows (Cache rule 41).
+    package var informTime: UInt64 = 1_000
     /// After a stop of all nodes, a node waits this long for every other one (Cache rule 38).
     package var reunionTime: UInt64 = 60_000
     /// This node has loaded the snapshot that it wrote as it stopped.

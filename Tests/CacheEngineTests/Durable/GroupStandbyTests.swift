@@ -96,6 +96,22 @@ struct GroupStandbyTests {
         #expect(counted == 0 && !isOwn, "expiry visits only a node's own partitions")
     }
 
+    /// Group rule 10.
+    @Test func aNodeThatMayHaveARivalClaimsOnlyALogThatHasAnsweredForASecond() throws {
+        standby.look(log)
+        (standby.core.home, standby.core.mayHaveRival) = (.here(isWhole: true), true)
+        for _ in 0..<3_000 {
+            guard let (ticket, request) = standby.nextCall() else { continue }
+            try #require(request != .claim)
+            standby.answered(ticket, nil)
+        }
+        let epoch = log.state.epoch
+        for _ in 0..<900 { standby.step(log) }
+        #expect(log.state.epoch == epoch)
+        for _ in 0..<300 { standby.step(log) }
+        #expect(standby.core.takesRequests && standby.contents() == primary.contents())
+    }
+
     @Test func aStandbyStaysWarmWhenACompactionRemovesItsLastChunk() throws {
         standby.look(log)
         let seals = log.seals

@@ -1,6 +1,7 @@
 """A counter, a lock, a list and a script in durable database 8, used at every node under one fault after another."""
 import itertools
 import random
+import re
 import threading
 import time
 from collections import Counter
@@ -9,7 +10,8 @@ from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 
 from cluster import ClusterMember
-from job_groups import groups, wait_until_settled
+from http_client import Connection
+from job_groups import wait_until_settled
 from network import Network
 from report import Target
 from resp_client import OK
@@ -22,8 +24,8 @@ from chaos.results import Check, NotShown
 from chaos.stage import Stage, network_fault, say
 from chaos.structures import AWAY_SECONDS, GROUP, Client
 
-SETTINGS = {"groups": {"durable": True}, "jobPartitions": 1}
-ROUNDS = 4
+SETTINGS = {"groups": {"durable": True}, "jobPartitions": 1, "loops": 2}
+ROUNDS = 2
 PAUSE_SECONDS = 0.005
 RELEASE = "if redis.call('GET', KEYS[1]) == ARGV[1] then return redis.call('DEL', KEYS[1]) end return 0"
 # Its result differs from zero if any run was applied in part. The ballast keeps compactions going.
@@ -104,20 +106,22 @@ def run(is_short: bool) -> tuple[str, bool]:
 
 def play(stage: Stage, rounds: int, faults: dict[str, Fault], network: Network | None,
          *not_shown: NotShown) -> tuple[str, bool]:
-    traffic = Traffic()
+    traffic, needless_loads = Traffic(), 0
     places = list(itertools.product(stage.nodes, traffic.steps()))
     with ThreadPoolExecutor(len(places)) as threads:
         clients = [threads.submit(traffic.repeat, *place) for place in places]
         try:
             repairs = [recover(stage, traffic)]
-            for number in range(rounds):
-                for kind, fault in faults.items():
-                    # The group's primary and the leader of its log in turn.
-                    first = stage.nodes[0]
-                    victim = groups(first)[0]["leader"] if number % 2 else view.look(first).primaries[GROUP]
-                    say(f"{victim} {kind}")
-                    fault(stage.cluster[str(victim)], AWAY_SECONDS[kind])
+            for _ in range(rounds):
+                for (kind, fault), victim in itertools.product(faults.items(), stage.nodes):
+                    primary = stage.cluster[view.look(stage.nodes[0]).primaries[GROUP]]
+                    loads = load_count(primary)
+                    say(f"{victim.id} {kind}, with {primary.id} as the primary")
+                    fault(victim, AWAY_SECONDS[kind])
                     repairs.append(recover(stage, traffic))
+                    if victim is not primary and (added := load_count(primary) - loads):
+                        say(f"  {primary.id} has loaded the database {added} times")
+                        needless_loads += added
                 kill_all(stage)
                 repairs.append(recover(stage, traffic))
             replace_primary(stage, network)
@@ -130,7 +134,15 @@ def play(stage: Stage, rounds: int, faults: dict[str, Fault], network: Network |
     heading = (f"{len(repairs) - 1} faults; {len(traffic.counter.sights):,} increments and reads, "
                f"{len(traffic.holds):,} locks, {len(traffic.queue.acknowledged):,} pushes and "
                f"{len(traffic.differences):,} scripts.")
-    return results.told([results.worst(repairs), *judge(traffic), *not_shown], heading)
+    undisturbed = Target("loads at the primary after another node's fault", needless_loads, 0, True)
+    return results.told([results.worst(repairs), undisturbed, *judge(traffic), *not_shown], heading)
+
+
+def load_count(node: ClusterMember) -> int:
+    with Connection(node.port, str(node.entry["host"])) as client:
+        page = client.request("GET", "/metrics").body.decode()
+    (count,) = re.findall(rf'^tribe_group_loads_total{{.*database="{GROUP}".*}} (\d+)$', page, re.MULTILINE)
+    return int(count)
 
 
 def recover(stage: Stage, traffic: Traffic) -> Check:

@@ -33,6 +33,8 @@ struct GroupCore<Waiter> {
     private let limits: GroupLimits
     private(set) var phase = Phase.idle
     var home = Home.unsure
+    /// The home is here, but another node may be serving the group with a majority (Cache rule 41).
+    var mayHaveRival = false
     /// This node is to hold a copy of the home, so it may be the next primary.
     var isOwner = false
     /// A request waits for the group to be loaded.
@@ -58,6 +60,8 @@ struct GroupCore<Waiter> {
     private var calledAt: UInt64?
     /// Since when the group is needed here and makes no progress.
     private var stuckSince: UInt64?
+    /// Since when the home has been here, and the log has answered every call.
+    private var answeredSince: UInt64?
     /// The last page was refused, most likely because the epoch has changed.
     private var needsEpoch = false
     /// Since when this node should have a standby that has caught up, and has none.
@@ -101,10 +105,11 @@ struct GroupCore<Waiter> {
         recent.forget(before: now - min(now, limits.outcomeTime))
         leaveIfDue(&table, now: now)
         if home == .away { isCurrent = false }
+        if !home.isHere { answeredSince = nil }
         let isDue = home.isHere && isNeeded(table)
         stuckSince = isDue && [.idle, .claiming, .following].contains(phase) ? stuckSince ?? now : nil
         let mayClaim = isCurrent && (home == .here(isWhole: true) || known?.state.sealed != 0)
-        if phase == .idle && mayClaim || phase == .following, isDue, now >= restsUntil {
+        if phase == .idle && mayClaim || phase == .following, isDue, now >= restsUntil, !waitsForRival(now: now) {
             (phase, call) = (.claiming, nil)
         } else if phase == .idle, wantsStandby, now >= restsUntil, let state = known?.state {
             (phase, call, needsEpoch) = (.following, nil, false)
@@ -121,6 +126,7 @@ struct GroupCore<Waiter> {
     mutating func answered(_ ticket: UInt64, _ answer: GroupAnswer?, _ table: inout CacheTable, at moment: Moment) {
         guard let (awaited, count) = call, awaited == ticket else { return }
         (call, hasAsked) = (nil, true)
+        answeredSince = answer != nil && home.isHere ? answeredSince ?? moment.monotonic : nil
         guard let answer else { return stepBack(&table, now: moment.monotonic) }
         if phase == .serving, answer.state.last != known?.state.last { counts.appends += 1 }
         (known, isCurrent) = (answer, isCurrent || home.isHere)
@@ -163,6 +169,11 @@ struct GroupCore<Waiter> {
     /// Whether taking the home over would mean a long pause, which waiting a little avoids.
     func isCold(now: UInt64) -> Bool { lacksStandby && now < (coldSince ?? now) + limits.coldTimeMax }
 
+    /// A claim that waited for the network to return would lock out a healthy primary (Group rule 10).
+    private func waitsForRival(now: UInt64) -> Bool {
+        mayHaveRival && now < (answeredSince ?? now) + limits.rivalTime
+    }
+
     private var wantsStandby: Bool {
         guard isOwner, home == .away, let state = known?.state else { return false }
         return state.sealed > 0 && state.size.keys > 0
@@ -190,7 +201,8 @@ struct GroupCore<Waiter> {
     /// Milliseconds between two calls that only ask for the state of the log.
     private func lookInterval(_ table: borrowing CacheTable) -> UInt64 {
         guard isCurrent || !home.isHere else { return 0 }
-        return table.account.kept == 0 && known != nil ? limits.idleLookInterval : limits.lookInterval
+        let isIdle = table.account.kept == 0 && known != nil && stuckSince == nil
+        return isIdle ? limits.idleLookInterval : limits.lookInterval
     }
 
     private mutating func nextRequest(_ table: borrowing CacheTable, now: UInt64) -> GroupRequest? {

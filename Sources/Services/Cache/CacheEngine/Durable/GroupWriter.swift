@@ -76,6 +76,8 @@ struct GroupLimits {
     var outcomeTime = ForwardDeadline.changeTimeMax + 2_000
     /// After a failed call.
     var restTime: UInt64 = 100
+    /// A node that may have a rival claims a log only once it has answered for this long.
+    var rivalTime = ReplicationSettings().informTime
     /// A group that is needed and stuck for this long is reported.
     var troubleTime: UInt64 = 3_000
     /// Between two looks at a log without requests: if the node keeps any data, and otherwise.

@@ -1,4 +1,5 @@
 package import Cluster
+import Reactor
 package import Replication
 
 /// What is asked of replicas.
@@ -40,6 +41,12 @@ extension ReplicaHost {
 
     /// Whether this node is one of those that should hold the partition now.
     func isOwner(of partition: PartitionID) -> Bool { !replicas.isEmpty && ask(place(of: partition)) { $0.isOwner } }
+
+    /// See `PartitionReplica.mayHaveRival`.
+    func mayHaveRival(in partition: PartitionID) -> Bool {
+        let now = loop.monotonicNow
+        return !replicas.isEmpty && ask(place(of: partition)) { $0.mayHaveRival(at: now) }
+    }
 
     /// The most that a write can ask for beyond the primary: other nodes that live.
     package func copiesMax(_ partition: PartitionID) -> Int {
