@@ -79,8 +79,6 @@ struct PartitionSet: ~Copyable {
         return partition.isDurable ? firstPlace(from: Int(partition.rawValue)) : Int(place)
     }
 
-    func contains(_ partition: PartitionID) -> Bool { Int(partition.home.rawValue) % loopCount == loop }
-
     func isDurable(_ place: Int) -> Bool { place >= cacheCount }
 
     func number(at place: Int) -> Int {

@@ -107,10 +107,8 @@ extension CacheShard {
         return key
     }
 
+    /// A standby counts the keys that it has read from the log.
     package func statistics(of database: DatabaseID) -> DatabaseStatistics {
-        guard !box.contents.table.isStandby(database) else {
-            return DatabaseStatistics(entries: 0, expiring: 0, meanTimeLeft: 0)
-        }
         var generator = SystemRandomNumberGenerator()
         let state = box.contents.table.databases[database.index]
         let timeLeft = box.contents.table.meanTimeLeft(of: database, now: loop.now, using: &generator)

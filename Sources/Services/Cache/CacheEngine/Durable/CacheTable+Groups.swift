@@ -10,12 +10,6 @@ extension CacheTable {
         GroupSize(keys: entries(of: group), bytes: queues.keptBytes[group.index])
     }
 
-    /// Whether the keys of `database` are those of a standby, or are being loaded. False for another loop's group.
-    func isStandby(_ database: DatabaseID) -> Bool {
-        guard database.isDurable, let partition = database.partition else { return false }
-        return partitions.contains(partition) && !isOwn(partition)
-    }
-
     mutating func reserve(keys: Int, at place: Int) {
         changePartition(place) { $0.index.reserve(keys) }
         changeCopy(place) { $0.byKeyHash.reserve(keys) }

@@ -185,7 +185,7 @@ extension InfoPage {
 
     private var keyspace: [Line] {
         (0..<DatabaseID.count).compactMap { number -> Line? in
-            // Of a durable database that another node serves, only the number of keys is known.
+            // A node that neither serves a durable database nor is its standby knows only the number of keys.
             let group = CacheService.of(node).groups[DatabaseID.all[number].durable]
             let entries = max(sum { $0.databases[number].entries }, group.isServedHere ? 0 : group.size.keys)
             guard entries > 0 else { return nil }
