@@ -15,6 +15,8 @@ extension Problem {
             self.init(.outOfMemory, "The entry is larger than the whole cache.")
         case .full, .noAddressSpace:
             self.init(.outOfMemory, "The cache is full and could not make room for this entry.")
+        case .diskShort:
+            self.init(.outOfMemory, "The disk of this durable database is nearly full.")
         case .notAnInteger:
             self.init(.notAnInteger, "The value is not the decimal text of a 64-bit integer.")
         case .wrongKind:

@@ -53,6 +53,8 @@ package enum CacheFault: Error, Equatable, Sendable {
     case tooLarge
     /// There is no room, and the policy or the pace of eviction does not let us make any now.
     case full
+    /// The log of a durable database is short of disk space.
+    case diskShort
     /// The value to be incremented is not the decimal text of a 64-bit integer.
     case notAnInteger
     case overflow

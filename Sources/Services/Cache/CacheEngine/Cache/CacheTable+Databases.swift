@@ -31,11 +31,19 @@ extension CacheTable {
     }
 
     mutating func checkRoomToKeep(_ growth: Int, in database: DatabaseID) throws(CacheFault) {
-        guard growth > 0, !hasReservedRoom, !account.hasRoomToKeep(growth) || databases[database.index].refusesGrowth,
-            !batch.hasChanged
-        else { return }
+        guard growth > 0, !hasReservedRoom, !batch.hasChanged else { return }
+        try checkDisk(of: database)
+        guard !account.hasRoomToKeep(growth) || databases[database.index].refusesGrowth else { return }
         counts.refused += 1
         throw .full
+    }
+
+    /// Every change is logged, so even one that needs no memory takes disk space until the next compaction.
+    @inline(__always)
+    mutating func checkDisk(of database: DatabaseID) throws(CacheFault) {
+        guard databases[database.index].isDiskShort, !batch.hasWritten else { return }
+        counts.refused += 1
+        throw .diskShort
     }
 
     /// Reports to the account how much is kept here.
@@ -91,8 +99,10 @@ struct DatabaseState {
     var expiring = 0
     /// Entries older than this are void. Only set on a node that is alone.
     var clearedAt = Version.zero
-    /// The log of a durable group is short of disk space, or an old group has been replaced by its twin.
+    /// An old group has been replaced by its twin.
     var refusesGrowth = false
+    /// The log of a durable group is short of disk space.
+    var isDiskShort = false
 }
 
 /// One shard's part of a database, for INFO.

@@ -90,7 +90,9 @@ struct ShardContents: ~Copyable {
     }
 
     mutating func touch(_ key: Span<UInt8>, _ deadlines: Deadlines, now: UInt64) throws(CacheFault) -> Bool {
-        return try table.touch(table.key(key), deadlines, now: now, version: clock.stamp(now: now), tags: tags)
+        let isThere = try table.touch(table.key(key), deadlines, now: now, version: clock.stamp(now: now), tags: tags)
+        if isThere { table.batch.noteWrite() }
+        return isThere
     }
 
     mutating func increment(

@@ -107,7 +107,7 @@ final class GroupHost {
         lookAround()
         let moment = Moment(monotonic: loop.monotonicNow, wall: loop.now)
         core.answered(ticket, answer, &keyspace.box.contents.table, at: moment)
-        keyspace.box.contents.table.databases[core.database.index].refusesGrowth = core.known?.isDiskShort == true
+        keyspace.box.contents.table.databases[core.database.index].isDiskShort = core.known?.isDiskShort == true
         advanceAtEndOfTurn()
         settle()
     }

@@ -38,6 +38,8 @@ extension ForwardingKeyspace {
         try keyspace(of: key).store(key, entry)
     }
 
+    package func checkDisk(for key: Span<UInt8>) throws(CacheFault) { try keyspace(of: key).checkDisk(for: key) }
+
     package func remove(_ key: Span<UInt8>) -> Bool { keyspace(of: key).remove(key) }
 
     package func setDeadlines(_ key: Span<UInt8>, _ deadlines: Deadlines) throws(CacheFault) -> Bool {

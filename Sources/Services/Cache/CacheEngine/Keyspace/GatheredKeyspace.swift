@@ -256,6 +256,8 @@ extension GatheredKeyspace {
     }
 
     // Its limit applies to the sum of its changes.
+    package func checkDisk(for key: Span<UInt8>) throws(CacheFault) { try source?.checkDisk(for: key) }
+
     package func beginBatch() {}
     package func endBatch() {}
 

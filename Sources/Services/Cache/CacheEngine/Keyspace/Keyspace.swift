@@ -85,6 +85,9 @@ package protocol Keyspace: AnyObject {
     /// - Parameter growth: about the bytes that `body` may add. With zero it runs even if memory is full.
     func edit(_ key: Span<UInt8>, _ kind: ValueKind, growth: Int, _ body: (inout Elements) -> Void) throws(CacheFault)
 
+    /// Throws if `key` is in a durable database whose disk is short, unless the running batch has already written.
+    func checkDisk(for key: Span<UInt8>) throws(CacheFault)
+
     /// Whether it reaches every key of its loop, rather than a few that were gathered.
     var isInPlace: Bool { get }
 

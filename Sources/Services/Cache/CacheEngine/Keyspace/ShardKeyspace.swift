@@ -187,6 +187,10 @@ package final class ShardKeyspace: Keyspace {
         if box.hasLeases { shard.assumeIsolated { $0.endLease(of: key) } }
     }
 
+    package func checkDisk(for key: Span<UInt8>) throws(CacheFault) {
+        try box.contents.table.checkDisk(of: DatabaseID(of: key))
+    }
+
     package func beginBatch() { box.contents.table.batch.begin() }
     package func endBatch() { box.contents.table.batch.end() }
 

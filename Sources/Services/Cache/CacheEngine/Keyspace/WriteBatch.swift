@@ -5,13 +5,17 @@ final class WriteBatch {
     /// Scripts nest in transactions. Zero: no batch is running.
     private var depth = 0
     private(set) var hasChanged = false
+    /// Also true after a change of deadlines, which frees no memory. A short disk stops no batch halfway.
+    private(set) var hasWritten = false
 
     func begin() { depth += 1 }
 
     func end() {
         depth -= 1
-        if depth == 0 { hasChanged = false }
+        if depth == 0 { (hasChanged, hasWritten) = (false, false) }
     }
 
-    func noteChange() { hasChanged = depth > 0 }
+    func noteChange() { (hasChanged, hasWritten) = (depth > 0, depth > 0) }
+
+    func noteWrite() { hasWritten = depth > 0 }
 }

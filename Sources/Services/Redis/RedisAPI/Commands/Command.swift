@@ -54,7 +54,8 @@ final class Command: Sendable {
         self.summary = summary
         self.complexity = complexity
         self.subcommands = subcommands
-        self.handler = handler.postingEvents(of: name)
+        let needsDisk = flags.contains(.denyOOM) && !flags.contains(.movesItem)
+        self.handler = (needsDisk ? handler.checkingDisk(ofKeyAt: keys.first) : handler).postingEvents(of: name)
     }
 
     /// Whether it runs on a keyspace.
@@ -126,7 +127,7 @@ struct CommandFlags: OptionSet, Sendable {
 
     static let write = CommandFlags(rawValue: 1 << 0)
     static let readonly = CommandFlags(rawValue: 1 << 1)
-    /// Refused when memory is short and nothing may be evicted.
+    /// Refused when memory is short and nothing may be evicted, or when the disk of its durable database is short.
     static let denyOOM = CommandFlags(rawValue: 1 << 2)
     static let admin = CommandFlags(rawValue: 1 << 3)
     static let pubsub = CommandFlags(rawValue: 1 << 4)
@@ -169,6 +170,8 @@ struct CommandFlags: OptionSet, Sendable {
     static let noREST = CommandFlags(rawValue: 1 << 26)
     /// In Redis' ACL category of that name.
     static let dangerous = CommandFlags(rawValue: 1 << 27)
+    /// It moves an item between lists. Workers drain a queue with it, so it runs in spite of `denyOOM`.
+    static let movesItem = CommandFlags(rawValue: 1 << 28)
 }
 
 extension CommandFlags {
@@ -210,6 +213,15 @@ enum CommandHandler: Sendable {
 }
 
 extension CommandHandler {
+    /// Replaces the handler of a command that may change keys. Others stay as they are.
+    func wrappingWrite(_ wrap: (@escaping KeyedHandler) -> KeyedHandler) -> Self {
+        switch self {
+        case .keyed(let handler): .keyed(wrap(handler))
+        case .set(let handler): .set(wrap(handler))
+        case .get, .local, .node, .control, .container: self
+        }
+    }
+
     /// A `node` handler that is written as an async function.
     static func steps(_ body: @escaping StepsHandler) -> Self {
         .node { context, list, completion in context.loop.reply(to: completion) { try await body(context, list) } }

@@ -114,6 +114,11 @@ enum TransferCommands {
     }
 
     private static func set(_ key: [UInt8], to entry: StoredEntry?, in keys: any Keyspace) throws(CommandError) {
-        if let entry { try keys.storeWhole(key.span, entry) } else { keys.remove(key.span) }
+        guard let entry else {
+            keys.remove(key.span)
+            return
+        }
+        try keys.requireDiskRoom(for: key.span)
+        try keys.storeWhole(key.span, entry)
     }
 }

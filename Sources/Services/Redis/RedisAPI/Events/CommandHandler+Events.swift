@@ -14,11 +14,7 @@ extension CommandHandler {
             guard let rule = KeyEventRule.of(command) else { return self }
             events = { rule.events(of: $0, $1, $2, $3) }
         }
-        switch self {
-        case .keyed(let handler): return .keyed(Self.wrap(handler, events))
-        case .set(let handler): return .set(Self.wrap(handler, events))
-        case .get, .local, .node, .control, .container: return self
-        }
+        return wrappingWrite { Self.wrap($0, events) }
     }
 
     private static func wrap(_ handler: @escaping KeyedHandler, _ events: @escaping Events) -> KeyedHandler {

@@ -14,10 +14,10 @@ extension CommandTable {
             "Pops the last item of a list, and waits for one if need be.",
             .keyed(BlockingCommands.popItem(fromEnd: true))),
         Command(
-            "blmove", arity: 6, [.write, .denyOOM, .blocking], keys: .two, .list, since: "6.2.0",
+            "blmove", arity: 6, [.write, .denyOOM, .movesItem, .blocking], keys: .two, .list, since: "6.2.0",
             "Moves an item between lists, and waits for one if need be.", .keyed(BlockingCommands.move)),
         Command(
-            "brpoplpush", arity: 4, [.write, .denyOOM, .blocking], keys: .two, .list, since: "2.2.0",
+            "brpoplpush", arity: 4, [.write, .denyOOM, .movesItem, .blocking], keys: .two, .list, since: "2.2.0",
             "Moves a list's last item to the head of another, and waits for one if need be.",
             .keyed(BlockingCommands.moveEndToHead)),
         Command(

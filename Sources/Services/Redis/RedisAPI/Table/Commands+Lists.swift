@@ -25,11 +25,12 @@ extension CommandTable {
             complexity: "O(K + M)",
             "Pops items from the first list that has any.", .keyed(ListCommands.popFirstOfMany)),
         Command(
-            "lmove", arity: 5, [.write, .denyOOM], keys: .two, .list, since: "6.2.0", complexity: "O(log N)",
-            "Moves an item from one list to another.", .keyed(ListCommands.move)),
+            "lmove", arity: 5, [.write, .denyOOM, .movesItem], keys: .two, .list, since: "6.2.0",
+            complexity: "O(log N)", "Moves an item from one list to another.", .keyed(ListCommands.move)),
         Command(
-            "rpoplpush", arity: 3, [.write, .denyOOM], keys: .two, .list, since: "1.2.0", complexity: "O(log N)",
-            "Moves the last item of a list to the head of another.", .keyed(ListCommands.moveEndToHead)),
+            "rpoplpush", arity: 3, [.write, .denyOOM, .movesItem], keys: .two, .list, since: "1.2.0",
+            complexity: "O(log N)", "Moves the last item of a list to the head of another.",
+            .keyed(ListCommands.moveEndToHead)),
         Command(
             "llen", arity: 2, [.readonly, .fast], keys: .one, .list, since: "1.0.0", "Returns the length of a list.",
             .keyed(ListCommands.length)),

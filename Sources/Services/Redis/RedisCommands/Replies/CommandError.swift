@@ -81,6 +81,8 @@ package struct CommandError: Error, Equatable, Sendable {
         case .overflow: self = .overflow
         case .wrongKind: self = .wrongType
         case .full: self = .outOfMemory
+        case .diskShort:
+            self = CommandError("OOM the disk of this durable database is nearly full: delete keys, or free disk space")
         case .tooLarge: self = CommandError("OOM the entry alone is larger than the memory for the cache")
         case .noAddressSpace: preconditionFailure("only a start asks for addresses")
         }
