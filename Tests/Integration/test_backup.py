@@ -118,6 +118,16 @@ def test_a_cluster_of_any_size_and_name_gets_everything(origin, nodes, name):
         assert job["id"] == origin.later["id"] and int(origin.later["token"], 16) < int(job["token"], 16)
 
 
+@pytest.mark.parametrize("words", [["restore"], ["backup", "--check"]])
+def test_input_that_is_no_backup_is_refused_before_it_ends(words, tmp_path):
+    with subprocess.Popen([TRIBE, *words, "-"], stdin=subprocess.PIPE, stderr=subprocess.PIPE,
+                          env=os.environ | {"TMPDIR": str(tmp_path)}) as command:
+        command.stdin.write(b"-- PostgreSQL database dump\n")
+        command.stdin.flush()
+        assert command.wait(60) == 1 and b"standard input cannot be used: it is not a" in command.stderr.read()
+    assert not list(tmp_path.iterdir())
+
+
 def test_a_backup_may_come_from_a_pipe(origin, tmp_path):
     def piped(contents: bytes, *words: str) -> subprocess.CompletedProcess:
         return subprocess.run([TRIBE, *words, "-", "--json"], input=contents, capture_output=True, check=False,

@@ -20,21 +20,30 @@ struct BackupFile {
         }
         do {
             file = path == "-" ? try Self.spoolInput() : try StoredFile(path)
+        } catch let fault as BackupFault {
+            throw Self.failure(fault, of: self.path)
         } catch {
             throw CommandFailure(kind: .usage, message: "\(error)")
         }
     }
 
-    /// A restore reads the backup twice: first to check it, so that a damaged one changes nothing.
+    private static func failure(_ fault: BackupFault, of path: String) -> CommandFailure {
+        CommandFailure(kind: .negative, message: "\(path) cannot be used: \(Terminal.plain("\(fault)"))")
+    }
+
+    /// A restore reads the backup twice: first to check it, so that a damaged one changes nothing. The header
+    /// is checked as it arrives, so that other input cannot fill the disk.
     private static func spoolInput() throws -> StoredFile {
         let folder = try HostFile.makeTemporaryFolder(prefix: "tribe-input-")
         defer { HostFile.removeFolder(folder) }
         let draft = try DraftFile(of: folder + "/backup")
         var piece = [UInt8](repeating: 0, count: pieceBytes)
+        var start = BackupReader()
         while true {
             let count = unsafe read(STDIN_FILENO, &piece, pieceBytes)
             if count == 0 { break }
             if count > 0 {
+                if start.header == nil { _ = try start.read(piece.span.extracting(first: count)) }
                 try draft.append(piece.span.extracting(first: count))
             } else if errno != EINTR {
                 throw HostFile.Fault(path: "standard input", reason: "it cannot be read")
@@ -51,7 +60,7 @@ struct BackupFile {
             try forEachPiece(saying: "checked") { _, bytes in try reader.read(bytes.span).forEach(eachBlock) }
             try reader.finish()
         } catch let fault as BackupFault {
-            throw CommandFailure(kind: .negative, message: "\(path) cannot be used: \(Terminal.plain("\(fault)"))")
+            throw Self.failure(fault, of: path)
         }
         return reader
     }
