@@ -37,8 +37,14 @@ package struct AdminFile {
     /// Nil: there is none that this user may read.
     init?() {
         guard let bytes = try? HostFile.text(of: Self.folder + "/admin.env", bytesMax: 64 << 10) else { return nil }
-        lines = String(decoding: bytes, as: UTF8.self).split(whereSeparator: \.isNewline).map {
-            $0.drop(while: \.isWhitespace).trimmingPrefix("export ")
+        self.init(text: String(decoding: bytes, as: UTF8.self))
+    }
+
+    package init(text: String) {
+        lines = text.split(whereSeparator: \.isNewline).map { line in
+            // As in a shell, a blank followed by # begins a comment.
+            let end = zip(line.indices, line.dropFirst()).first { line[$0].isWhitespace && $1 == "#" }?.0
+            return line[..<(end ?? line.endIndex)].drop(while: \.isWhitespace).trimmingPrefix("export ")
         }
     }
 
@@ -50,7 +56,7 @@ package struct AdminFile {
     }
 
     /// Neither URLs nor tokens have spaces or quotes of their own.
-    subscript(name: String) -> String? {
+    package subscript(name: String) -> String? {
         guard let line = lines.last(where: { $0.hasPrefix(name + "=") }) else { return nil }
         return String(line.dropFirst(name.count + 1)).filter { !$0.isWhitespace && !"\"'".contains($0) }
     }
