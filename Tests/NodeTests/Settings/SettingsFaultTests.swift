@@ -194,7 +194,7 @@ import Testing
     @Test func aNodeThatIsNotInTheFileIsAFault() throws {
         let reading = try SettingsFixture().read(SettingsFixture.text(), node: "n2")
         #expect(reading.faults.map(\.place) == [.flag("--node")])
-        #expect(reading.faults.first?.hint == "Did you mean n1? There are n1")
+        #expect(reading.faults.first?.hint == "The file has n1. A new node has to be added to it first")
     }
 
     @Test(arguments: ["secretFile", "tokensFile", "alerts.slackWebhookFile", "tls.key"], [0o640, 0o604, 0o600, 0o400])

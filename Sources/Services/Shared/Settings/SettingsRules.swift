@@ -74,11 +74,10 @@ struct SettingsRules {
         guard let id = sources.nodeID, origins["nodes"] != nil, faults?.isEmpty ?? true else { return }
         guard let node = settings.ownNode else {
             let ids = settings.roster.map(\.id.text)
-            let near = EditDistance.nearest(to: id, among: ids).map { "Did you mean \($0)? " } ?? ""
             let shown = ids.prefix(10).joined(separator: ", ") + (ids.count > 10 ? ", …" : "")
-            return found.append(
-                SettingFault(
-                    .flag("--node"), "no node of the file is called \"\(id)\"", hint: "\(near)There are \(shown)"))
+            // The nearest id is not suggested: it is probably that of a node on another server.
+            let hint = "The file has \(shown). A new node has to be added to it first"
+            return found.append(SettingFault(.flag("--node"), "no node of the file is called \"\(id)\"", hint: hint))
         }
         settings.http = node.address(port: node.http)
         settings.resp = node.address(port: node.resp)
