@@ -136,9 +136,12 @@ struct ReplicaMemoryTests {
         _ = try network.write(.put(7), key: 7, at: 1)
         network.heal()
         #expect(network.run(atMost: 5_000) { network[1].replica.record?.primary == network[0].copy })
-        network.perform(network[1].replica.surrender(&network[1].store, at: network.moment), network[1])
-        network.run(for: 2_000) {
-            #expect(network[0].store.value(7) == 7 || network[1].store.value(7) == 7)
+        // A node that is over its budget asks every second.
+        for _ in 0..<2 {
+            network.perform(network[1].replica.surrender(&network[1].store, at: network.moment), network[1])
+            network.run(for: 1_000) {
+                #expect(network[0].store.value(7) == 7 || network[1].store.value(7) == 7)
+            }
         }
         #expect(network[0].store.value(7) == 7)
         #expect(network[1].store.held.isEmpty)
