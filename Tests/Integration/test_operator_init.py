@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 from certificates import Certificate
 from cluster import tribe
+from resp_client import OK, RESPConnection
 from servers import REPOSITORY, TRIBE
 
 HOSTS = ["a.example.com", "b.example.com", "2001:db8::3"]
@@ -39,6 +40,16 @@ def test_a_server_that_joins_gets_the_same_private_files(tmp_path):
     assert settings["replicas"] == 3
     Certificate(second)
     assert tribe("config", "check", str(second / "cluster.json"), "--node", "n2").returncode == 0
+
+
+def test_the_redis_password_leads_to_database_8_and_is_no_admin(tmp_path, start_node):
+    variables = json.loads(init(tmp_path, "shop", *HOSTS, "--json").stdout)["variables"]
+    assert (variables["REDIS_HOST"], variables["REDIS_PORT"]) == (HOSTS[0], "6380")
+    assert variables["TRIBE_TOKEN"] in variables["REDIS_URL"]
+    with RESPConnection(start_node(tokens=tmp_path / "tokens.json").resp_port) as redis:
+        assert redis.call("AUTH", variables["REDIS_PASSWORD"]) == OK and b" db=8 " in redis.call("CLIENT", "INFO")
+        assert redis.call("EVAL", "return redis.call('INCR', 'count')", 0) == 1 and redis.call("GET", "count") == b"1"
+        assert redis.call("FLUSHDB").code == "NOPERM"
 
 
 @pytest.mark.parametrize("words, cure", [

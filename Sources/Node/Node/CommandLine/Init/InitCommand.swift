@@ -124,8 +124,8 @@ struct InitCommand: ParsableCommand {
 
         The application's variables, also in \(dir)/app.env:
         \(files[.app] ?? "")
-        The URLs for Upstash and Redis lead to database 8. It is durable and evicts nothing, so give cached values a \
-        time to live.
+        The URLs for Upstash and Redis lead to database 8, and so does REDIS_PASSWORD. It is durable and evicts \
+        nothing, so give cached values a time to live.
         \(files[.slack] == nil ? "Alerts only reach the log until you give them a target: see docs/alerts.md.\n" : "")
         """
     }

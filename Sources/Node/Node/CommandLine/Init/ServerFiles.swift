@@ -44,10 +44,13 @@ struct ServerFiles {
     init(cluster: String, hosts: [String], listen: String?, slackURL: String?) {
         var random = SystemRandom()
         let (app, admin) = (TokenOptions.makeToken(using: &random), TokenOptions.makeToken(using: &random))
+        let redis = TokenOptions.makeToken(using: &random)
         let roles: [RoleName] = [.read, .write, .jobs, .scripts]
-        let entries = [("app", app, roles), ("admin", admin, roles + [.admin])].map { name, token, roles in
-            TokenEntry(name: name, digest: SHA256Digest(of: token.utf8.span), roles: roles).line
-        }
+        let entries = [
+            Self.entry("app", app, roles), Self.entry("admin", admin, roles + [.admin]),
+            // For programs that take a password, but cannot choose a database.
+            Self.entry("redis", redis, [.read, .write, .scripts], database: DatabaseID(exactly: 8)),
+        ]
         let secret: [UInt8] = (0..<32).map { _ in random.next() }
         let key = PushKeys.random().texts[0]
         let names = hosts.map { $0.contains(":") ? "[\($0)]" : $0 }
@@ -64,6 +67,9 @@ struct ServerFiles {
             UPSTASH_REDIS_REST_URL=\(urls[0])/db/8
             UPSTASH_REDIS_REST_TOKEN=\(app)
             REDIS_URL=rediss://default:\(app)@\(names[0]):\(Self.respPort)/8
+            REDIS_HOST=\(hosts[0])
+            REDIS_PORT=\(Self.respPort)
+            REDIS_PASSWORD=\(redis)
             QSTASH_URL=\(urls[0])
             QSTASH_TOKEN=\(app)
             QSTASH_CURRENT_SIGNING_KEY=\(key)
@@ -100,6 +106,12 @@ struct ServerFiles {
             for name in Name.allCases { if let text = texts[name] { json.member(name.rawValue, text) } }
         }
         return String(decoding: json.bytes, as: UTF8.self) + "\n"
+    }
+
+    private static func entry(
+        _ name: String, _ token: String, _ roles: [RoleName], database: DatabaseID? = nil
+    ) -> String {
+        TokenEntry(name: name, digest: SHA256Digest(of: token.utf8.span), roles: roles, database: database).line
     }
 
     /// Laid out for the person who will edit it.
