@@ -5,7 +5,7 @@ package import Host
 package import Reactor
 package import Settings
 import Synchronization
-import Web
+package import Web
 
 /// The Redis protocol and the Upstash front as a service of the node: the state that all their loops share.
 package actor RedisService: NodeService {
@@ -23,10 +23,13 @@ package actor RedisService: NodeService {
     /// Messages from and to subscribers on other nodes.
     private(set) lazy var relay = makeRelay()
 
+    var recentRefusals = RecentRefusals()
+
     /// As the loops were last told. Nil: they have it from the start.
     private var hasMajority: Bool?
-    /// The last one that this node could name.
-    private var master: SentinelMaster?
+    private var announcer = MasterAnnouncer()
+    private var announceTimer: LoopTimer?
+    private var isStopped = false
 
     package static let settings = [KeyEventSwitch.setting]
     package static let questions: [PeerQuestion] = [.subscribers]
@@ -94,6 +97,16 @@ package actor RedisService: NodeService {
 
     package func stop() {
         keyEvents.stop()
+        isStopped = true
+        announceTimer.take()?.close()
+    }
+
+    package var warnings: [String] { recentRefusals.warning(now: loop.monotonicNow).map { [$0] } ?? [] }
+
+    package func gatherMetrics() -> [MetricFamily] {
+        var conditions = MetricFamily.conditions
+        conditions.add(warnings.isEmpty ? 0 : 1, ("name", "commands_refused"))
+        return [conditions]
     }
 
     package var growthWarnings: [String] { clusterRefusals.warning.map { [$0] } ?? [] }

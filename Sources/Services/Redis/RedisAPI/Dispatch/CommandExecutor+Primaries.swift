@@ -106,8 +106,19 @@ extension CommandExecutor {
             let plan = try TransactionPlan(commands, watched) { shard.partition(of: $0) }
             PartedTransaction(commands, watched, plan, requester, executor: self, completion: completion).run()
         } catch {
+            if !watched.isEmpty {
+                noteRefusal(error, afterWatchIn: requester.database)
+            } else if let refused = commands.first(where: isRefusedInTransaction) {
+                noteRefusal(error, of: refused.command, in: requester.database)
+            }
             completion(.refused(error), [])
         }
+    }
+
+    private func isRefusedInTransaction(_ bound: QueuedCommand) -> Bool {
+        let (command, list) = (bound.command, bound.list)
+        return command.spread.joining == nil
+            && command.partitions(of: list.arguments) { shard.partition(of: $0) }.count > 1
     }
 
     var hasOthers: Bool { coordinator.hasOthers }

@@ -57,7 +57,7 @@ extension RESPConnection {
         for (index, (queued, reply)) in zip(commands, replies).enumerated() {
             let row = server.executor.table.row(of: queued.command)
             server.count(row)
-            if case .error(let error) = reply { noteFailure(error, of: row) }
+            if case .error(let error) = reply { noteFailure(error, of: row, in: queued.database) }
             if times[index] != 0 { noteTime(row, nanoseconds: times[index], queued.list.arguments) }
         }
     }

@@ -38,6 +38,11 @@ extension RESPConnection {
             try session.transaction?.append(queued)
             replyInTurn { $0.simple("QUEUED") }
         } catch {
+            if session.watched.keys.isEmpty {
+                executor.noteRefusal(error, of: command, in: queued.database)
+            } else if session.transaction?.isBroken == false {
+                executor.noteRefusal(error, afterWatchIn: queued.database)
+            }
             reject(error, row)
         }
         return true
@@ -139,7 +144,10 @@ extension RESPConnection {
                         try connection.session.watched.add(keys, budget: connection.server.budget)
                     }
                 }
-                if case .failure(let error) = outcome { connection.leaveIfOutage(error) }
+                if case .failure(let error) = outcome {
+                    connection.executor.noteRefusal(error, afterWatchIn: connection.session.database)
+                    connection.leaveIfOutage(error)
+                }
                 connection.answerAwaited { writer in
                     if case .failure(let error) = outcome { writer.error(error.text) } else { writer.ok() }
                 }

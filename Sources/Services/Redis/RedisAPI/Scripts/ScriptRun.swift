@@ -28,6 +28,8 @@ final class ScriptRun {
     /// The script has asked for keys that only a node without peers can give it.
     private(set) var hasMadeUpKeys = false
     private(set) var needsAllLoops = false
+    /// A command of the script got an error that a group would have avoided.
+    private var wasRefused = false
     private let binder = KeyBinder()
     /// The keys that the script has written to, and what each held before.
     private var written = ArgumentList()
@@ -85,10 +87,13 @@ final class ScriptRun {
         if isVoid { messages = [] }
         if needsAllLoops || isVoid {
             trace.forget()
+        } else if wasRefused {
+            // Nodes send each other either form, whichever the client has sent.
+            executor.countRefusal(of: "EVAL or EVALSHA", in: scope.database)
         } else if hasMadeUpKeys || executor.coordinator.reachesByBeingAlone(scope.database) && declaresSeveralTags {
             executor.redis.clusterRefusals.count(named: scope.isByName ? "evalsha" : "eval")
         }
-        (hasMadeUpKeys, needsAllLoops) = (false, false)
+        (hasMadeUpKeys, needsAllLoops, wasRefused) = (false, false, false)
         trace.report(to: LoopRedis.of(executor.loop), in: scope.database)
         if !messages.isEmpty { publishMessages() }
         if declared.count > Self.reusedMax { declared = ArgumentList() } else { declared.removeAll() }
@@ -130,6 +135,7 @@ final class ScriptRun {
             return try reply(to: command, words)
         } catch {
             trace.countFailure(error, of: row)
+            wasRefused = wasRefused || error.hasGroupAdvice
             throw error
         }
     }

@@ -30,8 +30,11 @@ extension RESPConnection {
     }
 
     /// Counts the error of a command, before its reply is written. See `leaveIfOutage`.
-    func noteFailure(_ error: CommandError, of row: Int) {
+    ///
+    /// - Parameter database: of a queued command, which may differ from the connection's.
+    func noteFailure(_ error: CommandError, of row: Int, in database: DatabaseID? = nil) {
         server.statistics.countFailure(error, of: row)
+        executor.noteRefusal(error, of: executor.table.rows[row], in: database ?? session.database)
         leaveIfOutage(error)
     }
 

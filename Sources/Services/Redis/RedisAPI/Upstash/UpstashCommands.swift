@@ -29,7 +29,7 @@ extension UpstashFront {
             guard let reply = executor.replyAtOnce(command, arguments, requester, mayUseKeys: !isBehindWrites) else {
                 return .later(command)
             }
-            noteDone(command)
+            noteDone(command, reply, in: database)
             return .reply(reply)
         } catch {
             return .reply(.error(error))
@@ -78,7 +78,8 @@ extension UpstashFront {
 
     /// A write makes the sync tokens from now on new ones.
     @inline(__always)
-    func noteDone(_ command: Command) {
+    func noteDone(_ command: Command, _ reply: Reply, in database: DatabaseID) {
+        if case .error(let error) = reply { executor.noteRefusal(error, of: command, in: database) }
         if command.mayWrite { executor.redis.countUpstashWrite() }
     }
 }

@@ -192,7 +192,7 @@ extension UpstashFront {
             answer(exchange, reply, format)
         case .later(let command):
             executor.run(command, list, Requester(caller: caller(of: exchange), database: database)) { [self] reply in
-                noteDone(command)
+                noteDone(command, reply, in: database)
                 answer(exchange, reply, format)
             }
         }
@@ -223,7 +223,7 @@ extension UpstashFront {
             switch outcome {
             case .done(let replies, _):
                 for queued in queued { show(queued.command, queued.list.arguments, exchange, in: database) }
-                if let write = queued.first(where: { $0.command.mayWrite }) { noteDone(write.command) }
+                for (queued, reply) in zip(queued, replies) { noteDone(queued.command, reply, in: database) }
                 // A transaction is answered in JSON, whatever was asked: so say Upstash's documents.
                 answer(exchange, list: replies, format == .resp2 ? .text : format)
             case .refused(let error): answerError(exchange, error)

@@ -61,8 +61,13 @@ extension Caller {
 extension CommandError {
     private static let groupURL = "URL with /8"
 
+    /// Nodes of 0.3.0 end their advice with the same words.
+    private static let groupPurpose = "to use one of the databases 8 to 15"
+
     /// Ends every error that a group would avoid.
-    static let groupAdvice = "end the \(groupURL) to use one of the databases 8 to 15"
+    static let groupAdvice = "end the \(groupURL), or make a token with `tribe token new --database 8`, \(groupPurpose)"
+
+    var hasGroupAdvice: Bool { text.hasSuffix(Self.groupPurpose) }
 
     /// The text with the advice that suits the Upstash front. An error may come from another node or from within a
     /// script, neither of which knows the front.

@@ -120,7 +120,7 @@ final class UpstashPipeline: @unchecked Sendable {
         replies.append(nil)
         underWay += 1
         let completion: @Sendable (Reply) -> Void = { [self] reply in
-            front.noteDone(command)
+            front.noteDone(command, reply, in: database)
             received(reply, number)
         }
         let requester = Requester(caller: front.caller(of: exchange), database: database)
@@ -153,7 +153,7 @@ final class UpstashPipeline: @unchecked Sendable {
         gathered = []
         front.executor.runScripts(sent.map(\.script), in: partition) { [self] replies in
             for ((script, number), reply) in zip(sent, replies) {
-                front.noteDone(script.command)
+                front.noteDone(script.command, reply, in: database)
                 received(reply, number)
             }
         }

@@ -1,0 +1,61 @@
+import Cluster
+import Reactor
+import RedisCommands
+
+/// The calls that this node of a cluster has refused in the last hour, and that one of the databases 8 to 15 would have
+/// run. Libraries often drop the error, so only `tribe status` can tell. A pure core; times are milliseconds.
+struct RecentRefusals {
+    private struct Call: Hashable {
+        /// From the command table, so there are few.
+        let name: String
+        let database: UInt8
+    }
+
+    /// By the minute in which they were refused.
+    private var counts: [UInt64: [Call: Int]] = [:]
+
+    private static let minute: UInt64 = 60_000
+    private static let minutesKept: UInt64 = 60
+    private static let callsShownMax = 8
+
+    mutating func count(_ name: String, in database: DatabaseID, now: UInt64) {
+        if counts[now / Self.minute] == nil { counts = recent(now: now) }
+        counts[now / Self.minute, default: [:]][Call(name: name, database: database.shown.number), default: 0] += 1
+    }
+
+    /// Nil if there were none.
+    func warning(now: UInt64) -> String? {
+        let totals = recent(now: now).values.reduce(into: [Call: Int]()) { $0.merge($1, uniquingKeysWith: +) }
+        guard !totals.isEmpty else { return nil }
+        let calls = totals.sorted {
+            ($1.value, $0.key.name, $0.key.database) < ($0.value, $1.key.name, $1.key.database)
+        }
+        let shown = calls.prefix(Self.callsShownMax).map { "\($0.name) in database \($0.database) (\($1))" }
+        return "has refused calls in the last hour whose keys may be on several nodes: "
+            + shown.joined(separator: ", ") + (calls.count > shown.count ? ", and others" : "")
+            + ". Give their keys the same {hash tag}, or \(CommandError.groupAdvice)"
+    }
+
+    private func recent(now: UInt64) -> [UInt64: [Call: Int]] {
+        counts.filter { $0.key + Self.minutesKept > now / Self.minute }
+    }
+}
+
+extension CommandExecutor {
+    /// Counts the error of a client's command if a group would have avoided it. A script that has run has counted its
+    /// own refusals, including those that it caught.
+    func noteRefusal(_ error: CommandError, of command: Command, in database: DatabaseID) {
+        guard error.hasGroupAdvice, !command.isScript || error == .scriptCrossSlot else { return }
+        countRefusal(of: command.name.trimmingPrefix("scoped-").uppercased(), in: database)
+    }
+
+    /// The same for a transaction that watches keys.
+    func noteRefusal(_ error: CommandError, afterWatchIn database: DatabaseID) {
+        if error.hasGroupAdvice { countRefusal(of: "WATCH", in: database) }
+    }
+
+    func countRefusal(of name: String, in database: DatabaseID) {
+        guard hasOthers else { return }
+        redis.tell { $0.recentRefusals.count(name, in: database, now: $0.loop.monotonicNow) }
+    }
+}

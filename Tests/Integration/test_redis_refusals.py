@@ -1,0 +1,64 @@
+"""Libraries drop the errors that database 8 would avoid, so `tribe status` tells of them."""
+import json
+import re
+from collections import Counter
+
+import pytest
+from resp_client import Error
+from test_backup import request
+from test_cache_warnings import condition, status
+from test_groups import ask, durable, group
+from waiting import wait_until
+
+SCRIPT = "EVAL or EVALSHA"
+CATCHING = "redis.pcall('GET', 'undeclared') redis.pcall('KEYS', '*') return 1"
+
+
+@pytest.fixture
+def cluster(start_cluster):
+    cluster = start_cluster(3, settings=durable(loops=2))
+    cluster.wait_until_copied()
+    return cluster
+
+
+def refusals(node) -> dict:
+    """Of all nodes, by command and database."""
+    counts = Counter()
+    for name, database, count in re.findall(rf"({SCRIPT}|[A-Z_]+) in database (\d+) \((\d+)\)", status(node)):
+        counts[name, int(database)] += int(count)
+    return dict(counts)
+
+
+def wait_for(node, expected: dict):
+    try:
+        wait_until(lambda: refusals(node) == expected, "status has counted the refusals", 20, 0.2)
+    except TimeoutError:
+        assert refusals(node) == expected
+
+
+def test_each_refusal_counts_once_under_its_command_and_database(cluster):
+    node = cluster["n1"]
+    ask(node, ("LMOVE", "a", "b", "LEFT", "LEFT"), ("EVAL", CATCHING, 0))
+    with group(node, 0) as redis, group(node, 3) as other:
+        assert isinstance(redis.call("LMOVE", "a"), Error) and not condition(node, "commands_refused")
+        for words in [("LMOVE", "a", "b", "LEFT", "LEFT"), ("BLMOVE", "a", "b", "LEFT", "LEFT", 1), ("WATCH", "a", "b"),
+                      ("SORT", "a", "BY", "weight:*"), ("EVAL", "return 1", 2, "a", "b"),
+                      ("EVAL", "return redis.call('GET', 'b')", 1, "a"), ("EVAL", "return redis.pcall('DBSIZE')", 0)]:
+            assert b"tribe token new --database 8" in redis.call(*words).text, words
+        assert [other.call("EVAL", CATCHING, 1, f"key:{number}") for number in range(10)] == [1] * 10
+        # Celery gives a task back in this way.
+        redis.pipeline([("WATCH", "unacked"), ["MULTI"], ("RPUSH", "celery", 1), ("RPUSH", "more", 1), ["EXEC"]])
+        redis.pipeline([["MULTI"], ("LMOVE", "a", "b", "LEFT", "LEFT"), ["EXEC"]])
+        redis.pipeline([["MULTI"], ("SELECT", 3), ("SORT", "a", "BY", "weight:*"), ["EXEC"]])
+    wait_for(cluster["n2"], {("LMOVE", 0): 2, ("BLMOVE", 0): 1, ("WATCH", 0): 2, ("SORT", 0): 1, ("SORT", 3): 1,
+                             ("EVAL", 0): 1, (SCRIPT, 0): 2, (SCRIPT, 3): 10})
+    assert condition(node, "commands_refused") == 1
+    assert "tribe token new --database 8" in status(node) and "all is well" not in status(node)
+
+
+def test_refusals_over_http_count_too(cluster):
+    node, move = cluster["n1"], ["SMOVE", "a", "b", "x"]
+    for path, body in [("", move), ("/pipeline", [move]), ("/multi-exec", [["GET", "a"], move]),
+                       ("/multi-exec", [["SORT", "a", "BY", "weight:*"]])]:
+        assert b"/db/8" in request(node, "POST", "/db/2" + path, json.dumps(body).encode()).body
+    wait_for(node, {("SMOVE", 2): 3, ("SORT", 2): 1})

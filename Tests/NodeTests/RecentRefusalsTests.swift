@@ -1,0 +1,23 @@
+import Cluster
+import Testing
+
+@testable import RedisAPI
+
+struct RecentRefusalsTests {
+    @Test func aRefusalIsShownForAnHour() {
+        var refusals = RecentRefusals()
+        for minute in [0, 30, 30] as [UInt64] { refusals.count("LMOVE", in: .zero, now: minute * 60_000) }
+        #expect(refusals.warning(now: 59 * 60_000)?.contains("LMOVE in database 0 (3).") == true)
+        #expect(refusals.warning(now: 60 * 60_000)?.contains("LMOVE in database 0 (2).") == true)
+        #expect(refusals.warning(now: 90 * 60_000) == nil)
+    }
+
+    @Test func theMostFrequentCallsComeFirstAndTheListIsShort() throws {
+        var refusals = RecentRefusals()
+        for database in DatabaseID.all { refusals.count("SORT", in: database, now: 0) }
+        for _ in 0..<2 { refusals.count("WATCH", in: .zero, now: 0) }
+        let warning = try #require(refusals.warning(now: 0))
+        #expect(warning.contains(": WATCH in database 0 (2), SORT in database 0 (1), "))
+        #expect(warning.contains("SORT in database 6 (1), and others."))
+    }
+}
