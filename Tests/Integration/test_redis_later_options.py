@@ -3,6 +3,8 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 import redis
+from resp_client import OK, BrokenReply, NullArray, RESPConnection, encode
+from waiting import wait_until
 
 pytestmark = [pytest.mark.clustered, pytest.mark.filterwarnings("ignore:.*experimental")]
 
@@ -82,3 +84,37 @@ def test_hgetdel_returns_each_field_once(db, key):
         assert "FIELDS" in refusal(db, "HGETDEL", key, *words)
     assert db.hgetdel(key, "a", "c", "a") == [b"1", None, None]
     assert [db.hgetdel(key, "b"), db.hgetdel(key, "b"), db.exists(key)] == [[b"2"], [None], 0]
+
+
+@pytest.mark.parametrize("database", [0, 8])
+def test_xread_with_a_plus_returns_the_last_entry_or_waits_for_the_first(node, key, database):
+    def entry(name: str, id: bytes) -> list:
+        return [name.encode(), [[id, [b"field", b"value"]]]]
+
+    empty = key + ":empty"
+    with RESPConnection(node.resp_port) as db, RESPConnection(node.resp_port) as reader:
+        assert db.call("SELECT", database) == reader.call("SELECT", database) == OK
+        db.pipeline([*[("XADD", key, f"{number}-0", "field", "value") for number in (1, 2, 3)], ("XDEL", key, "3-0")])
+        for options in [(), ("COUNT", 5), ("BLOCK", 0)]:
+            assert db.call("XREAD", *options, "STREAMS", key, empty, "+", "+") == [entry(key, b"2-0")]
+        assert db.call("XREAD", "STREAMS", empty, "+") == NullArray
+        reader.send(encode("XREAD", "BLOCK", 0, "STREAMS", empty, "+"))
+        wait_until(lambda: b"blocked_clients:0" not in db.call("INFO", "clients"), "the reader waits")
+        db.call("XADD", empty, "7-0", "field", "value")
+        assert reader.read() == [entry(empty, b"7-0")]
+
+
+def test_client_kill_with_maxage_spares_younger_connections(node):
+    with RESPConnection(node.resp_port) as db, RESPConnection(node.resp_port) as old:
+        number = old.call("CLIENT", "ID")
+        assert db.call("CLIENT", "KILL", "ID", number, "MAXAGE", 3_600) == 0
+        assert [db.call("CLIENT", "KILL", "MAXAGE", age).code for age in (0, "x")] == ["ERR"] * 2
+        wait_until(lambda: db.call("CLIENT", "KILL", "ID", number, "MAXAGE", 1), "it is a second old", 10, 0.1)
+        with pytest.raises((BrokenReply, ConnectionError)):
+            old.call("PING")
+
+
+def test_scripts_have_a_clock_and_the_version(db):
+    script = """local start = os.clock() while os.clock() < start + 0.01 do end
+        return {redis.REDIS_VERSION, redis.REDIS_VERSION_NUM}"""
+    assert db.eval(script, 0) == [db.info("server")["redis_version"].encode(), 0x070400]

@@ -48,7 +48,7 @@ def test_hello_3_answers_a_map_and_changes_the_language(connect_redis):
     reply = redis.call("HELLO", 3, "AUTH", "default", "secret", "SETNAME", "me")
     assert isinstance(reply, Map)
     assert [key for key, _ in reply] == [b"server", b"version", b"proto", b"id", b"mode", b"role", b"modules"]
-    assert (reply.get(b"server"), reply.get(b"version"), reply.get(b"proto")) == (b"redis", b"7.0.15", 3)
+    assert (reply.get(b"server"), reply.get(b"version"), reply.get(b"proto")) == (b"redis", b"7.4.0", 3)
     assert (reply.get(b"mode"), reply.get(b"role"), reply.get(b"modules")) == (b"standalone", b"master", [])
     assert redis.call("CLIENT", "ID") == reply.get(b"id")
     assert redis.call("CLIENT", "GETNAME") == b"me"

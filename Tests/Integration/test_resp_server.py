@@ -42,7 +42,7 @@ def test_info_has_what_clients_read(redis, client, key, path):
     assert redis.call("SET", f"{key}:stays", "v") == OK
     assert client.request("PUT", f"{path}?ttl=60s", body=b"v").status == 201
     fields = info(redis)
-    assert fields["redis_version"] == "7.0.15"
+    assert fields["redis_version"] == "7.4.0"
     assert fields["redis_mode"] == "standalone"
     assert fields["role"] == "master"
     assert fields["loading"] == "0"

@@ -119,7 +119,8 @@ struct LuaStateTests {
 
     /// Each has let scripts out of Redis, or into those of others.
     @Test(arguments: [
-        "return package", "return io", "return os", "return debug", "return require('x')", "return newproxy(true)",
+        "return package", "return io", "return debug", "return require('x')", "return newproxy(true)",
+        "return os.execute('true')", "return os.getenv('HOME')", "return os.exit()", "os.clock = 1",
         "return getfenv(0)", "return setfenv(1, {})", "return string.dump(function() end)", "return dofile('/x')",
         "return loadfile('/x')", "return print(1)", "x = 1", "redis = 1", "redis.call = 1", "string.rep = 1",
         "getmetatable('').__index = 1", "setmetatable(_G, {})", "setmetatable(redis, {})",

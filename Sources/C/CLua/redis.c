@@ -192,7 +192,7 @@ void push_redis(lua_State *lua) {
     } numbers[] = {
         {"LOG_DEBUG", 0},  {"LOG_VERBOSE", 1},  {"LOG_NOTICE", 2}, {"LOG_WARNING", 3},
         {"REPL_NONE", 0},  {"REPL_AOF", 1},     {"REPL_SLAVE", 2}, {"REPL_REPLICA", 2},
-        {"REPL_ALL", 3},   {"REDIS_VERSION_NUM", 0x070000},
+        {"REPL_ALL", 3},   {"REDIS_VERSION_NUM", 0x070400},
     };
     lua_newtable(lua);
     luaL_register(lua, NULL, functions);
@@ -200,6 +200,6 @@ void push_redis(lua_State *lua) {
         lua_pushnumber(lua, numbers[index].value);
         lua_setfield(lua, -2, numbers[index].name);
     }
-    lua_pushstring(lua, "7.0.0");
+    lua_pushstring(lua, "7.4.0");
     lua_setfield(lua, -2, "REDIS_VERSION");
 }

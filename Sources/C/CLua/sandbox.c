@@ -4,12 +4,13 @@
 // instead scripts get empty ones that show what is behind them. Whatever a script manages to write into those is seen
 // afterwards, and the state is thrown away (`tribe_lua_is_stained`).
 //
-// Left out is what has let scripts out of Redis before: `package`, `io`, `os`, `debug`, bytecode, `newproxy` with its
-// finalizers, and the environments of functions.
+// Left out is what has let scripts out of Redis before: `package`, `io`, `debug`, all of `os` but its clock,
+// bytecode, `newproxy` with its finalizers, and the environments of functions.
 #include "internal.h"
 
 #include <math.h>
 #include <string.h>
+#include <time.h>
 
 // More elements than this do not fit into the memory of a script.
 static const lua_Number SHIFT_MAX = 1 << 22;
@@ -204,6 +205,14 @@ static int math_randomseed(lua_State *lua) {
     return 0;
 }
 
+// Seconds of processor time. The process's would include that of the other loops.
+static int os_clock(lua_State *lua) {
+    struct timespec time;
+    clock_gettime(CLOCK_THREAD_CPUTIME_ID, &time);
+    lua_pushnumber(lua, (lua_Number)time.tv_sec + (lua_Number)time.tv_nsec / 1e9);
+    return 1;
+}
+
 // Scripts cannot stop the collector, which would outlive them.
 static int collect_garbage(lua_State *lua) {
     static const char *const options[] = {"collect", "count", "step", "stop", "restart",
@@ -265,6 +274,10 @@ static void replace_globals(lua_State *lua) {
         lua_pushnil(lua);
         lua_setglobal(lua, removed[index]);
     }
+    lua_newtable(lua);
+    lua_pushcfunction(lua, os_clock);
+    lua_setfield(lua, -2, "clock");
+    lua_setglobal(lua, "os");
     lua_getglobal(lua, "math");
     lua_pushcfunction(lua, math_random);
     lua_setfield(lua, -2, "random");
@@ -292,7 +305,7 @@ static void replace_globals(lua_State *lua) {
 
 void close_sandbox(lua_State *lua) {
     static const char *const libraries[] = {
-        "string", "table", "math", "coroutine", "redis", "cjson", "cmsgpack", "bit", "struct",
+        "string", "table", "math", "coroutine", "os", "redis", "cjson", "cmsgpack", "bit", "struct",
     };
     lua_newtable(lua);
     lua_rawseti(lua, LUA_REGISTRYINDEX, PROXIES);

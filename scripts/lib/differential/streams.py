@@ -35,6 +35,11 @@ def entry_id(words: Words) -> bytes:
     return time if words.random.random() < 0.2 else time + b"-%d" % words.random.randrange(4)
 
 
+def read_id(words: Words) -> bytes:
+    """Redis 7.0 lacks XREAD's `+`."""
+    return b"-" if (found := entry_id(words)) == b"+" else found
+
+
 def new_id(words: Words) -> bytes:
     return b"%d-*" % words.random.randrange(40) if words.random.random() < 0.7 else entry_id(words)
 
@@ -97,7 +102,7 @@ FAMILY = Family(
     XRANGE streamkey start end [COUNT few]
     XREVRANGE streamkey end start [COUNT few]
     XSETID streamkey id {[ENTRIESADDED entries] [MAXDELETEDID id]}
-    XREAD [COUNT few] STREAMS (streamkey (id|$)|streamkey streamkey id (id|$))
+    XREAD [COUNT few] STREAMS (streamkey (after|$)|streamkey streamkey after (after|$))
     XGROUP CREATE streamkey group (id|$|0) {[MKSTREAM] [ENTRIESREAD few]}
     XGROUP SETID streamkey group (id|$|0) [ENTRIESREAD few]
     XGROUP DESTROY streamkey group
@@ -115,7 +120,7 @@ FAMILY = Family(
     XINFO CONSUMERS streamkey group
     """.replace("THRESHOLD", THRESHOLD),
     pools={
-        "streamkey": one_of([b"x1", b"{tag}x"], [b"odd"]), "id": entry_id, "newid": new_id,
+        "streamkey": one_of([b"x1", b"{tag}x"], [b"odd"]), "id": entry_id, "newid": new_id, "after": read_id,
         "start": lambda words: bound(b"-", words), "end": lambda words: bound(b"+", words),
         "group": one_of([b"g", b"g", b"g", b"h"], [b"", b"streams"]),
         "consumer": one_of([b"alice", b"bob", b"c"], [b"", b"\xff\xff"]),

@@ -7,6 +7,8 @@ extension ClientSession {
 }
 
 extension RESPConnection {
+    var ageSeconds: UInt64 { (connection.loop.now - min(connection.loop.now, session.connectedAt)) / 1_000 }
+
     /// This connection as a line of CLIENT LIST. Fields that Redis has and that mean nothing here say zero.
     var listLine: String {
         let loop = connection.loop
@@ -18,7 +20,7 @@ extension RESPConnection {
         let fields: [(String, String)] = [
             ("id", "\(session.id)"), ("addr", session.address), ("laddr", session.localAddress),
             ("fd", "\(connection.descriptor)"), ("name", Self.text(session.name)),
-            ("age", "\((loop.now - min(loop.now, session.connectedAt)) / 1_000)"),
+            ("age", "\(ageSeconds)"),
             ("idle", "\((loop.monotonicNow - session.latestAt) / 1_000)"), ("flags", flagsText),
             ("db", "\(session.database.shown.number)"),
             ("sub", "\(session.channelCount)"), ("psub", "\(session.patternCount)"),

@@ -63,9 +63,9 @@ extension CommandTable {
 
     private static let clientAdminSubcommands: [Command] = [
         Command(
-            "client|kill", arity: -3, usage: "<ip:port> | (ID|ADDR|LADDR|TYPE|USER|SKIPME <value>) ...", administrative,
-            .connection, since: "2.4.0", complexity: "O(N), N connections",
-            "Closes connections by address, id, type or user.", .steps(ClientCommands.kill)),
+            "client|kill", arity: -3, usage: "<ip:port> | (ID|ADDR|LADDR|TYPE|USER|MAXAGE|SKIPME <value>) ...",
+            administrative, .connection, since: "2.4.0", complexity: "O(N), N connections",
+            "Closes connections by address, id, type, user or age.", .steps(ClientCommands.kill)),
         Command(
             "client|pause", arity: -3, usage: "<milliseconds> [WRITE|ALL]", administrative, .connection, since: "3.0.0",
             "Pauses all commands, or only writes, for a time in milliseconds.",

@@ -69,6 +69,8 @@ struct ClientFilter: Sendable {
     var userName: String?
     /// Unlike `userName`, `default` does not match clients that have not logged in.
     var tokenName: String?
+    /// Only connections that are at least so many seconds old.
+    var ageMin: UInt64 = 0
     var skipsCaller = false
     /// This one is not meant; 0: none.
     var excluded: UInt64 = 0
@@ -122,6 +124,10 @@ struct ClientFilter: Sendable {
             let name = arguments.text(index + 1)
             guard isUser(name) else { throw CommandError("ERR No such user '\(name)'") }
             userName = name
+        } else if arguments.has("maxage", at: index) {
+            let age = try arguments.integer(index + 1, CommandError("ERR maxage is not an integer or out of range"))
+            guard age > 0 else { throw CommandError("ERR maxage should be greater than 0") }
+            ageMin = UInt64(age)
         } else if arguments.has("skipme", at: index) {
             skipsCaller = arguments.has("yes", at: index + 1)
             guard skipsCaller || arguments.has("no", at: index + 1) else { throw .syntax }
@@ -140,7 +146,7 @@ struct ClientFilter: Sendable {
 
     func matches(_ connection: RESPConnection) -> Bool {
         let session = connection.session
-        if session.id == excluded { return false }
+        if session.id == excluded || connection.ageSeconds < ageMin { return false }
         if let ids, !ids.contains(session.id) { return false }
         if let address, session.address != address { return false }
         if let localAddress, session.localAddress != localAddress { return false }

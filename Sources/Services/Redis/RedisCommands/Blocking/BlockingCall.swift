@@ -75,9 +75,14 @@ package struct BlockingCall: Sendable {
             case .move: .items
             case .streams(let read):
                 read.member.map { .undelivered(group: $0.group) }
-                    ?? .entries(after: StreamID(parsing: arguments[place + places.count]) ?? .max)
+                    ?? .entries(after: Self.awaitedID(at: place + places.count, of: arguments))
             }
         return WaitTarget(key: arguments.bytes(place), condition: condition.encoded)
+    }
+
+    /// `+` waits for any entry.
+    private static func awaitedID(at index: Int, of arguments: Arguments) -> StreamID {
+        arguments.has("+", at: index) ? .zero : StreamID(parsing: arguments[index]) ?? .max
     }
 
     /// The call with `ids` in place of the `$` of its unresolved keys. Nil if one of them is not a string.

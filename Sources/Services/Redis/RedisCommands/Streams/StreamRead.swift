@@ -10,6 +10,8 @@ struct StreamRead: Sendable {
         case after(StreamID)
         /// `$`
         case end
+        /// `+`
+        case lastEntry
         /// `>`
         case undelivered
     }
@@ -74,6 +76,8 @@ struct StreamRead: Sendable {
             guard member == nil else { throw .endInGroup }
             return .end
         }
+        // XREADGROUP refuses it as a malformed id.
+        if member == nil, arguments.has("+", at: index) { return .lastEntry }
         if arguments.has(">", at: index) {
             guard member != nil else { throw .undeliveredWithoutGroup }
             return .undelivered
@@ -87,8 +91,15 @@ struct StreamRead: Sendable {
         var (results, renderer) = ([Reply](), EntryRenderer(bytesMax: keys.repeatedBytesMax))
         for place in places {
             let stream = try keys.stream(arguments[place])
-            guard case .after(let id) = try cursor(place, arguments), let stream else { continue }
-            let entries = try renderer.replies(in: stream.entries(after: id).prefix(count), of: stream)
+            let cursor = try cursor(place, arguments)
+            guard let stream else { continue }
+            let positions: Range<Int> =
+                switch cursor {
+                case .after(let id): stream.entries(after: id).prefix(count)
+                case .lastEntry: stream.entries.suffix(1)
+                case .end, .undelivered: 0..<0
+                }
+            let entries = try renderer.replies(in: positions, of: stream)
             if !entries.isEmpty { results += [.bytes(DatabaseID.name(of: arguments[place])), .array(entries)] }
         }
         return results.isEmpty ? .nullArray : .keyed(results)
