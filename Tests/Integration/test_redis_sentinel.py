@@ -86,9 +86,13 @@ def test_survivors_announce_the_new_master_and_nobody_else_can(cluster):
         for forgery in (("PUBLISH", CHANNEL, "x"), ("EVAL", "return redis.call('PUBLISH', ARGV[1], 'x')", 0, CHANNEL)):
             assert b"only the node itself" in forger.call(*forgery).text
         assert b"only the node itself" in request(old, "POST", "/", b'["PUBLISH", "+switch-master", "x"]').body
+        assert first.call("PSUBSCRIBE", "[-+]sdown")[0] == b"psubscribe"
+        killed = time.monotonic()
         old.kill()
         message = [b"message", CHANNEL, b" ".join([b"test", *address(old), *address(find_master(survivors))])]
-        assert [first.read(), second.read()] == [message] * 2
+        assert first.read() == message and time.monotonic() - killed >= 3, "ioredis needs time for its own lookup"
+        assert first.read()[2:] == [b"+sdown", b" ".join([b"master", b"test", *address(old)])]
+        assert second.read() == message
 
 
 def test_a_node_without_a_majority_lets_its_clients_go(cluster):

@@ -82,17 +82,19 @@ package actor RedisService: NodeService {
                 loop.execute { LoopRedis.of(loop).resp.adopt(hasMajority: has) }
             }
         }
-        guard let new = SentinelMaster(view), new != master else { return }
-        if let master { announce(new.announcement(after: master, name: cluster.node.settings.cluster)) }
-        master = new
+        guard !isStopped, announcer.see(SentinelMaster(view)) else { return }
+        announceTimer = announceTimer ?? LoopTimer(loop: loop) { [unowned self] in announceMaster() }
+        announceTimer?.start(after: MasterAnnouncer.delay)
     }
 
     /// To this node's own subscribers, since every node speaks for itself as a Sentinel.
-    private func announce(_ text: String) {
-        let (channel, payload) = (SentinelMaster.channel, Array(text.utf8))
-        guard let message = PublishedMessage(channel: channel.span, payload: payload.span, budget: pubsub.backlog)
-        else { return }
-        PubSubHub.of(loop).deliverUncounted(message)
+    private func announceMaster() {
+        for (name, text) in announcer.announce(name: cluster.node.settings.cluster) {
+            let (channel, payload) = (Array(name.utf8), Array(text.utf8))
+            guard let message = PublishedMessage(channel: channel.span, payload: payload.span, budget: pubsub.backlog)
+            else { continue }
+            PubSubHub.of(loop).deliverUncounted(message)
+        }
     }
 
     package func stop() {
