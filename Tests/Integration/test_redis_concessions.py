@@ -10,6 +10,10 @@ from servers import Tribe
 ENTRIES = [
     tokens.entry("app", ["read", "write"]), tokens.entry("default", ["read"]), tokens.entry("writer", ["write"]),
     tokens.entry("bound", ["read", "write"], keys=["app:*"]), tokens.entry("admin", ["admin"])]
+EVENTS = "notify-keyspace-events"
+SENTINEL_EVENTS = ["+switch-master", "+sdown", "-sdown", "+odown", "-odown", "+slave", "+sentinel", "+reboot",
+                   "+elected-leader", "+reset-master", "+slave-reconf-done", "+replica-reconf-done"]
+NODE_REDIS_PATTERNS = ["switch-master", "[-+]sdown", "+slave", "+sentinel", "[-+]odown", "+slave-reconf-done"]
 
 
 @pytest.fixture(scope="module")
@@ -32,6 +36,8 @@ def codes(node, name: str, *commands) -> list[str | None]:
 def test_flushdb_empties_a_cache_database_for_a_token_that_may_read_and_write_all_keys(guarded):
     with log_in(guarded, "app") as redis:
         assert redis.pipeline([("SELECT", 7), ("SET", "a", 1), ("FLUSHDB",), ("EXISTS", "a")]) == [OK, OK, OK, 0]
+        assert redis.pipeline([("SELECT", 9), ("SET", "a", 1), ("FLUSHDB",), ("EXISTS", "a")]) == [OK, OK, OK, 0]
+        assert b"databases 9 to 15" in redis.pipeline([("SELECT", 8), ("FLUSHDB",)])[1].text
     for name in ("default", "writer", "bound"):
         assert codes(guarded, name, ("FLUSHDB",)) == ["NOPERM"]
     assert codes(guarded, "app", ("FLUSHALL",)) == ["NOPERM"]
@@ -69,9 +75,34 @@ def test_client_list_shows_a_token_without_admin_only_its_own_connections(guarde
     assert codes(guarded, "writer", ("CLIENT", "LIST")) == codes(guarded, "bound", ("CLIENT", "LIST")) == ["NOPERM"]
 
 
-def test_any_token_may_subscribe_to_the_channel_of_sentinels(guarded):
+def test_config_get_takes_a_limited_number_of_patterns(guarded):
+    for name in ("writer", "admin"):
+        assert codes(guarded, name, *[("CONFIG", "GET", *["*a*"] * count) for count in (256, 257)]) == [None, "ERR"]
+
+
+def test_a_token_for_all_keys_can_only_add_keyspace_events(guarded):
+    with log_in(guarded, "app") as app, log_in(guarded, "admin") as admin:
+        assert admin.call("CONFIG", "SET", EVENTS, "Ex") == app.call("CONFIG", "SET", EVENTS.upper(), "Kg") == OK
+        assert app.call("CONFIG", "SET", EVENTS, "") == OK
+        assert app.pipeline([["MULTI"], ("CONFIG", "SET", EVENTS, "l"), ["EXEC"]])[2] == [OK]
+        for words in [(EVENTS, "h", "timeout", 1), ("timeout", 1, EVENTS, "h")]:
+            refusal = app.call("CONFIG", "SET", *words)
+            assert refusal.code == "NOPERM" and b"cache.keyspaceEvents" in refusal.text
+        assert app.call("CONFIG", "SET", "timeout", 1).text.endswith(b"needs the role admin")
+        for name in ("default", "writer", "bound"):
+            assert codes(guarded, name, ("CONFIG", "SET", EVENTS, "h")) == ["NOPERM"]
+        assert app.call("CONFIG", "GET", EVENTS, "timeout")[1::2] == [b"glxKE", b"0"]
+        assert admin.call("CONFIG", "SET", EVENTS, "") == OK and app.call("CONFIG", "GET", EVENTS)[1] == b""
+
+
+def test_any_token_may_subscribe_to_the_events_of_sentinels_and_none_may_publish_them(guarded):
     for name in ("writer", "bound"):
-        assert codes(guarded, name, ("SUBSCRIBE", "+switch-master")) == [None]
-        assert codes(guarded, name, ("SUBSCRIBE", "+switch-master", "other")) == ["NOPERM"]
+        for command, names in [("SUBSCRIBE", SENTINEL_EVENTS), ("PSUBSCRIBE", NODE_REDIS_PATTERNS)]:
+            with log_in(guarded, name) as redis:
+                replies = [redis.call(command, *names)] + [redis.read() for _ in names[1:]]
+                assert [reply[1].decode() for reply in replies] == names
+            assert codes(guarded, name, (command, names[0], "other"), (command, "+*")) == ["NOPERM"] * 2
+    channels = [*SENTINEL_EVENTS, "switch-master"]
+    assert set(codes(guarded, "app", *[("PUBLISH", channel, "x") for channel in channels])) == {"ERR"}
     with RESPConnection(guarded.resp_port) as stranger:
         assert stranger.call("SUBSCRIBE", "+switch-master").code == "NOAUTH"

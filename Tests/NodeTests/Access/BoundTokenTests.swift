@@ -83,7 +83,7 @@ import Testing
         #expect(try client.ask("KEYS", "other:*") == "*0")
         for name in ["RANDOMKEY", "FLUSHALL", "FLUSHDB", "MONITOR"] {
             let expected = "-NOPERM this user has no permissions to run the '\(name.lowercased())' command"
-            #expect(try client.ask(name) == expected)
+            #expect(try client.ask(name) == expected + ": its token is limited to some keys")
         }
         #expect(try client.ask("SLOWLOG", "GET").hasPrefix("-NOPERM "))
         #expect(try all.ask("RANDOMKEY").hasPrefix("$"))

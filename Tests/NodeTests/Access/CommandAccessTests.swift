@@ -29,6 +29,15 @@ import Testing
             || command.name == "client|list" && role == .read
     }
 
+    private static func refusal(of command: Command) -> String {
+        let alternatives = [
+            "flushdb": ", or the roles read and write without a limit on keys",
+            "client|list": ", or the role read without a limit on keys",
+        ]
+        return "NOPERM this user has no permissions to run the '\(command.name)' command: its token needs the role "
+            + command.roles.names[0] + alternatives[command.name, default: ""]
+    }
+
     @Test func withoutATokenThereIsNothingButLoggingIn() throws {
         let client = try RESPLineClient(Self.node)
         var refused = 0
@@ -59,8 +68,7 @@ import Testing
                 let refusal = Caller.token(token).refusal(of: command, list.arguments, in: .zero)
                 #expect((refusal == nil) == Self.mayBeCalled(command, by: role), "\(command.name) as \(role)")
                 guard !Self.mayBeCalled(command, by: role) else { continue }
-                let expected = "-NOPERM this user has no permissions to run the '\(command.name)' command"
-                #expect(try client.ask(words) == expected, "as \(role)")
+                #expect(try client.ask(words) == "-" + Self.refusal(of: command), "as \(role)")
                 refused += 1
             }
         }
@@ -96,7 +104,7 @@ import Testing
                 guard !isAllowed else { continue }
                 refused += 1
                 let list = "[" + words.map { "\"\($0)\"" }.joined(separator: ",") + "]"
-                let refusal = "NOPERM this user has no permissions to run the '\(command.name)' command"
+                let refusal = Self.refusal(of: command)
                 for (path, body, status) in [
                     ("/", list, 403), ("/" + words.joined(separator: "/"), "", 403), ("/pipeline", "[\(list)]", 200),
                     ("/multi-exec", "[\(list)]", 403),
@@ -134,9 +142,8 @@ import Testing
         try client.send(request("POST", "/pipeline", TestTokens.field("read"), body: body))
         let answer = try client.answer()
         #expect(answer.status == 200)
-        #expect(
-            answer.text
-                == #"[{"result":null},{"error":"NOPERM this user has no permissions to run the 'set' command"}]"#)
+        let refusal = "NOPERM this user has no permissions to run the 'set' command: its token needs the role write"
+        #expect(answer.text == #"[{"result":null},{"error":"\#(refusal)"}]"#)
         try client.send(request("POST", "/multi-exec", TestTokens.field("read"), body: body))
         #expect(try client.answer().status == 403)
     }

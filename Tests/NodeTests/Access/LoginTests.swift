@@ -18,7 +18,7 @@ import Web
             #expect(try client.ask("GET", "a") == Self.missing)
             #expect(try client.ask(words) == "+OK")
             #expect(try client.ask("GET", "a") == "$-1")
-            #expect(try client.ask("SET", "a", "b") == "-NOPERM this user has no permissions to run the 'set' command")
+            #expect(try client.ask("SET", "a", "b") == TestTokens.refusal(of: "set", role: "write"))
         }
     }
 
@@ -32,7 +32,7 @@ import Web
         #expect(try client.ask("AUTH", "nobody") == Self.wrong)
         #expect(try client.ask("GET", "a") == "$-1")
         #expect(try client.ask("AUTH", "tribe_test_write") == "+OK")
-        #expect(try client.ask("GET", "a") == "-NOPERM this user has no permissions to run the 'get' command")
+        #expect(try client.ask("GET", "a") == TestTokens.refusal(of: "get", role: "read"))
     }
 
     @Test func helloLogsInOrSaysThatItHasTo() throws {
@@ -76,7 +76,7 @@ import Web
         let client = try RESPLineClient(Self.node, token: "read")
         #expect(try client.ask("MULTI") == "+OK")
         #expect(try client.ask("GET", "a") == "+QUEUED")
-        #expect(try client.ask("SET", "a", "b") == "-NOPERM this user has no permissions to run the 'set' command")
+        #expect(try client.ask("SET", "a", "b") == TestTokens.refusal(of: "set", role: "write"))
         #expect(try client.ask("EXEC") == "-EXECABORT Transaction discarded because of previous errors.")
     }
 

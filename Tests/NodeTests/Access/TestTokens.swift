@@ -18,6 +18,11 @@ enum TestTokens {
     /// One for each role, named after it.
     static let ofEachRole = RoleName.allCases.map { entry($0.rawValue, [$0]) }
 
+    /// The reply to a command that needs a role which the token lacks.
+    static func refusal(of command: String, role: String) -> String {
+        "-NOPERM this user has no permissions to run the '\(command)' command: its token needs the role \(role)"
+    }
+
     static func field(_ name: String) -> String { "Authorization: Bearer \(text(name))\r\n" }
 }
 

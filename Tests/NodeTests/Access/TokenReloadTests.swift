@@ -102,7 +102,7 @@ import Web
         _ = try subscriber.lines(5)
         #expect(publish(node, [TestTokens.entry("old", [.read], keys: ["k"])]) == ["stays"])
         #expect(try client.ask("EXEC") == "-EXECABORT Transaction discarded because of previous errors.")
-        #expect(try client.ask("SET", "k", "v") == "-NOPERM this user has no permissions to run the 'set' command")
+        #expect(try client.ask("SET", "k", "v") == TestTokens.refusal(of: "set", role: "write"))
         #expect(try client.ask("GET", "k") == "$1")
         #expect(throws: (any Error).self) { try subscriber.line() }
     }

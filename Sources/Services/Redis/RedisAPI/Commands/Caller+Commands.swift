@@ -27,7 +27,9 @@ extension Caller {
         case .stranger: return command.roles.contains(.open) ? nil : .noAuth
         case .token(let token):
             if command.concession?.permits(self, arguments, in: database) == true { return nil }
-            guard token.roles.satisfy(command.roles) else { return .noPermission(toRun: command) }
+            guard token.roles.satisfy(command.roles) else {
+                return .missingRole(for: command, advice: command.concession?.advice(arguments, in: database) ?? "")
+            }
             guard let patterns, !command.roles.contains(.open) else { return nil }
             return Self.refusal(of: command, arguments, to: patterns)
         }
@@ -44,21 +46,22 @@ extension Caller {
             if command.readsUnnamedKeys(arguments) { return .noPermissionForKey }
         case .channels(let places):
             for place in places.places(in: arguments.count) where !patterns.contain(arguments[place]) {
-                if command.concession == .masterChannel, SentinelMaster.isChannel(arguments[place]) { continue }
+                if command.concession?.opens(arguments[place]) == true { continue }
                 return .noPermissionForChannel
             }
         case .channelPatterns(let places):
             for place in places.places(in: arguments.count) where !patterns.containAll(matching: arguments[place]) {
+                if command.concession?.opens(arguments[place]) == true { continue }
                 return .noPermissionForChannel
             }
         case .permitted: return nil
-        case .everything: return .noPermission(toRun: command)
+        case .everything: return .noPermission(toRun: command, because: "its token is limited to some keys")
         }
         return nil
     }
 }
 
-/// Refusals in the words of Redis 7, but for the last two, which it does not know.
+/// Refusals begin with the words of Redis 7, but for the last two, which it does not know.
 extension CommandError {
     static let noAuth = CommandError("NOAUTH Authentication required.")
     static let noAuthForHello = CommandError(
@@ -71,8 +74,13 @@ extension CommandError {
     static let noPermissionForChannel = CommandError(
         "NOPERM this user has no permissions to access one of the channels used as arguments")
 
-    static func noPermission(toRun command: Command) -> CommandError {
-        CommandError("NOPERM this user has no permissions to run the '\(command.name)' command")
+    static func noPermission(toRun command: Command, because reason: String) -> CommandError {
+        CommandError("NOPERM this user has no permissions to run the '\(command.name)' command: \(reason)")
+    }
+
+    static func missingRole(for command: Command, advice: String = "") -> CommandError {
+        let names = command.roles.names.joined(separator: " or ")
+        return noPermission(toRun: command, because: "its token needs the role \(names)\(advice)")
     }
 
     /// `wait`: nanoseconds.

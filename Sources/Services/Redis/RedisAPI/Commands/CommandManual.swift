@@ -28,8 +28,8 @@ struct CommandManual {
         Commands match those of Redis 7.0, except where [redis.md](redis.md) says otherwise. `COMMAND DOCS` describes
         each, and those with subcommands also have `HELP`. Most are listed by their cost in Tribe and the role that a
         token needs: *any* means that every token will do, *open* that none is needed. *Words* includes the name, and an
-        empty *cost* is O(1). Commands marked † are not available over HTTP. Some calls of `FLUSHDB`, `CONFIG GET`,
-        `CLIENT LIST` and `SUBSCRIBE` [need less](security.md#roles).
+        empty *cost* is O(1). Commands marked † are not available over HTTP. Some calls of `FLUSHDB`, `CONFIG`,
+        `CLIENT LIST`, `SUBSCRIBE` and `PSUBSCRIBE` [need less](security.md#roles).
         """
 
     private func byCost(_ commands: [Command]) -> [String] {

@@ -66,9 +66,15 @@ final class KeyEventSwitch: @unchecked Sendable {
     }
 
     /// From any loop. `completion` is called on the first one, when every linked node has the value.
-    func set(_ types: KeyEventTypes, by author: String, completion: @escaping @Sendable (_ isSet: Bool) -> Void) {
+    ///
+    /// - Parameter onlyAdds: the types that are on stay on.
+    func set(
+        _ wanted: KeyEventTypes, onlyAdds: Bool, by author: String,
+        completion: @escaping @Sendable (_ isSet: Bool) -> Void
+    ) {
         let first = group.loops[0]
         first.executeHereOrThere { [self] in
+            let types = onlyAdds ? wanted.union(ofRegistry ?? ofSettings) : wanted
             let value = types == ofSettings ? nil : Array("\"\(types.text)\"".utf8)
             // Libraries set this each time they connect.
             guard (value == nil ? nil : types) != ofRegistry else { return completion(true) }

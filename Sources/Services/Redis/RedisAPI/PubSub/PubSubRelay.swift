@@ -59,8 +59,10 @@ final class PubSubRelay {
         guard let (number, messages) = try? PublishedFrame.decode(payload.span, budget: budget) else { return }
         if let last = heard[peer.id], last.boot == peer.boot, last.number >= number { return }
         heard[peer.id] = (peer.boot, number)
-        // A node of 0.2.0 lets its clients publish there.
-        for message in messages where message.channel != SentinelMaster.channel {
+        for message in messages {
+            // Older nodes let their clients publish on some of these channels.
+            let channel = message.channel
+            guard !SentinelEvents.isReserved(channel.span) else { continue }
             PubSubHub.of(loop).deliverUncounted(message)
         }
     }

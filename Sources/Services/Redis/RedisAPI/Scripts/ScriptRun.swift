@@ -124,7 +124,7 @@ final class ScriptRun {
         guard !needsAllLoops else { throw .needsAllLoops }
         let (command, row) = try Self.command(words)
         guard !command.flags.contains(.noScript) else { throw .notInScripts }
-        guard scope.roles.satisfy(command.roles) else { throw .noPermission(toRun: command) }
+        guard scope.roles.satisfy(command.roles) else { throw .missingRole(for: command) }
         guard !scope.isReadOnly || command.flags.isDisjoint(with: [.write, .mayReplicate]) else {
             throw .writeInReadOnlyScript
         }
@@ -170,7 +170,7 @@ final class ScriptRun {
             return .ok
         case .publish:
             guard !scope.isConfined else { throw .noPermissionForChannel }
-            guard !SentinelMaster.isChannel(words[1]) else { throw .reservedChannel }
+            guard !SentinelEvents.isReserved(words[1]) else { throw .reservedChannel }
             try hold(words.byteCount)
             messages.append(ArgumentList(words))
             return .integer(0)

@@ -8,11 +8,6 @@ struct SentinelMaster: Equatable {
     let host: String
     let port: Int
 
-    /// Clients take their password to the address that they hear on this channel, so only the node itself may publish.
-    static let channel = Array("+switch-master".utf8)
-
-    static func isChannel(_ name: Span<UInt8>) -> Bool { name.isEqual(to: "+switch-master") }
-
     /// Nil: the node cannot say, because it has no majority or knows no master with an address in the roster.
     init?(_ view: ClusterView) {
         guard view.hasMajority, let id = view.partitions.master, let node = view.snapshot.roster[id] else {
@@ -22,9 +17,4 @@ struct SentinelMaster: Equatable {
     }
 
     init(host: String, port: Int) { (self.host, self.port) = (host, port) }
-
-    /// The message of `channel`, in the words of Redis Sentinel.
-    func announcement(after old: SentinelMaster, name: String) -> String {
-        "\(name) \(old.host) \(old.port) \(host) \(port)"
-    }
 }

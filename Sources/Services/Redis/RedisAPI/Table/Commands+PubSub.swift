@@ -14,12 +14,12 @@ extension CommandTable {
             .node(PubSubCommands.publish)),
         Command(
             "subscribe", arity: -2, [.pubsub, .noScript, .loading, .stale, .connection, .whileSubscribed], roles: .read,
-            reach: .channels(.all), concession: .masterChannel, .pubsub,
+            reach: .channels(.all), concession: .sentinelChannels, .pubsub,
             since: "2.0.0", complexity: "O(N), N channels", "Subscribes to channels.",
             .control(.subscribe)),
         Command(
             "psubscribe", arity: -2, [.pubsub, .noScript, .loading, .stale, .connection, .whileSubscribed],
-            roles: .read, reach: .channelPatterns(.all), .pubsub,
+            roles: .read, reach: .channelPatterns(.all), concession: .sentinelPatterns, .pubsub,
             since: "2.0.0", complexity: "O(N), N patterns",
             "Subscribes to channel patterns.", .control(.psubscribe)),
         Command(
@@ -84,7 +84,7 @@ extension CommandTable {
 }
 
 extension CommandError {
-    static let reservedChannel = CommandError("ERR only the node itself may publish on +switch-master")
+    static let reservedChannel = CommandError("ERR only the node itself may publish on the channels of Sentinel")
 }
 
 enum PubSubCommands {
@@ -94,7 +94,7 @@ enum PubSubCommands {
         guard arguments[1].count <= limits.channelLengthMax else {
             return completion(.error(CommandError(.nameTooLong, limits)))
         }
-        guard !SentinelMaster.isChannel(arguments[1]) else { return completion(.error(.reservedChannel)) }
+        guard !SentinelEvents.isReserved(arguments[1]) else { return completion(.error(.reservedChannel)) }
         let message = PublishedMessage(
             channel: arguments[1], payload: arguments[2], isSharded: arguments.has("spublish", at: 0),
             budget: context.node.redis.pubsub.backlog)

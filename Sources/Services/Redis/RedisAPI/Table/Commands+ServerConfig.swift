@@ -19,8 +19,8 @@ extension CommandTable {
             since: "2.0.0", complexity: "O(N), N parameters",
             "Reads settings by name or pattern.", .local(ConfigCommands.get)),
         Command(
-            "config|set", arity: -4, usage: "<name> <value> ...", administrative, .server, since: "2.0.0",
-            complexity: "O(N), N parameters",
+            "config|set", arity: -4, usage: "<name> <value> ...", administrative, concession: .moreEvents, .server,
+            since: "2.0.0", complexity: "O(N), N parameters",
             "Changes settings at run time.", .steps(ConfigCommands.set)),
         Command(
             "config|resetstat", arity: 2, administrative, .server, since: "2.0.0",
@@ -50,8 +50,14 @@ extension [ConfigParameter] {
 }
 
 enum ConfigCommands {
+    /// Each pattern of a CONFIG GET is compiled and tried on every parameter, while the loop serves nobody else.
+    static let patternsMax = 256
+
     /// `CONFIG GET pattern …`: names and values, each name once; a name without wildcards as the client wrote it.
     static let get: LocalHandler = { context, arguments throws(CommandError) in
+        guard arguments.count - 2 <= patternsMax else {
+            throw CommandError("ERR CONFIG GET takes at most \(patternsMax) patterns")
+        }
         var items: [Reply] = []
         var seen: Set<String> = []
         let shown = context.caller.roles.contains(.admin) ? ConfigParameter.all : ConfigParameter.open
@@ -77,7 +83,10 @@ enum ConfigCommands {
         }
         if let events {
             let (keyEvents, author) = (context.node.redis.keyEvents, context.caller.userName)
-            guard await awaitCallback({ keyEvents.set(events, by: author, completion: $0) }) else { throw registryFull }
+            let onlyAdds = !context.caller.roles.contains(.admin)
+            guard await awaitCallback({ keyEvents.set(events, onlyAdds: onlyAdds, by: author, completion: $0) }) else {
+                throw registryFull
+            }
         }
         for change in changes { change(context.node) }
         _ = await context.node.group.gather { LoopRedis.of($0).resp.adoptSettings() }
@@ -85,7 +94,7 @@ enum ConfigCommands {
     }
 
     private static let registryFull = CommandError(
-        "ERR CONFIG SET failed - the cluster has no room for another setting")
+        "ERR CONFIG SET failed - the cluster has no room for another setting: set cache.keyspaceEvents in cluster.json")
 
     private static func pairs(
         _ arguments: Arguments
