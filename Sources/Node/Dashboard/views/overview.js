@@ -275,9 +275,18 @@ function breakers(now) {
   )
 }
 
+/** A job that has been ready for longer than this is late. */
+const lateSeconds = 900
+
 function queues({ queues, queuesComplete }) {
-  const weight = (queue) => queue.oldestSeconds * 1e6 + queue.deadRecently * 1e3 + queue.ready
-  const busiest = [...queues].sort((a, b) => weight(b) - weight(a)).slice(0, 6)
+  const weight = (queue) => queue.oldestSeconds * 1e6 + queue.deadRecently * 1e3 + queue.ready + queue.retrying
+  // Jobs that retry are not ready, so by its weight alone a failing queue would look idle.
+  const needsLook = (queue) => queue.retrying > 0 || queue.oldestSeconds > lateSeconds
+  const busiest = [...queues].sort((a, b) => needsLook(b) - needsLook(a) || weight(b) - weight(a)).slice(0, 6)
+  const jobsIn = (wanted) => (queue) =>
+    queue[wanted] > 0
+      ? h.a({ href: `#/jobs${query({ queue: queue.name, state: wanted })}` }, count(queue[wanted]))
+      : '0'
   return section(
     'Queues',
     { actions: h.a({ href: '#/jobs' }, 'Jobs') },
@@ -297,19 +306,13 @@ function queues({ queues, queuesComplete }) {
               number: true,
               cell: (queue) =>
                 queue.ready > 0
-                  ? queue.oldestSeconds > 900
+                  ? queue.oldestSeconds > lateSeconds
                     ? state('warn', span(queue.oldestSeconds))
                     : span(queue.oldestSeconds)
                   : '–'
             },
-            {
-              name: 'Dead',
-              number: true,
-              cell: (queue) =>
-                queue.dead > 0
-                  ? h.a({ href: `#/jobs?queue=${encodeURIComponent(queue.name)}&state=dead` }, count(queue.dead))
-                  : '0'
-            }
+            { name: 'Retrying', number: true, cell: jobsIn('retrying') },
+            { name: 'Dead', number: true, cell: jobsIn('dead') }
           ],
           busiest,
           (queue) => queue.name
