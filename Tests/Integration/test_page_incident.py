@@ -1,12 +1,13 @@
 """The dashboard during an incident and after it: failing jobs, rules, ended alerts and the past of breakers."""
+import busy_shop
 import pytest
 import test_page
 from browser import Page
 from busy_shop import MARKUP
 from http_client import Connection
 from job_client import enqueue, lease, settle
-from test_page import judge
-from test_page_jobs import open_page, rows
+from test_page import judge, show
+from test_page_jobs import open_page, rows, wait_for_text
 
 pytestmark = pytest.mark.full
 axe, browser, close_pages = test_page.axe, test_page.browser, test_page.close_pages
@@ -48,4 +49,53 @@ def test_the_overview_counts_retrying_jobs_and_lists_their_queue_first(browser, 
     assert cells(page, "Queues")[0] == ["receipts", "0", "–", "3", "0"]
     judge(page, "overview/retrying")
     assert_tables_fit(page)
+    assert page.errors == []
+
+
+def test_a_queue_groups_its_failing_jobs_by_error_and_says_when_that_is_a_sample(browser, node, client, axe):
+    fail_jobs(client, "mail", 1, retry=False)
+    fail_jobs(client, "mail", 2, error=ERROR, retry=False)
+    fail_jobs(client, "mail", 3, error=ERROR, retryIn="1h")
+    for line in range(2):
+        fail_jobs(client, "mail", 1, error={"class": "Timeout", "message": f"no answer\nat {line}"}, retryIn="1h")
+    fail_jobs(client, "other", 1, error=ERROR, retryIn="1h")
+    page = open_page(browser, node.port, "queue/mail")
+    page.evaluate(f"{axe}; 0")
+    wait_for_text(page, "Timeout", ".failures")
+    assert cells(page, "Failing jobs by error") == [
+        [f"TypeError: {ERROR['message']}", "3", "2"], ["Timeout: no answer", "2", "0"],
+        ["No error was reported", "0", "1"]]
+    assert page.evaluate("document.querySelector('.failures .note, main img')") is None
+    judge(page, "queue/failures")
+    assert_tables_fit(page)
+    for number in range(10):
+        fail_jobs(client, "mail", 21, error={"class": "HTTPError", "message": f"status {500 + number}"}, retryIn="1h")
+    wait_for_text(page, "counted in a sample: 203 of 218 jobs", ".failures")
+    wait_for_text(page, "other error", ".failures")
+    assert len(cells(page, "Failing jobs by error")) == 10
+    page.tab_to(lambda name: name == "HTTPError: status 505")
+    page.press("Enter")
+    wait_for_text(page, "status 505", ".details")
+    assert page.errors == []
+
+
+def choose(page: Page, value: str) -> None:
+    page.evaluate(f"""{{ const select = document.querySelector('[aria-label="Time range"]')
+        select.value = {value!r}; select.dispatchEvent(new Event('change')) }}""")
+
+
+def test_breakers_are_shown_for_a_chosen_range(browser, node, client, axe):
+    busy_shop.use_breakers(client)
+    page = open_page(browser, node.port, "breakers")
+    page.evaluate(f"{axe}; 0")
+    strip = "document.querySelector('.strip[aria-label^=\"stripe, %s\"] .bad')"
+    page.wait(strip % "last hour", "the last hour is shown")
+    choose(page, "7d")
+    page.wait(strip % "last week", "the last week is shown")
+    assert any(request["url"].endswith("/timeline?range=7d") for request in page.requests)
+    judge(page, "breakers/week")
+    show(page, "overview")
+    choose(page, "1d")
+    page.wait("document.querySelectorAll('.plot').length === 6", "the overview has its own range")
+    assert any(request["url"].endswith("/timeline?range=1d") for request in page.requests)
     assert page.errors == []

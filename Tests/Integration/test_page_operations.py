@@ -9,6 +9,7 @@ from job_clusters import planned, running
 from receiver import send
 from resp_client import RESPConnection
 from test_page import click, judge, show
+from test_page_incident import assert_tables_fit
 from test_page_jobs import confirm, open_page, wait_for_text
 from test_page_queue import save, submit
 from waiting import wait_until
@@ -28,7 +29,7 @@ def test_each_database_in_use_has_a_row_that_leads_to_its_keys(browser, axe):
         viewer = cluster.others(cluster[primary])[0]
         page = open_page(browser, viewer.port, "cache")
         page.evaluate(f"{axe}; 0")
-        for text in ("Database 0Cache22 bytes of", "Database 8Durable, served102", f"{primary}n1, n2, n3"):
+        for text in ("Cache22 bytes of", "Durable, served102", f"{primary}n1, n2, n3"):
             wait_for_text(page, text, DATABASES)
         page.tab_to(lambda name: name == "Database 8")
         page.press("Enter")
@@ -36,10 +37,14 @@ def test_each_database_in_use_has_a_row_that_leads_to_its_keys(browser, axe):
         wait_for_text(page, "big8.8 KiB", '[aria-label="Largest values"]')
         assert page.evaluate("document.querySelector('[name=database]').value") == "8"
         judge(page, "cache-databases")
+        assert_tables_fit(page)
+        on_a_phone = page.evaluate(f"document.querySelector('{DATABASES}').innerText")
+        assert f"Database 8\nDurable, served\nPrimary: {primary}\nCopies: n1, n2, n3" in on_a_phone
         assert page.errors == []
         for node in cluster.others(viewer):
             node.kill()
         wait_for_text(page, "Durable, not served", DATABASES)
+        assert_tables_fit(page)
 
 
 def wait_for_primary(node) -> str:

@@ -119,3 +119,27 @@ export class Resource {
     this.#abort.abort()
   }
 }
+
+/** The range of time that a view's plots show, and their data. */
+export class Past {
+  range = '1h'
+  /** Null for the last hour, which `live` has. @type {?Resource} */
+  #longer = null
+
+  /** `{ times, lines }`. Null until it is loaded. */
+  get data() {
+    return this.#longer ? this.#longer.data : live.hour
+  }
+
+  get problem() {
+    return this.#longer?.problem
+  }
+
+  /** @param {string} range */
+  choose(range) {
+    this.range = range
+    this.#longer?.stop()
+    this.#longer = range === '1h' ? null : new Resource((signal) => timeline(range, signal), 60_000)
+    page.draw()
+  }
+}

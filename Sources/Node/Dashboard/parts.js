@@ -87,6 +87,18 @@ export const figure = (name, value, note) => h.div({ class: 'figure' }, h.dt(nam
 
 export const button = (text, onclick, more = {}) => h.button({ type: 'button', onclick, ...more }, text)
 
+export const ranges = { '1h': 'Last hour', '1d': 'Last day', '7d': 'Last week', '14d': 'Last two weeks' }
+
+/**
+ * @param {keyof ranges} range
+ * @param {(range: string) => void} choose
+ */
+export const rangeSelector = (range, choose) =>
+  h.select(
+    { class: 'range', 'aria-label': 'Time range', value: range, onchange: (event) => choose(event.target.value) },
+    Object.entries(ranges).map(([word, text]) => h.option({ value: word }, text))
+  )
+
 export const problem = (error) =>
   error &&
   h.p(

@@ -3,7 +3,7 @@
 // All plots share one cursor: pointing at a moment in one shows the values of all others at that moment.
 
 import { h } from './dom.js'
-import { hour, moments } from './format.js'
+import { moments } from './format.js'
 import { button } from './parts.js'
 
 /** The index under the cursor, and a function that redraws the page. */
@@ -173,14 +173,15 @@ export function strip({ title, times, values }) {
     else blocks.push({ value, start: index, end: index + 1 })
   })
   const bad = blocks.filter((block) => block.value > 0)
-  const until = (block) => (block.end === values.length ? 'now' : hour(times[block.end]))
+  const moment = moments(times)
+  const until = (block) => (block.end === values.length ? 'now' : moment(times[block.end]))
   const text =
     bad.length === 0
       ? 'closed all the time'
       : bad
           .slice(-3)
           .map(
-            (block) => `${block.value > 1 ? 'open' : 'half open'} from ${hour(times[block.start])} to ${until(block)}`
+            (block) => `${block.value > 1 ? 'open' : 'half open'} from ${moment(times[block.start])} to ${until(block)}`
           )
           .join(', ')
   return h.svg(
@@ -191,13 +192,16 @@ export function strip({ title, times, values }) {
       role: 'img',
       'aria-label': `${title}: ${text}`
     },
-    blocks.map((block) => {
+    // Worse states are drawn last, so that nothing covers them.
+    blocks.sort((a, b) => a.value - b.value).map((block) => {
       const size = block.value == null ? 2 : [6, 13, 20][Math.round(block.value)]
       const tone = block.value == null ? 'none' : ['good', 'warn', 'bad'][Math.round(block.value)]
+      // A short opening must be visible in two weeks, too.
+      const length = Math.max(block.value > 0 ? 12 : 4, (block.end - block.start) * step)
       return h.rect({
         class: tone,
-        x: (block.start * step).toFixed(1),
-        width: Math.max(4, (block.end - block.start) * step).toFixed(1),
+        x: Math.min(block.start * step, width - length).toFixed(1),
+        width: length.toFixed(1),
         y: 20 - size,
         height: size
       })

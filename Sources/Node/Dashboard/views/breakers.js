@@ -2,13 +2,14 @@
 
 import { h } from '../dom.js'
 import { get, post, request, segment } from '../api.js'
-import { count, full, percent, plural, seconds, span } from '../format.js'
-import { live, line, Resource } from '../live.js'
+import { count, full, moments, percent, plural, seconds, span } from '../format.js'
+import { live, line, Past, Resource } from '../live.js'
 import { strip } from '../plot.js'
-import { ask, attempt, button, empty, meter, problem, section, state, stateIn } from '../parts.js'
+import { ask, attempt, button, empty, meter, problem, ranges, rangeSelector, section, stateIn } from '../parts.js'
 import { breakerStates, toneOf } from './overview.js'
 
 let list = null
+const past = new Past()
 
 export const breakers = {
   title: 'Breakers',
@@ -18,7 +19,10 @@ export const breakers = {
   ],
   open() {
     list = new Resource((signal) => get('/v1/breakers?limit=1000', signal), 1_500)
-    return () => list.stop()
+    return () => {
+      list.stop()
+      past.choose('1h')
+    }
   },
   draw() {
     const rows = list.data?.items ?? []
@@ -29,8 +33,11 @@ export const breakers = {
       h.h1({ class: 'unseen' }, 'Breakers'),
       section(
         'Circuit breakers',
-        { note: rows.length > 0 && `${plural(rows.length, 'service')}, last hour` },
-        problem(list.problem),
+        {
+          note: rows.length > 0 && plural(rows.length, 'service'),
+          actions: rangeSelector(past.range, (range) => past.choose(range))
+        },
+        problem(list.problem ?? past.problem),
         rows.length === 0
           ? !list.problem && empty(list.data ? 'Breakers appear here when they are first used.' : 'Loading…')
           : h.ul({ class: 'breakers' }, sorted.map(item))
@@ -41,15 +48,11 @@ export const breakers = {
 
 function item(breaker) {
   const { calls, failures, slowCalls } = breaker.window
-  const times = live.hour?.times ?? []
   return h.li(
     { key: breaker.name },
     h.h3(breaker.name),
     h.p({ class: 'now' }, stateIn(breakerStates, breaker.state), h.small(explain(breaker))),
-    h.div(
-      { class: 'past' },
-      times.length > 1 && strip({ title: `${breaker.name}, last hour`, times, values: line(`breaker:${breaker.name}`) })
-    ),
+    h.div({ class: 'past' }, history(breaker)),
     h.p(
       { class: 'rate' },
       calls > 0
@@ -67,6 +70,17 @@ function item(breaker) {
       actions(breaker),
       button('Settings…', () => changeSettings(breaker), { 'aria-label': `Settings of ${breaker.name}` })
     )
+  )
+}
+
+function history({ name }) {
+  const times = past.data?.times ?? []
+  const title = `${name}, ${ranges[past.range].toLowerCase()}`
+  return (
+    times.length > 1 && [
+      strip({ title, times, values: line(`breaker:${name}`, past.data) }),
+      h.div({ class: 'times', 'aria-hidden': 'true' }, h.span(moments(times)(times[0])), h.span('now'))
+    ]
   )
 }
 

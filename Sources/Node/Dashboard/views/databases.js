@@ -78,13 +78,19 @@ export function databaseTable(chosen) {
     )
   const kind = ({ durable, served }) =>
     !durable ? 'Cache' : served ? state('good', 'Durable, served') : state('bad', 'Durable, not served')
+  // Phones have no room for the columns of the kind, the primary and the copies.
+  const brief = (row) => [
+    h.span({ class: 'phone zero' }, kind(row)),
+    row.durable && h.small({ class: 'phone' }, `Primary: ${row.primary ?? 'none'}`),
+    row.durable && h.small({ class: 'phone' }, `Copies: ${copies(row)}`)
+  ]
   const columns = [
-    { name: 'Database', cell: link },
-    { name: 'Kind', cell: kind },
+    { name: 'Database', cell: (row) => [link(row), brief(row)] },
+    { name: 'Kind', class: 'more', cell: kind },
     { name: 'Keys', number: true, cell: (row) => count(row.keys) },
     { name: 'Size', class: 'wide', cell: size },
-    { name: 'Primary', cell: (row) => row.primary ?? '–' },
-    { name: 'Copies', cell: copies }
+    { name: 'Primary', class: 'more', cell: (row) => row.primary ?? '–' },
+    { name: 'Copies', class: 'more', cell: copies }
   ]
   const marked = rows.map((row) => ({ ...row, rowClass: isChosen(row) ? 'chosen' : null }))
   return (

@@ -1,11 +1,11 @@
 // What needs attention, followed by the main metrics over time.
 
 import { h } from '../dom.js'
-import { query } from '../api.js'
+import { query, segment } from '../api.js'
 import { bytes, count, exact, milliseconds, percent, plural, span } from '../format.js'
-import { live, line, page, perMinute, Resource, timeline } from '../live.js'
+import { live, line, Past, perMinute } from '../live.js'
 import { plot, tableSwitch } from '../plot.js'
-import { empty, meter, section, shape, share, state, stateIn, table } from '../parts.js'
+import { empty, meter, rangeSelector, section, shape, share, state, stateIn, table } from '../parts.js'
 import { errorList, loadErrors } from './errors.js'
 
 const places = {
@@ -24,21 +24,13 @@ const advice = {
   cluster: 'View cluster',
   breakers: 'View breakers',
   jobs: 'View jobs',
-  alerts: 'View alerts'
+  alerts: 'View alerts',
+  queue: 'View errors'
 }
 const numbers = ['No', 'One', 'Two', 'Three', 'Four', 'Five', 'Six', 'Seven', 'Eight', 'Nine']
 
 let errors = null
-/** Data for a longer range. Null while plots show the last hour. */
-let past = null
-let range = '1h'
-
-const ranges = [
-  ['1h', 'Last hour'],
-  ['1d', 'Last day'],
-  ['7d', 'Last week'],
-  ['14d', 'Last two weeks']
-]
+const past = new Past()
 
 export const overview = {
   title: 'Overview',
@@ -46,7 +38,7 @@ export const overview = {
     errors = loadErrors()
     return () => {
       errors.stop()
-      choose('1h')
+      past.choose('1h')
     }
   },
   trouble: () => {
@@ -69,14 +61,15 @@ export const overview = {
   }
 }
 
-/** Everything that needs attention as `{ text, tone, view, filter }`, worst first. Issues include alerts. */
+/** Everything that needs attention as `{ text, tone, view, item, filter }`, worst first. Issues include alerts. */
 function troubles({ health }) {
   return health.issues
     .map(({ check, severity, text, rule = '', subject }) => ({
       text: capital(text),
       tone: severity === 'warning' ? 'warn' : 'bad',
       view: rule.includes('jobs') ? 'jobs' : places[check],
-      filter: rule.includes('jobs') ? { queue: subject, state: rule === 'dead-jobs' ? 'dead' : null } : {}
+      filter: rule.includes('jobs') ? { queue: subject, state: rule === 'dead-jobs' ? 'dead' : null } : {},
+      ...(rule === 'jobs-failing' && subject && { view: 'queue', item: subject, filter: {} })
     }))
     .sort((a, b) => (b.tone === 'bad') - (a.tone === 'bad'))
 }
@@ -92,7 +85,8 @@ function verdict(now) {
     return h.section({ class: 'verdict idle', 'aria-label': 'Health' }, shape('idle'), h.h1('Health is unknown'))
   const found = troubles(now)
   const tone = found[0]?.tone ?? 'good'
-  const link = ({ view, filter }) => view && h.a({ href: `#/${view}${query(filter)}` }, advice[view])
+  const link = ({ view, item, filter }) =>
+    view && h.a({ href: `#/${view}${item ? `/${segment(item)}` : ''}${query(filter)}` }, advice[view])
   const title =
     found.length === 0
       ? 'All is well'
@@ -113,13 +107,6 @@ function verdict(now) {
 /** Capitalises a sentence, unless it begins with the name of a node. */
 const capital = (text) =>
   live.now.members.some(({ id }) => text.startsWith(`${id} `)) ? text : text.charAt(0).toUpperCase() + text.slice(1)
-
-function choose(wanted) {
-  range = wanted
-  past?.stop()
-  past = wanted === '1h' ? null : new Resource((signal) => timeline(wanted, signal), 60_000)
-  page.draw()
-}
 
 function charts({ metrics, queues, queuesComplete, cache }, shown) {
   const sum = (name) => queues.reduce((total, queue) => total + (queue[name] ?? 0), 0)
@@ -185,16 +172,13 @@ export function without({ members }) {
 }
 
 function plots(now) {
-  const shown = past ? past.data : live.hour
+  const shown = past.data
   const times = shown?.times ?? []
   return h.section(
     { class: 'plots', 'aria-label': 'Over time' },
     h.header(
       h.h2('Over time'),
-      h.select(
-        { 'aria-label': 'Time range', value: range, onchange: (event) => choose(event.target.value) },
-        ranges.map(([word, text]) => h.option({ value: word }, text))
-      ),
+      rangeSelector(past.range, (range) => past.choose(range)),
       tableSwitch()
     ),
     without(now) && h.p({ class: 'partial' }, `Counted ${without(now)}.`),

@@ -1,11 +1,11 @@
-// The page of one queue: its jobs over time, its limits and its push target.
+// The page of one queue: its jobs over time, their errors, its limits and its push target.
 
 import { h } from '../dom.js'
 import { get, post, query, request, segment } from '../api.js'
 import { count, exact, plural } from '../format.js'
 import { live, line, Resource } from '../live.js'
 import { plot, tableSwitch } from '../plot.js'
-import { ask, attempt, button, empty, figure, problem, section, tell } from '../parts.js'
+import { ask, attempt, button, empty, figure, problem, section, table, tell } from '../parts.js'
 import { fact, jobStates } from './job.js'
 import { queueActions, queueState } from './queues.js'
 
@@ -22,13 +22,15 @@ import { queueActions, queueState } from './queues.js'
 
 /** @type {?Resource} */
 let shown = null
+/** A sample of the failing jobs. @type {?Resource} */
+let failing = null
 
 export const queue = {
   title: 'Queue',
   parent: 'jobs',
   open(here) {
     adopt(here)
-    return () => shown.stop()
+    return stop
   },
   moved: adopt,
   draw: ({ item }) => [
@@ -36,15 +38,25 @@ export const queue = {
     // Counts from before an outage would pass for current ones.
     problem(shown.problem) ??
       (shown.data
-        ? [summary(shown.data), h.div({ class: 'columns' }, limits(shown.data), target(shown.data))]
+        ? [
+            summary(shown.data),
+            failures(shown.data),
+            h.div({ class: 'columns', key: 'settings' }, limits(shown.data), target(shown.data))
+          ]
         : empty('Loading…'))
   ]
 }
 
 /** @param {{ item: ?string }} here */
 function adopt({ item }) {
-  shown?.stop()
+  stop()
   shown = new Resource((signal) => get(`/v1/queues/${segment(item ?? '')}`, signal), 3_000)
+  failing = new Resource((signal) => loadFailing(item, signal), 10_000)
+}
+
+function stop() {
+  shown?.stop()
+  failing?.stop()
 }
 
 /** @param {Queue} found */
@@ -98,6 +110,7 @@ function purgeButton({ name, counts }, { label, noun, states, rest }) {
     if (!(await ask({ title, text: rest, action: 'Delete', tone: 'danger' }))) return
     await attempt(remove, (deleted) => `${plural(deleted, noun)} deleted.`)
     shown.refresh()
+    failing.refresh()
   }
   return total > 0 && button(label, confirm, { class: 'danger', key: label })
 }
@@ -120,6 +133,59 @@ async function save(name, changes) {
   await request('PUT', `/v1/queues/${segment(name)}`, changes)
   await shown.refresh()
   tell(`The settings of ${name} are saved.`)
+}
+
+// MARK: Failing jobs
+
+const failingStates = ['retrying', 'dead']
+/** The most jobs of each failing state that are read. */
+const sampleMax = 200
+const errorsMax = 10
+
+/**
+ * Groups the failing jobs of a queue by their last error, the most frequent first.
+ * @param {?string} name
+ * @param {AbortSignal} signal
+ */
+async function loadFailing(name, signal) {
+  const list = (state) => get(`/v1/jobs${query({ queue: name, state, with: 'lastError', limit: sampleMax })}`, signal)
+  const pages = await Promise.all(failingStates.map(list))
+  const jobs = pages.flatMap(({ items }) => items)
+  const groups = new Map()
+  for (const { id, state, lastError } of jobs) {
+    // The lines after the first are mostly a stack trace.
+    const text = [lastError?.class, lastError?.message?.trim().split('\n')[0]].filter(Boolean).join(': ')
+    if (!groups.has(text)) groups.set(text, { text, example: id, retrying: 0, dead: 0 })
+    groups.get(text)[state] += 1
+  }
+  return {
+    groups: [...groups.values()].sort((a, b) => b.retrying + b.dead - (a.retrying + a.dead)),
+    read: jobs.length,
+    isSample: pages.some(({ next }) => next)
+  }
+}
+
+/** @param {Queue} found */
+function failures({ name, counts }) {
+  const total = counts.retrying + counts.dead
+  const { groups = [], read, isSample } = failing.data ?? {}
+  if (total === 0 || (groups.length === 0 && !failing.problem)) return null
+  const error = ({ text, example }) =>
+    h.a({ href: `#/jobs/${example}${query({ queue: name })}` }, text || 'No error was reported')
+  const amount = (state) => ({ name: jobStates[state][1], number: true, cell: (group) => exact(group[state]) })
+  const columns = [{ name: 'Last error', class: 'rest', cell: error }, ...failingStates.map(amount)]
+  return section(
+    'Failing jobs',
+    {
+      key: 'failures',
+      class: 'card failures',
+      note: isSample && `counted in a sample: ${exact(read)} of ${plural(Math.max(read, total), 'job')}`
+    },
+    problem(failing.problem) ?? [
+      table('Failing jobs by error', columns, groups.slice(0, errorsMax), (group) => group.text),
+      groups.length > errorsMax && h.small(`And ${plural(groups.length - errorsMax, 'other error')}.`)
+    ]
+  )
 }
 
 // MARK: Limits
