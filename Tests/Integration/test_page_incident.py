@@ -1,12 +1,16 @@
 """The dashboard during an incident and after it: failing jobs, rules, ended alerts and the past of breakers."""
+from functools import partial
+
 import busy_shop
 import pytest
 import test_page
+import tokens
 from browser import Page
 from busy_shop import MARKUP
 from http_client import Connection
 from job_client import enqueue, lease, settle
-from test_page import judge, show
+from receiver import send
+from test_page import click, judge, show
 from test_page_jobs import open_page, rows, wait_for_text
 
 pytestmark = pytest.mark.full
@@ -99,3 +103,57 @@ def test_breakers_are_shown_for_a_chosen_range(browser, node, client, axe):
     page.wait("document.querySelectorAll('.plot').length === 6", "the overview has its own range")
     assert any(request["url"].endswith("/timeline?range=1d") for request in page.requests)
     assert page.errors == []
+
+
+def put_rule(node, name: str, **members: object) -> None:
+    assert send(node, "PUT", f"/api/admin/alerts/rules/{name}", members).status == 200
+
+
+def test_ended_alerts_are_listed_linked_and_shaded(browser, node, client, axe):
+    summary = f"Payments fail: {ERROR['message']}"
+    gauges = [{"kind": "gauge", "name": "declined", "value": 5, "labels": {"shop": f"{number}"}}
+              for number in range(11)]
+    busy_shop.post(client, "/v1/metrics/events", {"events": [*gauges, {"kind": "gauge", "name": "lost", "value": 5}]})
+    page = open_page(browser, node.port)
+    page.evaluate(f"{axe}; 0")
+    page.wait("document.querySelector('.plot')", "the charts are there")
+    assert page.evaluate("document.querySelector('.earlier, .shade')") is None
+    watch = {"series": "tribe_app_gauge", "threshold": 1}
+    put_rule(node, "payments", summary=summary, labels={"metric": "declined"}, **watch)
+    put_rule(node, "carts", summary="Carts are lost", severity="critical", labels={"metric": "lost"}, **watch)
+    wait_for_text(page, "12 things need attention")
+    put_rule(node, "payments", threshold=10)
+    wait_for_text(page, "11 alerts ended in the last day", ".verdict.bad")
+    put_rule(node, "carts", threshold=10)
+    wait_for_text(page, "12 alerts ended in the last day", ".verdict.good")
+    page.wait("document.querySelectorAll('.plot .shade[d^=M]').length === 6", "every chart is shaded")
+    judge(page, "overview/ended")
+    click(page, "Show tables")
+    wait_for_text(page, "carts, payments", "table.figures")
+
+    page.evaluate("document.querySelector('.earlier a').click()")
+    wait_for_text(page, "12 alerts", ".ended")
+    assert page.evaluate("document.querySelector('.ended select').value") == "1d"
+    summaries = "[...document.querySelectorAll('.ended li b')].map((text) => text.textContent)"
+    assert page.evaluate(summaries) == ["Carts are lost", *[summary] * 9]
+    assert page.evaluate("document.querySelectorAll('main img').length") == 0
+    judge(page, "alerts/ended")
+    click(page, "Older")
+    page.wait(f"{summaries}.length === 2", "the oldest are shown")
+    choose(page, "14d")
+    page.wait(f"{summaries}.length === 10", "the newest are shown again")
+    assert any(request["url"].endswith("/history?range=14d") for request in page.requests)
+    assert page.errors == []
+
+
+def test_the_overview_does_without_ended_alerts_for_the_role_read(browser, start_node, tmp_path):
+    node = start_node(tokens=tokens.write(tmp_path / "tokens", [tokens.entry("reader", ["read"])]))
+    page = browser.open(f"http://127.0.0.1:{node.port}/")
+    page.wait = partial(page.wait, seconds=60)
+    page.wait("document.activeElement.name === 'token'", "it asks for a token")
+    page.type(tokens.text("reader"))
+    page.press("Enter")
+    page.wait("performance.getEntriesByType('resource').some((one) => one.responseStatus === 403)", "it is refused")
+    page.wait("document.querySelectorAll('.plot').length === 6", "the charts are there")
+    assert page.evaluate("document.querySelector('.problem, .earlier, .shade')") is None
+    assert [error for error in page.errors if "Failed to load resource" not in error] == []

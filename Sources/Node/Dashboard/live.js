@@ -9,7 +9,9 @@ export const live = {
   /** `connecting`, `live` or `lost`. */
   link: 'connecting',
   /** The last hour as `{ times, lines }`. Null until it is loaded. */
-  hour: null
+  hour: null,
+  /** When an alert was last seen to end, as `performance.now()`. */
+  alertEndSeen: -Infinity
 }
 
 /** The documents of the last half minute, to calculate rates. */
@@ -26,6 +28,7 @@ export function watch(signal) {
     '/v1/metrics/stream',
     signal,
     (document) => {
+      if (live.now && hasAlertEnded(live.now, document)) live.alertEndSeen = performance.now()
       live.now = document
       recent.push(document)
       if (recent.length > recentMax) recent.shift()
@@ -41,6 +44,16 @@ export function watch(signal) {
   load()
   const timer = setInterval(load, hourInterval)
   signal.addEventListener('abort', () => clearInterval(timer))
+}
+
+export const firingIn = ({ alerts }) => alerts.filter((alert) => alert.state === 'firing')
+
+/** Tells an alert from all others, including earlier ones of the same rule. */
+export const alertKey = ({ rule, labels, since }) => JSON.stringify([rule, labels, since])
+
+function hasAlertEnded(before, after) {
+  const firing = new Set(firingIn(after).map(alertKey))
+  return firingIn(before).some((alert) => !firing.has(alertKey(alert)))
 }
 
 async function loadHour(signal) {
@@ -142,4 +155,34 @@ export class Past {
     this.#longer = range === '1h' ? null : new Resource((signal) => timeline(range, signal), 60_000)
     page.draw()
   }
+}
+
+/** Milliseconds that a node gets to add an ended alert to its history. */
+const historyDelay = 3_000
+
+/**
+ * The alerts that have ended in a range, newest first, with `start` and `end` in milliseconds. The list can be long, so
+ * it is requested only once a minute, and after an alert has ended.
+ * @param {string} range
+ * @returns {Resource}
+ */
+export function endedAlerts(range) {
+  let [asked, answer] = [-Infinity, null]
+  const load = async (signal) => {
+    const { items } = await get(`/api/admin/alerts/history?range=${range}`, signal)
+    return items.map((alert) => ({ ...alert, start: Date.parse(alert.since), end: Date.parse(alert.endedAt) }))
+  }
+  const resource = new Resource((signal) => {
+    const isCurrent = performance.now() - asked < 60_000 && asked > live.alertEndSeen + historyDelay
+    if (isCurrent) return answer
+    asked = performance.now()
+    answer = load(signal).catch((problem) => {
+      // A token without the role admin would be refused every time.
+      if (problem.status === 403) resource.interval = 0
+      asked = -Infinity
+      throw problem
+    })
+    return answer
+  }, 5_000)
+  return resource
 }

@@ -30,21 +30,25 @@ export function tableSwitch() {
   return button(asTables ? 'Show plots' : 'Show tables', toggle, { class: 'quiet' })
 }
 
+export const shadeLegend = () => !asTables && h.small({ class: 'shaded' }, 'Shaded: an alert was firing')
+
 const width = 1000
 const height = 100
 
 /**
  * lines: [{ name, values, tone }]; the area under the first one is filled. format: formats a value. top: the least
- * value at the top of the axis.
+ * value at the top of the axis. alerts: [{ rule, start, end }], whose times are shaded.
  */
-export function plot({ title, times, lines, format, top = 1 }) {
-  if (asTables) return plotTable({ title, times, lines, format })
+export function plot({ title, times, lines, format, top = 1, alerts = [] }) {
+  if (asTables) return plotTable({ title, times, lines, format, alerts })
   const all = lines.flatMap((line) => line.values.map((value) => value ?? 0))
   const lowest = Math.min(...all)
   const scale = { low: lowest < 0 ? -nice(-lowest) : 0, high: nice(Math.max(top, ...all)) }
   const range = lowest < 0 ? `${format(scale.low)} to ${format(scale.high)}` : format(scale.high)
   const length = times.length
   const index = cursor.index != null && cursor.index < length ? cursor.index : null
+  const picked = index ?? length - 1
+  const fired = rulesBetween(alerts, times[picked], times[picked + 1])
   return h.figure(
     { class: 'plot' },
     h.div(
@@ -55,8 +59,8 @@ export function plot({ title, times, lines, format, top = 1 }) {
         'aria-label': `${title}: pick a moment`,
         'aria-valuemin': 0,
         'aria-valuemax': length - 1,
-        'aria-valuenow': index ?? length - 1,
-        'aria-valuetext': spoken(times, lines, index ?? length - 1, format),
+        'aria-valuenow': picked,
+        'aria-valuetext': spoken(times, lines, picked, format) + (fired && `; alerts: ${fired}`),
         onpointermove: (event) => {
           const box = event.currentTarget.getBoundingClientRect()
           point(Math.max(0, Math.min(length - 1, Math.round(((event.clientX - box.left) / box.width) * (length - 1)))))
@@ -73,6 +77,7 @@ export function plot({ title, times, lines, format, top = 1 }) {
       },
       h.svg(
         { viewBox: `0 0 ${width} ${height}`, preserveAspectRatio: 'none', 'aria-hidden': 'true' },
+        alerts.length > 0 && h.path({ class: 'shade', d: shade(alerts, times) }),
         [0, 0.5, 1].map((share) => h.line({ class: 'grid', x1: 0, x2: width, y1: height * share, y2: height * share })),
         lines.map((line, place) => [
           place === 0 && h.path({ class: `area ${line.tone ?? ''}`, d: path(line.values, scale, true) }),
@@ -80,7 +85,7 @@ export function plot({ title, times, lines, format, top = 1 }) {
         ])
       ),
       h.span({ class: 'axis high', 'aria-hidden': 'true' }, range),
-      index != null && mark(times, lines, index, format)
+      index != null && mark(times, lines, index, format, fired)
     ),
     h.div({ class: 'times', 'aria-hidden': 'true' }, h.span(moments(times)(times[0])), legend(lines), h.span('now'))
   )
@@ -93,14 +98,38 @@ const legend = (lines) =>
     lines.map((line) => h.span({ class: line.tone ?? '' }, line.name))
   )
 
-function mark(times, lines, index, format) {
+/** Names the rules whose alerts fired between two times. Empty if there are none. */
+function rulesBetween(alerts, from, until = Infinity) {
+  const rules = [...new Set(alerts.filter(({ start, end }) => start < until && end > from).map(({ rule }) => rule))]
+  return rules.slice(0, 2).join(', ') + (rules.length > 2 ? ` and ${rules.length - 2} more` : '')
+}
+
+/** The least width of an alert's shade, so that a short one is visible in two weeks. */
+const shadeMin = 8
+
+/** The outline of the times in which any alert fired. */
+function shade(alerts, times) {
+  const x = (time) => Math.round(Math.max(0, Math.min(1, (time - times[0]) / (times.at(-1) - times[0]))) * width)
+  const bands = []
+  for (const { start, end } of [...alerts].sort((a, b) => a.start - b.start)) {
+    const left = Math.min(x(start), width - shadeMin)
+    const right = Math.max(x(end), left + shadeMin)
+    const last = bands.at(-1)
+    if (last && left <= last.right) last.right = Math.max(last.right, right)
+    else bands.push({ left, right })
+  }
+  return bands.map(({ left, right }) => `M${left} 0H${right}V${height}H${left}Z`).join('')
+}
+
+function mark(times, lines, index, format, fired) {
   const share = index / (times.length - 1)
   return h.div(
     { class: `mark ${share > 0.5 ? 'left' : ''}`, style: { left: `${share * 100}%` }, 'aria-hidden': 'true' },
     h.div(
       { class: 'note' },
       h.b(moments(times)(times[index])),
-      lines.map((line) => h.span(lines.length > 1 && `${line.name} `, format(line.values[index])))
+      lines.map((line) => h.span(lines.length > 1 && `${line.name} `, format(line.values[index]))),
+      fired && h.span({ class: 'fired' }, fired)
     )
   )
 }
@@ -136,7 +165,7 @@ function nice(value) {
 }
 
 /** The data of a plot as a table, newest first. */
-function plotTable({ title, times, lines, format }, rows = 12) {
+function plotTable({ title, times, lines, format, alerts }, rows = 12) {
   const step = Math.max(1, Math.floor(times.length / rows))
   const picked = []
   for (let index = times.length - 1; index >= 0; index -= step) picked.push(index)
@@ -148,14 +177,17 @@ function plotTable({ title, times, lines, format }, rows = 12) {
       h.thead(
         h.tr(
           h.th({ scope: 'col' }, 'Time'),
-          lines.map((line) => h.th({ scope: 'col' }, line.name))
+          lines.map((line) => h.th({ scope: 'col' }, line.name)),
+          alerts.length > 0 && h.th({ scope: 'col' }, 'alerts')
         )
       ),
       h.tbody(
         picked.map((index) =>
           h.tr(
             h.th({ scope: 'row' }, moments(times)(times[index])),
-            lines.map((line) => h.td(format(line.values[index])))
+            lines.map((line) => h.td(format(line.values[index]))),
+            // A row has the alerts since the row below it, so that none falls between two rows.
+            alerts.length > 0 && h.td(rulesBetween(alerts, times[index - step + 1] ?? 0, times[index + 1]) || '–')
           )
         )
       )

@@ -1,10 +1,10 @@
-// Firing alerts, silences, rules and the audit log.
+// Firing and ended alerts, silences, rules and the audit log.
 
 import { h } from '../dom.js'
 import { get, query, request, segment } from '../api.js'
-import { ago, full, plural, seconds } from '../format.js'
-import { live, Resource } from '../live.js'
-import { ask, attempt, button, empty, problem, section, state, stateIn, table } from '../parts.js'
+import { ago, exact, full, plural, seconds, span } from '../format.js'
+import { alertKey, endedAlerts, live, page, Resource } from '../live.js'
+import { ask, attempt, button, empty, problem, ranges, rangeSelector, section, state, stateIn, table } from '../parts.js'
 
 const periods = [
   ['30m', '30 minutes'],
@@ -16,6 +16,12 @@ const periods = [
 
 let list = null
 let log = null
+let ended = null
+/** The range of the ended alerts, and the index of the first one that is shown. */
+let range = '14d'
+let first = 0
+/** Whether a link has asked for ended alerts that are yet to be scrolled to. */
+let isLanding = false
 
 export const alerts = {
   title: 'Alerts',
@@ -23,15 +29,26 @@ export const alerts = {
     const firing = live.now.alerts.filter((alert) => alert.state === 'firing' && !alert.silenced)
     return [firing.length, firing.some((alert) => alert.severity === 'critical') ? 'bad' : 'warn']
   },
-  open() {
+  open(here) {
+    adopt(here)
+    isLanding = Boolean(here.range)
     list = new Resource((signal) => get('/api/admin/alerts', signal), 3_000)
     log = new Resource((signal) => get('/v1/audit?limit=50', signal), 5_000)
     return () => {
       list.stop()
       log.stop()
+      ended.stop()
     }
   },
-  draw: () => [h.h1({ class: 'unseen' }, 'Alerts'), firing(), silences(), rules(), changes()]
+  moved: adopt,
+  draw: () => [h.h1({ class: 'unseen' }, 'Alerts'), firing(), silences(), history(), rules(), changes()]
+}
+
+function adopt(here) {
+  range = Object.hasOwn(ranges, here.range) ? here.range : '14d'
+  first = 0
+  ended?.stop()
+  ended = endedAlerts(range)
 }
 
 const refresh = () => {
@@ -90,6 +107,59 @@ function firing() {
             )
           )
         )
+  )
+}
+
+const pageSize = 10
+
+/** Scrolls to the ended alerts, once the firing ones above them are drawn. */
+function land() {
+  if (!isLanding || ![list, ended].every(({ data, problem }) => data || problem)) return
+  isLanding = false
+  document.querySelector('.ended').scrollIntoView({ block: 'nearest' })
+}
+
+function history() {
+  queueMicrotask(land)
+  const all = ended.data ?? []
+  if (first >= all.length) first = 0
+  const rows = all.slice(first, first + pageSize)
+  const turn = (by) => () => {
+    first += by
+    page.draw()
+  }
+  return section(
+    'Ended',
+    {
+      key: 'ended',
+      class: 'card ended',
+      note: all.length > 0 && plural(all.length, 'alert'),
+      actions: rangeSelector(range, (wanted) => (location.hash = `#/alerts${query({ range: wanted })}`))
+    },
+    problem(ended.problem),
+    rows.length === 0
+      ? !ended.problem && empty(ended.data ? `No alert ended in the ${ranges[range].toLowerCase()}.` : 'Loading…')
+      : h.ul(rows.map(endedItem)),
+    all.length > pageSize &&
+      h.nav(
+        { class: 'pages', 'aria-label': 'Pages of ended alerts', key: 'pages' },
+        button('Newer', turn(-pageSize), { disabled: first === 0 }),
+        button('Older', turn(pageSize), { disabled: first + pageSize >= all.length }),
+        h.small(`${exact(first + 1)} to ${exact(first + rows.length)}`)
+      )
+  )
+}
+
+function endedItem(alert) {
+  const time = (text) => h.time({ datetime: text }, full(text))
+  return h.li(
+    { key: alertKey(alert) },
+    h.p(stateIn(severities, alert.severity), h.b(alert.summary), labelsOf(alert.labels)),
+    h.p(
+      h.span(time(alert.since), ' to ', time(alert.endedAt)),
+      h.span(`lasted ${span((alert.end - alert.start) / 1000)}`),
+      h.code(alert.rule)
+    )
   )
 }
 

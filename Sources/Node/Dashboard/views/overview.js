@@ -3,8 +3,8 @@
 import { h } from '../dom.js'
 import { query, segment } from '../api.js'
 import { bytes, count, exact, milliseconds, percent, plural, span } from '../format.js'
-import { live, line, Past, perMinute } from '../live.js'
-import { plot, tableSwitch } from '../plot.js'
+import { endedAlerts, firingIn, live, line, Past, perMinute } from '../live.js'
+import { plot, shadeLegend, tableSwitch } from '../plot.js'
 import { empty, meter, rangeSelector, section, shape, share, state, stateIn, table } from '../parts.js'
 import { errorList, loadErrors } from './errors.js'
 
@@ -30,14 +30,18 @@ const advice = {
 const numbers = ['No', 'One', 'Two', 'Three', 'Four', 'Five', 'Six', 'Seven', 'Eight', 'Nine']
 
 let errors = null
+/** The ended alerts. Without the role admin it has no data, and the page does without. */
+let ended = null
 const past = new Past()
 
 export const overview = {
   title: 'Overview',
   open() {
     errors = loadErrors()
+    ended = endedAlerts('1d')
     return () => {
       errors.stop()
+      ended.stop()
       past.choose('1h')
     }
   },
@@ -100,13 +104,39 @@ function verdict(now) {
     h.p({ class: 'score' }, h.b(now.health.score), ' of 100'),
     found.length === 0 && h.p('Nothing needs attention.'),
     found.length === 1 && h.p(link(found[0])),
-    found.length > 1 && h.ul(found.map((item) => h.li({ key: item.text }, state(item.tone, item.text), link(item))))
+    found.length > 1 && h.ul(found.map((item) => h.li({ key: item.text }, state(item.tone, item.text), link(item)))),
+    lastDay(now)
+  )
+}
+
+function lastDay(now) {
+  const from = Date.parse(now.time) - 86_400_000
+  const number = ended.data?.filter(({ end }) => end > from).length
+  return (
+    number > 0 &&
+    h.div({ class: 'earlier' }, h.a({ href: '#/alerts?range=1d' }, `${plural(number, 'alert')} ended in the last day`))
   )
 }
 
 /** Capitalises a sentence, unless it begins with the name of a node. */
 const capital = (text) =>
   live.now.members.some(({ id }) => text.startsWith(`${id} `)) ? text : text.charAt(0).toUpperCase() + text.slice(1)
+
+function choose(range) {
+  const former = ended
+  former.stop()
+  // The banner needs a day. It keeps its link while the new list loads.
+  ended = endedAlerts(range === '1h' ? '1d' : range)
+  ended.data = former.data
+  past.choose(range)
+}
+
+/** The alerts that have fired since `from`. None without the ended ones, or unshaded times would pass for quiet. */
+function alertsSince(from, now) {
+  if (!ended.data) return []
+  const firing = firingIn(now).map(({ rule, since }) => ({ rule, start: Date.parse(since), end: Infinity }))
+  return [...firing, ...ended.data.filter(({ end }) => end > from)]
+}
 
 function charts({ metrics, queues, queuesComplete, cache }, shown) {
   const sum = (name) => queues.reduce((total, queue) => total + (queue[name] ?? 0), 0)
@@ -174,11 +204,13 @@ export function without({ members }) {
 function plots(now) {
   const shown = past.data
   const times = shown?.times ?? []
+  const alerts = times.length > 1 ? alertsSince(times[0], now) : []
   return h.section(
     { class: 'plots', 'aria-label': 'Over time' },
     h.header(
       h.h2('Over time'),
-      rangeSelector(past.range, (range) => past.choose(range)),
+      rangeSelector(past.range, choose),
+      alerts.length > 0 && shadeLegend(),
       tableSwitch()
     ),
     without(now) && h.p({ class: 'partial' }, `Counted ${without(now)}.`),
@@ -187,7 +219,7 @@ function plots(now) {
         { class: 'card chart', key: chart.title },
         h.h3(chart.title),
         h.p({ class: 'value' }, chart.value, h.small(chart.note)),
-        times.length > 1 && plot({ ...chart, times })
+        times.length > 1 && plot({ ...chart, times, alerts })
       )
     )
   )
