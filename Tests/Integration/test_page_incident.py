@@ -12,6 +12,7 @@ from job_client import enqueue, lease, settle
 from receiver import send
 from test_page import click, judge, show
 from test_page_jobs import open_page, rows, wait_for_text
+from test_page_queue import save
 
 pytestmark = pytest.mark.full
 axe, browser, close_pages = test_page.axe, test_page.browser, test_page.close_pages
@@ -157,3 +158,26 @@ def test_the_overview_does_without_ended_alerts_for_the_role_read(browser, start
     page.wait("document.querySelectorAll('.plot').length === 6", "the charts are there")
     assert page.evaluate("document.querySelector('.problem, .earlier, .shade')") is None
     assert [error for error in page.errors if "Failed to load resource" not in error] == []
+
+
+def test_a_rule_or_silence_without_effect_gets_its_warning(browser, node, client, axe):
+    gauge = {"kind": "gauge", "name": "lost", "value": 5, "labels": {"shop": MARKUP}}
+    busy_shop.post(client, "/v1/metrics/events", {"events": [gauge]})
+    put_rule(node, "carts", summary="Carts are lost", series="tribe_app_gauge", threshold=1)
+    put_rule(node, "typo", series="tribe_app_gauge", labels={"metric": "lsot"}, threshold=1)
+    page = open_page(browser, node.port, "alerts")
+    page.evaluate(f"{axe}; 0")
+    click(page, "Change typo")
+    save(page, threshold="2")
+    wait_for_text(page, MARKUP, ".news .warn")
+    assert page.evaluate("document.querySelectorAll('img').length") == 0
+    click(page, "Switch typo off")
+    wait_for_text(page, "typo is off", ".news .good")
+    click(page, "Silence: Carts are lost")
+    assert send(node, "DELETE", "/api/admin/alerts/rules/carts").status == 200
+    click(page, "Silence")
+    wait_for_text(page, "breaker-open", ".news .warn")
+    judge(page, "alerts/warning")
+    click(page, "Dismiss")
+    page.wait("!document.querySelector('.news p')", "the warning is gone")
+    assert page.errors == []

@@ -113,22 +113,24 @@ export const badge = (number, tone) => number > 0 && h.span({ class: `badge ${to
 
 const news = { text: null, tone: 'good', timer: null }
 
-/** Shows a message for a few seconds. */
+function dismiss() {
+  news.text = null
+  page.draw()
+}
+
+/** Shows a message for a few seconds. A warning can be long, so it stays until it is dismissed or replaced. */
 export function tell(text, tone = 'good') {
   clearTimeout(news.timer)
-  Object.assign(news, {
-    text,
-    tone,
-    timer: setTimeout(() => {
-      news.text = null
-      page.draw()
-    }, 8_000)
-  })
+  Object.assign(news, { text, tone, timer: tone === 'warn' ? null : setTimeout(dismiss, 8_000) })
   page.draw()
 }
 
 export const newsLine = () =>
-  h.div({ class: 'news', role: 'status' }, news.text && h.p({ class: news.tone }, state(news.tone, news.text)))
+  h.div(
+    { class: 'news', role: 'status' },
+    news.text &&
+      h.p({ class: news.tone }, state(news.tone, news.text), news.tone === 'warn' && button('Dismiss', dismiss))
+  )
 
 /** Runs an action and shows its error, or the message `done`. */
 export async function attempt(action, done) {

@@ -4,7 +4,20 @@ import { h } from '../dom.js'
 import { get, query, request, segment } from '../api.js'
 import { ago, exact, full, plural, seconds, span } from '../format.js'
 import { alertKey, endedAlerts, live, page, Resource } from '../live.js'
-import { ask, attempt, button, empty, problem, ranges, rangeSelector, section, state, stateIn, table } from '../parts.js'
+import {
+  ask,
+  attempt,
+  button,
+  empty,
+  problem,
+  ranges,
+  rangeSelector,
+  section,
+  state,
+  stateIn,
+  table,
+  tell
+} from '../parts.js'
 
 const periods = [
   ['30m', '30 minutes'],
@@ -175,7 +188,15 @@ async function silence(rule, labels, what) {
   })
   if (!answer) return
   const body = { labels, for: answer.for, ...(rule && { rule }), ...(answer.reason && { reason: answer.reason }) }
-  await attempt(() => request('POST', '/api/admin/alerts/silences', body), 'Silenced.')
+  await save('POST', '/api/admin/alerts/silences', body, 'Silenced.')
+}
+
+/** Sends a silence or a rule. Shows the node's warning, which says why it has no effect, or else `done`. */
+async function save(method, path, body, done) {
+  const answer = await attempt(async () => (await request(method, path, body)).json())
+  // A rule that is being switched off is meant to have no effect.
+  if (answer?.warning && body.enabled !== false) tell(`Saved. ${answer.warning}`, 'warn')
+  else if (answer) tell(done)
   refresh()
 }
 
@@ -272,10 +293,7 @@ function condition({ series, comparison, threshold, for: lasting }) {
     .join(' ')
 }
 
-async function put(rule, body, done) {
-  await attempt(() => request('PUT', `/api/admin/alerts/rules/${segment(rule.id)}`, body), done)
-  refresh()
-}
+const put = (rule, body, done) => save('PUT', `/api/admin/alerts/rules/${segment(rule.id)}`, body, done)
 
 async function changeRule(rule) {
   const answer = await ask({
