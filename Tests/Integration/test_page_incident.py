@@ -181,3 +181,24 @@ def test_a_rule_or_silence_without_effect_gets_its_warning(browser, node, client
     click(page, "Dismiss")
     page.wait("!document.querySelector('.news p')", "the warning is gone")
     assert page.errors == []
+
+
+def test_a_rule_shows_and_keeps_the_time_of_its_increase(browser, node, client, axe):
+    busy_shop.post(client, "/v1/metrics/events", {"events": [{"kind": "counter", "name": "declined", "value": 1}]})
+    put_rule(node, "cards", series="tribe_app_counter_total", labels={"metric": "declined"}, over="5m", threshold=4)
+    page = open_page(browser, node.port, "alerts")
+    page.evaluate(f"{axe}; 0")
+    watched = 'increase of tribe_app_counter_total{metric="declined"}'
+    wait_for_text(page, f"{watched} in 5m above 4")
+    click(page, "Switch cards off")
+    click(page, "Switch cards on")
+    click(page, "Change cards")
+    judge(page, "alerts/over")
+    save(page, threshold="9")
+    wait_for_text(page, f"{watched} in 5m above 9")
+    click(page, "Change cards")
+    save(page, over="10m")
+    wait_for_text(page, f"{watched} in 10m above 9")
+    click(page, "Change memory")
+    assert page.evaluate("document.querySelector('dialog [name=over]')") is None
+    assert page.errors == []

@@ -287,8 +287,11 @@ function rules() {
   )
 }
 
-function condition({ series, comparison, threshold, for: lasting }) {
-  return [series, comparison, threshold, seconds(lasting) > 0 && `for ${lasting}`]
+function condition({ series, labels, over, comparison, threshold, for: lasting }) {
+  const pairs = Object.entries(labels).map(([name, value]) => `${name}=${JSON.stringify(value)}`)
+  const watched = pairs.length > 0 ? `${series}{${pairs.join(', ')}}` : series
+  const value = over ? `increase of ${watched} in ${over}` : watched
+  return [value, comparison, threshold, seconds(lasting) > 0 && `for ${lasting}`]
     .filter((part) => part !== false)
     .join(' ')
 }
@@ -303,12 +306,13 @@ async function changeRule(rule) {
     fields: [
       {
         name: 'threshold',
-        label: `Fires ${rule.comparison}`,
+        label: rule.over ? `Fires when the increase is ${rule.comparison}` : `Fires ${rule.comparison}`,
         value: rule.threshold,
         type: 'number',
         step: 'any',
         required: true
       },
+      rule.over && { name: 'over', label: 'Within', value: rule.over, hint: 'From 1m to 1h.', required: true },
       { name: 'endsAt', label: 'Ends at', value: rule.endsAt, type: 'number', step: 'any', required: true },
       { name: 'for', label: 'After', value: rule.for, hint: 'Such as 30s or 5m.', required: true },
       {
@@ -321,7 +325,7 @@ async function changeRule(rule) {
         ]
       },
       { name: 'reason', label: 'Reason', maxlength: 300 }
-    ]
+    ].filter(Boolean)
   })
   if (!answer) return
   const { threshold, endsAt, reason, ...rest } = answer
