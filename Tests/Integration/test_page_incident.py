@@ -177,7 +177,9 @@ def test_a_rule_or_silence_without_effect_gets_its_warning(browser, node, client
     assert send(node, "DELETE", "/api/admin/alerts/rules/carts").status == 200
     click(page, "Silence")
     wait_for_text(page, "breaker-open", ".news .warn")
+    wait_for_text(page, "carts", "[aria-label=Silences]")
     judge(page, "alerts/warning")
+    assert_tables_fit(page)
     click(page, "Dismiss")
     page.wait("!document.querySelector('.news p')", "the warning is gone")
     assert page.errors == []
@@ -201,4 +203,21 @@ def test_a_rule_shows_and_keeps_the_time_of_its_increase(browser, node, client, 
     wait_for_text(page, f"{watched} in 10m above 9")
     click(page, "Change memory")
     assert page.evaluate("document.querySelector('dialog [name=over]')") is None
+    assert page.errors == []
+
+
+def test_the_alert_about_failing_jobs_leads_to_their_errors(browser, node, client, axe):
+    put_rule(node, "jobs-failing", **{"for": "0s"})
+    fail_jobs(client, "mail", 3, error=ERROR, retryIn="1h")
+    page = open_page(browser, node.port)
+    page.evaluate(f"{axe}; 0")
+    wait_for_text(page, MARKUP, ".verdict.bad li")
+    judge(page, "overview/failing")
+    page.tab_to(lambda name: name == "View errors")
+    page.press("Enter")
+    wait_for_text(page, ERROR["message"], ".failures")
+    show(page, "alerts")
+    wait_for_text(page, MARKUP, ".firing")
+    judge(page, "alerts/failing")
+    assert page.evaluate("document.querySelectorAll('img').length") == 0
     assert page.errors == []

@@ -105,7 +105,7 @@ function rulesBetween(alerts, from, until = Infinity) {
 }
 
 /** The least width of an alert's shade, so that a short one is visible in two weeks. */
-const shadeMin = 8
+const shadeMin = 12
 
 /** The outline of the times in which any alert fired. */
 function shade(alerts, times) {

@@ -210,10 +210,21 @@ function silences() {
       table(
         'Silences',
         [
-          { name: 'What', cell: (row) => [row.rule ?? 'All rules', ' ', labelsOf(row.labels)] },
-          { name: 'Until', cell: (row) => (row.until ? h.time({ datetime: row.until }, full(row.until)) : '–') },
-          { name: 'By', cell: (row) => row.by },
-          { name: 'Reason', class: 'wide', cell: (row) => row.reason ?? '' },
+          {
+            name: 'What',
+            class: 'rest',
+            cell: (row) => [
+              [row.rule ?? 'All rules', ' ', labelsOf(row.labels)],
+              h.div({ class: 'phone' }, h.small(row.until && `until ${full(row.until)}, `, `by ${row.by}`)),
+              quoted(row.reason)
+            ]
+          },
+          {
+            name: 'Until',
+            class: 'more',
+            cell: (row) => (row.until ? h.time({ datetime: row.until }, full(row.until)) : '–')
+          },
+          { name: 'By', class: 'more', cell: (row) => row.by },
           {
             name: '',
             class: 'actions',

@@ -84,6 +84,9 @@ export const toneOf = (...checks) =>
     ? 'bad'
     : 'warn'
 
+/** A longer text, such as one with a job's error, would fill a phone as a heading. */
+const headingMax = 80
+
 function verdict(now) {
   if (live.link === 'lost')
     return h.section({ class: 'verdict idle', 'aria-label': 'Health' }, shape('idle'), h.h1('Health is unknown'))
@@ -91,20 +94,19 @@ function verdict(now) {
   const tone = found[0]?.tone ?? 'good'
   const link = ({ view, item, filter }) =>
     view && h.a({ href: `#/${view}${item ? `/${segment(item)}` : ''}${query(filter)}` }, advice[view])
-  const title =
-    found.length === 0
-      ? 'All is well'
-      : found.length === 1
-        ? found[0].text
-        : `${numbers[found.length] ?? exact(found.length)} things need attention`
+  const isList = found.length > 1 || found[0]?.text.length > headingMax
+  const things = found.length === 1 ? 'thing needs' : 'things need'
+  const title = isList
+    ? `${numbers[found.length] ?? exact(found.length)} ${things} attention`
+    : (found[0]?.text ?? 'All is well')
   return h.section(
     { class: `verdict ${tone}`, 'aria-label': 'Health' },
     shape(tone),
     h.h1(title),
     h.p({ class: 'score' }, h.b(now.health.score), ' of 100'),
     found.length === 0 && h.p('Nothing needs attention.'),
-    found.length === 1 && h.p(link(found[0])),
-    found.length > 1 && h.ul(found.map((item) => h.li({ key: item.text }, state(item.tone, item.text), link(item)))),
+    found.length === 1 && !isList && h.p(link(found[0])),
+    isList && h.ul(found.map((item) => h.li({ key: item.text }, state(item.tone, item.text), link(item)))),
     lastDay(now)
   )
 }
