@@ -118,6 +118,17 @@ def test_a_cluster_of_any_size_and_name_gets_everything(origin, nodes, name):
         assert job["id"] == origin.later["id"] and int(origin.later["token"], 16) < int(job["token"], 16)
 
 
+def test_a_backup_of_the_cache_has_its_stale_values(tmp_path):
+    file = tmp_path / "backup"
+    with running(1) as old, running(1) as new:
+        request(old["n1"], "PUT", "/v1/cache/price?ttl=50ms&stale=1h", b"12")
+        wait_until(lambda: request(old["n1"], "GET", "/v1/cache/price").status == 404, "it is stale")
+        assert succeed(old["n1"], "backup", file, "--cache")["cacheEntries"] == 1
+        succeed(new["n1"], "restore", file)
+        assert request(new["n1"], "GET", "/v1/cache/price").status == 404
+        assert request(new["n1"], "GET", "/v1/cache/price?refresh=5s").body == b"12"
+
+
 @pytest.mark.parametrize("words", [["restore"], ["backup", "--check"]])
 def test_input_that_is_no_backup_is_refused_before_it_ends(words, tmp_path):
     with subprocess.Popen([TRIBE, *words, "-"], stdin=subprocess.PIPE, stderr=subprocess.PIPE,

@@ -2,6 +2,7 @@
 import pytest
 
 from expectations import expect_problem, expect_value, put
+from waiting import wait_until
 
 pytestmark = pytest.mark.clustered
 
@@ -14,6 +15,15 @@ def invalidate(client, query: str):
 
 def present(client, paths) -> list[bool]:
     return [client.request("GET", each).status == 200 for each in paths]
+
+
+def test_a_prefix_takes_stale_values_too(client, key):
+    paths = [f"/v1/cache/{key}:{index}" for index in range(20)] + [f"/v1/cache/other:{key}"]
+    for each in paths:
+        put(client, f"{each}?ttl=50ms&stale=1h")
+    wait_until(lambda: not any(present(client, paths)), "all are stale")
+    invalidate(client, f"prefix={key}:")
+    assert present(client, [f"{each}?refresh=5s" for each in paths]) == [False] * 20 + [True]
 
 
 def test_a_tag_takes_all_that_have_it(client, key):

@@ -102,7 +102,7 @@ package struct WalkWork: CoordinatedWork {
     private func export(from hash: UInt32, of shard: isolated CacheShard) -> WalkAnswer {
         var (entries, rows, bytes): ([[UInt8]], [WalkRow], Int) = ([], [], 0)
         let limits = ScanLimits(entries: Self.entriesMax, visits: Self.visits)
-        let next = shard.walk(partition, from: hash, limits: limits) { entry, hash in
+        let next = shard.walk(partition, from: hash, limits: limits, allowStale: true) { entry, hash in
             if entry.inParts == nil {
                 entries.append(entry.encoded)
                 bytes += entries[entries.count - 1].count

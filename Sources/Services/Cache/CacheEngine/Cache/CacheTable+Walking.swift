@@ -8,9 +8,11 @@ extension CacheTable {
     /// Keys of one hash are shown together.
     ///
     /// The order is that of the hashes that all nodes share, so any copy can go on.
+    ///
+    /// - Parameter allowStale: also show values that are kept as stale. A walk that deletes or saves needs those.
     package mutating func walk<Tags: TagLookup & ~Copyable>(
-        _ partition: PartitionID, from hash: UInt32, limits: ScanLimits, now: UInt64, tags: borrowing Tags,
-        _ show: (borrowing CacheEntry, UInt32) -> Bool
+        _ partition: PartitionID, from hash: UInt32, limits: ScanLimits, allowStale: Bool = false, now: UInt64,
+        tags: borrowing Tags, _ show: (borrowing CacheEntry, UInt32) -> Bool
     ) -> UInt32? {
         let place = partitions.place(of: partition)
         var visits = limits.visits
@@ -23,8 +25,8 @@ extension CacheTable {
             let record = arena.record(ref)
             let hash = PartitionCopy.indexHash(keyHash(record))
             if let last, last != hash { return hash }
-            guard isShown(record, allowStale: false, now: now, tags: tags) else { continue }
-            if !show(CacheEntry(record, isStale: false), hash) { last = hash }
+            guard isShown(record, allowStale: allowStale, now: now, tags: tags) else { continue }
+            if !show(CacheEntry(record, isStale: record.isExpired(now)), hash) { last = hash }
         }
         return next < PartitionIndex.hashEnd ? UInt32(next) : nil
     }
@@ -46,10 +48,10 @@ package struct WalkedPart: Sendable {
 extension CacheShard {
     /// See `CacheTable.walk`.
     package func walk(
-        _ partition: PartitionID, from hash: UInt32, limits: ScanLimits,
+        _ partition: PartitionID, from hash: UInt32, limits: ScanLimits, allowStale: Bool = false,
         _ show: (borrowing CacheEntry, UInt32) -> Bool
     ) -> UInt32? {
-        box.contents.walk(partition, from: hash, limits: limits, now: loop.now, show)
+        box.contents.walk(partition, from: hash, limits: limits, allowStale: allowStale, now: loop.now, show)
     }
 
     package func entries(in partition: PartitionID) -> Int { box.contents.table.entries(in: partition) }
@@ -74,7 +76,7 @@ extension CacheShard {
     {
         if hash == 0 { voidLeases(of: partition, prefix: prefix) }
         var (keys, count): ([[UInt8]], Int) = ([], 0)
-        let next = walk(partition, from: hash, limits: limits) { entry, _ in
+        let next = walk(partition, from: hash, limits: limits, allowStale: true) { entry, _ in
             count += 1
             if entry.key.hasPrefix(prefix), DatabaseID(of: entry.key) == .zero { keys.append([UInt8](span: entry.key)) }
             return true

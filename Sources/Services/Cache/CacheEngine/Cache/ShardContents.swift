@@ -49,10 +49,10 @@ struct ShardContents: ~Copyable {
     }
 
     mutating func walk(
-        _ partition: PartitionID, from hash: UInt32, limits: ScanLimits, now: UInt64,
+        _ partition: PartitionID, from hash: UInt32, limits: ScanLimits, allowStale: Bool, now: UInt64,
         _ show: (borrowing CacheEntry, UInt32) -> Bool
     ) -> UInt32? {
-        table.walk(partition, from: hash, limits: limits, now: now, tags: tags, show)
+        table.walk(partition, from: hash, limits: limits, allowStale: allowStale, now: now, tags: tags, show)
     }
 
     mutating func sample(
