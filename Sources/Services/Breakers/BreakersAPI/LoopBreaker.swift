@@ -14,6 +14,8 @@ final class LoopBreaker {
     private var permission: [UInt8]
     /// Since when this loop holds the epoch.
     private var heldSince: UInt64
+    /// This loop has held an earlier verdict, so calls from before `heldSince` belong to that one.
+    private var hasEarlierEpoch = false
 
     init(_ status: BreakerStatus, now: UInt64) {
         (self.status, heldSince) = (status, now)
@@ -23,7 +25,9 @@ final class LoopBreaker {
 
     func adopt(_ status: BreakerStatus, now: UInt64) {
         let epoch = status.verdict.epoch
-        if epoch != self.status.verdict.epoch { (news, heldSince) = (BreakerNews(epoch: epoch), now) }
+        if epoch != self.status.verdict.epoch {
+            (news, heldSince, hasEarlierEpoch) = (BreakerNews(epoch: epoch), now, self.status.verdict.epoch != 0)
+        }
         if epoch != self.status.verdict.epoch || status.state != self.status.state
             || status.settings.slowCallDuration != self.status.settings.slowCallDuration
         {
@@ -95,6 +99,8 @@ final class LoopBreaker {
         }
         switch status.verdict.state {
         case .closed:
+            // Calls from an outage run into their timeouts long after it, and would open the breaker again.
+            if report.token == nil, hasEarlierEpoch, report.duration > now - heldSince { return }
             // A success that is no call ends a streak, and stays out of the failure rate.
             let answer = isCallerError ? CallCounts(successes: 1) : nil
             guard let counts = Self.counts(of: report, outcome, isSlow: isSlow) ?? answer else { return }
