@@ -44,10 +44,21 @@ def test_prefixes_tell_what_takes_the_memory(node):
             client.request("PUT", f"/v1/cache/survey:a:{number}", {}, b"x" * 100)
         client.request("PUT", "/v1/cache/survey:b", {}, b"x" * 5_000)
         survey = client.request("GET", "/v1/prefixes?prefix=survey:").json()
-    assert survey["groups"] == [{"prefix": "survey:b", "isKey": True, "keys": 1, "bytes": 5_000},
-                                {"prefix": "survey:a:", "isKey": False, "keys": 30, "bytes": 3_000}]
+    with RESPConnection(node.resp_port) as redis:
+        many = sum(redis.call("MEMORY", "USAGE", f"survey:a:{number}") for number in range(30))
+        one = redis.call("MEMORY", "USAGE", "survey:b")
+    assert survey["groups"] == [{"prefix": "survey:b", "isKey": True, "keys": 1, "bytes": one},
+                                {"prefix": "survey:a:", "isKey": False, "keys": 30, "bytes": many}]
     assert survey["largest"][0] == {"key": "survey:b", "size": 5_000}
     assert (survey["looked"], survey["isComplete"]) == (31, True)
+
+
+def test_prefixes_count_the_memory_of_keys_at_other_nodes(start_cluster):
+    cluster, names = start_cluster(3, settings={"loops": 2}), [f"limit:{number}" for number in range(100)]
+    with RESPConnection(cluster["n1"].resp_port) as redis:
+        assert redis.pipeline([("INCR", name) for name in names]) == [1] * 100
+        usage = sum(redis.pipeline([("MEMORY", "USAGE", name) for name in names]))
+    assert cluster["n2"].get("/v1/prefixes")["bytes"] == usage
 
 
 def test_every_node_ranks_the_hottest_keys_of_all(start_cluster):

@@ -29,11 +29,11 @@ def test_each_database_in_use_has_a_row_that_leads_to_its_keys(browser, axe):
         viewer = cluster.others(cluster[primary])[0]
         page = open_page(browser, viewer.port, "cache")
         page.evaluate(f"{axe}; 0")
-        for text in ("Cache22 bytes of", "Durable, served102", f"{primary}n1, n2, n3"):
+        for text in ("Cache298 bytes of", "Durable, served102", f"{primary}n1, n2, n3"):
             wait_for_text(page, text, DATABASES)
         page.tab_to(lambda name: name == "Database 8")
         page.press("Enter")
-        wait_for_text(page, "cart:…10199 KiB", '[aria-label="What fills database 8"]')
+        wait_for_text(page, "cart:…101104 KiB", '[aria-label="What fills database 8"]')
         wait_for_text(page, "big8.8 KiB", '[aria-label="Largest values"]')
         assert page.evaluate("document.querySelector('[name=database]').value") == "8"
         judge(page, "cache-databases")
@@ -56,8 +56,9 @@ def test_the_size_of_a_large_database_is_estimated_from_a_sample(start_node, dat
     node = start_node()
     with RESPConnection(node.resp_port) as redis:
         redis.pipeline([["SELECT", database], *(["SET", f"cart:{number}", "x" * 10] for number in range(30_000))])
+        usage = 30_000 * redis.call("MEMORY", "USAGE", "cart:15000")
     survey = send(node, "GET", f"/v1/prefixes?database={database}").json()
-    assert not survey["isComplete"] and 270_000 < survey["bytes"] < 330_000
+    assert not survey["isComplete"] and 0.9 * usage < survey["bytes"] < 1.1 * usage
     assert 27_000 < survey["groups"][0]["keys"] < 33_000
 
 

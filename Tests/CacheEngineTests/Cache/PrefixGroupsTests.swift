@@ -4,7 +4,7 @@ import Testing
 struct PrefixGroupsTests {
     private static func groups(behind prefix: String, _ keys: [(String, Int)]) -> PrefixGroups {
         var groups = PrefixGroups(behind: Array(prefix.utf8))
-        for (key, size) in keys { groups.add(Array(key.utf8), size: size) }
+        for (key, size) in keys { groups.add(Array(key.utf8), size: size, footprint: size) }
         return groups
     }
 

@@ -178,7 +178,7 @@ extension Operation {
                             .required("looked", .integer, "Number of keys in the sample."),
                             .required(
                                 "isComplete", .boolean, "True if the sample is all keys, so nothing is estimated."),
-                            .required("bytes", .integer, "Total size of the values of all groups."),
+                            .required("bytes", .integer, "The memory of all groups, as MEMORY USAGE counts it."),
                             .required("groups", .array(prefixGroup), "Largest first."),
                             .required("largest", .array(largeValue), "Largest first."),
                         ]))
@@ -189,7 +189,7 @@ extension Operation {
         .required("prefix", .string, "How the keys begin, or the whole key if there is only one."),
         .required("isKey", .boolean, "True if the group is a single key."),
         .required("keys", .integer, "Number of keys."),
-        .required("bytes", .integer, "Total size of the values."),
+        .required("bytes", .integer, "The memory of its keys and values, as MEMORY USAGE counts it."),
     ])
 
     private static let largeValue = Schema.object([

@@ -29,8 +29,13 @@ enum PrefixSurvey {
             var (groups, bytes) = (PrefixGroups(behind: prefix), 0)
             while walk.position != nil, groups.count < keysMax, walk.stepCount < stepsMax, exchange.isAnswerable {
                 let findings = try await walk.step(filter, WalkLimits(rows: keysMax - groups.count))
-                for row in findings.rows { groups.add(row.key, size: row.facts?.size ?? 0) }
-                bytes += findings.rows.reduce(0) { $0 + ($1.facts?.size ?? 0) }
+                for row in findings.rows {
+                    let size = row.facts?.size ?? 0
+                    // A node of 0.3.0 sends only the size of the value.
+                    let footprint = row.facts?.footprint ?? row.key.count + size
+                    groups.add(row.key, size: size, footprint: footprint)
+                    bytes += footprint
+                }
             }
             answer(exchange, groups, bytes: bytes, share: walk.position.map { share(of: database, before: $0.cursor) })
         }

@@ -54,6 +54,8 @@ package struct WalkRow: Equatable, Sendable {
         let size: Int
         let version: Version
         let deadlines: Deadlines
+        /// The bytes that MEMORY USAGE counts. Nil if the node that has the entry does not say.
+        var footprint: Int?
     }
 }
 

@@ -52,7 +52,8 @@ extension KeyFilter {
         let isMatch = matches(name, &attempt, work: &work)
         guard isMatch ?? true else { return nil }
         let facts = WalkRow.Facts(
-            kind: entry.kind, size: entry.valueLength, version: entry.version, deadlines: entry.deadlines)
+            kind: entry.kind, size: entry.valueLength, version: entry.version, deadlines: entry.deadlines,
+            footprint: entry.facts.footprint)
         return WalkRow(
             key: [UInt8](span: name), hash: hash, isDecided: isMatch != nil, facts: wantsFacts ? facts : nil)
     }

@@ -163,8 +163,24 @@ extension WalkAnswer {
             writer.append(facts.deadlines.staleUntil)
         }
         // Nodes of earlier releases read no further, and ask for none.
-        if !entries.isEmpty { writer.append(list: entries) { $0.append(data: $1) } }
+        let trailer = footprints.map { [$0] } ?? entries
+        if !trailer.isEmpty { writer.append(list: trailer) { $0.append(data: $1) } }
         return writer.bytes
+    }
+
+    /// The footprints of rows travel in the place of `entries`, which only rows without facts have. A node of 0.3.0
+    /// ignores them there, and would refuse them anywhere else.
+    private var footprints: [UInt8]? {
+        guard rows.first?.facts?.footprint != nil else { return nil }
+        var writer = WireWriter()
+        for row in rows { writer.append(UInt32(clamping: row.facts?.footprint ?? 0)) }
+        return writer.bytes
+    }
+
+    private mutating func takeFootprints() throws(WireFault) {
+        guard rows.first?.facts != nil, let bytes = entries.popLast() else { return }
+        var reader = WireReader(bytes.span)
+        for index in rows.indices { rows[index].facts?.footprint = Int(try reader.number(UInt32.self)) }
     }
 
     static func read(_ bytes: [UInt8]) throws(WireFault) -> WalkAnswer {
@@ -178,6 +194,7 @@ extension WalkAnswer {
         for _ in 0..<count { answer.rows.append(try row(&reader)) }
         if reader.remaining > 0 { answer.entries = try reader.entries() }
         try reader.finish()
+        try answer.takeFootprints()
         return answer
     }
 

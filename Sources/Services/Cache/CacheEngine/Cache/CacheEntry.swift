@@ -77,7 +77,7 @@ package struct CacheEntry: ~Escapable {
     package var encoded: [UInt8] { EntryCodec.encode(record) }
 
     /// What is known of it without its value.
-    var facts: EntryFacts {
+    package var facts: EntryFacts {
         let bytes = hasTree ? record.tree.elements.footprint : record.valueLength
         return EntryFacts(
             kind: kind, length: valueLength, deadlines: deadlines, version: version, frequency: frequency,

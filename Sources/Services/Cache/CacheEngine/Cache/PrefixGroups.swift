@@ -8,7 +8,7 @@ package struct PrefixGroups: Sendable {
         /// True if the group is a single key, and `prefix` is all of it.
         package fileprivate(set) var isKey: Bool
         package var keys = 0
-        /// Total size of the values.
+        /// The memory that its keys and values take.
         package var bytes = 0
     }
 
@@ -30,7 +30,8 @@ package struct PrefixGroups: Sendable {
     /// `prefix`: common to all keys.
     package init(behind prefix: [UInt8]) { length = prefix.count }
 
-    package mutating func add(_ key: [UInt8], size: Int) {
+    /// `size` is that of the value, and `footprint` all the memory of the entry.
+    package mutating func add(_ key: [UInt8], size: Int, footprint: Int) {
         count += 1
         let end = key[length...].firstIndex { $0 == UInt8(ascii: ":") || $0 == UInt8(ascii: "/") }
         let isKey = end.map { $0 == key.count - 1 } ?? true
@@ -39,7 +40,7 @@ package struct PrefixGroups: Sendable {
             var group = groups.removeValue(forKey: prefix) ?? Group(prefix: prefix, isKey: isKey)
             group.isKey = group.isKey && isKey
             group.keys += 1
-            group.bytes += size
+            group.bytes += footprint
             groups[prefix] = group
         }
         note(Item(key: key, size: size))
