@@ -15,6 +15,20 @@ struct ApplicationMetricsTests {
         .request(route: route, isError: isError, duration: duration)
     }
 
+    @Test func aNewerGaugeOfAnotherNodeIsKeptForTheClusterOnly() {
+        let key = SeriesKey(.gauge, "stock")
+        var (one, other) = (ApplicationMetrics(seriesMax: 3), ApplicationMetrics(seriesMax: 3))
+        one.record(.gauge(key, 2), at: Self.moment(1_000))
+        other.record(.gauge(key, 50), at: Self.moment(2_000))
+        other.see(one.sharedSeries)
+        one.see(other.sharedSeries)
+        #expect(one.allSeries.map(\.value) == [2] && one.activity(at: Self.moment(3_000)).series.map(\.value) == [50])
+        #expect(one.sharedSeries.map(\.time) == other.sharedSeries.map(\.time))
+        #expect((one.sharedSeries + other.sharedSeries).map(\.value) == [50, 50])
+        one.record(.gauge(key, 7), at: Self.moment(4_000))
+        #expect(one.sharedSeries.map(\.value) == [7])
+    }
+
     @Test(arguments: [UInt64](1...10)) func theLastMinuteIsWhatANaiveTwinCounts(_ seed: UInt64) {
         var random = SeededRandom(seed: seed)
         var metrics = ApplicationMetrics(seriesMax: 3)

@@ -23,13 +23,17 @@ package actor Metrics: NodeService {
     var watchedLoops: Set<Int> = []
     /// Events sent to dashboards so far.
     private var eventCount: UInt64 = 0
-    private let timeline: TimelineKeeper
+    let timeline: TimelineKeeper
     private let disk: DiskWatch
+    private var gaugesSeenAt: UInt64 = 0
+    var alertHistory = AlertHistory()
     private var knownLimit: (bytes: Int, until: UInt64) = (0, 0)
 
     package static let questions: [PeerQuestion] = [.metrics]
     /// Milliseconds between two looks at the cluster's health.
     static let watchInterval: UInt64 = 1_000
+    /// Milliseconds between two looks at the gauges of other nodes.
+    private static let gaugeInterval: UInt64 = 5_000
     /// Milliseconds between two readings of the memory limit, which take several files.
     private static let limitInterval: UInt64 = 10_000
 
@@ -73,6 +77,8 @@ package actor Metrics: NodeService {
         for event in events { store.record(event, at: now) }
     }
 
+    func see(_ others: [SeriesFigures]) { store.see(others) }
+
     // MARK: Health
 
     /// The cluster's health, as found within the last second.
@@ -99,7 +105,9 @@ package actor Metrics: NodeService {
     /// Gathers the figures of all nodes and judges them.
     private func look(_ parts: NodeReport.Parts) async -> (figures: ClusterFigures, health: Health) {
         disk.maybeMeasure()
-        let figures = await figures(parts)
+        let isGaugeLookDue = loop.monotonicNow >= gaugesSeenAt + Self.gaugeInterval && store.hasGauges
+        if isGaugeLookDue { gaugesSeenAt = loop.monotonicNow }
+        let figures = await figures(isGaugeLookDue ? parts.union(.series) : parts)
         let health = Health(figures)
         latestHealth = health
         timeline.record(figures, health)
@@ -150,7 +158,7 @@ package actor Metrics: NodeService {
         report.vitals = vitals
         report.application = store.figures(at: now)
         report.families = families
-        if parts.contains(.series) { report.series = store.allSeries }
+        if parts.contains(.series) { report.series = store.sharedSeries }
         return report
     }
 

@@ -54,6 +54,14 @@ package struct ApplicationMetrics: Sendable {
         series[index(of: key, at: now)].record(value, isError: isError, at: now)
     }
 
+    /// Keeps the newer values that other nodes have for this node's gauges. Otherwise the restart of such a node would
+    /// bring this node's older value back.
+    package mutating func see(_ others: [SeriesFigures]) {
+        for other in others where other.key.kind == .gauge {
+            if let index = indexes[other.key] { series[index].see(other.value, reportedAt: other.time) }
+        }
+    }
+
     private mutating func index(of key: SeriesKey, at now: Moment) -> Int {
         if let known = indexes[key] { return known }
         if series.count >= seriesMax { sweep(at: now) }
@@ -92,11 +100,18 @@ package struct ApplicationMetrics: Sendable {
         return figures
     }
 
-    /// In the order of their keys.
-    package var allSeries: [SeriesFigures] {
-        series.map { SeriesFigures(key: $0.key, total: $0.total, value: $0.latest.value, time: $0.latest.time) }
+    /// As reported to this node, in the order of their keys.
+    package var allSeries: [SeriesFigures] { figures(with: \.latest) }
+
+    /// The same for the cluster's figures, with the newer gauges that were seen at other nodes.
+    package var sharedSeries: [SeriesFigures] { figures(with: \.newest) }
+
+    private func figures(with last: (MetricSeries) -> (value: Double, time: UInt64)) -> [SeriesFigures] {
+        series.map { SeriesFigures(key: $0.key, total: $0.total, value: last($0).value, time: last($0).time) }
             .sorted { $0.key < $1.key }
     }
+
+    package var hasGauges: Bool { series.contains { $0.key.kind == .gauge } }
 
     /// Those that `selection` shows together.
     func series(of selection: HistorySelection) -> [MetricSeries] {

@@ -7,6 +7,8 @@ package struct MetricSeries: Sendable {
     private(set) var total = Tally()
     /// The value reported last, and when (milliseconds since 1970).
     private(set) var latest: (value: Double, time: UInt64) = (0, 0)
+    /// The later of `latest` and the newest value seen at another node, which may restart and forget it.
+    private(set) var newest: (value: Double, time: UInt64) = (0, 0)
     /// Monotonic milliseconds.
     private(set) var usedAt: UInt64 = 0
     private var seconds = TallyRing(slots: 60)
@@ -26,11 +28,14 @@ package struct MetricSeries: Sendable {
     mutating func record(_ value: Double, isError: Bool = false, at now: Moment) {
         total += Tally(count: 1, errors: isError ? 1 : 0, sum: value)
         latest = (value, now.wall)
+        newest = latest
         usedAt = now.monotonic
         seconds.add(isError: isError, value: value, in: now.monotonic / 1_000)
         hour.add(isError: isError, value: value, in: now.monotonic / Self.longSlot)
         durations?.record(microseconds: UInt64(value), in: now.monotonic / Self.longSlot)
     }
+
+    mutating func see(_ value: Double, reportedAt time: UInt64) { if time > newest.time { newest = (value, time) } }
 
     func lastMinute(at now: Moment) -> Tally { seconds.sum(last: 60, upTo: now.monotonic / 1_000) }
 
@@ -43,7 +48,7 @@ package struct MetricSeries: Sendable {
         var recent = RecentSeries(key)
         recent.minute = lastMinute(at: now)
         recent.hour = hour.sum(last: Self.longSlotCount, upTo: now.monotonic / Self.longSlot)
-        (recent.value, recent.time) = latest
+        (recent.value, recent.time) = newest
         guard key.kind.isTimed, recent.minute.count > 0 else { return recent }
         var histogram = DurationHistogram()
         addDurations(to: &histogram, at: now)
