@@ -41,7 +41,7 @@ struct PushTrial {
         }
         var json = JSONWriter()
         json.object { json in
-            json.member("type", "tribe.test")
+            json.member("type", JobLimits.pushTestType)
             json.member("queue", queue)
             json.member("priority", Int(JobLimits.priorityMax))
             json.member("timeout", Self.callTime)

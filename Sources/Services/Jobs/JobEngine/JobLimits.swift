@@ -26,6 +26,8 @@ package enum JobLimits {
     package static let concurrencyMax = 10_000
     package static let rateMax = 1_000_000_000
     package static let priorityMax: UInt8 = 9
+    /// The type of the job that `tribe queues push --test` sends.
+    package static let pushTestType = "tribe.test"
     package static let typesPerLeaseMax = 100
     package static let queuesPerLeaseMax = 100
     /// Of a queue, a type, a key, a tag, a worker or a search text, in bytes of UTF-8.

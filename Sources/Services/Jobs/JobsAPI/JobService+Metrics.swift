@@ -173,8 +173,12 @@ extension JobService {
             "1 while pushes or schedules stand still: after a restore, or without a key or a time zone.",
             merging: .highest)
         stalled.add(parts.notices.isEmpty ? 0 : 1)
+        var pages = MetricFamily(
+            "tribe_push_web_page", .gauge, "1 for an hour after a web page has completed a pushed job of a queue.",
+            merging: .highest)
+        for queue in parts.pusher.failures.queuesWithWebPages(now: loop.monotonicNow) { pages.add(1, ("queue", queue)) }
         return [
-            calls, stalled,
+            calls, stalled, pages,
             MetricFamily("tribe_push_calls", .gauge, "Pushes that wait for their answers.", parts.pusher.count),
             MetricFamily(
                 "tribe_schedule_ticks_total", .counter, "Ticks of schedules that this node has fired.",

@@ -44,6 +44,8 @@ struct PushCall: Sendable {
         if case .message(let message) = order.destination { return outcome(of: message, result, at: now) }
         switch result {
         case .failure(let fault): return .fail(JobError(fault), retryIn: nil, isFinal: false)
+        case .success where job.type == JobLimits.pushTestType && isWebPage(result):
+            return .fail(.webPage, retryIn: nil, isFinal: false)
         case .success(let response) where response.isSuccess:
             let isJSON = !response.isCut && (try? JSONDocument(response.body)) != nil
             return .complete(result: isJSON ? response.body : nil)
@@ -54,6 +56,17 @@ struct PushCall: Sendable {
                 retryIn: response.retryAfter(at: now).map { max($0, order.backoff) },
                 isFinal: response.status == 410)
         }
+    }
+
+    /// Whether a queue's target has answered with success and a web page. Next.js answers a POST to any page in that
+    /// way, so the URL is probably wrong.
+    func isWebPage(_ result: HTTPClient.Outcome) -> Bool {
+        guard case .queue = order.destination, case .success(let response) = result, response.isSuccess else {
+            return false
+        }
+        let body = response.body.trimmingPrefix("\u{FEFF}".utf8).drop { $0 <= UInt8(ascii: " ") }
+        let start = String(decoding: body.prefix(16), as: UTF8.self).lowercased()
+        return start.hasPrefix("<!doctype html") || start.hasPrefix("<html")
     }
 }
 
@@ -69,6 +82,9 @@ extension HTTPTransfer.Response {
 }
 
 extension JobError {
+    fileprivate static let webPage = JobError(
+        kind: "web_page", message: "The target answered with a web page, so its URL is probably not a job route.")
+
     init(_ fault: HTTPTransfer.Fault) {
         let kind = if case .forbidden = fault { "forbidden_address" } else { "no_answer" }
         self.init(kind: kind, message: "\(fault)")

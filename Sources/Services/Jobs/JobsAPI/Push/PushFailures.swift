@@ -4,8 +4,12 @@ import JobEngine
 struct PushFailures {
     /// By queue, since its last success.
     private var strikes: [String: Int] = [:]
+    /// By queue: when a web page last completed one of its jobs, in monotonic milliseconds.
+    private var webPages: [String: UInt64] = [:]
 
     private static let strikesMax = 2
+    private static let webPageTime: UInt64 = 3_600_000
+    private static let webPagesMax = 100
     /// These errors and redirects come from the route, whatever the job.
     private static let routeErrors: Set = ["http_401", "http_403", "http_404", "forbidden_address"]
 
@@ -21,6 +25,16 @@ struct PushFailures {
             strikes[job.queue] = min(Self.strikesMax, strikes[job.queue, default: 0] + 1)
         case .fail, .release, .extend: break
         }
+    }
+
+    mutating func noteWebPage(of queue: String, now: UInt64) {
+        if webPages[queue] == nil { webPages = webPages.filter { $0.value + Self.webPageTime > now } }
+        if webPages[queue] != nil || webPages.count < Self.webPagesMax { webPages[queue] = now }
+    }
+
+    /// The queues whose target has answered with a web page in the last hour.
+    func queuesWithWebPages(now: UInt64) -> [String] {
+        webPages.filter { $0.value + Self.webPageTime > now }.keys.sorted()
     }
 
     /// A queue without jobs to push has no way to prove that its target is back.

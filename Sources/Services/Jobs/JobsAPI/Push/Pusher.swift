@@ -145,8 +145,11 @@ extension Pusher {
         if pushLoop == nil { pushLoop = try? PushLoop(index: held.settings.loops, callsMax: callsMax) }
         guard let pushLoop, let keys else { return end(number, .release(after: Self.extendAfter)) }
         let (home, now) = (loop, held.clusterTime)
-        pushLoop.send(number, call, keys, addresses, at: now) { [self] outcome in
-            home.execute { self.end(number, outcome) }
+        pushLoop.send(number, call, keys, addresses, at: now) { [self, queue = call.job.queue] outcome, isWebPage in
+            home.execute { [self] in
+                if isWebPage, case .complete = outcome { failures.noteWebPage(of: queue, now: home.monotonicNow) }
+                end(number, outcome)
+            }
         }
     }
 

@@ -129,6 +129,11 @@ extension AlertRule {
             "push-failing", "The pushes of a queue keep failing", severity: .critical,
             series: "tribe_push_failing", threshold: 0, for: 30_000),
         AlertRule(
+            "push-web-page",
+            "A push URL answers with a web page, so jobs have probably completed without running. Correct the URL, "
+                + "find them with tribe jobs list --state completed, and run tribe jobs retry on them",
+            severity: .critical, series: "tribe_push_web_page", threshold: 0),
+        AlertRule(
             "slow-responses", "Applications respond slowly",
             series: "tribe_app_response_average_seconds", threshold: 1, for: 60_000, endLevel: 0.8),
     ]
