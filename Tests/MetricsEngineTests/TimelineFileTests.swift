@@ -27,6 +27,20 @@ struct TimelineFileTests {
         deinit { HostFile.removeFolder(path) }
     }
 
+    @Test func theFileKeepsTheLatestAlertsOfTwoWeeks() async throws {
+        let folder = try TemporaryFolder()
+        let file = try TimelineFile(folder.path + "/timeline.sqlite") { Issue.record("\($0)") }
+        func stored() async -> [[UInt8]] {
+            await withCheckedContinuation { continuation in file.readAlerts { continuation.resume(returning: $0) } }
+        }
+        for number in 0...TimelineFile.alertsMax { file.keepAlert(Array("\(number)".utf8), endedAt: 1_000) }
+        let full = await stored()
+        #expect(full.count == TimelineFile.alertsMax && full.first == Array("1".utf8))
+        file.keepAlert(Array("new".utf8), endedAt: 1_001 + TimelineFile.minutesMax * 60_000)
+        #expect(await stored() == [Array("new".utf8)])
+        await Self.close(file)
+    }
+
     @Test func minutesAreThereAfterARestartForTwoWeeks() async throws {
         let folder = try TemporaryFolder()
         let old = try TimelineFile("\(folder.path)/timeline") { Issue.record("\($0)") }

@@ -11,10 +11,12 @@ package struct AlertsCommand: ParsableCommand {
 
             EXAMPLES
               tribe alerts
+              tribe alerts history --range 1d
               tribe alerts silence jobs-late --for 2h --reason "big import"
               tribe alerts test
             """,
-        subcommands: [ListAlerts.self, SilenceAlerts.self, TestAlerts.self], defaultSubcommand: ListAlerts.self)
+        subcommands: [ListAlerts.self, ListEndedAlerts.self, SilenceAlerts.self, TestAlerts.self],
+        defaultSubcommand: ListAlerts.self)
 
     fileprivate static let path = "/api/admin/alerts"
 
@@ -48,20 +50,60 @@ private struct ListAlerts: ParsableCommand {
     }
 
     private static func cells(_ alert: JSONValue) -> [String] {
-        func text(_ name: String) -> String { Terminal.plain(alert.member(name)?.string ?? "-") }
-        var labels: [String] = []
-        if var members = alert.member("labels")?.members {
-            while let member = members.next() {
-                labels.append(Terminal.plain("\(member.name.string ?? "")=\(member.value.string ?? "")"))
-            }
-        }
+        let cells = AlertCells(alert)
         let isSilenced = alert.member("silenced")?.boolean == true
         let value = alert.member("value")?.double.map { "\(($0 * 1_000).rounded() / 1_000)" } ?? "-"
-        let name = Terminal.coloured(text("rule"), text("severity") == "critical" ? .red : .yellow)
-        return [
-            name, text("since"), value,
-            labels.isEmpty ? "-" : labels.joined(separator: " "), text("summary") + (isSilenced ? " (silenced)" : ""),
-        ]
+        return [cells.rule, cells.since, value, cells.labels, cells.summary + (isSilenced ? " (silenced)" : "")]
+    }
+}
+
+/// An alert's members, ready for a terminal.
+private struct AlertCells {
+    let (rule, since, endedAt, labels, summary): (String, String, String, String, String)
+
+    init(_ alert: JSONValue) {
+        func text(_ name: String) -> String { Terminal.plain(alert.member(name)?.string ?? "-") }
+        var (pairs, members) = ([String](), alert.member("labels")?.members)
+        while let member = members?.next() {
+            pairs.append(Terminal.plain("\(member.name.string ?? "")=\(member.value.string ?? "")"))
+        }
+        rule = Terminal.coloured(text("rule"), text("severity") == "critical" ? .red : .yellow)
+        (since, endedAt, summary) = (text("since"), text("endedAt"), text("summary"))
+        labels = pairs.isEmpty ? "-" : pairs.joined(separator: " ")
+    }
+}
+
+private struct ListEndedAlerts: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "history", abstract: "List ended alerts, newest first.",
+        discussion: """
+            EXAMPLES
+              tribe alerts history --range 1d
+            """)
+
+    @Option(help: ArgumentHelp("Only those that ended in this time: 1h, 1d, 7d or 14d.", valueName: "time"))
+    var range = "14d"
+
+    @OptionGroup var options: ClientOptions
+
+    func run() throws {
+        try reportingFailures {
+            let path = AlertsCommand.path + "/history?range=" + NodeClient.percentEncoded(range)
+            let answer = try options.client().request("GET", path)
+            guard !options.json else { return HostProcess.writeToStandardOutput(answer.line) }
+            guard let document = try? JSONDocument(answer.body), var alerts = document.root.member("items")?.elements
+            else { throw CommandFailure(kind: .negative, message: "the answer cannot be read") }
+            var rows = [["ALERT", "SINCE", "UNTIL", "LABELS", "WHAT"]]
+            while let alert = alerts.next() {
+                let cells = AlertCells(alert)
+                rows.append([cells.rule, cells.since, cells.endedAt, cells.labels, cells.summary])
+            }
+            HostProcess.writeToStandardOutput(rows.count == 1 ? "no alert ended in \(range)\n" : Terminal.table(rows))
+            var missing = document.root.member("missing")?.elements
+            while let id = missing?.next()?.string {
+                HostProcess.writeToStandardError("tribe: \(Terminal.plain(id)) did not answer, and may know of more\n")
+            }
+        }
     }
 }
 

@@ -15,6 +15,7 @@ enum MemberDocuments {
             case errors = 2
             case history = 3
             case activity = 4
+            case endedAlerts = 5
         }
 
         let kind: Kind

@@ -52,6 +52,7 @@ package actor Metrics: NodeService {
 
     package func start(_ node: NodeContext, _ cluster: NodeCluster) {
         timeline.start()
+        restoreAlertHistory()
         let timer = LoopTimer(loop: loop) { [unowned self] in startLooking() }
         timer.start(after: Self.watchInterval, every: Self.watchInterval)
         watch = timer
@@ -207,6 +208,7 @@ package actor Metrics: NodeService {
             return await report(parts).bytes(parts)
         case .errors: ErrorGroup.write(store.errorGroups, to: &writer)
         case .activity: store.activity(at: now).write(to: &writer)
+        case .endedAlerts: return endedAlerts(for: request)
         case .history:
             guard let selection = HistorySelection(request.argument) else { return nil }
             HistoryPoint.write(store.history(of: selection, at: now), to: &writer)

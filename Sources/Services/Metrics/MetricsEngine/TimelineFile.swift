@@ -1,6 +1,6 @@
 package import Reactor
 
-/// Stores the minutes of a timeline for 14 days, in SQLite, on a thread of its own.
+/// Stores the minutes of a timeline and ended alerts for 14 days, in SQLite, on a thread of its own.
 ///
 /// Plots are not worth stopping a node for: if the disk fails, the first error is reported, minutes are lost, and
 /// everything else continues.
@@ -8,6 +8,8 @@ package final class TimelineFile: Sendable {
     private enum Item: Sendable {
         case keep(Timeline.Minute)
         case read(Span, reply: @Sendable ([Timeline.Minute]) -> Void)
+        case keepAlert([UInt8], endedAt: UInt64)
+        case readAlerts(reply: @Sendable ([[UInt8]]) -> Void)
         case close(reply: @Sendable () -> Void)
     }
 
@@ -26,6 +28,7 @@ package final class TimelineFile: Sendable {
     }
 
     package static let minutesMax: UInt64 = 14 * 24 * 60
+    package static let alertsMax = 2_000
 
     private let thread: WorkThread<Item>
 
@@ -37,6 +40,8 @@ package final class TimelineFile: Sendable {
                 switch item {
                 case .keep(let minute): table.keep(minute)
                 case .read(let span, let reply): reply(table.read(span))
+                case .keepAlert(let json, let time): table.keepAlert(json, endedAt: time)
+                case .readAlerts(let reply): reply(table.readAlerts())
                 case .close(let reply):
                     table.close()
                     reply()
@@ -51,6 +56,12 @@ package final class TimelineFile: Sendable {
     package func read(_ span: Span, reply: @escaping @Sendable ([Timeline.Minute]) -> Void) {
         thread.send(.read(span, reply: reply))
     }
+
+    /// `time`: milliseconds since 1970.
+    package func keepAlert(_ json: [UInt8], endedAt time: UInt64) { thread.send(.keepAlert(json, endedAt: time)) }
+
+    /// Calls `reply` on the thread of the file.
+    package func readAlerts(reply: @escaping @Sendable ([[UInt8]]) -> Void) { thread.send(.readAlerts(reply: reply)) }
 
     /// Must be the last call.
     package func close(reply: @escaping @Sendable () -> Void) {
@@ -127,6 +138,24 @@ private final class TimelineTable: @unchecked Sendable {
         return minutes
     }
 
+    func keepAlert(_ json: [UInt8], endedAt time: UInt64) {
+        attempt { database throws(DatabaseFault) in
+            let text = String(decoding: json, as: UTF8.self)
+            try database.prepare("INSERT INTO alerts (ended, json) VALUES (?, ?)").bind(time).bind(text).run()
+            let trim = try database.prepare(
+                "DELETE FROM alerts WHERE ended < ? OR id <= (SELECT max(id) FROM alerts) - ?")
+            try trim.bind(time - min(time, TimelineFile.minutesMax * 60_000)).bind(TimelineFile.alertsMax).run()
+        }
+    }
+
+    func readAlerts() -> [[UInt8]] {
+        var alerts: [[UInt8]] = []
+        attempt { database throws(DatabaseFault) in
+            alerts = try database.prepare("SELECT json FROM alerts ORDER BY id").all { Array($0.text(0).utf8) }
+        }
+        return alerts
+    }
+
     func close() {
         attempt { database throws(DatabaseFault) in try database.checkpoint() }
         database?.close()
@@ -157,6 +186,7 @@ private final class TimelineTable: @unchecked Sendable {
             CREATE TABLE IF NOT EXISTS minutes (
                 minute INTEGER NOT NULL, line INTEGER NOT NULL, value INTEGER NOT NULL, PRIMARY KEY (minute, line)
             ) WITHOUT ROWID;
+            CREATE TABLE IF NOT EXISTS alerts (id INTEGER PRIMARY KEY, ended INTEGER NOT NULL, json TEXT NOT NULL);
             DELETE FROM lines WHERE id NOT IN (SELECT line FROM minutes);
             """)
         return database

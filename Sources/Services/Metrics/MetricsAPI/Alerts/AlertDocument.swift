@@ -64,16 +64,21 @@ enum AlertDocument {
         }
     }
 
+    /// The members that the history has too.
+    static func writeEpisode(_ alert: Alert, to json: inout JSONWriter) {
+        json.member("rule", alert.key.rule)
+        json.object("labels") { AlertLabel.write(alert.key.labels, to: &$0) }
+        json.member("summary", alert.summary)
+        json.member("severity", alert.severity.rawValue)
+        json.member("since", time: alert.since)
+        if let endedAt = alert.endedAt { json.member("endedAt", time: endedAt) }
+    }
+
     private static func write(_ alert: Alert, isSilenced: Bool, to json: inout JSONWriter) {
         json.object { json in
-            json.member("rule", alert.key.rule)
-            json.object("labels") { AlertLabel.write(alert.key.labels, to: &$0) }
-            json.member("summary", alert.summary)
-            json.member("severity", alert.severity.rawValue)
+            writeEpisode(alert, to: &json)
             json.member("state", alert.endedAt == nil ? "firing" : "over")
             json.member("value", alert.value)
-            json.member("since", time: alert.since)
-            if let endedAt = alert.endedAt { json.member("endedAt", time: endedAt) }
             json.member("silenced", isSilenced)
             // Not told yet, because a target does not answer.
             json.array("waitingFor") { json in

@@ -7,6 +7,7 @@ import Web
 extension AlertService {
     package static let routes: [APIRoute] = [
         APIRoute(Route(.get, "/api/admin/alerts", .getAlerts, .anywhere(AlertHandlers.list))),
+        APIRoute(Route(.get, "/api/admin/alerts/history", .getAlertHistory, .anywhere(AlertHandlers.history))),
         APIRoute(Route(.get, "/api/admin/alerts/rules/{id}", .getAlertRule, .anywhere(AlertHandlers.getRule))),
         APIRoute(Route(.put, "/api/admin/alerts/rules/{id}", .putAlertRule, .anywhere(AlertHandlers.putRule))),
         APIRoute(Route(.delete, "/api/admin/alerts/rules/{id}", .deleteAlertRule, .anywhere(AlertHandlers.deleteRule))),

@@ -1,3 +1,4 @@
+import MetricsEngine
 import Web
 
 // The routes of alerts, as `/openapi.json` describes them.
@@ -17,6 +18,27 @@ extension Operation {
                             .required("rules", .array(.object(ruleMembers)), "By id."),
                             .required("silences", .array(silence), "Active silences."),
                             .required("evaluator", .nullable(.string), "Null: this node does not know the others yet."),
+                        ]))
+                ])
+        ])
+
+    static let getAlertHistory = Operation(
+        "getAlertHistory", "List ended alerts",
+        detail:
+            "Each node keeps them for 14 days, and at most \(TimelineFile.alertsMax). The answer combines all nodes.",
+        tag: .metrics, role: .admin,
+        parameters: [
+            .query("range", .words(TimelineRange.allCases.map(\.rawValue)), "When they ended; 14d by default.")
+        ],
+        answers: [
+            Answer(
+                200, "The complete list.",
+                [
+                    .json(
+                        .object([
+                            .required("items", .array(.object(episode + [endedAt])), "The latest end first."),
+                            .required("next", .null, "There are no more pages."),
+                            .required("missing", .array(.string), "Nodes that did not answer."),
                         ]))
                 ])
         ])
@@ -140,18 +162,23 @@ extension Operation {
             .optional("until", .formatted("date-time"), "When it expires."),
         ] + change)
 
-    private static let alert = Schema.object([
+    private static let episode: [Schema.Member] = [
         .required("rule", .string, "Its id."),
         .required("labels", .dictionary(of: .string), "Labels of the affected series."),
         .required("summary", .string, "What is wrong."),
         .required("severity", .words(AlertRule.Severity.allCases.map(\.rawValue)), "The alert's severity."),
-        .required("state", .words(["firing", "over"]), "over: resolved, but not yet announced."),
-        .required("value", .number, "As of the last notification."),
         .required("since", .formatted("date-time"), "When it began."),
-        .optional("endedAt", .formatted("date-time"), "When it ended."),
-        .required("silenced", .boolean, "A silence covers it."),
-        .required("waitingFor", .array(.string), "Targets that have not accepted the last message yet."),
-    ])
+    ]
+    private static let endedAt = Schema.Member.required("endedAt", .formatted("date-time"), "When it ended.")
+
+    private static let alert = Schema.object(
+        episode + [
+            .optional("endedAt", .formatted("date-time"), "When it ended."),
+            .required("state", .words(["firing", "over"]), "over: resolved, but not yet announced."),
+            .required("value", .number, "As of the last notification."),
+            .required("silenced", .boolean, "A silence covers it."),
+            .required("waitingFor", .array(.string), "Targets that have not accepted the last message yet."),
+        ])
 
     private static let testResult = Schema.object([
         .required("name", .string, "The target's name; its URL is secret."),

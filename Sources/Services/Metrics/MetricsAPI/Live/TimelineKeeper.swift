@@ -9,7 +9,7 @@ final class TimelineKeeper {
     private var timeline = Timeline()
     private var readings = TimelineReadings()
     /// Nil: the node has no data directory, or is stopping.
-    private var file: TimelineFile?
+    private(set) var file: TimelineFile?
     /// The last hour as JSON, cached because every open dashboard keeps asking for it.
     private var latest: (slot: UInt64, json: [UInt8])?
     /// Longer ranges as JSON. Reading one can take a second, so dashboards share both the read and its result.
@@ -105,6 +105,8 @@ final class TimelineKeeper {
 }
 
 extension TimelineRange {
+    var milliseconds: UInt64 { (minutes ?? 60) * 60_000 }
+
     /// Nil for the last hour, which is in memory.
     fileprivate var minutes: UInt64? {
         switch self {

@@ -1,0 +1,57 @@
+import MetricsEngine
+
+/// The alerts that this node has seen end. A pure core; times are milliseconds since 1970.
+///
+/// Every node watches the registry for itself, so the history survives the loss of any. A node that was away has
+/// missed some alerts and sees others end late, which `merged` mends.
+struct AlertHistory {
+    /// One time for which an alert fired.
+    private struct Episode: Hashable {
+        let rule: String
+        let labels: [AlertLabel]
+        let since: UInt64
+
+        init(_ alert: Alert) { (rule, labels, since) = (alert.key.rule, alert.key.labels, alert.since) }
+    }
+
+    /// As of the last look at the registry.
+    private var firing: [Alert] = []
+    /// The latest end first.
+    private(set) var ended: [Alert] = []
+
+    static let age = TimelineFile.minutesMax * 60_000
+
+    /// Takes the alerts that are in the registry now, and returns those that have ended since the last call.
+    mutating func see(_ alerts: [Alert], now: UInt64) -> [Alert] {
+        let (before, known) = (firing, Dictionary(alerts.map { (Episode($0), $0) }) { first, _ in first })
+        firing = alerts.filter { $0.endedAt == nil }
+        let over = before.compactMap { alert -> Alert? in
+            let present = known[Episode(alert)]
+            guard present == nil || present?.endedAt != nil, !goesOn(alert) else { return nil }
+            var over = present ?? alert
+            (over.endedAt, over.notices) = (over.endedAt ?? max(now, over.since), [])
+            return over
+        }
+        if !over.isEmpty { add(over, now: now) }
+        return over
+    }
+
+    /// After a split, the alert that began first goes on for both sides.
+    private func goesOn(_ alert: Alert) -> Bool {
+        firing.contains {
+            $0.key.rule == alert.key.rule && $0.key.labels == alert.key.labels && $0.since <= alert.since
+        }
+    }
+
+    mutating func add(_ alerts: [Alert], now: UInt64) {
+        ended = Self.merged(ended + alerts, from: now - min(now, Self.age))
+    }
+
+    /// Each alert once, with the earliest end that any node saw. The latest end comes first.
+    static func merged(_ alerts: [Alert], from time: UInt64) -> [Alert] {
+        let episodes = Dictionary(alerts.map { (Episode($0), $0) }) { $1.endedAt ?? 0 < $0.endedAt ?? 0 ? $1 : $0 }
+        let recent = episodes.values.filter { $0.endedAt ?? 0 >= time }
+        let ordered = recent.sorted { ($1.endedAt ?? 0, $1.since, $0.key) < ($0.endedAt ?? 0, $0.since, $1.key) }
+        return Array(ordered.prefix(TimelineFile.alertsMax))
+    }
+}
