@@ -141,6 +141,9 @@ private struct SilenceAlerts: ParsableCommand {
             else {
                 throw CommandFailure(kind: .negative, message: "the answer cannot be read")
             }
+            if let warning = document.root.member("warning")?.string {
+                HostProcess.writeToStandardError("tribe: \(Terminal.plain(warning))\n")
+            }
             HostProcess.writeToStandardOutput(
                 options.json ? answer.line : Array("\(rule) is silenced until \(until)\n".utf8))
         }

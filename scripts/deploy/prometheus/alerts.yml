@@ -87,6 +87,16 @@ groups:
         for: 30s
         labels: {severity: critical}
         annotations: {summary: "The pushes of {{ $labels.queue }} keep failing"}
+      - alert: TribePushWebPage
+        expr: "max by (queue) (tribe_push_web_page) > 0"
+        for: 0s
+        labels: {severity: critical}
+        annotations: {summary: "The push URL of {{ $labels.queue }} answers with a web page: correct it, and retry its jobs"}
+      - alert: TribeJobsFailing
+        expr: "max by (queue) (tribe_jobs_failing) > 0"
+        for: 30s
+        labels: {severity: critical}
+        annotations: {summary: "The jobs of {{ $labels.queue }} keep failing"}
       - alert: TribeJobsFailed
         expr: "sum by (queue) (tribe_jobs_dead_recently) > 0"
         for: 0s

@@ -62,10 +62,10 @@ extension JobService {
         let ranked = queues.sorted { ($1.weight, $0.name) < ($0.weight, $1.name) }
         let (named, others) = (ranked.prefix(Self.queuesMax), ranked.dropFirst(Self.queuesMax))
         let rows = named.map { Row(name: $0.name, queues: [$0]) }
-        var families = Self.sizes(rows, .highest, now: loop.now) + Self.totals(rows, .highest) + [failing(rows)]
+        var families = Self.sizes(rows, .highest, now: loop.now) + Self.totals(rows, .highest) + failing(rows)
         if !others.isEmpty {
             let rest = [Row(name: "(others)", queues: Array(others))]
-            families += Self.sizes(rest, .sum, now: loop.now) + Self.totals(rest, .sum) + [failing(rest)]
+            families += Self.sizes(rest, .sum, now: loop.now) + Self.totals(rest, .sum) + failing(rest)
         }
         return families + [waiting(Set(named.map(\.name)))]
     }
@@ -105,7 +105,24 @@ extension JobService {
         ]
     }
 
-    private func failing(_ rows: [Row]) -> MetricFamily {
+    private func failing(_ rows: [Row]) -> [MetricFamily] {
+        var family = MetricFamily(
+            "tribe_jobs_failing", .gauge, "1 while the jobs of a queue with workers keep failing, else 0.",
+            merging: .highest)
+        var details = MetricFamily.alertDetails
+        let failures = parts?.held.all.map(\.status).filter(\.isLeader).compactMap(\.copy?.failures) ?? []
+        for row in rows {
+            let worked = row.queues.filter { $0.setup?.rules.isPushed != true }
+            guard !worked.isEmpty else { continue }
+            let error = worked.flatMap { queue in failures.compactMap { $0.error(of: queue.name) } }.first
+            family.add(error == nil ? 0 : 1, ("queue", row.name))
+            guard let error, !error.isEmpty else { continue }
+            details.add(detail: "latest error: \(error)", to: family.name, ("queue", row.name))
+        }
+        return [family, details, failingPushes(rows)]
+    }
+
+    private func failingPushes(_ rows: [Row]) -> MetricFamily {
         var family = MetricFamily(
             "tribe_push_failing", .gauge, "1 while the pushes of a queue keep failing, else 0.", merging: .highest)
         for row in rows where row.queues.contains(where: { $0.setup?.rules.isPushed == true }) {

@@ -23,6 +23,7 @@ struct ClusterFigures: Sendable {
     var application = ApplicationFigures()
     /// The values of each metric, merged as its family says. Those of applications are among them.
     var families: [MetricFamily] = []
+    var details: [AlertDetail] = []
     /// What this node finds wrong with the cluster, in words.
     let conditions: [String]
 
@@ -86,6 +87,8 @@ extension ClusterFigures {
         for report in ordered { application += report.application }
         jobPartitionsReported = Self.jobPartitions(reportedIn: ordered.map(\.families))
         families = MetricFamily.merged(ordered.map(\.families))
+        details = families.filter { !$0.isShown }.flatMap(\.samples).compactMap { AlertDetail($0) }
+        families = families.filter(\.isShown)
         families += ApplicationFamilies(application, SeriesFigures.merged(ordered.map(\.series))).all
         families.append(Self.memory(nodes.values.map(\.memoryUsage).max() ?? 0))
         families.append(Self.disks(nodes))

@@ -48,7 +48,7 @@ enum MetricsHandlers {
             let families =
                 isOfCluster
                 ? await Metrics.of(node).figures().families
-                : MetricFamily.merged([await node.services.gather(on: home)])
+                : MetricFamily.merged([await node.services.gather(on: home)]).filter(\.isShown)
             answerPage(exchange, node, readings, families)
         }
     }

@@ -75,3 +75,16 @@ extension PrometheusText {
         }
     }
 }
+
+extension MetricFamily {
+    /// Carries words for alerts to the node that evaluates them. They may hold users' data, so no page shows them.
+    package static let alertDetails = MetricFamily(
+        "tribe_alert_details", .gauge, "Words for alerts.", merging: .highest)
+
+    /// Has alerts about this value of the metric `series` add `text` to their summary.
+    package mutating func add(detail text: String, to series: String, _ labels: (String, String)...) {
+        samples.append(Sample(labels: [("series", series), ("text", text)] + labels, value: .integer(1)))
+    }
+
+    package var isShown: Bool { name != Self.alertDetails.name }
+}

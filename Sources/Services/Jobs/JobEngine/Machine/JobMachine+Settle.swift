@@ -75,6 +75,7 @@ extension JobMachine {
         try tables.update(job)
         let place = queues.place(of: job.queue)
         queues[place].completed += 1
+        failures.noteSuccess(in: queues.rows[place].name)
         try followUp(job, result: result)
         try makeRoom(place)
         return .done(.completed, expiresAt: nil)
@@ -86,6 +87,8 @@ extension JobMachine {
         try endAttempt(&job, .failed, error)
         job.lostCount = 0
         queues[queues.place(of: job.queue)].failed += 1
+        // A worker that gives a job up is working.
+        if !isFinal { failures.noteFailure(of: job.id, in: queues.name(of: job.queue), error) }
         if isFinal || job.attempt >= job.head.attemptsMax {
             try bury(&job, error)
         } else {

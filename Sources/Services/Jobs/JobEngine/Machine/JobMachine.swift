@@ -14,6 +14,7 @@ final class JobMachine {
     let notes: JobNotes
     let lists: JobLists
     var queues: QueueTable
+    var failures = QueueFailures()
     /// Nil until the file is raised.
     private(set) var automation: AutomationTables?
     /// Nil until a group is claimed.

@@ -100,6 +100,7 @@ extension JobCopy {
         if !wasAlone, log.state != before || results.write != nil { needsSave = true }
         results.needsCommit = results.needsCommit || results.write != nil || wasAlone
         results.ready = try machine.takeReady()
+        machine.failures.forgetIdle(among: machine.queues)
         results.status = try status()
         return results
     }
@@ -141,7 +142,7 @@ extension JobCopy {
             applied: log.state.applied.index, base: log.state.base.index, time: machine.time,
             nextReady: due.ready.map { min($0, wake ?? .max) } ?? wake, nextLeaseEnd: due.leaseEnd,
             isUsed: machine.last.number > 0, automation: machine.automation?.status ?? AutomationStatus(),
-            groups: machine.groups?.rows ?? [:])
+            failures: machine.failures, groups: machine.groups?.rows ?? [:])
     }
 
     private func keep(_ write: RaftWrite, _ admission: Admission, _ results: inout JobResults) throws(DatabaseFault) {

@@ -59,6 +59,7 @@ package struct JobCopyStatus: Sendable {
     /// It has, or once had, a job or a queue.
     package var isUsed = false
     package var automation = AutomationStatus()
+    package var failures = QueueFailures()
     /// Of the durable groups that have been asked about.
     var groups: [UInt8: GroupTables.Row] = [:]
 }

@@ -20,6 +20,7 @@ extension QueuePartition {
         let opening: UInt64
         let term: Term
         let automation: AutomationStatus
+        let failures: QueueFailures
         let statistics: JobStoreStatistics
         let hasCaughtUp: Bool
         let isDiskHung: Bool
@@ -40,7 +41,8 @@ extension QueuePartition {
         return store.read { [statistics = store.statistics] in
             OpenCopy(
                 opening: openingCount, term: $0.raft.promise.term, automation: $0.status.automation,
-                statistics: statistics, hasCaughtUp: $0.hasCaughtUp, isDiskHung: $0.isDiskHung,
+                failures: $0.status.failures, statistics: statistics, hasCaughtUp: $0.hasCaughtUp,
+                isDiskHung: $0.isDiskHung,
                 isDisputed: $0.isDisputed, areMembersCurrent: $0.areMembersCurrent, timeAhead: $0.timeAhead)
         }
     }

@@ -10,6 +10,9 @@ struct AlertBook {
     struct Input {
         var rules: [AlertRule]
         var figures: [AlertFigure]
+        /// The members that have answered.
+        var sources: Set<NodeID> = []
+        var details: [AlertDetail] = []
         /// Every member has answered: what the figures lack does not exist.
         var isComplete = true
         /// Milliseconds for which the same members have been running and answering.
@@ -43,8 +46,12 @@ struct AlertBook {
 
     private enum Reading {
         case value(Double)
+        /// An increase, of which only the latest part was seen.
+        case atLeast(Double)
         /// There is no value at all, which is what the rule is about.
         case absent
+        /// The rule is about an absence, and has values again. They have more labels than the rule names.
+        case present
     }
 
     private enum Verdict {
@@ -56,6 +63,8 @@ struct AlertBook {
 
     /// Since when (monotonic) values have been beyond their thresholds.
     private var held: [Instance: UInt64] = [:]
+    /// By rule, for those with `over`.
+    private var increases: [String: CounterIncreases] = [:]
 
     /// While so many alerts fire, no others begin.
     static let alertsMax = 500
@@ -73,7 +82,10 @@ struct AlertBook {
             if known[instance] == nil { known[instance] = alert } else { directives.append(.remove(alert)) }
         }
         let rules = Dictionary(uniqueKeysWithValues: input.rules.filter(\.isEnabled).map { ($0.id, $0) })
-        let values = Self.values(of: rules.values.sorted { $0.id < $1.id }, input)
+        increases = increases.filter { id, seen in
+            rules[id].map { $0.over != nil && $0.series == seen.series && $0.labels == seen.labels } ?? false
+        }
+        let values = values(of: rules.values.sorted { $0.id < $1.id }, input)
         held = held.filter { values[$0.key] != nil }
         for instance in Set(known.keys).union(values.keys).sorted() {
             let alert = known[instance]
@@ -90,18 +102,30 @@ struct AlertBook {
         return directives
     }
 
-    private static func values(of rules: [AlertRule], _ input: Input) -> [Instance: Reading] {
+    private mutating func values(of rules: [AlertRule], _ input: Input) -> [Instance: Reading] {
         var values: [Instance: Reading] = [:]
         for rule in rules {
-            let matching = input.figures.filter { figure in
-                figure.series == rule.series && rule.labels.allSatisfy(figure.labels.contains)
+            let matching = input.figures.filter(rule.watches)
+            if rule.missing == .fires, !matching.isEmpty || input.isComplete {
+                values[Instance(rule: rule.id, labels: rule.labels)] = matching.isEmpty ? .absent : .present
             }
-            for figure in matching { values[Instance(rule: rule.id, labels: figure.labels)] = .value(figure.value) }
-            if matching.isEmpty, rule.missing == .fires, input.isComplete {
-                values[Instance(rule: rule.id, labels: rule.labels)] = .absent
+            for (figure, reading) in zip(matching, readings(of: matching, for: rule, input)) {
+                values[Instance(rule: rule.id, labels: figure.labels)] = reading
             }
         }
         return values
+    }
+
+    private mutating func readings(of figures: [AlertFigure], for rule: AlertRule, _ input: Input) -> [Reading] {
+        guard let over = rule.over else { return figures.map { .value($0.value) } }
+        let now = input.now.monotonic
+        var seen = increases.removeValue(forKey: rule.id) ?? CounterIncreases(for: rule, now: now)
+        seen.note(figures, from: input.sources, now: now)
+        increases[rule.id] = seen
+        return figures.map { figure in
+            let increase = seen.increase(of: figure.labels, over: over, now: now)
+            return seen.covers(over, now: now) ? .value(increase) : .atLeast(increase)
+        }
     }
 
     private mutating func judge(
@@ -116,7 +140,14 @@ struct AlertBook {
         switch reading {
         case .value(let number):
             (isWrong, value) = (isFiring ? !rule.ends(at: number) : rule.begins(at: number), number)
+        case .atLeast(let number):
+            (isWrong, value) = (isFiring ? !rule.ends(at: number) : rule.begins(at: number), number)
+            // The true increase may be higher.
+            guard isWrong == (rule.comparison == .above) else { return .unknown }
         case .absent: (isWrong, value) = (true, 0)
+        case .present:
+            held[instance] = nil
+            return .fine
         case nil: return input.isComplete && rule.missing == .ends && !mayLackFigures ? .fine : .unknown
         }
         guard isWrong else {
@@ -140,6 +171,9 @@ struct AlertBook {
             var firing = alert ?? Alert(instance.labels, rule, input)
             if alert == nil || firing.endedAt != nil { firing.begin(rule, value, at: now) }
             firing.value = value
+            if let detail = input.details.first(where: { $0.series == rule.series && $0.labels == instance.labels }) {
+                firing.summary = "\(rule.summary) (\(detail.text))"
+            }
             firing.remind(input)
             alert = firing
         case .fine:

@@ -12,6 +12,21 @@ struct AlertFigure: Equatable, Sendable {
     }
 }
 
+/// Words that an alert adds to its summary, such as the latest error of a queue. See `MetricFamily.alertDetails`.
+struct AlertDetail: Equatable, Sendable {
+    let series: String
+    let labels: [AlertLabel]
+    let text: String
+}
+
+extension AlertDetail {
+    init?(_ sample: MetricFamily.Sample) {
+        guard sample.labels.count >= 2 else { return nil }
+        let labels = sample.labels.dropFirst(2).map { AlertLabel(name: $0.0, value: $0.1) }
+        self.init(series: sample.labels[0].1, labels: labels.sorted(), text: sample.labels[1].1)
+    }
+}
+
 /// Makes figures for alerts of the cluster's metrics: each metric under its name, and some that combine several.
 struct AlertFigures {
     /// By queue: attempts that had ended at the last reading.
@@ -33,9 +48,27 @@ struct AlertFigures {
         return count >= 100 ? average : count >= 3 ? min(average, median) : 0
     }
 
-    /// Whether a rule on `series` can have a value.
-    static func has(_ series: String, _ families: [MetricFamily]) -> Bool {
-        [jobsWithoutWorkers, memberUnreachable].contains(series) || families.contains { $0.name == series }
+    /// Label sets that a warning lists.
+    private static let examplesMax = 10
+
+    /// Says why a rule has no value to judge. Nil if it has one, or only waits for the first queue or breaker.
+    static func warning(about rule: AlertRule, _ families: [MetricFamily], _ members: [Member]) -> String? {
+        let series = rule.series
+        guard
+            [jobsWithoutWorkers, memberUnreachable].contains(series) || families.contains(where: { $0.name == series })
+        else {
+            return "No node has a metric \(series) at present, so the rule has no value to judge. "
+                + "GET /metrics?scope=cluster lists the metrics."
+        }
+        var reader = AlertFigures()
+        let figures = reader.read(families, members).filter { $0.series == series }
+        guard !rule.labels.isEmpty, !figures.contains(where: rule.watches) else { return nil }
+        let examples = figures.prefix(examplesMax).map { figure in
+            "{" + figure.labels.map { "\($0.name)=\"\($0.value)\"" }.joined(separator: ", ") + "}"
+        }
+        let list = examples.joined(separator: ", ") + (figures.count > examples.count ? ", and others" : "")
+        return "No value of \(series) has these labels at present, so the rule has no value to judge. "
+            + (figures.isEmpty ? "The metric has no values." : "Its values have \(list).")
     }
 
     mutating func read(_ families: [MetricFamily], _ members: [Member]) -> [AlertFigure] {

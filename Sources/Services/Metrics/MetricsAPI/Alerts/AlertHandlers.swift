@@ -39,18 +39,20 @@ enum AlertHandlers {
         guard former != nil || rules.count < rulesMax else {
             return exchange.respond(.conflict, "The limit of \(rulesMax) rules has been reached.")
         }
+        if changed.over != nil, changed.over != former?.over, let id = nodeWithoutRates(on: service) {
+            let reason = "\(id) runs 0.3.0, or has not been heard from, and would ignore \"over\"."
+            return exchange.respond(.conflict, reason + " Upgrade or start it first.")
+        }
         var json = JSONWriter()
         json.object { changed.writeMembers(to: &$0) }
         let (node, home) = (service.node, service.loop)
         service.changeRegistry(AlertDocument.rulePrefix + id, to: json.bytes, reason: reason, for: exchange) {
             pending in
             home.run {
-                let figures = await Metrics.of(node).figures()
-                let isKnown = AlertFigures.has(changed.series, figures.families)
-                let warning =
-                    "No node has a metric \(changed.series) at present, so the rule has no value to judge. "
-                    + "GET /metrics?scope=cluster lists the metrics."
-                if exchange.isAnswerable { answer(exchange, pending, warning: isKnown ? nil : warning) }
+                let families = await Metrics.of(node).figures().families
+                let members = LoopParts.of(home).cluster.view.snapshot.members
+                let warning = AlertFigures.warning(about: changed, families, members)
+                if exchange.isAnswerable { answer(exchange, pending, warning: warning) }
             }
         }
     }
@@ -66,6 +68,14 @@ enum AlertHandlers {
 
     private static func rule(_ id: String, on service: APIService) -> AlertDocument.KeptRule? {
         AlertDocument.rules(in: LoopParts.of(service.loop).registry.view).first { $0.rule.id == id }
+    }
+
+    /// Any node may have to evaluate the rules.
+    private static func nodeWithoutRates(on service: APIService) -> NodeID? {
+        let view = LoopParts.of(service.loop).cluster.view
+        return view.snapshot.members.map(\.id).first { id in
+            id != view.snapshot.own.id && view.versions[id]?.hasPrefix("0.3.") != false
+        }
     }
 
     private static func ruleID(_ exchange: HTTPExchange) -> String? {
@@ -103,11 +113,18 @@ enum AlertHandlers {
         }
         guard let (silence, time, reason) = asked else { return }
         let (key, until) = (AlertSilence.prefix + silence.id, service.loop.now + time)
+        let ids = AlertDocument.rules(in: LoopParts.of(service.loop).registry.view).map(\.rule.id)
+        let warning = silence.rule.flatMap { rule in
+            ids.contains(rule)
+                ? nil
+                : "There is no rule \(rule), so nothing is silenced. The rules are \(ids.joined(separator: ", "))."
+        }
         service.changeRegistry(key, to: silence.json, reason: reason, until: until, for: exchange) { pending in
             var json = JSONWriter()
             json.object { json in
                 json.member("id", silence.id)
                 json.member("until", time: until)
+                if let warning { json.member("warning", warning) }
                 json.array("pending") { json in for id in pending { json.string(id.text) } }
             }
             exchange.answer(json: json.span)

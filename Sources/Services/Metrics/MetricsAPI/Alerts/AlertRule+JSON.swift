@@ -21,6 +21,13 @@ extension AlertRule {
         let severity = fields.optional("severity", .word) ?? former?.severity ?? .warning
         let series = former == nil ? fields.required("series", seriesShape) : fields.optional("series", seriesShape)
         let labels = fields.optional("labels", .alertLabels) ?? former?.labels ?? []
+        let over =
+            if let value = fields.value("over") {
+                value.isNull
+                    ? nil : JSONShape.duration(in: 60_000...CounterIncreases.timeMax).read(value, fields.faults)
+            } else {
+                former?.over
+            }
         let comparison = fields.optional("comparison", .word) ?? former?.comparison ?? .above
         let number = JSONShape<Double>.number(in: -1e15...1e15)
         let threshold = former == nil ? fields.required("threshold", number) : fields.optional("threshold", number)
@@ -32,7 +39,7 @@ extension AlertRule {
         // Beside another threshold the old level means nothing.
         let isSameLimit = threshold == nil && comparison == former?.comparison
         let rule = AlertRule(
-            id, summary, severity: severity, series: series, labels: labels, comparison: comparison,
+            id, summary, severity: severity, series: series, labels: labels, over: over, comparison: comparison,
             threshold: limit, for: hold,
             endLevel: endLevel ?? (isSameLimit ? former?.endLevel : nil), missing: missing, isEnabled: isEnabled)
         if rule.begins(at: rule.endLevel) {
@@ -59,6 +66,7 @@ extension AlertRule {
         json.member("severity", severity.rawValue)
         json.member("series", series)
         json.object("labels") { AlertLabel.write(labels, to: &$0) }
+        if let over { json.member("over", DurationText.render(.milliseconds(Int64(over)))) }
         json.member("comparison", comparison.rawValue)
         json.member("threshold", threshold)
         json.member("for", DurationText.render(.milliseconds(Int64(hold))))

@@ -8,6 +8,8 @@ struct AlertRule: Equatable, Sendable {
     let series: String
     /// Only values that have all these labels. Each value is an alert of its own.
     let labels: [AlertLabel]
+    /// Milliseconds in which the counter's increase is compared. Nil: its value is.
+    let over: UInt64?
     let comparison: Comparison
     let threshold: Double
     /// Milliseconds for which the value must be beyond the threshold.
@@ -38,14 +40,15 @@ struct AlertRule: Equatable, Sendable {
 
     init(
         _ id: String, _ summary: String, severity: Severity = .warning, series: String, labels: [AlertLabel] = [],
-        comparison: Comparison = .above, threshold: Double, for hold: UInt64 = 0, endLevel: Double? = nil,
-        missing: Missing = .ends, isEnabled: Bool = true
+        over: UInt64? = nil, comparison: Comparison = .above, threshold: Double, for hold: UInt64 = 0,
+        endLevel: Double? = nil, missing: Missing = .ends, isEnabled: Bool = true
     ) {
         self.id = id
         self.summary = summary
         self.severity = severity
         self.series = series
         self.labels = labels.sorted()
+        self.over = over
         self.comparison = comparison
         self.threshold = threshold
         self.hold = hold
@@ -53,6 +56,8 @@ struct AlertRule: Equatable, Sendable {
         self.missing = missing
         self.isEnabled = isEnabled
     }
+
+    func watches(_ figure: AlertFigure) -> Bool { figure.series == series && labels.allSatisfy(figure.labels.contains) }
 
     func begins(at value: Double) -> Bool {
         switch comparison {
@@ -97,6 +102,9 @@ extension AlertRule {
         AlertRule(
             "errors", "Applications report many errors", severity: .critical,
             series: "tribe_app_errors_per_minute", threshold: 10, for: 30_000, endLevel: 5),
+        AlertRule(
+            "jobs-failing", "The jobs of a queue keep failing", severity: .critical,
+            series: "tribe_jobs_failing", threshold: 0, for: 30_000),
         AlertRule(
             "jobs-late", "Jobs are waiting too long", series: "tribe_jobs_oldest_ready_seconds",
             threshold: Health.lateSeconds, endLevel: 60),

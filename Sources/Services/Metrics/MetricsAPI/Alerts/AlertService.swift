@@ -133,6 +133,7 @@ package actor AlertService: NodeService {
         let input = AlertBook.Input(
             rules: AlertDocument.rules(in: view).map(\.rule),
             figures: memory.figures.read(answers.families, cluster.view.snapshot.members),
+            sources: Set(answers.nodes.keys), details: answers.details,
             isComplete: answers.missing.isEmpty && answers.hasAllQueues && isSettled,
             steadyTime: isOneSilent ? 0 : now.monotonic - memory.membersChangedAt,
             silences: AlertDocument.silences(in: view),

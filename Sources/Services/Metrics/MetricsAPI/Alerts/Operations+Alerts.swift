@@ -94,6 +94,7 @@ extension Operation {
                         .object([
                             .required("id", .string, "The silence's id."),
                             .required("until", .formatted("date-time"), "When it expires."), pending,
+                            .optional("warning", .string, "No rule has this id."),
                         ]))
                 ])
         ], problems: [.conflict, .storageFull])
@@ -127,7 +128,8 @@ extension Operation {
     private static let reason = Schema.Member.optional("reason", .string, "The reason, for the audit log.")
     private static let pending = Schema.Member.required(
         "pending", .array(.string), "Unreachable nodes; they get the change when they return.")
-    private static let warning = Schema.Member.optional("warning", .string, "No node has the rule's metric.")
+    private static let warning = Schema.Member.optional(
+        "warning", .string, "No value has the rule's metric and labels.")
     private static let told = Answer(200, "The change has been applied.", [.json(.object([pending]))])
     private static let labels = Schema.Member.required(
         "labels", .dictionary(of: .string), "Only values that have all of these labels.")
@@ -139,6 +141,9 @@ extension Operation {
         labels,
         .required(
             "comparison", .words(AlertRule.Comparison.allCases.map(\.rawValue)), "Which side of the threshold fires."),
+        .optional(
+            "over", .nullable(.component(.duration)),
+            "Compare the counter's increase in this time, from 1 to 60 minutes. Null: compare its value again."),
         .required("threshold", .number, "The value to compare with."),
         .required("for", .component(.duration), "How long the condition must last before the alert fires."),
         .required("endsAt", .number, "The value at which the alert ends."),
