@@ -613,15 +613,30 @@ function platformOf(settings: Settings) {
     }
   }
 
-  /** Lets work go on that nobody waits for, and keeps a serverless function alive until it has ended. */
-  function inBackground(work: Promise<unknown>) {
-    const quiet = work.catch(error => warnOfError('work in the background failed', error)).catch(() => undefined)
+  const quietly = (work: Promise<unknown>): Promise<unknown> =>
+    work.catch(error => warnOfError('work in the background failed', error)).catch(() => undefined)
+
+  /** Keeps a serverless function alive until the work has ended. False: no `waitUntil` has taken the work. */
+  function handOver(work: Promise<unknown>): boolean {
     try {
-      if (settings.waitUntil) settings.waitUntil(quiet)
-      else currentRequest()?.waitUntil?.(quiet)
+      const platform = settings.waitUntil ? settings : currentRequest()
+      platform?.waitUntil?.(work)
+      return Boolean(platform?.waitUntil)
     } catch {
       // Outside a request there is nothing to keep alive.
+      return false
     }
+  }
+
+  /** Lets work go on that nobody waits for. */
+  function inBackground(work: Promise<unknown>): void {
+    handOver(quietly(work))
+  }
+
+  /** For work that other processes wait for. Without a `waitUntil`, this process may end as soon as its caller does. */
+  async function handOverOrFinish(work: Promise<unknown>): Promise<void> {
+    const quiet = quietly(work)
+    if (!handOver(quiet)) await quiet
   }
 
   /** Gathers items and sends them as a JSON array: the first at once, the next ones `interval` milliseconds later. */
@@ -649,7 +664,7 @@ function platformOf(settings: Settings) {
     }
   }
 
-  return { warn, warnOfError, checkOptions, inBackground, batched }
+  return { warn, warnOfError, checkOptions, inBackground, handOverOrFinish, batched }
 }
 
 // ---- Asking nodes ----
@@ -999,7 +1014,7 @@ interface Storing {
 type Found = Promise<() => unknown>
 
 function cacheOver(connection: Connection) {
-  const { tryToAsk, inBackground, hasNodes, warn, checkOptions } = connection
+  const { tryToAsk, inBackground, handOverOrFinish, hasNodes, warn, checkOptions } = connection
   const readTogether = readsOver(connection)
   const memory = new Map<string, { text: string; until: number }>()
   let memorySize = 0
@@ -1085,10 +1100,10 @@ function cacheOver(connection: Connection) {
       text = textOf(value)
       if (text === undefined) return () => value
     } finally {
-      if (lease && text === undefined) inBackground(giveBack(key, lease))
+      if (lease && text === undefined) await handOverOrFinish(giveBack(key, lease))
     }
     if (changes === before) remember(key, text, storing.ttl)
-    if (lease) inBackground(store(key, text, storing, lease))
+    if (lease) await handOverOrFinish(store(key, text, storing, lease))
     return () => decode(text!)
   }
 

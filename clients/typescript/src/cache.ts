@@ -27,7 +27,7 @@ interface Storing {
 type Found = Promise<() => unknown>
 
 export function cacheOver(connection: Connection) {
-  const { tryToAsk, inBackground, hasNodes, warn, checkOptions } = connection
+  const { tryToAsk, inBackground, handOverOrFinish, hasNodes, warn, checkOptions } = connection
   const readTogether = readsOver(connection)
   const memory = new Map<string, { text: string; until: number }>()
   let memorySize = 0
@@ -113,10 +113,10 @@ export function cacheOver(connection: Connection) {
       text = textOf(value)
       if (text === undefined) return () => value
     } finally {
-      if (lease && text === undefined) inBackground(giveBack(key, lease))
+      if (lease && text === undefined) await handOverOrFinish(giveBack(key, lease))
     }
     if (changes === before) remember(key, text, storing.ttl)
-    if (lease) inBackground(store(key, text, storing, lease))
+    if (lease) await handOverOrFinish(store(key, text, storing, lease))
     return () => decode(text!)
   }
 

@@ -1,0 +1,49 @@
+"""The client for web applications under the habits of runtimes, frameworks and serverless platforms."""
+from collections.abc import Iterator
+
+import pytest
+from application import Application
+from http_client import Connection
+from servers import Tribe
+
+
+@pytest.fixture(scope="module")
+def dev() -> Iterator[Tribe]:
+    with Tribe() as server:
+        yield server
+
+
+@pytest.fixture
+def application(dev: Tribe) -> Iterator[Application]:
+    with Application(f"http://127.0.0.1:{dev.port}") as application:
+        yield application
+
+
+@pytest.fixture
+def offline() -> Iterator[Application]:
+    """For tests that replace `fetch`, so no request leaves the process."""
+    with Application("http://127.0.0.1:1") as application:
+        yield application
+
+
+@pytest.mark.parametrize("settings", ["{}", "{ waitUntil() { throw new Error('outside a request') } }"])
+@pytest.mark.parametrize("load, status", [("() => 'tea'", 200), ("() => undefined", 404), ("() => null.name", 404)])
+def test_a_process_that_ends_after_a_miss_keeps_no_lease(
+        dev: Tribe, application: Application, key: str, settings: str, load: str, status: int) -> None:
+    application.begin(f"""
+        await tribe.createTribe({settings}).cacheWithRefresh(key, {load}).catch(() => {{}})
+        process.exit(0)""", key=key)
+    assert application.process.wait(timeout=20) == 0
+    with Connection(dev.port) as client:
+        response = client.request("GET", f"/v1/cache/{key}?refresh=1s")
+    assert response.status == status
+    assert status == 200 or response["x-tribe-refresh"]
+
+
+def test_a_caller_does_not_wait_for_a_store_that_the_platform_has_taken(offline: Application) -> None:
+    assert offline.run("""
+        globalThis.fetch = async (_, { method }) => method === 'PUT' ? new Promise(() => {})
+          : new Response('', { status: 404, headers: { 'X-Tribe-Refresh': 'lease' } })
+        let isStored = false
+        const { cacheWithRefresh } = tribe.createTribe({ waitUntil: work => work.then(() => { isStored = true }) })
+        return [await cacheWithRefresh('key', () => 'tea'), isStored]""") == ["tea", False]
