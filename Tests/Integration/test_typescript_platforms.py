@@ -47,3 +47,22 @@ def test_a_caller_does_not_wait_for_a_store_that_the_platform_has_taken(offline:
         let isStored = false
         const { cacheWithRefresh } = tribe.createTribe({ waitUntil: work => work.then(() => { isStored = true }) })
         return [await cacheWithRefresh('key', () => 'tea'), isStored]""") == ["tea", False]
+
+
+@pytest.mark.parametrize("failure, value", [
+    ("throw Object.assign(new Error('The socket connection was closed'), { code: 'ConnectionClosed' })", "own"),
+    ("throw new TypeError(`error sending request for url (${url}): connection closed`)", "own"),
+    ("return new Response(new ReadableStream({ pull: body => body.error(new TypeError('terminated')) }))", "own"),
+    ("throw Object.assign(new Error('Unable to connect.'), { code: 'ConnectionRefused' })", "shared"),
+    ("throw new TypeError('client error (Connect): tcp connect error')", "shared"),
+    ("throw new TypeError('fetch failed', { cause: { code: 'ENOTFOUND' } })", "shared"),
+    ("return new Response('draining', { status: 503 })", "shared")])
+def test_a_caller_waits_for_a_lease_only_if_it_cannot_be_its_own(
+        offline: Application, failure: str, value: str) -> None:
+    assert offline.run("""
+        globalThis.fetch = async url => {
+          if (url.includes(':1/')) { FAILURE }
+          return url.includes('wait=') ? Response.json('shared') : new Response('', { status: 404 })
+        }
+        return tribe.createTribe({ url: '127.0.0.1:1,127.0.0.1:2' }).cacheWithRefresh('certificates', () => 'own')
+        """.replace("FAILURE", failure)) == value

@@ -445,6 +445,19 @@ const isNotFound = (error: unknown) => causes(error).some(each =>
 /** A breaker's refusal is no failure of any service. */
 const isBreakerOpen = (error: unknown) => causes(error).some(each => each?.code === 'breaker_open')
 
+/** How Node.js, Bun and Deno say that the address, the name lookup, the connect or the TLS handshake has failed. */
+const unconnected = new RegExp([
+  'ERR_INVALID_URL|Invalid URL|Failed to parse URL|bad port|unknown scheme|includes credentials',
+  'ENOTFOUND|EAI_AGAIN|getaddrinfo|dns error',
+  'ECONNREFUSED|\\bconnect E[A-Z]+|UND_ERR_CONNECT_TIMEOUT|Connection ?Refused|FailedToOpenSocket|Unable to connect',
+  'tcp connect error|error trying to connect|\\(Connect\\)',
+  'cert|WRONG_VERSION_NUMBER|before secure TLS connection',
+].join('|'), 'i')
+
+/** Whether `fetch` is known to have sent nothing. A message may quote the URL, where a key can be any word. */
+const isUnconnected = (error: unknown): boolean => causes(error).some(each =>
+  unconnected.test(`${each?.code} ${String(each?.message).replace(/\w+:\/\/\S*/g, '')}`))
+
 /** The HTTP status, wherever Stripe, Resend, axios, got, the AWS SDK and Google's libraries put it. */
 function statusOf(error: unknown): number | undefined {
   return causes(error).flatMap(each => [
@@ -712,6 +725,9 @@ const lateTime = 5000
 /** A node without a majority goes to the end of the list for this long. */
 const cutOffTime = 10_000
 
+/** The connection broke, so the request may have taken effect. Each runtime has its own words for the `cause`. */
+class ConnectionCut extends Error {}
+
 const readAnswer = async (response: Response): Promise<Answer> =>
   ({ status: response.status, headers: response.headers, text: await response.text() })
 
@@ -767,6 +783,10 @@ function connect(settings: Settings) {
     const timedOut = () => new Error(`no answer in ${limit} ms`)
     const abort = () => controller.abort(timedOut())
     let giveUp = abort
+    function rethrow(cause: unknown): never {
+      const isCut = !controller.signal.aborted && !isSignal(cause) && !isUnconnected(cause)
+      throw isCut ? new ConnectionCut('', { cause }) : cause
+    }
     if (question.signal?.aborted) abort()
     question.signal?.addEventListener('abort', abort)
     // A process that was busy or frozen until the time was over still gets to read what came meanwhile.
@@ -789,7 +809,7 @@ function connect(settings: Settings) {
         cache: 'no-store',
       })
       const response = await new Promise<Response>((resolve, reject) => {
-        sent.then(resolve, reject)
+        sent.catch(rethrow).then(resolve, reject)
         giveUp = () => {
           reject(timedOut())
           if (question.onGivenUp) question.onGivenUp(lateAnswer(sent, abort))
@@ -798,7 +818,7 @@ function connect(settings: Settings) {
       })
       clearTimeout(timer)
       timer = after(10_000, abort)
-      const answer = await readAnswer(response)
+      const answer = await readAnswer(response).catch(rethrow)
       checkServes(answer)
       node.idle.push(clock())
       node.distance = Math.max(Math.min(node.distance || 500, clock() - began), 1)
@@ -821,7 +841,7 @@ function connect(settings: Settings) {
         const reason = `${node.url.replace(/\/\/.*@/, '//')}: ${message.replace(/\/\/\S*@/, '//')}`
         if (question.signal?.aborted) throw new TribeError(reason)
         node.idle = []
-        const wasCut = /ECONNRESET|EPIPE|other side closed/.test(message)
+        const wasCut = error instanceof ConnectionCut
         if (wasCut) question.onGivenUp?.(Promise.resolve(undefined))
         // A connection may have been closed while this process was frozen.
         if (mayRepeat && wasCut) continue

@@ -1,5 +1,5 @@
 import { TribeError, type Settings } from './api.js'
-import { describe, isSignal } from './failures.js'
+import { describe, isSignal, isUnconnected } from './failures.js'
 import { platformOf, variable } from './platform.js'
 import { after, clock } from './time.js'
 
@@ -47,6 +47,9 @@ const connectionTime = 3000
 const lateTime = 5000
 /** A node without a majority goes to the end of the list for this long. */
 const cutOffTime = 10_000
+
+/** The connection broke, so the request may have taken effect. Each runtime has its own words for the `cause`. */
+class ConnectionCut extends Error {}
 
 const readAnswer = async (response: Response): Promise<Answer> =>
   ({ status: response.status, headers: response.headers, text: await response.text() })
@@ -103,6 +106,10 @@ export function connect(settings: Settings) {
     const timedOut = () => new Error(`no answer in ${limit} ms`)
     const abort = () => controller.abort(timedOut())
     let giveUp = abort
+    function rethrow(cause: unknown): never {
+      const isCut = !controller.signal.aborted && !isSignal(cause) && !isUnconnected(cause)
+      throw isCut ? new ConnectionCut('', { cause }) : cause
+    }
     if (question.signal?.aborted) abort()
     question.signal?.addEventListener('abort', abort)
     // A process that was busy or frozen until the time was over still gets to read what came meanwhile.
@@ -125,7 +132,7 @@ export function connect(settings: Settings) {
         cache: 'no-store',
       })
       const response = await new Promise<Response>((resolve, reject) => {
-        sent.then(resolve, reject)
+        sent.catch(rethrow).then(resolve, reject)
         giveUp = () => {
           reject(timedOut())
           if (question.onGivenUp) question.onGivenUp(lateAnswer(sent, abort))
@@ -134,7 +141,7 @@ export function connect(settings: Settings) {
       })
       clearTimeout(timer)
       timer = after(10_000, abort)
-      const answer = await readAnswer(response)
+      const answer = await readAnswer(response).catch(rethrow)
       checkServes(answer)
       node.idle.push(clock())
       node.distance = Math.max(Math.min(node.distance || 500, clock() - began), 1)
@@ -157,7 +164,7 @@ export function connect(settings: Settings) {
         const reason = `${node.url.replace(/\/\/.*@/, '//')}: ${message.replace(/\/\/\S*@/, '//')}`
         if (question.signal?.aborted) throw new TribeError(reason)
         node.idle = []
-        const wasCut = /ECONNRESET|EPIPE|other side closed/.test(message)
+        const wasCut = error instanceof ConnectionCut
         if (wasCut) question.onGivenUp?.(Promise.resolve(undefined))
         // A connection may have been closed while this process was frozen.
         if (mayRepeat && wasCut) continue

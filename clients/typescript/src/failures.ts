@@ -24,6 +24,19 @@ export const isNotFound = (error: unknown) => causes(error).some(each =>
 /** A breaker's refusal is no failure of any service. */
 export const isBreakerOpen = (error: unknown) => causes(error).some(each => each?.code === 'breaker_open')
 
+/** How Node.js, Bun and Deno say that the address, the name lookup, the connect or the TLS handshake has failed. */
+const unconnected = new RegExp([
+  'ERR_INVALID_URL|Invalid URL|Failed to parse URL|bad port|unknown scheme|includes credentials',
+  'ENOTFOUND|EAI_AGAIN|getaddrinfo|dns error',
+  'ECONNREFUSED|\\bconnect E[A-Z]+|UND_ERR_CONNECT_TIMEOUT|Connection ?Refused|FailedToOpenSocket|Unable to connect',
+  'tcp connect error|error trying to connect|\\(Connect\\)',
+  'cert|WRONG_VERSION_NUMBER|before secure TLS connection',
+].join('|'), 'i')
+
+/** Whether `fetch` is known to have sent nothing. A message may quote the URL, where a key can be any word. */
+export const isUnconnected = (error: unknown): boolean => causes(error).some(each =>
+  unconnected.test(`${each?.code} ${String(each?.message).replace(/\w+:\/\/\S*/g, '')}`))
+
 /** The HTTP status, wherever Stripe, Resend, axios, got, the AWS SDK and Google's libraries put it. */
 export function statusOf(error: unknown): number | undefined {
   return causes(error).flatMap(each => [
