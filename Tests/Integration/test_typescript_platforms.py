@@ -66,3 +66,19 @@ def test_a_caller_waits_for_a_lease_only_if_it_cannot_be_its_own(
         }
         return tribe.createTribe({ url: '127.0.0.1:1,127.0.0.1:2' }).cacheWithRefresh('certificates', () => 'own')
         """.replace("FAILURE", failure)) == value
+
+
+def test_the_time_limit_starts_when_fetch_reads_the_signal(offline: Application) -> None:
+    assert offline.run("""
+        const { get, set } = tribe.createTribe()
+        let endPrerender
+        globalThis.fetch = () => new Promise((_, reject) => { endPrerender = reject })
+        const page = set('page', 1).catch(error => error.digest)
+
+        // Another client's request starts later, and has the same time limit.
+        globalThis.fetch = (_, { signal }) => new Promise(() => {})
+        const wasStored = await tribe.set('sent', 1)
+
+        endPrerender({ digest: 'HANGING_PROMISE_REJECTION' })
+        globalThis.fetch = async () => Response.json('value')
+        return [wasStored, await page, await get('key')]""") == [False, "HANGING_PROMISE_REJECTION", "value"]

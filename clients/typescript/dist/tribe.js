@@ -83,23 +83,24 @@ headers:t,text:n}){if(e===503&&/^(draining|joining|refused)|"code":"draining"/.t
 )throw new Error(`a web page came back, with status ${e}`);if(e>=502&&!t.get("Content-Type")?.includes("json"
 )&&!n.startsWith("filling")){throw new Error(`a proxy answered with status ${e}`)}}function lateAnswer(e,t){
 const n=after(lateTime,t);return e.then(readAnswer).catch(()=>undefined).finally(()=>clearTimeout(n))}function connect(t
-){const e=platformOf(t);const{warn:u,inBackground:d}=e;let n;let w;e.checkOptions("createTribe",t,"url token waitUntil")
-function allNodes(){if(n)return n;w=(t.token??variable("TRIBE_TOKEN",t.url===undefined))?.trim();if(w&&/[^ -~]/.test(w)
-){u("TRIBE_TOKEN has a character that no token has, and is not sent");w=undefined}const e=(t.url??variable("TRIBE_URL",
+){const e=platformOf(t);const{warn:u,inBackground:d}=e;let n;let g;e.checkOptions("createTribe",t,"url token waitUntil")
+function allNodes(){if(n)return n;g=(t.token??variable("TRIBE_TOKEN",t.url===undefined))?.trim();if(g&&/[^ -~]/.test(g)
+){u("TRIBE_TOKEN has a character that no token has, and is not sent");g=undefined}const e=(t.url??variable("TRIBE_URL",
 true)??"").split(",");return n=e.map(e=>e.trim().replace(/\/+$/,"")).filter(e=>e).map(e=>({url:e.includes("://"
 )?e:`http://${e}`,idle:[],distance:0,failingSince:0,askAgainAt:0,doubtedUntil:0}))}async function exchange(e,t,n,r){
-const s=clock();e.idle=e.idle.filter(e=>s-e<connectionTime);const o=e.idle.pop()===undefined;const a=(
+let s=clock();e.idle=e.idle.filter(e=>s-e<connectionTime);const o=e.idle.pop()===undefined;const a=(
 !e.failingSince&&r.patience||250)+(o?750:0);const i=a+e.distance*(o?3:1)+(r.wait??0);const c=new AbortController;
 const u=()=>new Error(`no answer in ${i} ms`);const l=()=>c.abort(u());let d=l;function rethrow(e){
 const t=!c.signal.aborted&&!isSignal(e)&&!isUnconnected(e);throw t?new ConnectionCut("",{cause:e}):e}if(
-r.signal?.aborted)l();r.signal?.addEventListener("abort",l);let f=after(i/2,()=>{const e=clock()+i/2;f=after(i/2,()=>{
-f=after(clock()>e+100?a:0,d)})});try{const h=fetch(e.url+n,{method:t,headers:{"X-Request-Timeout":`${Math.round(a*.8
-)}ms`,...w&&{Authorization:`Bearer ${w}`},...r.body!==undefined&&{"Content-Type":"application/json"},...r.headers},
-...r.body!==undefined&&{body:r.body},signal:c.signal,cache:"no-store"});const m=await new Promise((e,t)=>{h.catch(
-rethrow).then(e,t);d=()=>{t(u());if(r.onGivenUp)r.onGivenUp(lateAnswer(h,l));else l()}});clearTimeout(f);f=after(1e4,l);
-const p=await readAnswer(m).catch(rethrow);checkServes(p);e.idle.push(clock());e.distance=Math.max(Math.min(
-e.distance||500,clock()-s),1);e.failingSince=0;return p}finally{clearTimeout(f);r.signal?.removeEventListener("abort",l)
-}}async function askNode(n,e,r,s){for(let t=n.distance>0;;t=false){try{return await exchange(n,e,r,s)}catch(e){if(
+r.signal?.aborted)l();r.signal?.addEventListener("abort",l);let f;let h=false;function startTimer(){s=clock();f=after(
+i/2,()=>{const e=clock()+i/2;f=after(i/2,()=>{f=after(clock()>e+100?a:0,d)})})}try{const m=fetch(e.url+n,{method:t,
+headers:{"X-Request-Timeout":`${Math.round(a*.8)}ms`,...g&&{Authorization:`Bearer ${g}`},...r.body!==undefined&&{
+"Content-Type":"application/json"},...r.headers},...r.body!==undefined&&{body:r.body},get signal(){if(f===undefined&&!h
+)startTimer();return c.signal},cache:"no-store"});const p=await new Promise((e,t)=>{m.catch(rethrow).then(e,t);d=()=>{t(
+u());if(r.onGivenUp)r.onGivenUp(lateAnswer(m,l));else l()}});clearTimeout(f);f=after(1e4,l);const w=await readAnswer(p
+).catch(rethrow);checkServes(w);e.idle.push(clock());e.distance=Math.max(Math.min(e.distance||500,clock()-s),1);
+e.failingSince=0;return w}finally{h=true;clearTimeout(f);r.signal?.removeEventListener("abort",l)}}
+async function askNode(n,e,r,s){for(let t=n.distance>0;;t=false){try{return await exchange(n,e,r,s)}catch(e){if(
 isSignal(e))throw e;const{message:o}=describe(e);const a=`${n.url.replace(/\/\/.*@/,"//")}: ${o.replace(/\/\/\S*@/,"//"
 )}`;if(s.signal?.aborted)throw new TribeError(a);n.idle=[];const i=e instanceof ConnectionCut;if(i)s.onGivenUp?.(
 Promise.resolve(undefined));if(t&&i)continue;const c=clock();n.failingSince||=c;n.askAgainAt=c+Math.min(Math.max(

@@ -773,7 +773,7 @@ function connect(settings: Settings) {
 
   /** Throws if the node does not answer, or says that it does not serve now. */
   async function exchange(node: Node, method: string, path: string, question: Question): Promise<Answer> {
-    const began = clock()
+    let began = clock()
     node.idle = node.idle.filter(since => began - since < connectionTime)
     // A new connection takes two more round trips, and a name lookup.
     const isNew = node.idle.pop() === undefined
@@ -789,11 +789,16 @@ function connect(settings: Settings) {
     }
     if (question.signal?.aborted) abort()
     question.signal?.addEventListener('abort', abort)
-    // A process that was busy or frozen until the time was over still gets to read what came meanwhile.
-    let timer = after(limit / 2, () => {
-      const due = clock() + limit / 2
-      timer = after(limit / 2, () => { timer = after(clock() > due + 100 ? patience : 0, giveUp) })
-    })
+    let timer: ReturnType<typeof after> | undefined
+    let hasEnded = false
+    function startTimer(): void {
+      began = clock()
+      // A process that was busy or frozen until the time was over still gets to read what came meanwhile.
+      timer = after(limit / 2, () => {
+        const due = clock() + limit / 2
+        timer = after(limit / 2, () => { timer = after(clock() > due + 100 ? patience : 0, giveUp) })
+      })
+    }
     try {
       const sent = fetch(node.url + path, {
         method,
@@ -805,7 +810,11 @@ function connect(settings: Settings) {
           ...question.headers,
         },
         ...question.body !== undefined && { body: question.body },
-        signal: controller.signal,
+        // During a prerender, the `fetch` of Next.js hangs without sending or reading this. The node is not at fault.
+        get signal() {
+          if (timer === undefined && !hasEnded) startTimer()
+          return controller.signal
+        },
         cache: 'no-store',
       })
       const response = await new Promise<Response>((resolve, reject) => {
@@ -825,6 +834,7 @@ function connect(settings: Settings) {
       node.failingSince = 0
       return answer
     } finally {
+      hasEnded = true
       clearTimeout(timer)
       question.signal?.removeEventListener('abort', abort)
     }
