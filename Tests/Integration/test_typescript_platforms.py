@@ -82,3 +82,62 @@ def test_the_time_limit_starts_when_fetch_reads_the_signal(offline: Application)
         endPrerender({ digest: 'HANGING_PROMISE_REJECTION' })
         globalThis.fetch = async () => Response.json('value')
         return [wasStored, await page, await get('key')]""") == [False, "HANGING_PROMISE_REJECTION", "value"]
+
+
+# Requests stay unanswered in `sent`. The clock stands still until a test moves `now`, and timers fire only by hand.
+BY_HAND = """
+    let now = 0
+    performance.now = () => now
+    const [sent, timers] = [[], new Set()]
+    globalThis.setTimeout = action => { timers.add(action); return action }
+    globalThis.clearTimeout = action => timers.delete(action)
+    globalThis.fetch = url => new Promise((resolve, reject) => sent.push({ url, resolve, reject }))
+    const turn = () => new Promise(setImmediate)
+    const setMany = (count, client = tribe) => Array.from({ length: count }, (_, key) => client.set(`${key}`, 1))
+"""
+
+
+def test_64_requests_run_at_once_beside_long_polls(offline: Application) -> None:
+    assert offline.run(BY_HAND + """
+        const counts = []
+        const count = async () => { await turn(); counts.push(sent.length) }
+        tribe.worker('before', () => {})
+        setMany(200)
+        await count()
+        tribe.worker('after', () => {})
+        await count()
+        sent[1].resolve(Response.json({}))
+        await count()
+        return [counts, sent.at(-1).url.split('/').at(-1)]""") == [[65, 66, 67], "64?"]
+
+
+def test_a_waiter_goes_on_though_the_platform_drops_all_other_requests_and_timers(offline: Application) -> None:
+    assert offline.run(BY_HAND + """
+        setMany(64)
+        timers.clear()
+        tribe.set('waiter', 1)
+        const counts = []
+        for (now of [990, 1010]) {
+          for (const action of [...timers]) { timers.delete(action); action() }
+          await turn()
+          counts.push(sent.length)
+        }
+        return counts""") == [64, 65]
+
+
+def test_waiters_go_to_the_next_node_when_theirs_is_given_up(offline: Application) -> None:
+    assert offline.run(BY_HAND + """
+        const results = setMany(100, tribe.createTribe({ url: '127.0.0.1:1,127.0.0.1:2' }))
+        const hang = fetch
+        globalThis.fetch = async url => url.includes(':2/') ? Response.json({}) : hang(url)
+        sent[0].reject(new Error('connect ECONNREFUSED'))
+        return [await Promise.all(results.slice(64)), sent.length]""") == [[True] * 36, 64]
+
+
+def test_the_number_of_waiters_and_their_wait_are_limited(offline: Application) -> None:
+    assert offline.run(BY_HAND + """
+        const results = setMany(64 + 50_001)
+        const beyond = await results.pop()
+        now = 30_010
+        Array.from(timers).at(-1)()
+        return [beyond, await results.pop(), sent.length]""") == [False, False, 128]

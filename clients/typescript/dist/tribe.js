@@ -76,36 +76,47 @@ async function sendLater(){a=Math.max(o+n,clock());await sleep(Math.min(a-clock(
 e.length){let n=0;const t=e.findIndex((e,t)=>(n+=e.length)>3e5||t===1e3);await r(`[${e.splice(0,t>0?t:e.length)}]`)}}
 return e=>{if(!s.length||clock()>a+1e3)inBackground(sendLater());if(s.length<1e4)s.push(JSON.stringify(e))}}return{
 warn:warn,warnOfError:warnOfError,checkOptions:checkOptions,inBackground:inBackground,handOverOrFinish:handOverOrFinish,
-batched:batched}}const connectionTime=3e3;const lateTime=5e3;const cutOffTime=1e4;class ConnectionCut extends Error{}
+batched:batched}}const placesMax=64;const placeTime=1e3;const waitersMax=5e4;const waiterTime=3e4;function makePlaces(){
+const s=new Set;const o=new Set;function occupy(){const e={until:clock()+placeTime};s.add(e);return()=>{s.delete(e);
+admit()}}function admit(){const e=clock();for(const t of s)if(t.until<=e)s.delete(t);for(const n of o){if(
+s.size>=placesMax)break;remove(n).resolve(occupy())}}function remove(e){o.delete(e);clearTimeout(e.timer);return e}
+function lookAgainLater(e,t){e.timer=after(placeTime,()=>{admit();if(!o.has(e))return;if(clock()<t)lookAgainLater(e,t
+);else remove(e).reject(new TribeError(`this request has waited ${waiterTime} ms behind others`))})}return{take(r){
+admit();if(s.size<placesMax)return occupy();return new Promise((e,t)=>{if(o.size>=waitersMax)throw new TribeError(
+`${waitersMax} requests already wait in this process`);const n={target:r,resolve:e,reject:t};o.add(n);lookAgainLater(n,
+clock()+waiterTime)})},dismiss(e,t){for(const n of o)if(n.target===e)remove(n).reject(new TribeError(t))}}}
+const connectionTime=3e3;const lateTime=5e3;const cutOffTime=1e4;class ConnectionCut extends Error{}
 const readAnswer=async e=>({status:e.status,headers:e.headers,text:await e.text()});function checkServes({status:e,
 headers:t,text:n}){if(e===503&&/^(draining|joining|refused)|"code":"draining"/.test(n)){throw new Error(
 "it does not serve now")}const r=t.get("Content-Type")?.includes("html")&&!t.has("Cache-Status");if(r&&e!==413
 )throw new Error(`a web page came back, with status ${e}`);if(e>=502&&!t.get("Content-Type")?.includes("json"
 )&&!n.startsWith("filling")){throw new Error(`a proxy answered with status ${e}`)}}function lateAnswer(e,t){
 const n=after(lateTime,t);return e.then(readAnswer).catch(()=>undefined).finally(()=>clearTimeout(n))}function connect(t
-){const e=platformOf(t);const{warn:u,inBackground:d}=e;let n;let g;e.checkOptions("createTribe",t,"url token waitUntil")
-function allNodes(){if(n)return n;g=(t.token??variable("TRIBE_TOKEN",t.url===undefined))?.trim();if(g&&/[^ -~]/.test(g)
-){u("TRIBE_TOKEN has a character that no token has, and is not sent");g=undefined}const e=(t.url??variable("TRIBE_URL",
-true)??"").split(",");return n=e.map(e=>e.trim().replace(/\/+$/,"")).filter(e=>e).map(e=>({url:e.includes("://"
-)?e:`http://${e}`,idle:[],distance:0,failingSince:0,askAgainAt:0,doubtedUntil:0}))}async function exchange(e,t,n,r){
-let s=clock();e.idle=e.idle.filter(e=>s-e<connectionTime);const o=e.idle.pop()===undefined;const a=(
-!e.failingSince&&r.patience||250)+(o?750:0);const i=a+e.distance*(o?3:1)+(r.wait??0);const c=new AbortController;
-const u=()=>new Error(`no answer in ${i} ms`);const l=()=>c.abort(u());let d=l;function rethrow(e){
-const t=!c.signal.aborted&&!isSignal(e)&&!isUnconnected(e);throw t?new ConnectionCut("",{cause:e}):e}if(
-r.signal?.aborted)l();r.signal?.addEventListener("abort",l);let f;let h=false;function startTimer(){s=clock();f=after(
-i/2,()=>{const e=clock()+i/2;f=after(i/2,()=>{f=after(clock()>e+100?a:0,d)})})}try{const m=fetch(e.url+n,{method:t,
-headers:{"X-Request-Timeout":`${Math.round(a*.8)}ms`,...g&&{Authorization:`Bearer ${g}`},...r.body!==undefined&&{
-"Content-Type":"application/json"},...r.headers},...r.body!==undefined&&{body:r.body},get signal(){if(f===undefined&&!h
-)startTimer();return c.signal},cache:"no-store"});const p=await new Promise((e,t)=>{m.catch(rethrow).then(e,t);d=()=>{t(
-u());if(r.onGivenUp)r.onGivenUp(lateAnswer(m,l));else l()}});clearTimeout(f);f=after(1e4,l);const w=await readAnswer(p
-).catch(rethrow);checkServes(w);e.idle.push(clock());e.distance=Math.max(Math.min(e.distance||500,clock()-s),1);
-e.failingSince=0;return w}finally{h=true;clearTimeout(f);r.signal?.removeEventListener("abort",l)}}
-async function askNode(n,e,r,s){for(let t=n.distance>0;;t=false){try{return await exchange(n,e,r,s)}catch(e){if(
-isSignal(e))throw e;const{message:o}=describe(e);const a=`${n.url.replace(/\/\/.*@/,"//")}: ${o.replace(/\/\/\S*@/,"//"
-)}`;if(s.signal?.aborted)throw new TribeError(a);n.idle=[];const i=e instanceof ConnectionCut;if(i)s.onGivenUp?.(
-Promise.resolve(undefined));if(t&&i)continue;const c=clock();n.failingSince||=c;n.askAgainAt=c+Math.min(Math.max(
-c-n.failingSince,500),1e4);if(!n.distance||/cert/i.test(o))u(`cannot reach ${a}`,n.url);throw new TribeError(a)}}}
-async function ask(e,t,n={}){const r=allNodes();if(!r.length)throw new TribeError("TRIBE_URL is not set",0,"no_url");
+){const e=platformOf(t);const{warn:u,inBackground:d}=e;const l=makePlaces();let n;let g;e.checkOptions("createTribe",t,
+"url token waitUntil");function allNodes(){if(n)return n;g=(t.token??variable("TRIBE_TOKEN",t.url===undefined))?.trim();
+if(g&&/[^ -~]/.test(g)){u("TRIBE_TOKEN has a character that no token has, and is not sent");g=undefined}const e=(
+t.url??variable("TRIBE_URL",true)??"").split(",");return n=e.map(e=>e.trim().replace(/\/+$/,"")).filter(e=>e).map(e=>({
+url:e.includes("://")?e:`http://${e}`,idle:[],distance:0,failingSince:0,askAgainAt:0,doubtedUntil:0}))}
+async function exchange(e,t,n,r){let s=clock();e.idle=e.idle.filter(e=>s-e<connectionTime);const o=e.idle.pop(
+)===undefined;const a=(!e.failingSince&&r.patience||250)+(o?750:0);const i=a+e.distance*(o?3:1)+(r.wait??0);
+const c=new AbortController;const u=()=>new Error(`no answer in ${i} ms`);const l=()=>c.abort(u());let d=l;
+function rethrow(e){const t=!c.signal.aborted&&!isSignal(e)&&!isUnconnected(e);throw t?new ConnectionCut("",{cause:e}):e
+}if(r.signal?.aborted)l();r.signal?.addEventListener("abort",l);let f;let h=false;function startTimer(){s=clock();
+f=after(i/2,()=>{const e=clock()+i/2;f=after(i/2,()=>{f=after(clock()>e+100?a:0,d)})})}try{const m=fetch(e.url+n,{
+method:t,headers:{"X-Request-Timeout":`${Math.round(a*.8)}ms`,...g&&{Authorization:`Bearer ${g}`},
+...r.body!==undefined&&{"Content-Type":"application/json"},...r.headers},...r.body!==undefined&&{body:r.body},
+get signal(){if(f===undefined&&!h)startTimer();return c.signal},cache:"no-store"});const p=await new Promise((e,t)=>{
+m.catch(rethrow).then(e,t);d=()=>{t(u());if(r.onGivenUp)r.onGivenUp(lateAnswer(m,l));else l()}});clearTimeout(f);
+f=after(1e4,l);const w=await readAnswer(p).catch(rethrow);checkServes(w);e.idle.push(clock());e.distance=Math.max(
+Math.min(e.distance||500,clock()-s),1);e.failingSince=0;return w}finally{h=true;clearTimeout(f);
+r.signal?.removeEventListener("abort",l)}}async function askNow(n,e,r,s){for(let t=n.distance>0;;t=false){try{
+return await exchange(n,e,r,s)}catch(e){if(isSignal(e))throw e;const{message:o}=describe(e);const a=`${n.url.replace(
+/\/\/.*@/,"//")}: ${o.replace(/\/\/\S*@/,"//")}`;if(s.signal?.aborted)throw new TribeError(a);n.idle=[];
+const i=e instanceof ConnectionCut;if(i)s.onGivenUp?.(Promise.resolve(undefined));if(t&&i)continue;const c=clock();
+n.failingSince||=c;n.askAgainAt=c+Math.min(Math.max(c-n.failingSince,500),1e4);if(!n.distance||/cert/i.test(o))u(
+`cannot reach ${a}`,n.url);l.dismiss(n,a);throw new TribeError(a)}}}async function askNode(e,t,n,r){
+const s=r.wait?undefined:l.take(e);const o=typeof s==="object"?await s:s;try{return await askNow(e,t,n,r)}finally{o?.()}
+}async function ask(e,t,n={}){const r=allNodes();if(!r.length)throw new TribeError("TRIBE_URL is not set",0,"no_url");
 const s=r.filter(e=>e.failingSince);for(const u of s.filter(e=>e.askAgainAt<clock())){u.askAgainAt=clock()+1e4;d(
 askNode(u,"GET","/readyz",{}).catch(()=>undefined))}let o="none did lately";let a;const i=clock();const c=r.filter(
 e=>!e.failingSince).sort((e,t)=>Number(e.doubtedUntil>i)-Number(t.doubtedUntil>i));for(const u of[...c,...n.insist?s:[]]

@@ -1,5 +1,6 @@
 import { TribeError, type Settings } from './api.js'
 import { describe, isSignal, isUnconnected } from './failures.js'
+import { makePlaces } from './places.js'
 import { platformOf, variable } from './platform.js'
 import { after, clock } from './time.js'
 
@@ -75,6 +76,7 @@ function lateAnswer(sent: Promise<Response>, abort: () => void): Promise<Answer 
 export function connect(settings: Settings) {
   const platform = platformOf(settings)
   const { warn, inBackground } = platform
+  const places = makePlaces<Node>()
   let nodes: Node[] | undefined
   let token: string | undefined
   platform.checkOptions('createTribe', settings, 'url token waitUntil')
@@ -164,7 +166,7 @@ export function connect(settings: Settings) {
   }
 
   /** Throws a `TribeError` and leaves the node alone for a while if it does not answer. */
-  async function askNode(node: Node, method: string, path: string, question: Question): Promise<Answer> {
+  async function askNow(node: Node, method: string, path: string, question: Question): Promise<Answer> {
     for (let mayRepeat = node.distance > 0; ; mayRepeat = false) {
       try {
         return await exchange(node, method, path, question)
@@ -182,8 +184,21 @@ export function connect(settings: Settings) {
         node.failingSince ||= now
         node.askAgainAt = now + Math.min(Math.max(now - node.failingSince, 500), 10_000)
         if (!node.distance || /cert/i.test(message)) warn(`cannot reach ${reason}`, node.url)
+        places.dismiss(node, reason)
         throw new TribeError(reason)
       }
+    }
+  }
+
+  /** Asks when it is this request's turn. A long poll takes no place, as it would keep quick requests waiting. */
+  async function askNode(node: Node, method: string, path: string, question: Question): Promise<Answer> {
+    const place = question.wait ? undefined : places.take(node)
+    // A free place costs no `await`, so the request is on its way when the caller's turn ends.
+    const leave = typeof place === 'object' ? await place : place
+    try {
+      return await askNow(node, method, path, question)
+    } finally {
+      leave?.()
     }
   }
 
