@@ -141,3 +141,23 @@ def test_the_number_of_waiters_and_their_wait_are_limited(offline: Application) 
         now = 30_010
         Array.from(timers).at(-1)()
         return [beyond, await results.pop(), sent.length]""") == [False, False, 128]
+
+
+@pytest.mark.parametrize("moment, seen", [("before", [True, True]), ("during", [False, True]), ("no", [False, False])])
+def test_a_pushed_job_is_aborted_with_its_request(offline: Application, moment: str, seen: list[bool]) -> None:
+    assert offline.run("""
+        const { createHmac } = await import('node:crypto')
+        const [body, time] = [JSON.stringify({ id: '1', type: 'mail' }), Math.floor(Date.now() / 1000)]
+        const signature = createHmac('sha256', 'secret').update(`1.${time}.${body}`).digest('base64')
+        const headers = { 'webhook-id': '1', 'webhook-timestamp': time, 'webhook-signature': `v1,${signature}` }
+        const [call, seen] = [new AbortController(), []]
+        const route = tribe.receive({
+          mail(_, { signal }) {
+            seen.push(signal.aborted)
+            if (moment === 'during') call.abort()
+            seen.push(signal.aborted)
+          },
+        }, { key: `whsec_${btoa('secret')}` })
+        if (moment === 'before') call.abort()
+        await route(new Request('http://localhost/', { method: 'POST', body, headers, signal: call.signal }))
+        return seen""", moment=moment) == seen

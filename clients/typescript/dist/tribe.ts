@@ -109,7 +109,10 @@ export interface Job {
   type: string
   /** 1 for the first attempt. */
   attempt: number
-  /** Aborted when the job is cancelled, its `timeout` is over, or its lease is lost. */
+  /**
+   * Aborted when the job is cancelled, its `timeout` is over, or its lease is lost. Under `receive` it is aborted with
+   * the request's signal.
+   */
   signal: AbortSignal
 }
 
@@ -1697,7 +1700,13 @@ function workersOver({ warn, checkOptions }: Connection, { insist, askQueue }: J
       if (!Object.keys(handlers).includes(job.type)) return new Response(`No handler for '${job.type}'`, { status: 501 })
       const plan = { ...options, handler: handlers[job.type]!, lease: 0 }
       const timeout = inMilliseconds(options.timeout ?? Infinity, 'timeout')
-      const { word, report, error } = await attempt(job, { ...plan, timeout }, new AbortController())
+      // A node ends its call when the job is cancelled or has timed out.
+      const controller = new AbortController()
+      const abort = (): void => controller.abort(request.signal.reason)
+      if (request.signal?.aborted) abort()
+      request.signal?.addEventListener('abort', abort)
+      const { word, report, error } = await attempt(job, { ...plan, timeout }, controller)
+      request.signal?.removeEventListener('abort', abort)
       if (isSignal(error)) throw error
       const { result, retry } = Object(report)
       const wait = retryAfterOf(error)

@@ -109,7 +109,10 @@ export interface Job {
   type: string
   /** 1 for the first attempt. */
   attempt: number
-  /** Aborted when the job is cancelled, its `timeout` is over, or its lease is lost. */
+  /**
+   * Aborted when the job is cancelled, its `timeout` is over, or its lease is lost. Under `receive` it is aborted with
+   * the request's signal.
+   */
   signal: AbortSignal
 }
 
