@@ -276,12 +276,11 @@ export interface Tribe {
     /**
      * Wraps a route handler, Request to Response, so that each request is counted and timed. `route` is the path unless
      * given, with the names of Next.js' `params` for their values, and `:id` for whatever else looks like an id.
+     * A handler of Express or Fastify, which answers through its second argument, is counted when that response closes.
      *
      * @example export const GET = withMetrics(async request => Response.json(await listProducts()))
      */
-    withMetrics<Arguments extends unknown[], Result extends {
-        status: number;
-    }>(handler: (...all: Arguments) => Result | Promise<Result>, route?: string): (...all: Arguments) => Promise<Result>;
+    withMetrics<Arguments extends unknown[], Result>(handler: (...all: Arguments) => Result | Promise<Result>, route?: string): (...all: Arguments) => Promise<Result>;
     /**
      * A route handler for `/api/health`, `/api/admin/metrics` and `/api/admin/circuit-breakers` on the application's own
      * domain. Unless `isAdmin` returns `true`, a request gets only status and score. The token needs the role admin.

@@ -92,39 +92,39 @@ headers:t,text:n}){if(e===503&&/^(draining|joining|refused)|"code":"draining"/.t
 )throw new Error(`a web page came back, with status ${e}`);if(e>=502&&!t.get("Content-Type")?.includes("json"
 )&&!n.startsWith("filling")){throw new Error(`a proxy answered with status ${e}`)}}function lateAnswer(e,t){
 const n=after(lateTime,t);return e.then(readAnswer).catch(()=>undefined).finally(()=>clearTimeout(n))}function connect(t
-){const e=platformOf(t);const{warn:l,inBackground:d}=e;const u=makePlaces();let n;let g;e.checkOptions("createTribe",t,
+){const e=platformOf(t);const{warn:u,inBackground:d}=e;const l=makePlaces();let n;let g;e.checkOptions("createTribe",t,
 "url token waitUntil");function allNodes(){if(n)return n;g=(t.token??variable("TRIBE_TOKEN",t.url===undefined))?.trim();
-if(g&&/[^ -~]/.test(g)){l("TRIBE_TOKEN has a character that no token has, and is not sent");g=undefined}const e=(
+if(g&&/[^ -~]/.test(g)){u("TRIBE_TOKEN has a character that no token has, and is not sent");g=undefined}const e=(
 t.url??variable("TRIBE_URL",true)??"").split(",");return n=e.map(e=>e.trim().replace(/\/+$/,"")).filter(e=>e).map(e=>({
 url:e.includes("://")?e:`http://${e}`,idle:[],distance:0,failingSince:0,askAgainAt:0,doubtedUntil:0}))}
 async function exchange(e,t,n,r){let s=clock();e.idle=e.idle.filter(e=>s-e<connectionTime);const o=e.idle.pop(
 )===undefined;const a=(!e.failingSince&&r.patience||250)+(o?750:0);const i=a+e.distance*(o?3:1)+(r.wait??0);
-const c=new AbortController;const l=()=>new Error(`no answer in ${i} ms`);const u=()=>c.abort(l());let d=u;
+const c=new AbortController;const u=()=>new Error(`no answer in ${i} ms`);const l=()=>c.abort(u());let d=l;
 function rethrow(e){const t=!c.signal.aborted&&!isSignal(e)&&!isUnconnected(e);throw t?new ConnectionCut("",{cause:e}):e
-}if(r.signal?.aborted)u();r.signal?.addEventListener("abort",u);let f;let h=false;function startTimer(){s=clock();
+}if(r.signal?.aborted)l();r.signal?.addEventListener("abort",l);let f;let h=false;function startTimer(){s=clock();
 f=after(i/2,()=>{const e=clock()+i/2;f=after(i/2,()=>{f=after(clock()>e+100?a:0,d)})})}try{const m=fetch(e.url+n,{
 method:t,headers:{"X-Request-Timeout":`${Math.round(a*.8)}ms`,...g&&{Authorization:`Bearer ${g}`},
 ...r.body!==undefined&&{"Content-Type":"application/json"},...r.headers},...r.body!==undefined&&{body:r.body},
 get signal(){if(f===undefined&&!h)startTimer();return c.signal},cache:"no-store"});const p=await new Promise((e,t)=>{
-m.catch(rethrow).then(e,t);d=()=>{t(l());if(r.onGivenUp)r.onGivenUp(lateAnswer(m,u));else u()}});clearTimeout(f);
-f=after(1e4,u);const w=await readAnswer(p).catch(rethrow);checkServes(w);e.idle.push(clock());e.distance=Math.max(
+m.catch(rethrow).then(e,t);d=()=>{t(u());if(r.onGivenUp)r.onGivenUp(lateAnswer(m,l));else l()}});clearTimeout(f);
+f=after(1e4,l);const w=await readAnswer(p).catch(rethrow);checkServes(w);e.idle.push(clock());e.distance=Math.max(
 Math.min(e.distance||500,clock()-s),1);e.failingSince=0;return w}finally{h=true;clearTimeout(f);
-r.signal?.removeEventListener("abort",u)}}async function askNow(n,e,r,s){for(let t=n.distance>0;;t=false){try{
+r.signal?.removeEventListener("abort",l)}}async function askNow(n,e,r,s){for(let t=n.distance>0;;t=false){try{
 return await exchange(n,e,r,s)}catch(e){if(isSignal(e))throw e;const{message:o}=describe(e);const a=`${n.url.replace(
 /\/\/.*@/,"//")}: ${o.replace(/\/\/\S*@/,"//")}`;if(s.signal?.aborted)throw new TribeError(a);n.idle=[];
 const i=e instanceof ConnectionCut;if(i)s.onGivenUp?.(Promise.resolve(undefined));if(t&&i)continue;const c=clock();
-n.failingSince||=c;n.askAgainAt=c+Math.min(Math.max(c-n.failingSince,500),1e4);if(!n.distance||/cert/i.test(o))l(
-`cannot reach ${a}`,n.url);u.dismiss(n,a);throw new TribeError(a)}}}async function askNode(e,t,n,r){
-const s=r.wait?undefined:u.take(e);const o=typeof s==="object"?await s:s;try{return await askNow(e,t,n,r)}finally{o?.()}
+n.failingSince||=c;n.askAgainAt=c+Math.min(Math.max(c-n.failingSince,500),1e4);if(!n.distance||/cert/i.test(o))u(
+`cannot reach ${a}`,n.url);l.dismiss(n,a);throw new TribeError(a)}}}async function askNode(e,t,n,r){
+const s=r.wait?undefined:l.take(e);const o=typeof s==="object"?await s:s;try{return await askNow(e,t,n,r)}finally{o?.()}
 }async function ask(e,t,n={}){const r=allNodes();if(!r.length)throw new TribeError("TRIBE_URL is not set",0,"no_url");
-const s=r.filter(e=>e.failingSince);for(const l of s.filter(e=>e.askAgainAt<clock())){l.askAgainAt=clock()+1e4;d(
-askNode(l,"GET","/readyz",{}).catch(()=>undefined))}let o="none did lately";let a;const i=clock();const c=r.filter(
-e=>!e.failingSince).sort((e,t)=>Number(e.doubtedUntil>i)-Number(t.doubtedUntil>i));for(const l of[...c,...n.insist?s:[]]
-){try{const u=await askNode(l,e,t,n);if(u.status!==503||problemOf(u).code!=="no_quorum")return u;a=u;
-l.doubtedUntil=clock()+cutOffTime}catch(e){if(!(e instanceof TribeError))throw e;o=e.message;if(n.signal?.aborted)break}
+const s=r.filter(e=>e.failingSince);for(const u of s.filter(e=>e.askAgainAt<clock())){u.askAgainAt=clock()+1e4;d(
+askNode(u,"GET","/readyz",{}).catch(()=>undefined))}let o="none did lately";let a;const i=clock();const c=r.filter(
+e=>!e.failingSince).sort((e,t)=>Number(e.doubtedUntil>i)-Number(t.doubtedUntil>i));for(const u of[...c,...n.insist?s:[]]
+){try{const l=await askNode(u,e,t,n);if(l.status!==503||problemOf(l).code!=="no_quorum")return l;a=l;
+u.doubtedUntil=clock()+cutOffTime}catch(e){if(!(e instanceof TribeError))throw e;o=e.message;if(n.signal?.aborted)break}
 }if(a)return a;throw new TribeError(`No Tribe node answers (${o})`)}async function tryToAsk(e,t,n){const r=await ask(e,t
 ,n).catch(e=>{if(isSignal(e))throw e;return undefined});if(!r||r.status<400||[404,409].includes(r.status))return r;
-const{status:s,code:o,message:a}=problemOf(r);if(s<500)l(`a node refuses ${e} ${t.replace(/\?.*/,"")}: ${a}`,o+s);
+const{status:s,code:o,message:a}=problemOf(r);if(s<500)u(`a node refuses ${e} ${t.replace(/\?.*/,"")}: ${a}`,o+s);
 return undefined}return{...e,ask:ask,tryToAsk:tryToAsk,hasNodes:()=>allNodes().length>0}}function problemOf({status:e,
 text:t}){let n={};try{n=Object(JSON.parse(t))}catch{}const{title:r="Refused",detail:s="no reason given",
 code:o="unknown",errors:a=[]}=n;const i=a.map(e=>`${e.pointer??e.parameter??e.header??""} ${e.detail}`.trim());
@@ -134,22 +134,22 @@ const batchTime="50ms";const batchPause=1e4;function keyInBatch(e){const t=segme
 const t=atob(e);if(!/[\x80-\xff]/.test(t))return t;const n=new Uint8Array(t.length);for(let e=0;e<n.length;e++)n[e
 ]=t.charCodeAt(e);return(new TextDecoder).decode(n)}function answerOfHit({value:e,ttl:t}){
 const n=t===null?"":`; ttl=${Math.floor(inMilliseconds(t,"ttl")/1e3)}`;return{status:200,headers:new Headers({
-"Cache-Status":`tribe; hit${n}`}),text:textFromBase64(e)}}function readsOver({ask:r}){const c=new Map;let l=0;
+"Cache-Status":`tribe; hit${n}`}),text:textFromBase64(e)}}function readsOver({ask:r}){const c=new Map;let u=0;
 async function send(e){const{status:t,text:n}=await r("POST","/v1/cache/batch",{body:JSON.stringify({operations:e.map(
-e=>({op:"get",key:e}))}),headers:{"X-Request-Timeout":batchTime}});if(t===200)return JSON.parse(n).results;l=clock(
+e=>({op:"get",key:e}))}),headers:{"X-Request-Timeout":batchTime}});if(t===200)return JSON.parse(n).results;u=clock(
 )+batchPause;return[]}function begin(e){const t=[];const n=Promise.resolve().then(()=>{c.delete(e);
 return t.length>1?send(t):[]});const r={keys:t,results:n};c.set(e,r);return r}return async function readTogether(e){
-const t=keyInBatch(e);if(t===undefined||clock()<l)return undefined;const n=currentRequest();const r=c.get(n);const{
+const t=keyInBatch(e);if(t===undefined||clock()<u)return undefined;const n=currentRequest();const r=c.get(n);const{
 keys:s,results:o}=r&&r.keys.length<batchKeysMax?r:begin(n);const a=s.push(t)-1;try{const i=(await o)[a];
 return i?.status===200&&!i.contentEncoding?answerOfHit(i):undefined}catch{return undefined}}}
 const leaseField="X-Tribe-Refresh";const loadTime=2e4;const memoryMax=8e6;const memoryTime=6e4;const batchValueMax=16e3;
-function cacheOver(e){const{tryToAsk:c,inBackground:l,handOverOrFinish:i,hasNodes:a,warn:o,checkOptions:u}=e;
+function cacheOver(e){const{tryToAsk:c,inBackground:u,handOverOrFinish:i,hasNodes:a,warn:o,checkOptions:l}=e;
 const t=readsOver(e);const s=new Map;let d=0;const f=new Map;let h=0;function forget(e){d-=s.get(e)?.text.length??0;
 s.delete(e)}function remember(e,t,n){forget(e);s.set(e,{text:t,until:clock()+(a()?Math.min(n,memoryTime):n)});
 d+=t.length;for(const r of s.keys()){if(d<=memoryMax)break;forget(r)}}function recall(e){const t=s.get(e);
 return t&&t.until>clock()?t.text:undefined}function rememberAnswer(e,{headers:t,text:n}){const r=/ttl=(-?\d+)/.exec(
 t.get("Cache-Status")??"")?.[1];remember(e,n,r===undefined?Infinity:Number(r)*1e3)}const m=e=>(s.get(e)?.text.length??0
-)>batchValueMax?undefined:t(e);function readOptions(t,e){u(t,e,"ttl stale tags");try{const n=inMilliseconds(
+)>batchValueMax?undefined:t(e);function readOptions(t,e){l(t,e,"ttl stale tags");try{const n=inMilliseconds(
 e.ttl??Infinity,"ttl");const r=inMilliseconds(e.stale??0,"stale");if(n<=0)throw new Error(
 `ttl: ${e.ttl} is over at once`);const s=[n<Infinity&&`ttl=${spanText(n)}`,n<Infinity&&r>0&&`stale=${spanText(Math.min(r
 ,3650*864e5))}`,e.tags?.length&&`tags=${[e.tags].flat().map(segment)}`];return{ttl:n,query:s.filter(e=>e).join("&")}
@@ -162,11 +162,11 @@ const a=await t();if(returnedError(a))return()=>a;o=textOf(a);if(o===undefined)r
 )await i(p(e,r))}if(h===s)remember(e,o,n.ttl);if(r)await i(store(e,o,n,r));return()=>decode(o)}async function refresh(e,
 t,n,r){try{const s=(await loadAndStore(e,t,n,r))();const o=returnedError(s);if(o&&statusOf(o)!==404)throw o;if(
 !o&&s!==undefined)return}catch(o){if(!isNotFound(o))throw o}forget(e);await c("DELETE",`/v1/cache/${segment(e)}`,{
-patience:1e3})}async function findOrLoad(n,e,t){let r=false;function onGivenUp(e){r=true;l(e.then(async e=>{
+patience:1e3})}async function findOrLoad(n,e,t){let r=false;function onGivenUp(e){r=true;u(e.then(async e=>{
 const t=e?.headers.get(leaseField);if(t)await p(n,t)}))}const s=`/v1/cache/${segment(n)}?refresh=${spanText(loadTime)}`;
 let o=await m(n)??await c("GET",s,{onGivenUp:onGivenUp});if(o?.status===404&&!o.headers.has(leaseField)&&!r){o=await c(
 "GET",`${s}&wait=${spanText(loadTime)}`,{wait:loadTime,onGivenUp:onGivenUp})}const a=o?.headers.get(leaseField);if(
-o?.status===200){const{text:i}=o;rememberAnswer(n,o);if(a)l(refresh(n,e,t,a));return()=>decode(i)}
+o?.status===200){const{text:i}=o;rememberAnswer(n,o);if(a)u(refresh(n,e,t,a));return()=>decode(i)}
 const i=o?undefined:recall(n);return i===undefined?loadAndStore(n,e,t,a):()=>decode(i)}function share(e,t,n=false){
 const r=f.get(e);const s=(r?.until??0)-clock();if(r&&s>0){const a=r.found.catch(e=>isSignal(e)?t():Promise.reject(e));
 return n?a:within(s+10,a,()=>share(e,t,true))}const o=t().finally(()=>{if(f.get(e)?.found===o)f.delete(e)});f.set(e,{
@@ -177,7 +177,7 @@ n={}){const r=readOptions("cacheWithRefresh",n);return r?(await share(e,()=>find
 const t=await m(e)??await c("GET",`/v1/cache/${segment(e)}`);if(t?.status===200)rememberAnswer(e,t);else if(t)forget(e);
 const n=t?.status===200?t.text:recall(e);return n===undefined?null:decode(n)},async set(e,t,n={}){const r=readOptions(
 "set",n);const s=textOf(t);if(!r||s===undefined)return false;const o=await store(e,s,r);hasChanged(e);remember(e,s,r.ttl
-);return o||!a()},del:e=>remove(`/v1/cache/${segment(e)}`,e),invalidate(t){u("invalidate",t,"tag prefix");const e=["tag"
+);return o||!a()},del:e=>remove(`/v1/cache/${segment(e)}`,e),invalidate(t){l("invalidate",t,"tag prefix");const e=["tag"
 ,"prefix"].filter(e=>t[e]!==undefined);return remove(`/v1/cache?${e.map(e=>`${e}=${segment(t[e])}`).join("&")}`)}}}
 const restartTime=2e3;const typedTag="tribe:typed";const payloadOf=({payload:e,tags:t})=>t?.includes(typedTag)?decode(
 JSON.stringify(e)):e;const isPassing=e=>e instanceof TribeError&&(e.status>=500||e.status===429||["unreachable",
@@ -196,17 +196,17 @@ tags:[...s.tags??[],typedTag]},...n!==undefined&&{delay:spanText(Math.max(inMill
 ...r!==undefined&&{unique:{key:r,until:"finished"}}}}return{async enqueue(e,t,{idempotencyKey:n,...r}={}){
 const s=`/v1/jobs${n?"":"?keyFor=10m"}`;const o=n?String(n).replace(/[^ -~]+/g,segment):newKey();const{id:a,duplicate:i
 }=await c(r.queue??"default",s,jobOf(e,t,r),{headers:{"Idempotency-Key":o}});return{id:a,duplicate:i===true}},
-async schedule(e,t,n,r,s={}){const{queue:o,timeZone:a,misfire:i,...c}=s;const l={cron:t,timeZone:a,misfire:i,job:jobOf(n
-,r,c)};const{next:u}=await d(f(e,o),l,clock()+restartTime,{method:"PUT"});return{next:u}},unschedule:async(e,t={}
+async schedule(e,t,n,r,s={}){const{queue:o,timeZone:a,misfire:i,...c}=s;const u={cron:t,timeZone:a,misfire:i,job:jobOf(n
+,r,c)};const{next:l}=await d(f(e,o),u,clock()+restartTime,{method:"PUT"});return{next:l}},unschedule:async(e,t={}
 )=>await s(f(e,t.queue),undefined,{method:"DELETE"})!==null,async getJob(e,t={}){const n=Math.max(inMilliseconds(
 t.wait??0,"wait"),0);const r=e?await o(e,n?`?wait=${spanText(n)}`:"",undefined,n):null;return r&&{...r,
 payload:payloadOf(r)}},cancelJob:async e=>await o(e,"/cancel",{})!==null,retryJob:async e=>await o(e,"/retry",{})!==null
 }}const newKey=()=>`${Date.now().toString(36)}-${randomName()}`;const bytesOf=e=>Uint8Array.from(atob(e),
 e=>e.charCodeAt(0));function sha256(e,t){const n=e.length+t.length;const r=new Uint8Array(Math.ceil((n+9)/64)*64);r.set(
-e);r.set(t,e.length);r[n]=128;const u=new DataView(r.buffer);u.setUint32(r.length-8,n/2**29);u.setUint32(r.length-4,n*8)
+e);r.set(t,e.length);r[n]=128;const l=new DataView(r.buffer);l.setUint32(r.length-8,n/2**29);l.setUint32(r.length-4,n*8)
 const s=[];for(let t=2;s.length<64;t++)if(s.every(e=>t%e))s.push(t);const d=Int32Array.from(s,e=>Math.cbrt(e)%1*2**32);
 const f=Int32Array.from(s.slice(0,8),e=>Math.sqrt(e)%1*2**32);const h=(e,t)=>e>>>t|e<<32-t;const m=new Int32Array(64);
-for(let l=0;l<r.length;l+=64){for(let e=0;e<16;e++)m[e]=u.getInt32(l+4*e);for(let e=16;e<64;e++){const p=m[e-15],w=m[e-2
+for(let u=0;u<r.length;u+=64){for(let e=0;e<16;e++)m[e]=l.getInt32(u+4*e);for(let e=16;e<64;e++){const p=m[e-15],w=m[e-2
 ];m[e]=m[e-16]+(h(p,7)^h(p,18)^p>>>3)+m[e-7]+(h(w,17)^h(w,19)^w>>>10)}let[t=0,n=0,r=0,s=0,o=0,a=0,i=0,c=0]=Array.from(f)
 for(let e=0;e<64;e++){const g=c+(h(o,6)^h(o,11)^h(o,25))+(o&a^~o&i)+d[e]+m[e];const y=(h(t,2)^h(t,13)^h(t,22))+(
 t&n^t&r^n&r);c=i;i=a;a=o;o=s+g|0;s=r;r=n;n=t;t=g+y|0}f.set([t,n,r,s,o,a,i,c].map((e,t)=>e+f[t]))}return new Uint8Array(
@@ -215,36 +215,36 @@ e.subarray(0,64),e.subarray(64)):e);const s=sha256(n.map(e=>e^92),sha256(n.map(e
 return e.length>0&&!s.reduce((e,t,n)=>e|t^r[n],0)}async function isSigned(t,e,n){const[r,s,o]=["id","timestamp",
 "signature"].map(e=>t.get(`webhook-${e}`)??"");if(!(Math.abs(Date.now()/1e3-+s)<300))return false;const a=(
 new TextEncoder).encode(`${r}.${s}.${e}`);const i=globalThis.crypto?.subtle;for(const[,c]of n.matchAll(
-/whsec_([\w+/=]+)/g)){const l=bytesOf(c);const u=await i?.importKey("raw",l,{name:"HMAC",hash:"SHA-256"},false,["verify"
-]);for(const[,d]of o.matchAll(/v1,([a-z\d+/]{43}=)/gi)){const f=bytesOf(d);if(u?await i.verify("HMAC",u,f,a):isHMAC(f,l,
+/whsec_([\w+/=]+)/g)){const u=bytesOf(c);const l=await i?.importKey("raw",u,{name:"HMAC",hash:"SHA-256"},false,["verify"
+]);for(const[,d]of o.matchAll(/v1,([a-z\d+/]{43}=)/gi)){const f=bytesOf(d);if(l?await i.verify("HMAC",l,f,a):isHMAC(f,u,
 a))return true}}return false}const workOptions="queue concurrency lease timeout isFailure keepResult waitsForBreakers";
-const resultMax=65536;const pauseMax=1e4;function workersOver({warn:k,checkOptions:o},{insist:u,askQueue:O}){
+const resultMax=65536;const pauseMax=1e4;function workersOver({warn:k,checkOptions:o},{insist:l,askQueue:O}){
 function kept(e){try{const t=plainJSON(e)??"null";if((new TextEncoder).encode(t).length>resultMax)throw new Error(
 "it has more than 64 KiB");warnOfLosses(e,k);return{result:JSON.parse(t)}}catch(e){k(
 `the result of a job is not kept: ${describe(e).message}`);return{}}}async function attempt(e,t,n){const{token:r,
 payload:s,...o}=e;try{const a=await limited(t.timeout,n,()=>t.handler(payloadOf(e),{...o,signal:n.signal}));
 const i=returnedError(a,t.isFailure);if(i)throw i;return{word:"complete",report:t.keepResult?kept(a):{}}}catch(i){if(
 isSignal(i)){k(`the handler of '${e.type}' ended with a signal of Next.js, so its job stays in the queue`);return{
-word:"release",report:{retryIn:"1m"},error:i}}const{name:c,...l}=describe(i);if(isBreakerOpen(i)&&t.waitsForBreakers){
-return{word:"release",report:{retryIn:"5s"}}}const u=Object(i).isDiscard===true||c==="Discard";return{word:"fail",
-report:{error:{class:c,...l},...u&&{retry:false}},error:i}}}async function perform(e,t){const{token:n}=e;const{lease:r
-}=t;const s=`/v1/jobs/${segment(e.id)}`;const o=new AbortController;let a=clock();const i=setInterval(()=>{u(
+word:"release",report:{retryIn:"1m"},error:i}}const{name:c,...u}=describe(i);if(isBreakerOpen(i)&&t.waitsForBreakers){
+return{word:"release",report:{retryIn:"5s"}}}const l=Object(i).isDiscard===true||c==="Discard";return{word:"fail",
+report:{error:{class:c,...u},...l&&{retry:false}},error:i}}}async function perform(e,t){const{token:n}=e;const{lease:r
+}=t;const s=`/v1/jobs/${segment(e.id)}`;const o=new AbortController;let a=clock();const i=setInterval(()=>{l(
 `${s}/extend`,{token:n,lease:spanText(r)},clock()+r/3).then(()=>{a=clock()},e=>{if([404,409].includes(e.status)||clock(
-)>a+r)o.abort()})},r/3);const c=await attempt(e,t,o).finally(()=>clearInterval(i));const l=await u(`${s}/${c.word}`,{
-token:n,...c.report},clock()+r).then(()=>true,()=>false);return{...c,isNoted:l}}async function isHeldBack(t,n){
-const r=await u(`/v1/queues/${segment(t)}`,undefined,0).catch(e=>{if(e.status!==404)throw e});if(
+)>a+r)o.abort()})},r/3);const c=await attempt(e,t,o).finally(()=>clearInterval(i));const u=await l(`${s}/${c.word}`,{
+token:n,...c.report},clock()+r).then(()=>true,()=>false);return{...c,isNoted:u}}async function isHeldBack(t,n){
+const r=await l(`/v1/queues/${segment(t)}`,undefined,0).catch(e=>{if(e.status!==404)throw e});if(
 !r||r.paused||r.breakerState==="open")return false;const e=r.rate||r.concurrency||r.breakerState==="half_open";for(
 const s of e?["held","ready"]:["held"]){for(let e=r.counts?.[s]?"":undefined;e!=null;){const o=new URLSearchParams({
-queue:t,type:n,state:s,limit:"1",...e&&{cursor:e}});const a=await u(`/v1/jobs?${o}`,undefined,0);if(a.items.length
+queue:t,type:n,state:s,limit:"1",...e&&{cursor:e}});const a=await l(`/v1/jobs?${o}`,undefined,0);if(a.items.length
 )return true;e=a.next}}return false}async function work(t,e,n,r){const{queue:s="default",concurrency:o=1,max:a=Infinity
 }=n;const i=inMilliseconds(n.lease??"30s","lease");const c={...n,handler:e,lease:i,timeout:inMilliseconds(
-n.timeout??Infinity,"timeout")};const l=r?Infinity:clock()+inMilliseconds(n.time??"50s","time");const u=`${variable(
+n.timeout??Infinity,"timeout")};const u=r?Infinity:clock()+inMilliseconds(n.time??"50s","time");const l=`${variable(
 "HOSTNAME")||"client"}-${randomName().slice(-6)}`;const d={done:0,failed:0};const f=new Set;let[h,m,p]=[0,0,false];let w
 function start(e){const r=perform(e,c).then(({word:e,error:t,isNoted:n})=>{f.delete(r);if(e==="release")w??=t;else d[
 n&&e==="complete"?"done":"failed"]++;if(isRateLimit(t))m=clock()+Math.min(retryAfterOf(t)??1e3,pauseMax)});f.add(r);h++}
-while(h<a&&Math.max(clock(),m)<l&&!r?.aborted){if(m>clock())await sleep(m-clock());const g=f.size>0;
-const y=r?2e4:p?Math.max(0,Math.min(1e3,Math.ceil(l-clock()))):0;let e=[];try{({jobs:e}=await O(s,`/v1/queues/${segment(
-s)}/lease`,{worker:u,types:[t],max:Math.min(o-f.size,a-h,1e3),lease:spanText(i),wait:spanText(y)},{wait:y,signal:r}));
+while(h<a&&Math.max(clock(),m)<u&&!r?.aborted){if(m>clock())await sleep(m-clock());const g=f.size>0;
+const y=r?2e4:p?Math.max(0,Math.min(1e3,Math.ceil(u-clock()))):0;let e=[];try{({jobs:e}=await O(s,`/v1/queues/${segment(
+s)}/lease`,{worker:l,types:[t],max:Math.min(o-f.size,a-h,1e3),lease:spanText(i),wait:spanText(y)},{wait:y,signal:r}));
 p=!e.length&&!r&&await isHeldBack(s,t)}catch(e){if(!r&&!h)throw e;if(isSignal(e))w=e;if(!r||r.aborted)break;if(
 !isPassing(e))k(`the worker for '${t}' gets no jobs: ${describe(e).message}`);await sleep(1e3)}e.forEach(start);
 const b=!e.length&&!r&&!p;if(b&&!g)break;if(f.size&&(b||f.size>=o))await Promise.race(f)}await Promise.all(f);if(w&&!r
@@ -254,9 +254,9 @@ receive:(m,p={})=>async e=>{const t=await e.text();const n=p.key??variable("TRIB
 "Wrong signature",{status:401});const r=JSON.parse(t);if(r.type==="tribe.test")return new Response("{}");if(
 !Object.keys(m).includes(r.type))return new Response(`No handler for '${r.type}'`,{status:501});const s={...p,handler:m[
 r.type],lease:0};const o=inMilliseconds(p.timeout??Infinity,"timeout");const a=new AbortController;const i=()=>a.abort(
-e.signal.reason);if(e.signal?.aborted)i();e.signal?.addEventListener("abort",i);const{word:c,report:l,error:u
-}=await attempt(r,{...s,timeout:o},a);e.signal?.removeEventListener("abort",i);if(isSignal(u))throw u;const{result:d,
-retry:f}=Object(l);const h=retryAfterOf(u);return new Response(JSON.stringify(c==="complete"?d:l),{
+e.signal.reason);if(e.signal?.aborted)i();e.signal?.addEventListener("abort",i);const{word:c,report:u,error:l
+}=await attempt(r,{...s,timeout:o},a);e.signal?.removeEventListener("abort",i);if(isSignal(l))throw l;const{result:d,
+retry:f}=Object(u);const h=retryAfterOf(l);return new Response(JSON.stringify(c==="complete"?d:u),{
 status:c==="complete"?200:f===false?410:500,headers:h?{"Retry-After":`${Math.ceil(h/1e3)}`}:{}})},worker(t,e,n={}){o(
 "worker",n,workOptions);const r=new AbortController;const s=work(t,e,n,r.signal).catch(e=>k(
 `the worker for '${t}' cannot start: ${describe(e).message}`));return{async stop(){r.abort();await s}}}}}
@@ -267,8 +267,8 @@ count:e?o.count+1:0};s=[...s,{at:t,failed:e}].slice(-ownRule.calls).filter(e=>t-
 const n=s.length===ownRule.calls&&s.filter(e=>e.failed).length*2>=s.length;
 const r=o.count>=ownRule.inARow&&t-o.since>ownRule.window;if(n||r)a=t+ownRule.openFor}}}function ownProbes(){
 const n=new Set;let r=false;return{letCallsPass:()=>r&&[...n].some(e=>clock()<e.until),begin(e){const t={until:clock()+e
-};n.add(t);return e=>{n.delete(t);r||=e}},reset(){n.clear();r=false}}}function makeBreaker(u,e,d){const{tryToAsk:s,
-batched:t,checkOptions:f,inBackground:n,warn:r,warnOfError:h}=e;const o=`/v1/breakers/${segment(u)}`;const m=ownBreaker(
+};n.add(t);return e=>{n.delete(t);r||=e}},reset(){n.clear();r=false}}}function makeBreaker(l,e,d){const{tryToAsk:s,
+batched:t,checkOptions:f,inBackground:n,warn:r,warnOfError:h}=e;const o=`/v1/breakers/${segment(l)}`;const m=ownBreaker(
 );const p=ownProbes();let a={state:"",heardAt:0,deniedUntil:0};let w;let g=0;function hear(e){if(
 e?.status!==200||!e.headers.get("Content-Type")?.includes("json"))return undefined;const t=JSON.parse(e.text);const{
 state:n,retryAfter:r="5s"}=t;const s=clock();const o=n==="open"||n==="forced_open"||t.allow===false;a={state:n,
@@ -282,33 +282,38 @@ allow:false};const r=t<(a.heardAt<g+1e3?doubtTime:verdictTime);if(r&&["closed","
 )return{allow:true};return hear(await s("POST",`${o}/acquire`,{onGivenUp:i}))??m.acquire()}function watch({token:r,
 isProbe:o}){const a=performance.now();const i=o?p.begin(w||ownRule.openFor):undefined;let c=false;function report(e,t){
 if(e==="failure"||e==="running")g=clock();const n=spanText(Math.min(performance.now()-a,864e5));y({outcome:e,duration:n,
-...t,...r?{token:r}:{local:true},...c&&{wasRunning:c}})}const l=w&&after(w,()=>{report("running");c=true});return e=>{
-clearTimeout(l);const t=isBreakerOpen(e?.error);i?.(t);if(t||isSignal(e?.error)){if(o||c)report("ignored");return}
-d.operation(u,!e,performance.now()-a);if(!e){m.note(false);return report("success")}const{outcome:n,status:r}=outcomeOf(
+...t,...r?{token:r}:{local:true},...c&&{wasRunning:c}})}const u=w&&after(w,()=>{report("running");c=true});return e=>{
+clearTimeout(u);const t=isBreakerOpen(e?.error);i?.(t);if(t||isSignal(e?.error)){if(o||c)report("ignored");return}
+d.operation(l,!e,performance.now()-a);if(!e){m.note(false);return report("success")}const{outcome:n,status:r}=outcomeOf(
 e);if(n==="failure"||r)m.note(!(e.isMistake??isCallerError(e.error)));const s=retryAfterOf(e.error);report(n,{
 class:describe(e.error).name,status:r,retryAfter:s&&spanText(s)})}}function classify(e,t){try{return t?.isCallerError?.(
 e)}catch(e){r(`isCallerError threw: ${describe(e).message}`,"isCallerError");return undefined}}async function call(e,t,n
 ){f("a breaker",n??{},"timeout throwCallerErrors throwIfTried isCallerError isFailure");const r=inMilliseconds(
 n?.timeout??Infinity,"timeout");const s=await askPermission();if(!s.allow){if(t!==undefined)return t;
-throw new TribeError(`The circuit breaker '${u}' is open`,503,"breaker_open")}const o=watch(s);try{
+throw new TribeError(`The circuit breaker '${l}' is open`,503,"breaker_open")}const o=watch(s);try{
 const a=new AbortController;const i=await limited(r,a,()=>n?e(a.signal):e());const c=returnedError(i,n?.isFailure);o(
-c&&{error:c,...n?.isFailure&&{isMistake:false}});return i}catch(c){const l=classify(c,n);o({error:c,isMistake:l});if(
-t===undefined||isSignal(c)||n?.throwIfTried)throw c;if(n?.throwCallerErrors&&(l??isCallerError(c)))throw c;h(
-`the breaker '${u}' gave its fallback`,c);return t}}return{call:call}}function breakersOver(n,r){const s=new Map;
+c&&{error:c,...n?.isFailure&&{isMistake:false}});return i}catch(c){const u=classify(c,n);o({error:c,isMistake:u});if(
+t===undefined||isSignal(c)||n?.throwIfTried)throw c;if(n?.throwCallerErrors&&(u??isCallerError(c)))throw c;h(
+`the breaker '${l}' gave its fallback`,c);return t}}return{call:call}}function breakersOver(n,r){const s=new Map;
 function breaker(e){const t=s.get(e)??makeBreaker(e,n,r);s.set(e,t);return t}return{breaker:breaker,
 safeStripeCall:breaker("stripe").call,safeEmailCall:breaker("email").call,safeDatabaseCall:breaker("database").call}}
+const outgoingOf=e=>[e,e?.raw].find(e=>typeof e?.statusCode==="number"&&typeof e.once==="function");
 function metricsOver({tryToAsk:t,batched:e,inBackground:c}){const s=e(1e3,e=>t("POST","/v1/metrics/events",{
 body:`{"events":${e}}`,patience:1e3}));const o=e=>shortened(e,80)||"unknown";const r=e=>Math.min(Math.max(Number(e),0),
-864e5)/1e3||0;const a=e=>e>=100&&e<600?Math.floor(Number(e)):500;const l={request:(e,t,n)=>s({kind:"request",route:o(e),
+864e5)/1e3||0;const a=e=>e>=100&&e<600?Math.floor(Number(e)):500;const u={request:(e,t,n)=>s({kind:"request",route:o(e),
 status:a(t),duration:r(n)}),query:e=>s({kind:"query",duration:r(e)}),user:e=>s({kind:"user",id:o(e)}),error(e,t){if(
 isSignal(e))return;const{name:n,message:r}=describe(e,500);s({kind:"error",class:o(n),message:r,...t&&{route:o(t)}})},
-operation:(e,t,n)=>s({kind:"operation",name:o(e),outcome:t?"success":"failure",duration:r(n)})};function withMetrics(r,i
-){return async(...o)=>{const a=performance.now();function count(n,r){const s=performance.now()-a;const e=e=>{
-const t=i??routeOf(String(Object(o[0]).url),Object(e));if(r)l.error(r.error,t);l.request(t,n,s)};
-const t=i===undefined&&Object(o[1]).params;c((async()=>e(t?.then?await within(100,t,()=>({})):t))())}try{
-const e=await r(...o);count(e?.status??200);return e}catch(e){if(!isSignal(e))count(500,{error:e});const[,t,n
-]=/^NEXT_(REDIRECT|NOT_FOUND|HTTP)[^]*?(?:;(\d{3});?)?$/.exec(Object(e).digest)??[];if(t)count(Number(n??(
-t==="REDIRECT"?307:404)));throw e}}}return{track:l,withMetrics:withMetrics}}
+operation:(e,t,n)=>s({kind:"operation",name:o(e),outcome:t?"success":"failure",duration:r(n)})};const i=new WeakMap;
+async function countAtClose(t,n,e){const r=performance.now();const s=i.get(t)??{route:n,hasThrown:false};s.route=n;if(
+!i.has(t)){i.set(t,s);const o=new Promise(e=>t.closed?e():t.once("close",e));c(o.then(()=>{
+const e=s.hasThrown&&!t.headersSent?500:t.statusCode;u.request(s.route,e,performance.now()-r)}))}try{return await e()
+}catch(e){if(!s.hasThrown)u.error(e,n);s.hasThrown||=!isSignal(e);throw e}}function withMetrics(s,i){return async(...o
+)=>{const e=outgoingOf(o[1]);if(e)return countAtClose(e,i??routeOf(String(Object(o[0]).url),{}),()=>s(...o));
+const a=performance.now();function count(n,r){const s=performance.now()-a;const e=e=>{const t=i??routeOf(String(Object(
+o[0]).url),Object(e));if(r)u.error(r.error,t);u.request(t,n,s)};const t=i===undefined&&Object(o[1]).params;c((async(
+)=>e(t?.then?await within(100,t,()=>({})):t))())}try{const t=await s(...o);count(Object(t).status??200);return t}catch(e
+){if(!isSignal(e))count(500,{error:e});const[,n,r]=/^NEXT_(REDIRECT|NOT_FOUND|HTTP)[^]*?(?:;(\d{3});?)?$/.exec(Object(e
+).digest)??[];if(n)count(Number(r??(n==="REDIRECT"?307:404)));throw e}}}return{track:u,withMetrics:withMetrics}}
 const idLike=/^(\d+|[\da-f]{8}-[\da-f-]{27}|[\da-f]{24,}|(?=.*\d)([a-z\d]{20,}|[a-z]+_[a-z\d]{14,}))$/i;
 function routeOf(e,t){const r=e.replace(/^\w+:\/\/[^/]+|[?#].*/g,"").split("/");let s=r.length;for(const[o,a
 ]of Object.entries(t).reverse()){const i=[a].flat().map(e=>unescaped(String(e)));let n=i.length?s-i.length:-1;while(
@@ -317,12 +322,12 @@ s=n}return r.map(e=>idLike.test(e)?":id":e).join("/")||"/"}function unescaped(e)
 return e}}const adminRoutes={"/api/health":["GET","HEAD"],"/api/admin/metrics":["GET","HEAD"],
 "/api/admin/circuit-breakers":["GET","HEAD","POST"]};const respond=(e,t)=>new Response(
 typeof t==="string"?t:JSON.stringify(t),{status:e,headers:{"Content-Type":"application/json","Cache-Control":"no-store"}
-});const adminOver=({ask:u,warn:d})=>l=>async e=>{const{pathname:t}=new URL(e.url);const n=Object.keys(adminRoutes
+});const adminOver=({ask:l,warn:d})=>u=>async e=>{const{pathname:t}=new URL(e.url);const n=Object.keys(adminRoutes
 ).find(e=>t.replace(/\/$/,"").endsWith(e));if(!n)return respond(404,{error:"Not found"});if(!adminRoutes[n].includes(
-e.method))return respond(405,{error:"Method not allowed"});const r=await l(e)===true;if(!r&&n!=="/api/health"
+e.method))return respond(405,{error:"Method not allowed"});const r=await u(e)===true;if(!r&&n!=="/api/health"
 )return respond(403,{error:"For administrators only"});const s=e.method==="POST";if(s&&!e.headers.get("Content-Type"
 )?.startsWith("application/json")){return respond(415,{error:"Send Content-Type: application/json"})}try{
-const o=await u(s?"POST":"GET",n,{patience:3e3,insist:true,...s&&{body:await e.text()}});if([401,403].includes(o.status)
+const o=await l(s?"POST":"GET",n,{patience:3e3,insist:true,...s&&{body:await e.text()}});if([401,403].includes(o.status)
 )throw problemOf(o);if(r)return respond(o.status,o.text);const{status:a,score:i}=JSON.parse(o.text);return respond(
 o.status,{status:i===undefined?"unknown":a,score:i})}catch(e){if(isSignal(e))throw e;const{message:c}=describe(e);d(
 `${n} cannot be served: ${c}`,n);return respond(503,{status:"unknown",...r&&{error:c}})}};export function createTribe(

@@ -6,6 +6,17 @@ import { shortened } from './values.js'
 
 // ---- Metrics ----
 
+/** The response of Node.js, through which a handler of Express or Fastify answers. */
+interface Outgoing {
+  statusCode: number
+  headersSent?: boolean
+  closed?: boolean
+  once(event: 'close', listener: () => void): unknown
+}
+
+const outgoingOf = (argument: any): Outgoing | undefined =>
+  [argument, argument?.raw].find(each => typeof each?.statusCode === 'number' && typeof each.once === 'function')
+
 export function metricsOver({ tryToAsk, batched, inBackground }: Connection) {
   const report = batched(1000, events =>
     tryToAsk('POST', '/v1/metrics/events', { body: `{"events":${events}}`, patience: 1000 }))
@@ -30,9 +41,38 @@ export function metricsOver({ tryToAsk, batched, inBackground }: Connection) {
     }),
   }
 
-  function withMetrics<Arguments extends unknown[], Result extends { status: number }>(
+  /** Responses that will be counted. A request may pass through several wrapped handlers, and the last names it. */
+  const watched = new WeakMap<Outgoing, { route: string; hasThrown: boolean }>()
+
+  /** Such a handler may answer after it has returned, or leave the answer to an error handler. */
+  async function countAtClose<Result>(
+    outgoing: Outgoing, route: string, run: () => Result | Promise<Result>): Promise<Result> {
+    const began = performance.now()
+    const request = watched.get(outgoing) ?? { route, hasThrown: false }
+    request.route = route
+    if (!watched.has(outgoing)) {
+      watched.set(outgoing, request)
+      const closed = new Promise<void>(resolve => outgoing.closed ? resolve() : outgoing.once('close', resolve))
+      inBackground(closed.then(() => {
+        // A response that was never sent still has the status 200.
+        const status = request.hasThrown && !outgoing.headersSent ? 500 : outgoing.statusCode
+        track.request(request.route, status, performance.now() - began)
+      }))
+    }
+    try {
+      return await run()
+    } catch (error) {
+      if (!request.hasThrown) track.error(error, route)
+      request.hasThrown ||= !isSignal(error)
+      throw error
+    }
+  }
+
+  function withMetrics<Arguments extends unknown[], Result>(
     handler: (...all: Arguments) => Result | Promise<Result>, route?: string) {
     return async (...all: Arguments): Promise<Result> => {
+      const outgoing = outgoingOf(all[1])
+      if (outgoing) return countAtClose(outgoing, route ?? routeOf(String(Object(all[0]).url), {}), () => handler(...all))
       const began = performance.now()
 
       function count(status: number, failure?: { error: unknown }) {
@@ -49,7 +89,7 @@ export function metricsOver({ tryToAsk, batched, inBackground }: Connection) {
 
       try {
         const response = await handler(...all)
-        count(response?.status ?? 200)
+        count(Object(response).status ?? 200)
         return response
       } catch (error) {
         if (!isSignal(error)) count(500, { error })
