@@ -5,6 +5,7 @@ import pytest
 from application import Application
 from http_client import Connection
 from servers import Tribe
+from waiting import wait_until
 
 
 @pytest.fixture(scope="module")
@@ -190,3 +191,45 @@ def test_a_handler_that_answers_through_its_argument_is_counted_once(offline: Ap
         """.replace("SECOND", second)) == [
             "/fine 200", "/inner 404", "/later 503", "/throws 422", "/throws RangeError", "/unanswered 500",
             "/unanswered TypeError"]
+
+
+def test_own_metrics_arrive_and_a_wrong_one_spoils_no_other(dev: Tribe, application: Application) -> None:
+    application.run("""
+        tribe.track.count('orders', undefined, { plan: 'pro', coupon: undefined })
+        tribe.track.count('orders', 2, { plan: 'pro', 'no-name': 1, metric: 1 })
+        for (const wrong of [-1, NaN, Infinity]) tribe.track.count('orders', wrong, { plan: 'pro' })
+        tribe.track.count('wide', 1, Object.fromEntries([...'abcdefghijk'].map(label => [label, ''])))
+        tribe.track.gauge('carts', -17, { floor: 2 })
+        tribe.track.timing('invoice', 500, { large: true })""")
+    with Connection(dev.port) as client:
+        wait_until(lambda: b'metric="invoice"' in client.request("GET", "/metrics").body, "the events are counted")
+        lines = client.request("GET", "/metrics").body.decode().splitlines()
+    for ending in ['{metric="orders",plan="pro"} 3.0', '{metric="carts",floor="2"} -17.0',
+                   '{metric="invoice",large="true"} 0.5', ',j="unknown"} 1.0']:
+        assert any(line.endswith(ending) for line in lines), [line for line in lines if "{metric=" in line]
+    warnings = application.end()
+    assert all(f"ignores the {what}" in warnings for what in ["value -1", "label 'no-name'", "label 'k'"]), warnings
+
+
+def test_invalidate_takes_several_tags(application: Application) -> None:
+    assert application.run("""
+        const tags = ['a', 'b,c', 'd']
+        for (const tag of tags) await tribe.set(tag, 1, { tags: [tag] })
+        const results = []
+        for (const tag of [[], ['a', 'b,c'], ['a', '']]) results.push(await tribe.invalidate({ tag }))
+        return [results, await Promise.all(tags.map(tribe.get))]""") == [[True, True, False], [None, None, 1]]
+
+
+@pytest.mark.parametrize("until, duplicates", [
+    ("started", [True, False]), ("finished", [True, True, False]), ("1h", [True, True, True])])
+def test_until_says_when_a_unique_key_is_free(
+        application: Application, key: str, until: str, duplicates: list[bool]) -> None:
+    assert application.run("""
+        const seen = []
+        const add = async () =>
+          seen.push((await tribe.enqueue('index', 1, { queue, unique: { key: 'k', until } })).duplicate)
+        await add()
+        await add()
+        await tribe.processQueue('index', add, { queue, max: 1 })
+        if (seen.at(-1)) await add()
+        return seen""", queue=key, until=until) == [False, *duplicates]

@@ -48,8 +48,14 @@ export interface EnqueueOptions {
     };
     /** Up to 9, to search by. */
     tags?: string[];
-    /** While a job with this key waits or runs, its queue takes no other: `enqueue` gives the id of the first. */
-    unique?: string;
+    /**
+     * While a job has this key, its queue takes no other with it: `enqueue` gives the id of the first. `until` frees the
+     * key when the job has `'finished'` (the default), when it has `'started'`, or a time span after it was enqueued.
+     */
+    unique?: string | {
+        key: string;
+        until?: 'finished' | 'started' | TimeSpan;
+    };
     /** How long a pushed call may take. Default: `'60s'`. */
     timeout?: TimeSpan;
     /** Limits all jobs of the queue with this key together. */
@@ -168,6 +174,11 @@ export interface Breaker {
     call<Result, Fallback>(call: () => Result | Promise<Result>, fallback: Fallback): Promise<Result | Fallback>;
     call<Result, Fallback>(call: (signal: AbortSignal) => Result | Promise<Result>, fallback: Fallback, options: CallOptions<Result>): Promise<Result | Exclude<Fallback, undefined>>;
 }
+/**
+ * Up to 10. Each combination of values is a series of its own, so use no ids. Names have letters, digits and `_`, and
+ * `metric` is taken.
+ */
+export declare type Labels = Record<string, string | number | boolean | undefined>;
 export interface Tracker {
     /** A request that was answered. `route` is a pattern like `/products/:id`, so that there are not too many. */
     request(route: string, status: number, milliseconds: number): void;
@@ -178,6 +189,12 @@ export interface Tracker {
     error(error: unknown, route?: string): void;
     /** A call to another service. Those through a circuit breaker are counted by themselves. */
     operation(name: string, ok: boolean, milliseconds: number): void;
+    /** Adds to a counter of your own. `by` is not negative. Default: 1. */
+    count(name: string, by?: number, labels?: Labels): void;
+    /** Sets a gauge of your own, which keeps its latest value. */
+    gauge(name: string, value: number, labels?: Labels): void;
+    /** Records how long something of your own took. */
+    timing(name: string, milliseconds: number, labels?: Labels): void;
 }
 export interface Tribe {
     /**
@@ -196,12 +213,13 @@ export interface Tribe {
     /** Deletes a cached value. False: no node could be told, so others may get the old value until its `ttl` ends. */
     del(key: string): Promise<boolean>;
     /**
-     * Deletes every cached value with a tag, or whose key has a prefix, on all nodes. False: no node could be told.
+     * Deletes every cached value with a tag, or whose key has a prefix, on all nodes. With a list of tags, one of
+     * them is enough. False: no node could be told, of one tag at least.
      *
      * @example await invalidate({ tag: 'products' })
      */
     invalidate(values: {
-        tag: string;
+        tag: string | readonly string[];
     } | {
         prefix: string;
     }): Promise<boolean>;

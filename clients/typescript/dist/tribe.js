@@ -177,44 +177,47 @@ n={}){const r=readOptions("cacheWithRefresh",n);return r?(await share(e,()=>find
 const t=await m(e)??await c("GET",`/v1/cache/${segment(e)}`);if(t?.status===200)rememberAnswer(e,t);else if(t)forget(e);
 const n=t?.status===200?t.text:recall(e);return n===undefined?null:decode(n)},async set(e,t,n={}){const r=readOptions(
 "set",n);const s=textOf(t);if(!r||s===undefined)return false;const o=await store(e,s,r);hasChanged(e);remember(e,s,r.ttl
-);return o||!a()},del:e=>remove(`/v1/cache/${segment(e)}`,e),invalidate(t){l("invalidate",t,"tag prefix");const e=["tag"
-,"prefix"].filter(e=>t[e]!==undefined);return remove(`/v1/cache?${e.map(e=>`${e}=${segment(t[e])}`).join("&")}`)}}}
-const restartTime=2e3;const typedTag="tribe:typed";const payloadOf=({payload:e,tags:t})=>t?.includes(typedTag)?decode(
-JSON.stringify(e)):e;const isPassing=e=>e instanceof TribeError&&(e.status>=500||e.status===429||["unreachable",
-"idempotency_key_in_flight"].includes(e.code));function jobRequestsOver({ask:a}){const o=new Set;async function insist(e
-,t,n,r={}){const s=t&&{body:JSON.stringify(t)};for(let t=100;;t=Math.min(t*2,2e3)){try{const o=await a(r.method??(
-s?"POST":"GET"),e,{patience:5e3,...r,...s,insist:true});if(o.status>=300)throw problemOf(o);return JSON.parse(
-o.text||"{}")}catch(e){if(!isPassing(e)||clock()+t>n||r.signal?.aborted)throw e}await sleep(t*(.5+Math.random()/2))}}
-async function askQueue(t,e,n,r){try{const s=await insist(e,n,clock()+(o.has(t)?0:restartTime),r);o.delete(t);return s
-}catch(e){if(isPassing(e))o.add(t);throw e}}return{insist:insist,askQueue:askQueue}}function jobsOver({warn:i},{
-insist:d,askQueue:c}){const s=(e,t,n)=>d(e,t,clock()+restartTime,n).catch(e=>{if(e instanceof TribeError&&[404,409
-].includes(e.status))return null;throw e});const o=(e,t,n,r=0)=>s(`/v1/jobs/${segment(e)}${t}`,n,{wait:r});const f=(e,
-t="default")=>`/v1/queues/${segment(t)}/schedules/${segment(e)}`;function jobOf(e,t,{delay:n,unique:r,...s}){if(
-s.runAt instanceof Date&&Number.isNaN(+s.runAt))throw optionError("runAt is an invalid Date");const{text:o,hasTypes:a
-}=encode(t,false,i);warnOfLosses([s.onComplete,s.onDead],i);return{type:e,payload:t,...s,...a&&{payload:JSON.parse(o),
-tags:[...s.tags??[],typedTag]},...n!==undefined&&{delay:spanText(Math.max(inMilliseconds(n,"delay"),0))},
-...r!==undefined&&{unique:{key:r,until:"finished"}}}}return{async enqueue(e,t,{idempotencyKey:n,...r}={}){
-const s=`/v1/jobs${n?"":"?keyFor=10m"}`;const o=n?String(n).replace(/[^ -~]+/g,segment):newKey();const{id:a,duplicate:i
-}=await c(r.queue??"default",s,jobOf(e,t,r),{headers:{"Idempotency-Key":o}});return{id:a,duplicate:i===true}},
-async schedule(e,t,n,r,s={}){const{queue:o,timeZone:a,misfire:i,...c}=s;const u={cron:t,timeZone:a,misfire:i,job:jobOf(n
-,r,c)};const{next:l}=await d(f(e,o),u,clock()+restartTime,{method:"PUT"});return{next:l}},unschedule:async(e,t={}
-)=>await s(f(e,t.queue),undefined,{method:"DELETE"})!==null,async getJob(e,t={}){const n=Math.max(inMilliseconds(
-t.wait??0,"wait"),0);const r=e?await o(e,n?`?wait=${spanText(n)}`:"",undefined,n):null;return r&&{...r,
-payload:payloadOf(r)}},cancelJob:async e=>await o(e,"/cancel",{})!==null,retryJob:async e=>await o(e,"/retry",{})!==null
-}}const newKey=()=>`${Date.now().toString(36)}-${randomName()}`;const bytesOf=e=>Uint8Array.from(atob(e),
-e=>e.charCodeAt(0));function sha256(e,t){const n=e.length+t.length;const r=new Uint8Array(Math.ceil((n+9)/64)*64);r.set(
-e);r.set(t,e.length);r[n]=128;const l=new DataView(r.buffer);l.setUint32(r.length-8,n/2**29);l.setUint32(r.length-4,n*8)
-const s=[];for(let t=2;s.length<64;t++)if(s.every(e=>t%e))s.push(t);const d=Int32Array.from(s,e=>Math.cbrt(e)%1*2**32);
-const f=Int32Array.from(s.slice(0,8),e=>Math.sqrt(e)%1*2**32);const h=(e,t)=>e>>>t|e<<32-t;const m=new Int32Array(64);
-for(let u=0;u<r.length;u+=64){for(let e=0;e<16;e++)m[e]=l.getInt32(u+4*e);for(let e=16;e<64;e++){const p=m[e-15],w=m[e-2
-];m[e]=m[e-16]+(h(p,7)^h(p,18)^p>>>3)+m[e-7]+(h(w,17)^h(w,19)^w>>>10)}let[t=0,n=0,r=0,s=0,o=0,a=0,i=0,c=0]=Array.from(f)
-for(let e=0;e<64;e++){const g=c+(h(o,6)^h(o,11)^h(o,25))+(o&a^~o&i)+d[e]+m[e];const y=(h(t,2)^h(t,13)^h(t,22))+(
-t&n^t&r^n&r);c=i;i=a;a=o;o=s+g|0;s=r;r=n;n=t;t=g+y|0}f.set([t,n,r,s,o,a,i,c].map((e,t)=>e+f[t]))}return new Uint8Array(
-32).map((e,t)=>f[t>>2]>>>24-t%4*8)}function isHMAC(r,e,t){const n=new Uint8Array(64);n.set(e.length>64?sha256(
-e.subarray(0,64),e.subarray(64)):e);const s=sha256(n.map(e=>e^92),sha256(n.map(e=>e^54),t));
-return e.length>0&&!s.reduce((e,t,n)=>e|t^r[n],0)}async function isSigned(t,e,n){const[r,s,o]=["id","timestamp",
-"signature"].map(e=>t.get(`webhook-${e}`)??"");if(!(Math.abs(Date.now()/1e3-+s)<300))return false;const a=(
-new TextEncoder).encode(`${r}.${s}.${e}`);const i=globalThis.crypto?.subtle;for(const[,c]of n.matchAll(
+);return o||!a()},del:e=>remove(`/v1/cache/${segment(e)}`,e),async invalidate(e){l("invalidate",e,"tag prefix");
+const t=e.prefix===undefined?[]:[`prefix=${segment(e.prefix)}`];const n=e.tag===undefined?[t]:[...new Set([e.tag].flat()
+)].map(e=>[`tag=${segment(e)}`,...t]);const r=await Promise.all(n.map(e=>remove(`/v1/cache?${e.join("&")}`)));
+return r.every(e=>e)}}}const restartTime=2e3;const typedTag="tribe:typed";const payloadOf=({payload:e,tags:t}
+)=>t?.includes(typedTag)?decode(JSON.stringify(e)):e;const isPassing=e=>e instanceof TribeError&&(
+e.status>=500||e.status===429||["unreachable","idempotency_key_in_flight"].includes(e.code));function uniqueOf(e){if(
+typeof e!=="object"||!e)return{key:e,until:"finished"};const{until:t="finished",...n}=e;if(t==="finished"||t==="started"
+)return{...n,until:t};return{...n,until:"window",window:spanText(inMilliseconds(t,"unique.until"))}}
+function jobRequestsOver({ask:a}){const o=new Set;async function insist(e,t,n,r={}){const s=t&&{body:JSON.stringify(t)};
+for(let t=100;;t=Math.min(t*2,2e3)){try{const o=await a(r.method??(s?"POST":"GET"),e,{patience:5e3,...r,...s,insist:true
+});if(o.status>=300)throw problemOf(o);return JSON.parse(o.text||"{}")}catch(e){if(!isPassing(e)||clock(
+)+t>n||r.signal?.aborted)throw e}await sleep(t*(.5+Math.random()/2))}}async function askQueue(t,e,n,r){try{
+const s=await insist(e,n,clock()+(o.has(t)?0:restartTime),r);o.delete(t);return s}catch(e){if(isPassing(e))o.add(t);
+throw e}}return{insist:insist,askQueue:askQueue}}function jobsOver({warn:i},{insist:d,askQueue:c}){const s=(e,t,n)=>d(e,
+t,clock()+restartTime,n).catch(e=>{if(e instanceof TribeError&&[404,409].includes(e.status))return null;throw e});
+const o=(e,t,n,r=0)=>s(`/v1/jobs/${segment(e)}${t}`,n,{wait:r});const f=(e,t="default")=>`/v1/queues/${segment(t
+)}/schedules/${segment(e)}`;function jobOf(e,t,{delay:n,unique:r,...s}){if(s.runAt instanceof Date&&Number.isNaN(
++s.runAt))throw optionError("runAt is an invalid Date");const{text:o,hasTypes:a}=encode(t,false,i);warnOfLosses([
+s.onComplete,s.onDead],i);return{type:e,payload:t,...s,...a&&{payload:JSON.parse(o),tags:[...s.tags??[],typedTag]},
+...n!==undefined&&{delay:spanText(Math.max(inMilliseconds(n,"delay"),0))},...r!==undefined&&{unique:uniqueOf(r)}}}
+return{async enqueue(e,t,{idempotencyKey:n,...r}={}){const s=`/v1/jobs${n?"":"?keyFor=10m"}`;const o=n?String(n
+).replace(/[^ -~]+/g,segment):newKey();const{id:a,duplicate:i}=await c(r.queue??"default",s,jobOf(e,t,r),{headers:{
+"Idempotency-Key":o}});return{id:a,duplicate:i===true}},async schedule(e,t,n,r,s={}){const{queue:o,timeZone:a,misfire:i,
+...c}=s;const u={cron:t,timeZone:a,misfire:i,job:jobOf(n,r,c)};const{next:l}=await d(f(e,o),u,clock()+restartTime,{
+method:"PUT"});return{next:l}},unschedule:async(e,t={})=>await s(f(e,t.queue),undefined,{method:"DELETE"})!==null,
+async getJob(e,t={}){const n=Math.max(inMilliseconds(t.wait??0,"wait"),0);const r=e?await o(e,n?`?wait=${spanText(n
+)}`:"",undefined,n):null;return r&&{...r,payload:payloadOf(r)}},cancelJob:async e=>await o(e,"/cancel",{})!==null,
+retryJob:async e=>await o(e,"/retry",{})!==null}}const newKey=()=>`${Date.now().toString(36)}-${randomName()}`;
+const bytesOf=e=>Uint8Array.from(atob(e),e=>e.charCodeAt(0));function sha256(e,t){const n=e.length+t.length;
+const r=new Uint8Array(Math.ceil((n+9)/64)*64);r.set(e);r.set(t,e.length);r[n]=128;const l=new DataView(r.buffer);
+l.setUint32(r.length-8,n/2**29);l.setUint32(r.length-4,n*8);const s=[];for(let t=2;s.length<64;t++)if(s.every(e=>t%e)
+)s.push(t);const d=Int32Array.from(s,e=>Math.cbrt(e)%1*2**32);const f=Int32Array.from(s.slice(0,8),e=>Math.sqrt(e
+)%1*2**32);const h=(e,t)=>e>>>t|e<<32-t;const m=new Int32Array(64);for(let u=0;u<r.length;u+=64){for(let e=0;e<16;e++)m[
+e]=l.getInt32(u+4*e);for(let e=16;e<64;e++){const p=m[e-15],w=m[e-2];m[e]=m[e-16]+(h(p,7)^h(p,18)^p>>>3)+m[e-7]+(h(w,17
+)^h(w,19)^w>>>10)}let[t=0,n=0,r=0,s=0,o=0,a=0,i=0,c=0]=Array.from(f);for(let e=0;e<64;e++){const g=c+(h(o,6)^h(o,11)^h(o
+,25))+(o&a^~o&i)+d[e]+m[e];const y=(h(t,2)^h(t,13)^h(t,22))+(t&n^t&r^n&r);c=i;i=a;a=o;o=s+g|0;s=r;r=n;n=t;t=g+y|0}f.set(
+[t,n,r,s,o,a,i,c].map((e,t)=>e+f[t]))}return new Uint8Array(32).map((e,t)=>f[t>>2]>>>24-t%4*8)}function isHMAC(r,e,t){
+const n=new Uint8Array(64);n.set(e.length>64?sha256(e.subarray(0,64),e.subarray(64)):e);const s=sha256(n.map(e=>e^92),
+sha256(n.map(e=>e^54),t));return e.length>0&&!s.reduce((e,t,n)=>e|t^r[n],0)}async function isSigned(t,e,n){const[r,s,o
+]=["id","timestamp","signature"].map(e=>t.get(`webhook-${e}`)??"");if(!(Math.abs(Date.now()/1e3-+s)<300))return false;
+const a=(new TextEncoder).encode(`${r}.${s}.${e}`);const i=globalThis.crypto?.subtle;for(const[,c]of n.matchAll(
 /whsec_([\w+/=]+)/g)){const u=bytesOf(c);const l=await i?.importKey("raw",u,{name:"HMAC",hash:"SHA-256"},false,["verify"
 ]);for(const[,d]of o.matchAll(/v1,([a-z\d+/]{43}=)/gi)){const f=bytesOf(d);if(l?await i.verify("HMAC",l,f,a):isHMAC(f,u,
 a))return true}}return false}const workOptions="queue concurrency lease timeout isFailure keepResult waitsForBreakers";
@@ -297,23 +300,30 @@ t===undefined||isSignal(c)||n?.throwIfTried)throw c;if(n?.throwCallerErrors&&(u?
 `the breaker '${l}' gave its fallback`,c);return t}}return{call:call}}function breakersOver(n,r){const s=new Map;
 function breaker(e){const t=s.get(e)??makeBreaker(e,n,r);s.set(e,t);return t}return{breaker:breaker,
 safeStripeCall:breaker("stripe").call,safeEmailCall:breaker("email").call,safeDatabaseCall:breaker("database").call}}
-const outgoingOf=e=>[e,e?.raw].find(e=>typeof e?.statusCode==="number"&&typeof e.once==="function");
-function metricsOver({tryToAsk:t,batched:e,inBackground:c}){const s=e(1e3,e=>t("POST","/v1/metrics/events",{
-body:`{"events":${e}}`,patience:1e3}));const o=e=>shortened(e,80)||"unknown";const r=e=>Math.min(Math.max(Number(e),0),
-864e5)/1e3||0;const a=e=>e>=100&&e<600?Math.floor(Number(e)):500;const u={request:(e,t,n)=>s({kind:"request",route:o(e),
-status:a(t),duration:r(n)}),query:e=>s({kind:"query",duration:r(e)}),user:e=>s({kind:"user",id:o(e)}),error(e,t){if(
-isSignal(e))return;const{name:n,message:r}=describe(e,500);s({kind:"error",class:o(n),message:r,...t&&{route:o(t)}})},
-operation:(e,t,n)=>s({kind:"operation",name:o(e),outcome:t?"success":"failure",duration:r(n)})};const i=new WeakMap;
-async function countAtClose(t,n,e){const r=performance.now();const s=i.get(t)??{route:n,hasThrown:false};s.route=n;if(
-!i.has(t)){i.set(t,s);const o=new Promise(e=>t.closed?e():t.once("close",e));c(o.then(()=>{
-const e=s.hasThrown&&!t.headersSent?500:t.statusCode;u.request(s.route,e,performance.now()-r)}))}try{return await e()
-}catch(e){if(!s.hasThrown)u.error(e,n);s.hasThrown||=!isSignal(e);throw e}}function withMetrics(s,i){return async(...o
+const labelsMax=10;const labelName=/^(?!__|metric$)[a-zA-Z_]\w{0,63}$/;const figureMax=1e15;const outgoingOf=e=>[e,
+e?.raw].find(e=>typeof e?.statusCode==="number"&&typeof e.once==="function");function metricsOver({tryToAsk:t,batched:e,
+inBackground:c,warn:u}){const l=e(1e3,e=>t("POST","/v1/metrics/events",{body:`{"events":${e}}`,patience:1e3}));
+const d=e=>shortened(e,80)||"unknown";const r=e=>Math.min(Math.max(Number(e),0),864e5)/1e3||0;
+const s=e=>e>=100&&e<600?Math.floor(Number(e)):500;function reportOwn(e,t,n,r){const s=`the ${e} '${d(t)}'`;if(!(
+Math.abs(n)<=figureMax)||e==="counter"&&n<0){return u(`${s} ignores the value ${n}`,`${s} value`)}
+const o=Object.entries(r??{}).filter(([,e])=>e!==undefined);const a=o.filter(([e])=>labelName.test(e)).slice(0,labelsMax
+);for(const[i]of o.filter(e=>!a.includes(e))){u(
+`${s} ignores the label '${i}': it takes ${labelsMax} names of letters, digits and _, except 'metric'`)}l({kind:e,
+name:d(t),value:n,labels:Object.fromEntries(a.map(([e,t])=>[e,d(t)]))})}const f={request:(e,t,n)=>l({kind:"request",
+route:d(e),status:s(t),duration:r(n)}),query:e=>l({kind:"query",duration:r(e)}),user:e=>l({kind:"user",id:d(e)}),error(e
+,t){if(isSignal(e))return;const{name:n,message:r}=describe(e,500);l({kind:"error",class:d(n),message:r,...t&&{route:d(t)
+}})},operation:(e,t,n)=>l({kind:"operation",name:d(e),outcome:t?"success":"failure",duration:r(n)}),count:(e,t=1,n
+)=>reportOwn("counter",e,Number(t),n),gauge:(e,t,n)=>reportOwn("gauge",e,Number(t),n),timing:(e,t,n)=>reportOwn("timing"
+,e,r(t),n)};const a=new WeakMap;async function countAtClose(t,n,e){const r=performance.now();const s=a.get(t)??{route:n,
+hasThrown:false};s.route=n;if(!a.has(t)){a.set(t,s);const o=new Promise(e=>t.closed?e():t.once("close",e));c(o.then((
+)=>{const e=s.hasThrown&&!t.headersSent?500:t.statusCode;f.request(s.route,e,performance.now()-r)}))}try{return await e(
+)}catch(e){if(!s.hasThrown)f.error(e,n);s.hasThrown||=!isSignal(e);throw e}}function withMetrics(s,i){return async(...o
 )=>{const e=outgoingOf(o[1]);if(e)return countAtClose(e,i??routeOf(String(Object(o[0]).url),{}),()=>s(...o));
 const a=performance.now();function count(n,r){const s=performance.now()-a;const e=e=>{const t=i??routeOf(String(Object(
-o[0]).url),Object(e));if(r)u.error(r.error,t);u.request(t,n,s)};const t=i===undefined&&Object(o[1]).params;c((async(
+o[0]).url),Object(e));if(r)f.error(r.error,t);f.request(t,n,s)};const t=i===undefined&&Object(o[1]).params;c((async(
 )=>e(t?.then?await within(100,t,()=>({})):t))())}try{const t=await s(...o);count(Object(t).status??200);return t}catch(e
 ){if(!isSignal(e))count(500,{error:e});const[,n,r]=/^NEXT_(REDIRECT|NOT_FOUND|HTTP)[^]*?(?:;(\d{3});?)?$/.exec(Object(e
-).digest)??[];if(n)count(Number(r??(n==="REDIRECT"?307:404)));throw e}}}return{track:u,withMetrics:withMetrics}}
+).digest)??[];if(n)count(Number(r??(n==="REDIRECT"?307:404)));throw e}}}return{track:f,withMetrics:withMetrics}}
 const idLike=/^(\d+|[\da-f]{8}-[\da-f-]{27}|[\da-f]{24,}|(?=.*\d)([a-z\d]{20,}|[a-z]+_[a-z\d]{14,}))$/i;
 function routeOf(e,t){const r=e.replace(/^\w+:\/\/[^/]+|[?#].*/g,"").split("/");let s=r.length;for(const[o,a
 ]of Object.entries(t).reverse()){const i=[a].flat().map(e=>unescaped(String(e)));let n=i.length?s-i.length:-1;while(

@@ -48,8 +48,11 @@ export interface EnqueueOptions {
   backoff?: { kind?: 'fixed' | 'linear' | 'exponential'; base?: TimeSpan; max?: TimeSpan; jitter?: number }
   /** Up to 9, to search by. */
   tags?: string[]
-  /** While a job with this key waits or runs, its queue takes no other: `enqueue` gives the id of the first. */
-  unique?: string
+  /**
+   * While a job has this key, its queue takes no other with it: `enqueue` gives the id of the first. `until` frees the
+   * key when the job has `'finished'` (the default), when it has `'started'`, or a time span after it was enqueued.
+   */
+  unique?: string | { key: string; until?: 'finished' | 'started' | TimeSpan }
   /** How long a pushed call may take. Default: `'60s'`. */
   timeout?: TimeSpan
   /** Limits all jobs of the queue with this key together. */
@@ -166,6 +169,12 @@ export interface Breaker {
   ): Promise<Result | Exclude<Fallback, undefined>>
 }
 
+/**
+ * Up to 10. Each combination of values is a series of its own, so use no ids. Names have letters, digits and `_`, and
+ * `metric` is taken.
+ */
+export type Labels = Record<string, string | number | boolean | undefined>
+
 export interface Tracker {
   /** A request that was answered. `route` is a pattern like `/products/:id`, so that there are not too many. */
   request(route: string, status: number, milliseconds: number): void
@@ -176,6 +185,12 @@ export interface Tracker {
   error(error: unknown, route?: string): void
   /** A call to another service. Those through a circuit breaker are counted by themselves. */
   operation(name: string, ok: boolean, milliseconds: number): void
+  /** Adds to a counter of your own. `by` is not negative. Default: 1. */
+  count(name: string, by?: number, labels?: Labels): void
+  /** Sets a gauge of your own, which keeps its latest value. */
+  gauge(name: string, value: number, labels?: Labels): void
+  /** Records how long something of your own took. */
+  timing(name: string, milliseconds: number, labels?: Labels): void
 }
 
 export interface Tribe {
@@ -195,11 +210,12 @@ export interface Tribe {
   /** Deletes a cached value. False: no node could be told, so others may get the old value until its `ttl` ends. */
   del(key: string): Promise<boolean>
   /**
-   * Deletes every cached value with a tag, or whose key has a prefix, on all nodes. False: no node could be told.
+   * Deletes every cached value with a tag, or whose key has a prefix, on all nodes. With a list of tags, one of
+   * them is enough. False: no node could be told, of one tag at least.
    *
    * @example await invalidate({ tag: 'products' })
    */
-  invalidate(values: { tag: string } | { prefix: string }): Promise<boolean>
+  invalidate(values: { tag: string | readonly string[] } | { prefix: string }): Promise<boolean>
 
   /**
    * Adds a job and resolves once it is on disk. Rejects with a `TribeError` if it may not be. `duplicate`: a job with
@@ -1342,10 +1358,14 @@ function cacheOver(connection: Connection) {
 
     del: (key: string) => remove(`/v1/cache/${segment(key)}`, key),
 
-    invalidate(values: { tag?: string; prefix?: string }) {
+    async invalidate(values: { tag?: string | readonly string[]; prefix?: string }): Promise<boolean> {
       checkOptions('invalidate', values, 'tag prefix')
-      const parts = (['tag', 'prefix'] as const).filter(name => values[name] !== undefined)
-      return remove(`/v1/cache?${parts.map(name => `${name}=${segment(values[name]!)}`).join('&')}`)
+      const prefix = values.prefix === undefined ? [] : [`prefix=${segment(values.prefix)}`]
+      // A node takes one tag in a request.
+      const queries = values.tag === undefined ? [prefix]
+        : [...new Set([values.tag].flat())].map(tag => [`tag=${segment(tag)}`, ...prefix])
+      const results = await Promise.all(queries.map(query => remove(`/v1/cache?${query.join('&')}`)))
+      return results.every(isTold => isTold)
     },
   }
 }
@@ -1363,6 +1383,14 @@ const payloadOf = ({ payload, tags }: { payload: unknown; tags?: string[] }) =>
 
 const isPassing = (error: unknown) => error instanceof TribeError
   && (error.status >= 500 || error.status === 429 || ['unreachable', 'idempotency_key_in_flight'].includes(error.code))
+
+/** The option `unique` as a node takes it. Members that the client does not know are left for the node to refuse. */
+function uniqueOf(unique: NonNullable<EnqueueOptions['unique']>): object {
+  if (typeof unique !== 'object' || !unique) return { key: unique, until: 'finished' }
+  const { until = 'finished', ...rest } = unique
+  if (until === 'finished' || until === 'started') return { ...rest, until }
+  return { ...rest, until: 'window', window: spanText(inMilliseconds(until, 'unique.until')) }
+}
 
 type Asking = Question & { method?: string }
 
@@ -1422,7 +1450,7 @@ function jobsOver({ warn }: Connection, { insist, askQueue }: JobRequests) {
       type, payload, ...rest,
       ...hasTypes && { payload: JSON.parse(text!), tags: [...rest.tags ?? [], typedTag] },
       ...delay !== undefined && { delay: spanText(Math.max(inMilliseconds(delay, 'delay'), 0)) },
-      ...unique !== undefined && { unique: { key: unique, until: 'finished' } },
+      ...unique !== undefined && { unique: uniqueOf(unique) },
     }
   }
 
@@ -1946,6 +1974,11 @@ function breakersOver(connection: Connection, track: Tracker) {
 
 // ---- Metrics ----
 
+/** A node's limits for the application's own metrics. */
+const labelsMax = 10
+const labelName = /^(?!__|metric$)[a-zA-Z_]\w{0,63}$/
+const figureMax = 1e15
+
 /** The response of Node.js, through which a handler of Express or Fastify answers. */
 interface Outgoing {
   statusCode: number
@@ -1957,7 +1990,7 @@ interface Outgoing {
 const outgoingOf = (argument: any): Outgoing | undefined =>
   [argument, argument?.raw].find(each => typeof each?.statusCode === 'number' && typeof each.once === 'function')
 
-function metricsOver({ tryToAsk, batched, inBackground }: Connection) {
+function metricsOver({ tryToAsk, batched, inBackground, warn }: Connection) {
   const report = batched(1000, events =>
     tryToAsk('POST', '/v1/metrics/events', { body: `{"events":${events}}`, patience: 1000 }))
 
@@ -1965,6 +1998,20 @@ function metricsOver({ tryToAsk, batched, inBackground }: Connection) {
   const name = (text: unknown) => shortened(text, 80) || 'unknown'
   const duration = (milliseconds: number) => Math.min(Math.max(Number(milliseconds), 0), 86_400_000) / 1000 || 0
   const statusCode = (status: number) => status >= 100 && status < 600 ? Math.floor(Number(status)) : 500
+
+  /** Leaves out, with a warning, a value or a label that a node would refuse. */
+  function reportOwn(kind: 'counter' | 'gauge' | 'timing', metric: string, value: number, labels?: Labels): void {
+    const subject = `the ${kind} '${name(metric)}'`
+    if (!(Math.abs(value) <= figureMax) || kind === 'counter' && value < 0) {
+      return warn(`${subject} ignores the value ${value}`, `${subject} value`)
+    }
+    const given = Object.entries(labels ?? {}).filter(([, text]) => text !== undefined)
+    const valid = given.filter(([label]) => labelName.test(label)).slice(0, labelsMax)
+    for (const [label] of given.filter(each => !valid.includes(each))) {
+      warn(`${subject} ignores the label '${label}': it takes ${labelsMax} names of letters, digits and _, except 'metric'`)
+    }
+    report({ kind, name: name(metric), value, labels: Object.fromEntries(valid.map(([label, text]) => [label, name(text)])) })
+  }
 
   const track: Tracker = {
     request: (route, status, milliseconds) =>
@@ -1979,6 +2026,9 @@ function metricsOver({ tryToAsk, batched, inBackground }: Connection) {
     operation: (service, ok, milliseconds) => report({
       kind: 'operation', name: name(service), outcome: ok ? 'success' : 'failure', duration: duration(milliseconds),
     }),
+    count: (metric, by = 1, labels) => reportOwn('counter', metric, Number(by), labels),
+    gauge: (metric, value, labels) => reportOwn('gauge', metric, Number(value), labels),
+    timing: (metric, milliseconds, labels) => reportOwn('timing', metric, duration(milliseconds), labels),
   }
 
   /** Responses that will be counted. A request may pass through several wrapped handlers, and the last names it. */

@@ -219,10 +219,14 @@ export function cacheOver(connection: Connection) {
 
     del: (key: string) => remove(`/v1/cache/${segment(key)}`, key),
 
-    invalidate(values: { tag?: string; prefix?: string }) {
+    async invalidate(values: { tag?: string | readonly string[]; prefix?: string }): Promise<boolean> {
       checkOptions('invalidate', values, 'tag prefix')
-      const parts = (['tag', 'prefix'] as const).filter(name => values[name] !== undefined)
-      return remove(`/v1/cache?${parts.map(name => `${name}=${segment(values[name]!)}`).join('&')}`)
+      const prefix = values.prefix === undefined ? [] : [`prefix=${segment(values.prefix)}`]
+      // A node takes one tag in a request.
+      const queries = values.tag === undefined ? [prefix]
+        : [...new Set([values.tag].flat())].map(tag => [`tag=${segment(tag)}`, ...prefix])
+      const results = await Promise.all(queries.map(query => remove(`/v1/cache?${query.join('&')}`)))
+      return results.every(isTold => isTold)
     },
   }
 }

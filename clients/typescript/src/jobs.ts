@@ -18,6 +18,14 @@ export const payloadOf = ({ payload, tags }: { payload: unknown; tags?: string[]
 export const isPassing = (error: unknown) => error instanceof TribeError
   && (error.status >= 500 || error.status === 429 || ['unreachable', 'idempotency_key_in_flight'].includes(error.code))
 
+/** The option `unique` as a node takes it. Members that the client does not know are left for the node to refuse. */
+function uniqueOf(unique: NonNullable<EnqueueOptions['unique']>): object {
+  if (typeof unique !== 'object' || !unique) return { key: unique, until: 'finished' }
+  const { until = 'finished', ...rest } = unique
+  if (until === 'finished' || until === 'started') return { ...rest, until }
+  return { ...rest, until: 'window', window: spanText(inMilliseconds(until, 'unique.until')) }
+}
+
 type Asking = Question & { method?: string }
 
 export type JobRequests = ReturnType<typeof jobRequestsOver>
@@ -76,7 +84,7 @@ export function jobsOver({ warn }: Connection, { insist, askQueue }: JobRequests
       type, payload, ...rest,
       ...hasTypes && { payload: JSON.parse(text!), tags: [...rest.tags ?? [], typedTag] },
       ...delay !== undefined && { delay: spanText(Math.max(inMilliseconds(delay, 'delay'), 0)) },
-      ...unique !== undefined && { unique: { key: unique, until: 'finished' } },
+      ...unique !== undefined && { unique: uniqueOf(unique) },
     }
   }
 

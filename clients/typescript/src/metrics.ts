@@ -1,10 +1,15 @@
-import type { Tracker } from './api.js'
+import type { Labels, Tracker } from './api.js'
 import type { Connection } from './connection.js'
 import { describe, isSignal } from './failures.js'
 import { within } from './time.js'
 import { shortened } from './values.js'
 
 // ---- Metrics ----
+
+/** A node's limits for the application's own metrics. */
+const labelsMax = 10
+const labelName = /^(?!__|metric$)[a-zA-Z_]\w{0,63}$/
+const figureMax = 1e15
 
 /** The response of Node.js, through which a handler of Express or Fastify answers. */
 interface Outgoing {
@@ -17,7 +22,7 @@ interface Outgoing {
 const outgoingOf = (argument: any): Outgoing | undefined =>
   [argument, argument?.raw].find(each => typeof each?.statusCode === 'number' && typeof each.once === 'function')
 
-export function metricsOver({ tryToAsk, batched, inBackground }: Connection) {
+export function metricsOver({ tryToAsk, batched, inBackground, warn }: Connection) {
   const report = batched(1000, events =>
     tryToAsk('POST', '/v1/metrics/events', { body: `{"events":${events}}`, patience: 1000 }))
 
@@ -25,6 +30,20 @@ export function metricsOver({ tryToAsk, batched, inBackground }: Connection) {
   const name = (text: unknown) => shortened(text, 80) || 'unknown'
   const duration = (milliseconds: number) => Math.min(Math.max(Number(milliseconds), 0), 86_400_000) / 1000 || 0
   const statusCode = (status: number) => status >= 100 && status < 600 ? Math.floor(Number(status)) : 500
+
+  /** Leaves out, with a warning, a value or a label that a node would refuse. */
+  function reportOwn(kind: 'counter' | 'gauge' | 'timing', metric: string, value: number, labels?: Labels): void {
+    const subject = `the ${kind} '${name(metric)}'`
+    if (!(Math.abs(value) <= figureMax) || kind === 'counter' && value < 0) {
+      return warn(`${subject} ignores the value ${value}`, `${subject} value`)
+    }
+    const given = Object.entries(labels ?? {}).filter(([, text]) => text !== undefined)
+    const valid = given.filter(([label]) => labelName.test(label)).slice(0, labelsMax)
+    for (const [label] of given.filter(each => !valid.includes(each))) {
+      warn(`${subject} ignores the label '${label}': it takes ${labelsMax} names of letters, digits and _, except 'metric'`)
+    }
+    report({ kind, name: name(metric), value, labels: Object.fromEntries(valid.map(([label, text]) => [label, name(text)])) })
+  }
 
   const track: Tracker = {
     request: (route, status, milliseconds) =>
@@ -39,6 +58,9 @@ export function metricsOver({ tryToAsk, batched, inBackground }: Connection) {
     operation: (service, ok, milliseconds) => report({
       kind: 'operation', name: name(service), outcome: ok ? 'success' : 'failure', duration: duration(milliseconds),
     }),
+    count: (metric, by = 1, labels) => reportOwn('counter', metric, Number(by), labels),
+    gauge: (metric, value, labels) => reportOwn('gauge', metric, Number(value), labels),
+    timing: (metric, milliseconds, labels) => reportOwn('timing', metric, duration(milliseconds), labels),
   }
 
   /** Responses that will be counted. A request may pass through several wrapped handlers, and the last names it. */
