@@ -251,7 +251,7 @@ export interface Tribe {
     };
     /**
      * A route handler for the jobs that Tribe pushes, with a handler for each type. It refuses calls without a valid
-     * signature. Needs Web Crypto, which Node.js has from version 20 on.
+     * signature.
      *
      * @example export const POST = receive({ send_email: (mail: Mail) => mailer.send(mail) })
      */
