@@ -307,6 +307,55 @@ export interface Tribe {
      */
     adminHandler(isAdmin: (request: Request) => boolean | Promise<boolean>): (request: Request) => Promise<Response>;
 }
+/** A job of a `TestTribe`. */
+export interface TestJob {
+    id: string;
+    type: string;
+    /** As a handler gets it. */
+    payload: any;
+    queue: string;
+    /** The other options that were given, as a node gets them: a `delay` of `'1s'` is `'1000ms'`. */
+    options: Record<string, any>;
+    /** When it is due, by the clock that `advance` moves. */
+    runAt: Date;
+    /** Attempts so far. */
+    attempt: number;
+}
+export interface TestSchedule extends Pick<TestJob, 'id' | 'type' | 'payload' | 'queue' | 'options'> {
+    cron: string;
+    timeZone: string;
+}
+export declare type DrainOptions = Pick<WorkOptions, 'timeout' | 'isFailure' | 'keepResult' | 'waitsForBreakers'>;
+/** The attempts of one `drain`, in order. `isDead`: the job is not tried again. */
+export interface Drained {
+    completed: TestJob[];
+    failed: (TestJob & {
+        error: any;
+        isDead: boolean;
+    })[];
+}
+/** What `useTestTribe` returns. */
+export interface TestTribe {
+    /** The jobs that wait now, due or not, oldest first. */
+    readonly jobs: TestJob[];
+    /** They are recorded, and never tick. */
+    readonly schedules: TestSchedule[];
+    /** Runs the due jobs of these types in all queues, one at a time, until none is due. Other types keep waiting. */
+    drain(handlers: Record<string, Handler<any>>, options?: DrainOptions): Promise<Drained>;
+    /** Moves the clock of delays, backoff and expiry forward. `Date` is not affected. */
+    advance(span: TimeSpan): void;
+    /** After `open`, the breaker refuses all calls until `close`. */
+    breaker(name: string): {
+        open(): void;
+        close(): void;
+    };
+    /** A signed request for a route of `receive`, with the first attempt of a job that is in no queue. */
+    request(type: string, payload?: unknown): Request;
+    /** Forgets everything, including what the client itself remembers. */
+    reset(): void;
+    /** Forgets everything, stops the workers that were started meanwhile, and lets the client use real nodes again. */
+    restore(): void;
+}
 /** What a node refused, or that none answered. */
 export declare class TribeError extends Error {
     name: string;
@@ -324,6 +373,13 @@ export declare class Discard extends Error {
 }
 /** A client with settings of its own. The functions below are those of one that is configured by variables. */
 export declare function createTribe(settings?: Settings): Tribe;
+/**
+ * For unit tests: makes the functions below use memory instead of nodes, until `restore`. Clients from `createTribe`
+ * are not affected. What only a real node can do throws a `TribeError` with the code `'not_imitated'`.
+ *
+ * @example const tribe = useTestTribe(); await signUp('ada@example.com'); await tribe.drain({ send_email: send })
+ */
+export declare function useTestTribe(): TestTribe;
 export declare const cacheWithRefresh: Tribe['cacheWithRefresh'];
 export declare const get: Tribe['get'];
 export declare const set: Tribe['set'];

@@ -293,6 +293,54 @@ export interface Tribe {
   adminHandler(isAdmin: (request: Request) => boolean | Promise<boolean>): (request: Request) => Promise<Response>
 }
 
+/** A job of a `TestTribe`. */
+export interface TestJob {
+  id: string
+  type: string
+  /** As a handler gets it. */
+  payload: any
+  queue: string
+  /** The other options that were given, as a node gets them: a `delay` of `'1s'` is `'1000ms'`. */
+  options: Record<string, any>
+  /** When it is due, by the clock that `advance` moves. */
+  runAt: Date
+  /** Attempts so far. */
+  attempt: number
+}
+
+export interface TestSchedule extends Pick<TestJob, 'id' | 'type' | 'payload' | 'queue' | 'options'> {
+  cron: string
+  timeZone: string
+}
+
+export type DrainOptions = Pick<WorkOptions, 'timeout' | 'isFailure' | 'keepResult' | 'waitsForBreakers'>
+
+/** The attempts of one `drain`, in order. `isDead`: the job is not tried again. */
+export interface Drained {
+  completed: TestJob[]
+  failed: (TestJob & { error: any; isDead: boolean })[]
+}
+
+/** What `useTestTribe` returns. */
+export interface TestTribe {
+  /** The jobs that wait now, due or not, oldest first. */
+  readonly jobs: TestJob[]
+  /** They are recorded, and never tick. */
+  readonly schedules: TestSchedule[]
+  /** Runs the due jobs of these types in all queues, one at a time, until none is due. Other types keep waiting. */
+  drain(handlers: Record<string, Handler<any>>, options?: DrainOptions): Promise<Drained>
+  /** Moves the clock of delays, backoff and expiry forward. `Date` is not affected. */
+  advance(span: TimeSpan): void
+  /** After `open`, the breaker refuses all calls until `close`. */
+  breaker(name: string): { open(): void; close(): void }
+  /** A signed request for a route of `receive`, with the first attempt of a job that is in no queue. */
+  request(type: string, payload?: unknown): Request
+  /** Forgets everything, including what the client itself remembers. */
+  reset(): void
+  /** Forgets everything, stops the workers that were started meanwhile, and lets the client use real nodes again. */
+  restore(): void
+}
+
 /** What a node refused, or that none answered. */
 export class TribeError extends Error {
   override name = 'TribeError'
@@ -465,6 +513,9 @@ const isNotFound = (error: unknown) => causes(error).some(each =>
 /** A breaker's refusal is no failure of any service. */
 const isBreakerOpen = (error: unknown) => causes(error).some(each => each?.code === 'breaker_open')
 
+/** `useTestTribe` was asked for something that only a real node does. The test has to hear of it. */
+const isNotImitated = (error: any): boolean => error?.code === 'not_imitated'
+
 /** How Node.js, Bun and Deno say that the address, the name lookup, the connect or the TLS handshake has failed. */
 const unconnected = new RegExp([
   'ERR_INVALID_URL|Invalid URL|Failed to parse URL|bad port|unknown scheme|includes credentials',
@@ -620,8 +671,38 @@ function currentRequest(): Pick<Settings, 'waitUntil'> | undefined {
   }
 }
 
+interface Answer {
+  status: number
+  headers: Headers
+  text: string
+}
+
+/** Takes the place of all nodes during a test. */
+interface StandIn {
+  answer(
+    method: string, path: string,
+    question: { body?: string; headers?: Record<string, string>; signal?: AbortSignal | undefined }): Promise<Answer>
+  /** Routes of `receive` accept it beside their own. */
+  signingKey: string
+  /** Stops each worker that was started on it. */
+  workers: AbortController[]
+}
+
 function platformOf(settings: Settings) {
   const warned = new Set<string>()
+  let standIn: StandIn | undefined
+  const resets: (() => void)[] = [() => warned.clear()]
+
+  /** Every part of the client that remembers something says here how to forget it. */
+  function onReset(forget: () => void): void {
+    resets.push(forget)
+  }
+
+  /** Forgets everything, and asks `next` from now on; undefined: real nodes. */
+  function reset(next: StandIn | undefined): void {
+    standIn = next
+    for (const forget of resets) forget()
+  }
 
   /** The application works on, so its log is the only place to find out. Once for each `topic`, and 100 at most. */
   function warn(text: string, topic = text) {
@@ -690,14 +771,17 @@ function platformOf(settings: Settings) {
         await send(`[${all.splice(0, count > 0 ? count : all.length)}]`)
       }
     }
+    onReset(() => { items = [] })
     return item => {
+      // A test leaves no timer behind.
+      if (standIn) return inBackground(send(JSON.stringify([item])))
       // Some platforms drop the timers of a request that has ended.
       if (!items.length || clock() > dueAt + 1000) inBackground(sendLater())
       if (items.length < 10_000) items.push(JSON.stringify(item))
     }
   }
 
-  return { warn, warnOfError, checkOptions, inBackground, handOverOrFinish, batched }
+  return { warn, warnOfError, checkOptions, inBackground, handOverOrFinish, batched, onReset, reset, standIn: () => standIn }
 }
 
 // ---- Taking turns ----
@@ -818,12 +902,6 @@ interface Question {
   onGivenUp?: (late: Promise<Answer | undefined>) => void
 }
 
-interface Answer {
-  status: number
-  headers: Headers
-  text: string
-}
-
 type Connection = ReturnType<typeof connect>
 
 /** An idle connection is sure to last this long. Nodes offer more, but not every runtime or proxy listens. */
@@ -864,6 +942,7 @@ function connect(settings: Settings) {
   let nodes: Node[] | undefined
   let token: string | undefined
   platform.checkOptions('createTribe', settings, 'url token waitUntil')
+  platform.onReset(() => { nodes = undefined })
 
   /** Variables are read when they are first needed: frameworks load `.env` files after they import this one. */
   function allNodes(): Node[] {
@@ -988,6 +1067,8 @@ function connect(settings: Settings) {
 
   /** Asks one node after the other until one answers; throws a `TribeError` if none does. */
   async function ask(method: string, path: string, question: Question = {}): Promise<Answer> {
+    const standIn = platform.standIn()
+    if (standIn) return standIn.answer(method, path, question)
     const all = allNodes()
     if (!all.length) throw new TribeError('TRIBE_URL is not set', 0, 'no_url')
     const failing = all.filter(node => node.failingSince)
@@ -1020,7 +1101,7 @@ function connect(settings: Settings) {
   /** For what must never fail because of Tribe: undefined if no node answers, or if it refuses. */
   async function tryToAsk(method: string, path: string, question?: Question): Promise<Answer | undefined> {
     const answer = await ask(method, path, question).catch(error => {
-      if (isSignal(error)) throw error
+      if (isSignal(error) || isNotImitated(error)) throw error
       return undefined
     })
     if (!answer || answer.status < 400 || [404, 409].includes(answer.status)) return answer
@@ -1029,7 +1110,7 @@ function connect(settings: Settings) {
     return undefined
   }
 
-  return { ...platform, ask, tryToAsk, hasNodes: () => allNodes().length > 0 }
+  return { ...platform, ask, tryToAsk, hasNodes: () => platform.standIn() !== undefined || allNodes().length > 0 }
 }
 
 /** As RFC 9457 has it, in one line: `422 Invalid body: /priority expected 0 to 9, got 11`. */
@@ -1045,6 +1126,46 @@ function problemOf({ status, text }: Answer): TribeError {
   const faults = errors.map(fault => `${fault.pointer ?? fault.parameter ?? fault.header ?? ''} ${fault.detail}`.trim())
   return new TribeError(`${status} ${title}: ${faults.join('; ') || detail}`, status, code)
 }
+
+// ---- What the parts of the imitated node share ----
+
+/** A request, taken apart. */
+interface Asked {
+  query: URLSearchParams
+  headers: Record<string, string>
+  body: string
+  signal: AbortSignal | undefined
+}
+
+/** By method and path, in which `*` stands for one segment. A route gets those segments decoded. */
+type Routes = Record<string, (asked: Asked, ...names: string[]) => Answer | Promise<Answer>>
+
+/** The time of a test. It passes as real time does, and jumps with `advance`. */
+interface TestClock {
+  now(): number
+  /** Repeats `look` after each request and each jump, until it finds something or the time is over. Sets no timer. */
+  waitFor<Found>(look: () => Found | undefined, milliseconds: number, signal?: AbortSignal): Promise<Found | undefined>
+}
+
+const notImitated = (what: string): TribeError =>
+  new TribeError(`useTestTribe does not imitate ${what}. Test that against \`tribe dev\`.`, 0, 'not_imitated')
+
+const answerWith = (status: number, content: object = {}, headers: Record<string, string> = {}): Answer =>
+  ({ status, headers: new Headers({ 'Content-Type': 'application/json', ...headers }), text: JSON.stringify(content) })
+
+/** Thrown by a route to answer with a problem. */
+class Refusal extends Error {
+  answer: Answer
+
+  constructor(status: number, code: string, detail: string) {
+    super(detail)
+    this.answer = answerWith(status, { code, detail })
+  }
+}
+
+const utf8Of = (text: string): Uint8Array => new TextEncoder().encode(text)
+
+const base64Of = (bytes: Uint8Array): string => btoa(Array.from(bytes, byte => String.fromCharCode(byte)).join(''))
 
 // ---- Reading several keys in one request ----
 
@@ -1097,10 +1218,11 @@ function answerOfHit({ value, ttl }: BatchResult): Answer {
   return { status: 200, headers: new Headers({ 'Cache-Status': `tribe; hit${left}` }), text: textFromBase64(value) }
 }
 
-function readsOver({ ask }: Connection) {
+function readsOver({ ask, onReset }: Connection) {
   /** The batch that still takes keys, for each request of the platform: no request depends on another's `fetch`. */
   const gathering = new Map<unknown, Batch>()
   let pausedUntil = 0
+  onReset(() => { pausedUntil = 0 })
 
   /** A node that does not answer is marked as failing here, once, so the single reads do not wait for it again. */
   async function send(keys: string[]): Promise<BatchResult[]> {
@@ -1173,6 +1295,7 @@ function cacheOver(connection: Connection) {
   const loading = new Map<string, { found: Found; until: number }>()
   /** Rises with each change by this process, so that a load which began before it is not remembered. */
   let changes = 0
+  connection.onReset(hasChanged)
 
   function forget(key: string) {
     memorySize -= memory.get(key)?.text.length ?? 0
@@ -1392,13 +1515,29 @@ function uniqueOf(unique: NonNullable<EnqueueOptions['unique']>): object {
   return { ...rest, until: 'window', window: spanText(inMilliseconds(until, 'unique.until')) }
 }
 
+/** A job as a node takes it. */
+function jobOf(
+  type: string, payload: unknown, { delay, unique, ...rest }: EnqueueOptions, warn: (text: string) => void): object {
+  // JSON would turn it into null, which means now.
+  if (rest.runAt instanceof Date && Number.isNaN(+rest.runAt)) throw optionError('runAt is an invalid Date')
+  const { text, hasTypes } = encode(payload, false, warn)
+  warnOfLosses([rest.onComplete, rest.onDead], warn)
+  return {
+    type, payload, ...rest,
+    ...hasTypes && { payload: JSON.parse(text!), tags: [...rest.tags ?? [], typedTag] },
+    ...delay !== undefined && { delay: spanText(Math.max(inMilliseconds(delay, 'delay'), 0)) },
+    ...unique !== undefined && { unique: uniqueOf(unique) },
+  }
+}
+
 type Asking = Question & { method?: string }
 
 type JobRequests = ReturnType<typeof jobRequestsOver>
 
-function jobRequestsOver({ ask }: Connection) {
+function jobRequestsOver({ ask, onReset }: Connection) {
   /** Queues that took no requests lately, though a caller tried for as long as it takes. */
   const outages = new Set<string>()
+  onReset(() => outages.clear())
 
   /** Asks until a node has done it; without `content` by GET. After `deadline` it throws what stood in the way. */
   async function insist(path: string, content: object | undefined, deadline: number, question: Asking = {}) {
@@ -1430,7 +1569,7 @@ function jobRequestsOver({ ask }: Connection) {
   return { insist, askQueue }
 }
 
-function jobsOver({ warn }: Connection, { insist, askQueue }: JobRequests) {
+function jobsOver({ warn, standIn }: Connection, { insist, askQueue }: JobRequests) {
   /** Null: it is unknown, or not in a state for this. */
   const askIfThere = (path: string, content?: object, question?: Asking) =>
     insist(path, content, clock() + restartTime, question).catch(error => {
@@ -1441,34 +1580,21 @@ function jobsOver({ warn }: Connection, { insist, askQueue }: JobRequests) {
     askIfThere(`/v1/jobs/${segment(id)}${rest}`, content, { wait })
   const schedulePath = (id: string, queue = 'default') => `/v1/queues/${segment(queue)}/schedules/${segment(id)}`
 
-  function jobOf(type: string, payload: unknown, { delay, unique, ...rest }: EnqueueOptions) {
-    // JSON would turn it into null, which means now.
-    if (rest.runAt instanceof Date && Number.isNaN(+rest.runAt)) throw optionError('runAt is an invalid Date')
-    const { text, hasTypes } = encode(payload, false, warn)
-    warnOfLosses([rest.onComplete, rest.onDead], warn)
-    return {
-      type, payload, ...rest,
-      ...hasTypes && { payload: JSON.parse(text!), tags: [...rest.tags ?? [], typedTag] },
-      ...delay !== undefined && { delay: spanText(Math.max(inMilliseconds(delay, 'delay'), 0)) },
-      ...unique !== undefined && { unique: uniqueOf(unique) },
-    }
-  }
-
   return {
     async enqueue(type: string, payload: unknown, { idempotencyKey, ...options }: EnqueueOptions = {}) {
       const path = `/v1/jobs${idempotencyKey ? '' : '?keyFor=10m'}`
       // A header holds ASCII only.
       const key = idempotencyKey ? String(idempotencyKey).replace(/[^ -~]+/g, segment) : newKey()
       const { id, duplicate } = await askQueue(
-        options.queue ?? 'default', path, jobOf(type, payload, options), { headers: { 'Idempotency-Key': key } })
+        options.queue ?? 'default', path, jobOf(type, payload, options, warn), { headers: { 'Idempotency-Key': key } })
       return { id, duplicate: duplicate === true }
     },
 
     async schedule(id: string, cron: string, type: string, payload?: unknown, options: ScheduleOptions = {}) {
       const { queue, timeZone, misfire, ...rest } = options
-      const content = { cron, timeZone, misfire, job: jobOf(type, payload, rest) }
+      const content = { cron, timeZone, misfire, job: jobOf(type, payload, rest, warn) }
       const { next } = await insist(schedulePath(id, queue), content, clock() + restartTime, { method: 'PUT' })
-      return { next }
+      return standIn() ? { get next(): string[] { throw notImitated('the ticks of a schedule') } } : { next }
     },
 
     unschedule: async (id: string, options: { queue?: string } = {}) =>
@@ -1531,13 +1657,18 @@ function sha256(first: Uint8Array, rest: Uint8Array) {
 }
 
 /**
- * Checks an HMAC-SHA256 (RFC 2104) without Web Crypto, in a time that does not tell how many bytes were right. Node.js 18
- * has no global `crypto`, and an import of its module would trouble the bundlers of edge runtimes.
+ * HMAC-SHA256 (RFC 2104) without Web Crypto. Node.js 18 has no global `crypto`, and an import of its module would
+ * trouble the bundlers of edge runtimes.
  */
-function isHMAC(signature: Uint8Array, key: Uint8Array, content: Uint8Array) {
+function hmacOf(key: Uint8Array, content: Uint8Array): Uint8Array {
   const block = new Uint8Array(64)
   block.set(key.length > 64 ? sha256(key.subarray(0, 64), key.subarray(64)) : key)
-  const expected = sha256(block.map(byte => byte ^ 0x5c), sha256(block.map(byte => byte ^ 0x36), content))
+  return sha256(block.map(byte => byte ^ 0x5c), sha256(block.map(byte => byte ^ 0x36), content))
+}
+
+/** Takes a time that does not tell how many bytes were right. */
+function isHMAC(signature: Uint8Array, key: Uint8Array, content: Uint8Array) {
+  const expected = hmacOf(key, content)
   return key.length > 0 && !expected.reduce((difference, byte, index) => difference | byte ^ signature[index]!, 0)
 }
 
@@ -1579,13 +1710,21 @@ interface Ending {
   error?: unknown
 }
 
+/** Runs a job that is leased, and reports how it ended. */
+type RunLeased = (job: LeasedJob, handler: Handler<never>, options: WorkOptions) => Promise<Ending>
+
+const planOf = (handler: Handler<never>, options: ProcessOptions): Plan => ({
+  ...options, handler,
+  lease: inMilliseconds(options.lease ?? '30s', 'lease'), timeout: inMilliseconds(options.timeout ?? Infinity, 'timeout'),
+})
+
 const workOptions = 'queue concurrency lease timeout isFailure keepResult waitsForBreakers'
 /** Bytes of a result that a node keeps. */
 const resultMax = 65_536
 /** After a 429, no job is started for as long as the service asks, up to this time. */
 const pauseMax = 10_000
 
-function workersOver({ warn, checkOptions }: Connection, { insist, askQueue }: JobRequests) {
+function workersOver({ warn, checkOptions, standIn }: Connection, { insist, askQueue }: JobRequests) {
   /** A result that cannot be kept is no reason to do the job again. */
   function kept(value: unknown): object {
     try {
@@ -1663,8 +1802,8 @@ function workersOver({ warn, checkOptions }: Connection, { insist, askQueue }: J
   /** Leases no more jobs than it can start at once: a job that waits here could be done elsewhere. */
   async function work(type: string, handler: Handler<never>, options: ProcessOptions, stopping?: AbortSignal) {
     const { queue = 'default', concurrency = 1, max = Infinity } = options
-    const lease = inMilliseconds(options.lease ?? '30s', 'lease')
-    const plan = { ...options, handler, lease, timeout: inMilliseconds(options.timeout ?? Infinity, 'timeout') }
+    const plan = planOf(handler, options)
+    const { lease } = plan
     const ends = stopping ? Infinity : clock() + inMilliseconds(options.time ?? '50s', 'time')
     const worker = `${variable('HOSTNAME') || 'client'}-${randomName().slice(-6)}`
     const counts = { done: 0, failed: 0 }
@@ -1678,7 +1817,7 @@ function workersOver({ warn, checkOptions }: Connection, { insist, askQueue }: J
         if (word === 'release') signal ??= error
         else counts[isNoted && word === 'complete' ? 'done' : 'failed']++
         // Otherwise every waiting job would spend an attempt on the same rate limit.
-        if (isRateLimit(error)) pausedUntil = clock() + Math.min(retryAfterOf(error) ?? 1000, pauseMax)
+        if (isRateLimit(error) && !standIn()) pausedUntil = clock() + Math.min(retryAfterOf(error) ?? 1000, pauseMax)
       })
       running.add(run)
       started++
@@ -1696,7 +1835,7 @@ function workersOver({ warn, checkOptions }: Connection, { insist, askQueue }: J
         }, { wait, signal: stopping }))
         isHeld = !jobs.length && !stopping && await isHeldBack(queue, type)
       } catch (error) {
-        if (!stopping && !started) throw error
+        if (!stopping && !started || isNotImitated(error)) throw error
         if (isSignal(error)) signal = error
         if (!stopping || stopping.aborted) break
         if (!isPassing(error)) warn(`the worker for '${type}' gets no jobs: ${describe(error).message}`)
@@ -1713,7 +1852,11 @@ function workersOver({ warn, checkOptions }: Connection, { insist, askQueue }: J
     return counts
   }
 
+  const runLeased: RunLeased = (job, handler, options) => perform(job, planOf(handler, options))
+
   return {
+    runLeased,
+
     processQueue(type: string, handler: Handler<never>, options: ProcessOptions = {}) {
       checkOptions('processQueue', options, `${workOptions} max time`)
       return work(type, handler, options)
@@ -1721,7 +1864,7 @@ function workersOver({ warn, checkOptions }: Connection, { insist, askQueue }: J
 
     receive: (handlers: Record<string, Handler<never>>, options: ReceiveOptions = {}) => async (request: Request) => {
       const body = await request.text()
-      const keys = options.key ?? variable('TRIBE_SIGNING_KEY', true)
+      const keys = [options.key ?? variable('TRIBE_SIGNING_KEY', true), standIn()?.signingKey].filter(key => key).join(' ')
       if (!keys) warn('receive refuses all jobs: set TRIBE_SIGNING_KEY')
       if (!keys || !await isSigned(request.headers, body, keys)) return new Response('Wrong signature', { status: 401 })
       const job: LeasedJob = JSON.parse(body)
@@ -1748,6 +1891,7 @@ function workersOver({ warn, checkOptions }: Connection, { insist, askQueue }: J
     worker(type: string, handler: Handler<never>, options: WorkOptions = {}) {
       checkOptions('worker', options, workOptions)
       const controller = new AbortController()
+      standIn()?.workers.push(controller)
       const ended = work(type, handler, options, controller.signal).catch(error =>
         warn(`the worker for '${type}' cannot start: ${describe(error).message}`))
       return {
@@ -1775,22 +1919,22 @@ interface Permission {
   isProbe?: boolean
 }
 
-/** The breaker of one process. */
-function ownBreaker() {
+/** The breaker of one process. `time` gives milliseconds. */
+function ownBreaker(time: () => number = clock) {
   let calls: { at: number; failed: boolean }[] = []
   let streak = { since: 0, count: 0 }
   let openUntil = 0
 
   return {
     acquire(): Permission {
-      if (clock() < openUntil) return { allow: false }
+      if (time() < openUntil) return { allow: false }
       // After a break one call goes first, and the others wait for how it ends.
-      if (openUntil) openUntil = clock() + ownRule.openFor
+      if (openUntil) openUntil = time() + ownRule.openFor
       return { allow: true, isProbe: openUntil > 0 }
     },
 
     note(failed: boolean) {
-      const now = clock()
+      const now = time()
       if (!failed && openUntil) {
         openUntil = 0
         calls = []
@@ -1836,12 +1980,19 @@ function ownProbes() {
 function makeBreaker(name: string, connection: Connection, track: Tracker): Breaker {
   const { tryToAsk, batched, checkOptions, inBackground, warn, warnOfError } = connection
   const path = `/v1/breakers/${segment(name)}`
-  const own = ownBreaker()
+  let own = ownBreaker()
   const probes = ownProbes()
   let verdict = { state: '', heardAt: 0, deniedUntil: 0 }
   /** Milliseconds; undefined: the node takes no reports of running calls. */
   let slowAfter: number | undefined
   let failedAt = 0
+  connection.onReset(() => {
+    own = ownBreaker()
+    probes.reset()
+    verdict = { state: '', heardAt: 0, deniedUntil: 0 }
+    slowAfter = undefined
+    failedAt = 0
+  })
 
   function hear(answer: Answer | undefined): Permission | undefined {
     if (answer?.status !== 200 || !answer.headers.get('Content-Type')?.includes('json')) return undefined
@@ -1870,7 +2021,8 @@ function makeBreaker(name: string, connection: Connection, track: Tracker): Brea
   /** Asks a node only if there is no recent verdict, or if the breaker is about to let single calls through. */
   async function askPermission(): Promise<Permission> {
     const now = clock()
-    const age = now - verdict.heardAt
+    // A test may open a breaker or move the clock between any two calls.
+    const age = connection.standIn() ? Infinity : now - verdict.heardAt
     const isDenied = age < verdictTime && now < verdict.deniedUntil
     if (probes.letCallsPass() && (!isDenied || verdict.state === 'half_open')) return { allow: true }
     if (isDenied) return { allow: false }
@@ -2155,27 +2307,723 @@ const adminOver = ({ ask, warn }: Connection): Tribe['adminHandler'] => isAdmin 
     const { status, score } = JSON.parse(answer.text)
     return respond(answer.status, { status: score === undefined ? 'unknown' : status, score })
   } catch (error) {
-    if (isSignal(error)) throw error
+    if (isSignal(error) || isNotImitated(error)) throw error
     const { message } = describe(error)
     warn(`${path} cannot be served: ${message}`, path)
     return respond(503, { status: 'unknown', ...isAllowed && { error: message } })
   }
 }
 
-// ---- All of it ----
+// ---- The cache of the imitated node (docs/cache.md) ----
 
-/** A client with settings of its own. The functions below are those of one that is configured by variables. */
-export function createTribe(settings: Settings = {}): Tribe {
-  const connection = connect(settings)
-  const metrics = metricsOver(connection)
-  const requests = jobRequestsOver(connection)
-  return {
-    ...cacheOver(connection), ...jobsOver(connection, requests), ...workersOver(connection, requests),
-    ...breakersOver(connection, metrics.track), ...metrics, adminHandler: adminOver(connection),
+/** A node's limits. */
+const valueTagsMax = 32
+const tagBytesMax = 256
+/** A node would evict values at some point, which the imitation does not. */
+const imitatedValuesMax = 100_000
+
+/** `freshUntil <= keptUntil` */
+interface CachedValue {
+  text: string
+  tags: string[]
+  freshUntil: number
+  keptUntil: number
+}
+
+interface LoadLease {
+  token: string
+  until: number
+  /** Since the load began. A value with one of these tags is out of date before it is stored. */
+  invalidatedTags: Set<string>
+}
+
+function spanIn({ query }: Asked, name: string, otherwise: number): number {
+  return query.has(name) ? inMilliseconds(query.get(name) as '1s', name) : otherwise
+}
+
+function checkKey(key: string): void {
+  if (!key || utf8Of(key).length > keyBytesMax) {
+    throw new Refusal(400, 'invalid_key', `A key must be 1 to ${keyBytesMax} bytes long.`)
   }
 }
 
-const standard = createTribe()
+function checkTags(tags: string[]): void {
+  if (tags.length > valueTagsMax || tags.some(tag => !tag || utf8Of(tag).length > tagBytesMax)) {
+    throw new Refusal(422, 'invalid_parameter', `A value takes ${valueTagsMax} tags of 1 to ${tagBytesMax} bytes.`)
+  }
+}
+
+function imitatedCache({ now, waitFor }: TestClock): Routes {
+  const values = new Map<string, CachedValue>()
+  const leases = new Map<string, LoadLease>()
+
+  function fresh(key: string): CachedValue | undefined {
+    const value = values.get(key)
+    return value && now() < value.freshUntil ? value : undefined
+  }
+
+  function leaseOf(key: string): LoadLease | undefined {
+    const lease = leases.get(key)
+    return lease && now() < lease.until ? lease : undefined
+  }
+
+  const found = (value: CachedValue | undefined, headers: Record<string, string> = {}): Answer =>
+    ({ ...answerWith(value ? 200 : 404, {}, headers), text: value?.text ?? '' })
+
+  /** Undefined: another caller is loading, and there is no stale value to give meanwhile. */
+  function readOrLease(key: string, leaseTime: number): Answer | undefined {
+    const value = values.get(key)
+    if (fresh(key)) return found(value)
+    const stale = value && now() < value.keptUntil ? value : undefined
+    if (leaseOf(key)) return stale && found(stale)
+    const token = randomName()
+    leases.set(key, { token, until: now() + leaseTime, invalidatedTags: new Set() })
+    return found(stale, { [leaseField]: token })
+  }
+
+  function drop(key: string): void {
+    values.delete(key)
+    leases.delete(key)
+  }
+
+  return {
+    async 'GET /v1/cache/*'(asked, key) {
+      checkKey(key)
+      if (!asked.query.has('refresh')) return found(fresh(key))
+      return await waitFor(() => readOrLease(key, spanIn(asked, 'refresh', 0)), spanIn(asked, 'wait', 0)) ?? found(undefined)
+    },
+
+    'POST /v1/cache/batch': ({ body }) => answerWith(200, {
+      results: JSON.parse(body).operations.map(({ key }: { key: string }) => {
+        const value = fresh(key)
+        if (!value) return { status: 404 }
+        const ttl = value.freshUntil < Infinity ? spanText(value.freshUntil - now()) : null
+        return { status: 200, value: base64Of(utf8Of(value.text)), ttl }
+      }),
+    }),
+
+    'PUT /v1/cache/*'(asked, key) {
+      checkKey(key)
+      const tags = asked.query.getAll('tags')
+      checkTags(tags)
+      const [token, lease] = [asked.headers[leaseField], leaseOf(key)]
+      if (token && token !== lease?.token) throw new Refusal(409, 'refresh_stale', 'The lease has ended.')
+      leases.delete(key)
+      if (token && tags.some(tag => lease?.invalidatedTags.has(tag))) {
+        throw new Refusal(409, 'refresh_stale', 'A tag was invalidated during the load.')
+      }
+      if (values.size >= imitatedValuesMax && !values.has(key)) throw notImitated(`more than ${imitatedValuesMax} values`)
+      const freshUntil = now() + spanIn(asked, 'ttl', Infinity)
+      values.set(key, { text: asked.body, tags, freshUntil, keptUntil: freshUntil + spanIn(asked, 'stale', 0) })
+      return answerWith(201)
+    },
+
+    'DELETE /v1/cache/*/refresh'({ headers }, key) {
+      if (leaseOf(key)?.token === headers[leaseField]) leases.delete(key)
+      return answerWith(204)
+    },
+
+    'DELETE /v1/cache/*'(_, key) {
+      checkKey(key)
+      drop(key)
+      return answerWith(204)
+    },
+
+    'DELETE /v1/cache'({ query }) {
+      const [tag, prefix] = [query.get('tag'), query.get('prefix')]
+      if (tag !== null && prefix === null) {
+        checkTags([tag])
+        for (const [key, value] of values) if (value.tags.includes(tag)) values.delete(key)
+        for (const lease of leases.values()) lease.invalidatedTags.add(tag)
+      } else if (prefix && tag === null) {
+        for (const key of [...values.keys(), ...leases.keys()]) if (key.startsWith(prefix)) drop(key)
+      } else {
+        throw new Refusal(422, 'invalid_parameter', 'Give either a tag or a prefix that is not empty.')
+      }
+      return answerWith(200, { pending: [] })
+    },
+  }
+}
+
+// ---- The options of a job, as the imitated node checks and reads them (docs/jobs.md) ----
+
+/** The body of an enqueue. */
+interface NewJob extends Pick<EnqueueOptions, 'queue' | 'delay' | 'priority' | 'maxAttempts' | 'backoff' | 'tags' | 'limit'> {
+  type: string
+  payload?: unknown
+  runAt?: string
+  unique?: { key: string; until: 'finished' | 'started' | 'window'; window?: TimeSpan }
+  onComplete?: NewJob
+  onDead?: NewJob
+}
+
+/** A node's defaults and limits. */
+const jobDefaults = { queue: 'default', priority: 5, maxAttempts: 20, base: 15_000, max: 3_600_000 }
+const payloadBytesMax = 1 << 20
+const jobTagsMax = 10
+const nameBytesMax = 512
+
+/** Whether a member is valid. A rule for an object throws for the first of its members that is not. */
+type Rule = (value: any, pointer: string) => boolean
+
+const isJobName = (text: unknown): boolean =>
+  typeof text === 'string' && /^[^\x00-\x1f\x7f]+$/.test(text) && utf8Of(text).length <= nameBytesMax
+const isSpan: Rule = span => /^\d+(\.\d+)?(ms|s|m|h|d)?$/.test(String(span))
+const integerIn = (least: number, most: number): Rule => value => Number.isInteger(value) && value >= least && value <= most
+const oneOf = (...words: string[]): Rule => word => words.includes(word)
+
+const objectOf = (rules: Record<string, Rule>, ...required: string[]): Rule => (object, pointer) => {
+  if (typeof object !== 'object') return false
+  for (const name of [...required, ...Object.keys(object)]) {
+    const [value, place] = [object[name], `${pointer}/${name}`]
+    if (!Object.keys(rules).includes(name)) throw new Refusal(422, 'invalid_body', `${place} is an unknown member`)
+    const isValid = value === undefined || value === null ? !required.includes(name) : rules[name]!(value, place)
+    if (!isValid) throw new Refusal(422, 'invalid_body', `${place} cannot be ${JSON.stringify(value)}`)
+  }
+  return true
+}
+
+function followUpRules(): Record<string, Rule> {
+  const rate = objectOf({ count: integerIn(1, Infinity), per: isSpan }, 'count', 'per')
+  return {
+    type: isJobName, payload: () => true, priority: integerIn(0, 9), maxAttempts: integerIn(1, 1000), timeout: isSpan,
+    tags: tags => Array.isArray(tags) && tags.length <= jobTagsMax && tags.every(isJobName),
+    limit: objectOf({ key: isJobName, concurrency: integerIn(1, 10_000), rate }, 'key'),
+    backoff: objectOf({
+      kind: oneOf('fixed', 'linear', 'exponential'), base: isSpan, max: isSpan, jitter: share => share >= 0 && share <= 1,
+    }),
+  }
+}
+
+/** Throws a `Refusal` for a job that a node would refuse. */
+function checkJob(job: NewJob): void {
+  const followUp = objectOf(followUpRules(), 'type')
+  objectOf({
+    ...followUpRules(), queue: isJobName, delay: isSpan, onComplete: followUp, onDead: followUp,
+    runAt: time => !job.delay && !Number.isNaN(Date.parse(time)),
+    unique: objectOf({ key: isJobName, until: oneOf('finished', 'started', 'window'), window: isSpan }, 'key'),
+  }, 'type')(job, '')
+  const { base, max } = backoffOf(job)
+  if (max < base) throw new Refusal(422, 'invalid_body', '/backoff/max is less than base')
+  if (utf8Of(JSON.stringify(job.payload ?? null)).length > payloadBytesMax) {
+    throw new Refusal(413, 'payload_too_large', `The payload has more than ${payloadBytesMax} bytes.`)
+  }
+}
+
+/** Milliseconds. A bound that is not given makes room for the one that is. */
+function backoffOf({ backoff }: NewJob): { base: number; max: number } {
+  const [base, max] = [backoff?.base, backoff?.max].map(span => span == null ? undefined : inMilliseconds(span, 'backoff'))
+  return { base: base ?? Math.min(jobDefaults.base, max ?? Infinity), max: max ?? Math.max(jobDefaults.max, base ?? 0) }
+}
+
+/** Milliseconds until the next attempt. There is no jitter, so that a test can advance by exactly this much. */
+function pauseAfter(attempt: number, job: NewJob): number {
+  const { base, max } = backoffOf(job)
+  const factor = { fixed: 1, linear: attempt, exponential: 2 ** (attempt - 1) }[job.backoff?.kind ?? 'exponential']
+  return Math.min(base * factor, max)
+}
+
+// ---- The jobs of the imitated node (docs/jobs.md) ----
+
+/** Jobs that are kept, ended ones included. */
+const imitatedJobsMax = 100_000
+/** Attempts that `getJob` shows. */
+const attemptsShownMax = 10
+
+/** Numbers ids and tokens. It outlasts a reset, so a handler of an earlier test cannot end a later test's job. */
+let lastSerial = 0
+const nextSerial = (): string => (++lastSerial).toString(16).padStart(16, '0')
+
+interface StoredJob {
+  id: string
+  queue: string
+  given: NewJob
+  idempotencyKey?: string | undefined
+  /** `waiting` is shown as `scheduled`, `retrying` or `ready`, by the clock. */
+  state: 'waiting' | 'leased' | 'completed' | 'dead' | 'cancelled'
+  enqueuedAt: number
+  runAt: number
+  attempt: number
+  attempts: JobDetails['attempts']
+  token?: string
+  result?: unknown
+}
+
+interface ImitatedJobs {
+  routes: Routes
+  waiting(): TestJob[]
+  schedules(): TestSchedule[]
+  /** Leases the job that is next among those of these types, in any queue. */
+  leaseNext(types: string[]): { leased: LeasedJob; shown: TestJob; isDead(): boolean } | undefined
+}
+
+const priorityOf = (job: StoredJob): number => job.given.priority ?? jobDefaults.priority
+const attemptsMaxOf = (job: StoredJob): number => job.given.maxAttempts ?? jobDefaults.maxAttempts
+/** Keys of all kinds apply within one queue. */
+const keyIn = (queue: string, key: string): string => JSON.stringify([queue, key])
+
+/** A copy for a test to look at, without the marks of the encoding. */
+function shownParts(given: NewJob): Pick<TestJob, 'type' | 'payload' | 'options'> {
+  const { type, payload = null, queue, tags = [], ...options } = JSON.parse(JSON.stringify(given))
+  const ownTags = tags?.filter((tag: string) => tag !== typedTag)
+  return { type, payload: payloadOf({ payload, tags }), options: { ...options, ...ownTags?.length && { tags: ownTags } } }
+}
+
+function shownJob({ id, queue, given, idempotencyKey, runAt, attempt }: StoredJob): TestJob {
+  const { type, payload, options } = shownParts(given)
+  return { id, type, payload, queue, options: { ...options, ...idempotencyKey && { idempotencyKey } }, runAt: new Date(runAt), attempt }
+}
+
+function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
+  const jobs = new Map<string, StoredJob>()
+  const schedules = new Map<string, TestSchedule>()
+  /** `until`: the end of a window, and else infinite. */
+  const uniqueKeys = new Map<string, { job: StoredJob; until: number }>()
+  const idempotencyKeys = new Map<string, { body: string; answer: Answer; until: number }>()
+  /** When the jobs with a `limit.key` have started, within the period of its rate. */
+  const limitedStarts = new Map<string, number[]>()
+
+  function uniqueHolder(queue: string, { unique }: NewJob): StoredJob | undefined {
+    const held = unique && uniqueKeys.get(keyIn(queue, unique.key))
+    return held && now() < held.until ? held.job : undefined
+  }
+
+  function takeUniqueKey(job: StoredJob): void {
+    const { unique } = job.given
+    if (!unique || uniqueHolder(job.queue, job.given)) return
+    const until = job.enqueuedAt + inMilliseconds(unique.window ?? Infinity, 'window')
+    uniqueKeys.set(keyIn(job.queue, unique.key), { job, until })
+  }
+
+  function freeUniqueKey(job: StoredJob, ...moments: string[]): void {
+    const { unique } = job.given
+    if (!unique || !moments.includes(unique.until) || uniqueHolder(job.queue, job.given) !== job) return
+    uniqueKeys.delete(keyIn(job.queue, unique.key))
+  }
+
+  function add(queue: string, given: NewJob, idempotencyKey?: string): StoredJob {
+    if (jobs.size >= imitatedJobsMax) throw notImitated(`more than ${imitatedJobsMax} jobs`)
+    const enqueuedAt = now()
+    const runAt = given.runAt ? Date.parse(given.runAt) : enqueuedAt + inMilliseconds(given.delay ?? 0, 'delay')
+    const job: StoredJob = {
+      id: nextSerial(), queue, given, idempotencyKey, state: 'waiting', enqueuedAt, runAt: Math.max(runAt, enqueuedAt),
+      attempt: 0, attempts: [],
+    }
+    jobs.set(job.id, job)
+    takeUniqueKey(job)
+    return job
+  }
+
+  function enqueueOnce({ body, headers, query }: Asked): Answer {
+    const given: NewJob = JSON.parse(body)
+    checkJob(given)
+    const queue = given.queue ?? jobDefaults.queue
+    const key = headers['Idempotency-Key']!
+    const first = idempotencyKeys.get(keyIn(queue, key))
+    if (first && now() < first.until) {
+      if (first.body === body) return first.answer
+      throw new Refusal(422, 'idempotency_key_reused', 'This Idempotency-Key was already used with a different body.')
+    }
+    // The client sends `keyFor` with the keys that it makes up itself.
+    const keyFor = query.get('keyFor') as TimeSpan | null
+    const holder = uniqueHolder(queue, given)
+    const answer = holder ? answerWith(200, { id: holder.id, duplicate: true })
+      : answerWith(202, { id: add(queue, given, keyFor ? undefined : key).id })
+    idempotencyKeys.set(keyIn(queue, key), { body, answer, until: now() + inMilliseconds(keyFor ?? '24h', 'keyFor') })
+    return answer
+  }
+
+  /** Throws if the job's `limit` would hold it back. */
+  function countAgainstLimit({ queue, given: { limit } }: StoredJob): void {
+    if (!limit) return
+    const since = now() - inMilliseconds(limit.rate?.per ?? 0, 'per')
+    const starts = (limitedStarts.get(keyIn(queue, limit.key)) ?? []).filter(time => time > since)
+    const running = [...jobs.values()].filter(job =>
+      job.state === 'leased' && job.queue === queue && job.given.limit?.key === limit.key)
+    if (starts.length >= (limit.rate?.count ?? Infinity) || running.length >= (limit.concurrency ?? Infinity)) {
+      throw notImitated(`a job that waits for its limit '${limit.key}'`)
+    }
+    limitedStarts.set(keyIn(queue, limit.key), [...starts, now()])
+  }
+
+  function due(types: string[], queue?: string): StoredJob[] {
+    const time = now()
+    return [...jobs.values()]
+      .filter(job => job.state === 'waiting' && job.runAt <= time)
+      .filter(job => types.includes(job.given.type) && job.queue === (queue ?? job.queue))
+      .sort((a, b) => priorityOf(b) - priorityOf(a) || a.runAt - b.runAt)
+  }
+
+  function lease(job: StoredJob): LeasedJob {
+    countAgainstLimit(job)
+    freeUniqueKey(job, 'started')
+    job.state = 'leased'
+    job.token = nextSerial()
+    job.attempts = [...job.attempts, { number: ++job.attempt, outcome: 'running' }].slice(-attemptsShownMax)
+    return JSON.parse(JSON.stringify({ ...fieldsOf(job), token: job.token }))
+  }
+
+  const fieldsOf = (job: StoredJob): object => ({
+    id: job.id, queue: job.queue, type: job.given.type, payload: job.given.payload ?? null, tags: job.given.tags ?? [],
+    attempt: job.attempt, maxAttempts: attemptsMaxOf(job), priority: priorityOf(job), enqueuedAt: new Date(job.enqueuedAt),
+  })
+
+  function stateOf(job: StoredJob): JobDetails['state'] {
+    if (job.state !== 'waiting') return job.state
+    return job.runAt <= now() ? 'ready' : job.attempts.at(-1)?.outcome === 'failed' ? 'retrying' : 'scheduled'
+  }
+
+  function known(id: string): StoredJob {
+    const job = jobs.get(id)
+    if (!job) throw new Refusal(404, 'not_found', 'There is no such job.')
+    return job
+  }
+
+  function end(job: StoredJob, state: 'completed' | 'dead' | 'cancelled', outcome?: object): void {
+    job.state = state
+    freeUniqueKey(job, 'started', 'finished')
+    const next = { completed: job.given.onComplete, dead: job.given.onDead, cancelled: undefined }[state]
+    if (!next) return
+    const payload = { payload: next.payload ?? null, parent: { id: job.id, state, attempt: job.attempt, ...outcome } }
+    add(job.queue, { ...next, payload, tags: [...next.tags ?? [], `parent:${job.id}`] })
+  }
+
+  /** A route for the worker that holds a job's lease. `outcome` is noted for the attempt. */
+  const forHolder = (outcome: string, change: (job: StoredJob, report: any) => void) => ({ body }: Asked, id: string): Answer => {
+    const [job, report] = [known(id), JSON.parse(body)]
+    if (job.state !== 'leased' || job.token !== report.token) throw new Refusal(409, 'lease_lost', 'The lease has ended.')
+    Object.assign(job.attempts.at(-1)!, { outcome }, report.error && { error: report.error })
+    change(job, report)
+    return answerWith(200)
+  }
+
+  function putBack(job: StoredJob, milliseconds: number): void {
+    job.state = 'waiting'
+    job.runAt = now() + milliseconds
+  }
+
+  const wrongState = (): Refusal => new Refusal(409, 'conflict', "The job's current state does not allow this.")
+
+  const routes: Routes = {
+    'POST /v1/jobs': enqueueOnce,
+
+    async 'POST /v1/queues/*/lease'({ body, signal }, queue) {
+      const { types, max, wait } = JSON.parse(body)
+      const leased = await waitFor(() => {
+        const next = due(types, queue).slice(0, max).map(lease)
+        return next.length ? next : undefined
+      }, inMilliseconds(wait, 'wait'), signal)
+      return answerWith(200, { jobs: leased ?? [] })
+    },
+
+    // No queue has rules of its own, so none holds jobs back.
+    'GET /v1/queues/*': (_, name) => answerWith(200, { name, paused: false }),
+
+    // A lease never expires, as its worker lives in the same process.
+    'POST /v1/jobs/*/extend': forHolder('running', () => undefined),
+
+    'POST /v1/jobs/*/complete': forHolder('completed', (job, { result }) => {
+      job.result = result
+      end(job, 'completed', { result: result ?? null })
+    }),
+
+    'POST /v1/jobs/*/fail': forHolder('failed', (job, { error, retry }) => {
+      if (retry === false || job.attempt >= attemptsMaxOf(job)) end(job, 'dead', { error })
+      else putBack(job, pauseAfter(job.attempt, job.given))
+    }),
+
+    'POST /v1/jobs/*/release': forHolder('released', (job, { retryIn }) => {
+      job.attempt--
+      putBack(job, inMilliseconds(retryIn, 'retryIn'))
+    }),
+
+    'GET /v1/jobs/*'({ query }, id) {
+      const job = known(id)
+      if (query.has('wait') && ['waiting', 'leased'].includes(job.state)) throw notImitated('waiting for a job to end')
+      return answerWith(200, { ...fieldsOf(job), state: stateOf(job), result: job.result, attempts: job.attempts })
+    },
+
+    'POST /v1/jobs/*/cancel'(_, id) {
+      const job = known(id)
+      if (job.state === 'completed' || job.state === 'dead') throw wrongState()
+      if (job.state === 'leased') job.attempts.at(-1)!.outcome = 'cancelled'
+      end(job, 'cancelled')
+      return answerWith(200)
+    },
+
+    'POST /v1/jobs/*/retry'(_, id) {
+      const job = known(id)
+      if (job.state === 'leased') throw wrongState()
+      if (job.state !== 'waiting') {
+        job.attempt = 0
+        job.result = undefined
+        takeUniqueKey(job)
+      }
+      putBack(job, 0)
+      return answerWith(200)
+    },
+
+    'PUT /v1/queues/*/schedules/*'({ body }, queue, id) {
+      const { cron, timeZone = 'UTC', misfire, job } = JSON.parse(body)
+      checkJob(job)
+      const { type, payload, options } = shownParts(job)
+      schedules.set(keyIn(queue, id), { id, cron, timeZone, type, payload, queue, options: { ...options, ...misfire && { misfire } } })
+      return answerWith(200)
+    },
+
+    'DELETE /v1/queues/*/schedules/*': (_, queue, id) => answerWith(schedules.delete(keyIn(queue, id)) ? 204 : 404),
+  }
+
+  return {
+    routes,
+    waiting: () => [...jobs.values()].filter(job => job.state === 'waiting').map(shownJob),
+    schedules: () => [...schedules.values()],
+    leaseNext(types) {
+      const [job] = due(types)
+      return job && { leased: lease(job), shown: shownJob(job), isDead: () => job.state === 'dead' }
+    },
+  }
+}
+
+// ---- A node in memory, for tests ----
+//
+// It answers the requests that the client would send, so encoding, options and failures take the same way as in
+// production. It sets no timer: whatever depends on time looks at the clock when it is asked.
+
+/** Requests that wait for a job or a value at the same time. */
+const imitatedWaitsMax = 10_000
+
+interface ImitatedNode extends Pick<StandIn, 'answer'> {
+  jobs: ImitatedJobs
+  advance(milliseconds: number): void
+  /** Opens a breaker until further notice, or closes it and forgets its calls. */
+  setBreaker(name: string, isOpen: boolean): void
+  /** Ends the requests that wait. */
+  end(): void
+}
+
+function testClock(): TestClock & Pick<ImitatedNode, 'advance' | 'end'> & { wake(): void } {
+  let offset = 0
+  let hasEnded = false
+  const sleepers: (() => void)[] = []
+  const now = (): number => Date.now() + offset
+
+  function wake(): void {
+    for (const resolve of sleepers.splice(0)) resolve()
+  }
+
+  return {
+    now,
+    wake,
+
+    async waitFor(look, milliseconds, signal) {
+      const deadline = now() + milliseconds
+      while (!hasEnded && !signal?.aborted) {
+        const found = look()
+        if (found !== undefined || now() >= deadline) return found
+        if (sleepers.length >= imitatedWaitsMax) throw notImitated(`more than ${imitatedWaitsMax} requests that wait`)
+        signal?.addEventListener('abort', wake)
+        await new Promise<void>(resolve => sleepers.push(resolve))
+        signal?.removeEventListener('abort', wake)
+      }
+      return undefined
+    },
+
+    advance(milliseconds) {
+      offset += milliseconds
+      wake()
+    },
+
+    end() {
+      hasEnded = true
+      wake()
+    },
+  }
+}
+
+/** They follow the rule that a process uses when no node answers, which has the nodes' default settings. */
+function imitatedBreakers({ now }: TestClock): Pick<ImitatedNode, 'setBreaker'> & { routes: Routes } {
+  const breakers = new Map<string, ReturnType<typeof ownBreaker>>()
+  const forcedOpen = new Set<string>()
+
+  function named(name: string): ReturnType<typeof ownBreaker> {
+    if (!breakers.has(name)) breakers.set(name, ownBreaker(now))
+    return breakers.get(name)!
+  }
+
+  return {
+    setBreaker(name, isOpen) {
+      breakers.delete(name)
+      if (isOpen) forcedOpen.add(name)
+      else forcedOpen.delete(name)
+    },
+
+    routes: {
+      'POST /v1/breakers/*/acquire'(_, name) {
+        if (forcedOpen.has(name)) return answerWith(200, { allow: false, state: 'forced_open' })
+        const { allow, isProbe } = named(name).acquire()
+        return answerWith(200, { allow, state: !allow ? 'open' : isProbe ? 'half_open' : 'closed' })
+      },
+
+      'POST /v1/breakers/*/report'({ body }, name) {
+        for (const { outcome, status } of JSON.parse(body).reports) {
+          if (outcome !== 'ignored' || status) named(name).note(outcome === 'failure' && !isCallerError({ status }))
+        }
+        return answerWith(204)
+      },
+    },
+  }
+}
+
+function imitatedNode(): ImitatedNode {
+  const time = testClock()
+  const jobs = imitatedJobs(time)
+  const breakers = imitatedBreakers(time)
+  const routes = Object.entries<Routes[string]>({
+    ...imitatedCache(time), ...jobs.routes, ...breakers.routes, 'POST /v1/metrics/events': () => answerWith(202),
+  }).map(([pattern, route]) => ({ pattern: new RegExp(`^${pattern.replace(/\*/g, '([^/]*)')}$`), route }))
+
+  return {
+    jobs, advance: time.advance, end: time.end, setBreaker: breakers.setBreaker,
+
+    async answer(method, target, { body = '', headers = {}, signal }) {
+      const [path, search = ''] = target.split('?')
+      const request = `${method} ${path}`
+      const match = routes.find(({ pattern }) => pattern.test(request))
+      if (!match) throw notImitated(request)
+      // Only the list of tags has plain commas. Once decoded, they could not be told from a comma within a tag.
+      const query = new URLSearchParams(search.replace(/,/g, '&tags='))
+      try {
+        const names = match.pattern.exec(request)!.slice(1).map(decodeURIComponent)
+        return await match.route({ query, headers, body, signal }, ...names)
+      } catch (error) {
+        if (error instanceof Refusal) return error.answer
+        throw error
+      } finally {
+        time.wake()
+      }
+    },
+  }
+}
+
+// ---- What a test controls ----
+
+/** Attempts in one `drain`. Handlers that always enqueue another job would keep it going for ever. */
+const drainAttemptsMax = 10_000
+
+/** Ends the `TestTribe` that is in use. */
+let restoreCurrent: (() => void) | undefined
+
+/** The call that a node makes to push a job (docs/push.md). Its time is the real one, by which `receive` judges it. */
+function pushedRequest(job: object, secret: Uint8Array): Request {
+  const { queue, priority, maxAttempts } = jobDefaults
+  const [id, time] = [nextSerial(), Math.floor(Date.now() / 1000)]
+  const body = JSON.stringify(
+    { id, queue, priority, maxAttempts, attempt: 1, enqueuedAt: new Date(), tags: [], ...job })
+  const signature = base64Of(hmacOf(secret, utf8Of(`${id}.${time}.${body}`)))
+  return new Request('http://localhost/', {
+    method: 'POST', body,
+    headers: {
+      'Content-Type': 'application/json', 'webhook-id': id, 'webhook-timestamp': `${time}`,
+      'webhook-signature': `v1,${signature}`,
+    },
+  })
+}
+
+function testTribeOver(connection: Connection, runLeased: RunLeased): TestTribe {
+  const secret = utf8Of(randomName())
+  let node = imitatedNode()
+  const standIn: StandIn = {
+    answer: (...request) => node.answer(...request), signingKey: `whsec_${base64Of(secret)}`, workers: [],
+  }
+
+  /** After `restore`, the reports of a `drain` would go to real nodes. */
+  function inUse(): ImitatedNode {
+    if (connection.standIn() === standIn) return node
+    throw new TribeError('This test has restored the client. Call useTestTribe() again.', 0, 'restored')
+  }
+
+  async function drain(handlers: Record<string, Handler<any>>, options: DrainOptions = {}): Promise<Drained> {
+    connection.checkOptions('drain', options, 'timeout isFailure keepResult waitsForBreakers')
+    const drained: Drained = { completed: [], failed: [] }
+    for (let attempts = 0; attempts < drainAttemptsMax; attempts++) {
+      const next = inUse().jobs.leaseNext(Object.keys(handlers))
+      if (!next) return drained
+      const { word, error } = await runLeased(next.leased, handlers[next.leased.type]!, options)
+      if (isSignal(error)) throw error
+      if (word === 'complete') drained.completed.push(next.shown)
+      if (word === 'fail') drained.failed.push({ ...next.shown, error, isDead: next.isDead() })
+    }
+    throw new TribeError(`drain gives up after ${drainAttemptsMax} attempts. Do jobs enqueue each other?`, 0, 'endless_drain')
+  }
+
+  function restore(): void {
+    if (connection.standIn() !== standIn) return
+    for (const worker of standIn.workers) worker.abort()
+    node.end()
+    connection.reset(undefined)
+  }
+
+  restoreCurrent?.()
+  restoreCurrent = restore
+  connection.reset(standIn)
+
+  return {
+    get jobs() { return inUse().jobs.waiting() },
+    get schedules() { return inUse().jobs.schedules() },
+    drain,
+    restore,
+
+    advance(span) {
+      const milliseconds = inMilliseconds(span, 'advance')
+      if (milliseconds < 0 || milliseconds === Infinity) throw optionError(`advance: the clock cannot move by ${span}`)
+      inUse().advance(milliseconds)
+    },
+
+    breaker: name => ({ open: () => inUse().setBreaker(name, true), close: () => inUse().setBreaker(name, false) }),
+
+    request: (type, payload) => pushedRequest(jobOf(type, payload ?? null, {}, connection.warn), secret),
+
+    reset() {
+      inUse().end()
+      node = imitatedNode()
+      connection.reset(standIn)
+    },
+  }
+}
+
+// ---- All of it ----
+
+function assemble(settings: Settings): { tribe: Tribe; connection: Connection; runLeased: RunLeased } {
+  const connection = connect(settings)
+  const metrics = metricsOver(connection)
+  const requests = jobRequestsOver(connection)
+  const { runLeased, ...workers } = workersOver(connection, requests)
+  const tribe = {
+    ...cacheOver(connection), ...jobsOver(connection, requests), ...workers,
+    ...breakersOver(connection, metrics.track), ...metrics, adminHandler: adminOver(connection),
+  }
+  return { tribe, connection, runLeased }
+}
+
+/** A client with settings of its own. The functions below are those of one that is configured by variables. */
+export function createTribe(settings: Settings = {}): Tribe {
+  return assemble(settings).tribe
+}
+
+const standardParts = assemble({})
+const standard = standardParts.tribe
+
+/**
+ * For unit tests: makes the functions below use memory instead of nodes, until `restore`. Clients from `createTribe`
+ * are not affected. What only a real node can do throws a `TribeError` with the code `'not_imitated'`.
+ *
+ * @example const tribe = useTestTribe(); await signUp('ada@example.com'); await tribe.drain({ send_email: send })
+ */
+export function useTestTribe(): TestTribe {
+  return testTribeOver(standardParts.connection, standardParts.runLeased)
+}
+
 export const cacheWithRefresh: Tribe['cacheWithRefresh'] = standard.cacheWithRefresh
 export const get: Tribe['get'] = standard.get
 export const set: Tribe['set'] = standard.set

@@ -1,6 +1,6 @@
 import type { Tribe } from './api.js'
 import { problemOf, type Connection } from './connection.js'
-import { describe, isSignal } from './failures.js'
+import { describe, isNotImitated, isSignal } from './failures.js'
 
 // ---- Health and admin routes on the application's domain ----
 
@@ -36,7 +36,7 @@ export const adminOver = ({ ask, warn }: Connection): Tribe['adminHandler'] => i
     const { status, score } = JSON.parse(answer.text)
     return respond(answer.status, { status: score === undefined ? 'unknown' : status, score })
   } catch (error) {
-    if (isSignal(error)) throw error
+    if (isSignal(error) || isNotImitated(error)) throw error
     const { message } = describe(error)
     warn(`${path} cannot be served: ${message}`, path)
     return respond(503, { status: 'unknown', ...isAllowed && { error: message } })

@@ -1,7 +1,8 @@
 import { TribeError, type Breaker, type CallOptions, type Tracker } from './api.js'
-import type { Answer, Connection } from './connection.js'
+import type { Connection } from './connection.js'
 import { describe, isBreakerOpen, isCallerError, isSignal } from './failures.js'
 import { outcomeOf, retryAfterOf, returnedError, type Failure } from './failures.js'
+import type { Answer } from './platform.js'
 import { after, clock, inMilliseconds, limited, spanText } from './time.js'
 import { segment } from './values.js'
 
@@ -20,22 +21,22 @@ interface Permission {
   isProbe?: boolean
 }
 
-/** The breaker of one process. */
-function ownBreaker() {
+/** The breaker of one process. `time` gives milliseconds. */
+export function ownBreaker(time: () => number = clock) {
   let calls: { at: number; failed: boolean }[] = []
   let streak = { since: 0, count: 0 }
   let openUntil = 0
 
   return {
     acquire(): Permission {
-      if (clock() < openUntil) return { allow: false }
+      if (time() < openUntil) return { allow: false }
       // After a break one call goes first, and the others wait for how it ends.
-      if (openUntil) openUntil = clock() + ownRule.openFor
+      if (openUntil) openUntil = time() + ownRule.openFor
       return { allow: true, isProbe: openUntil > 0 }
     },
 
     note(failed: boolean) {
-      const now = clock()
+      const now = time()
       if (!failed && openUntil) {
         openUntil = 0
         calls = []
@@ -81,12 +82,19 @@ function ownProbes() {
 function makeBreaker(name: string, connection: Connection, track: Tracker): Breaker {
   const { tryToAsk, batched, checkOptions, inBackground, warn, warnOfError } = connection
   const path = `/v1/breakers/${segment(name)}`
-  const own = ownBreaker()
+  let own = ownBreaker()
   const probes = ownProbes()
   let verdict = { state: '', heardAt: 0, deniedUntil: 0 }
   /** Milliseconds; undefined: the node takes no reports of running calls. */
   let slowAfter: number | undefined
   let failedAt = 0
+  connection.onReset(() => {
+    own = ownBreaker()
+    probes.reset()
+    verdict = { state: '', heardAt: 0, deniedUntil: 0 }
+    slowAfter = undefined
+    failedAt = 0
+  })
 
   function hear(answer: Answer | undefined): Permission | undefined {
     if (answer?.status !== 200 || !answer.headers.get('Content-Type')?.includes('json')) return undefined
@@ -115,7 +123,8 @@ function makeBreaker(name: string, connection: Connection, track: Tracker): Brea
   /** Asks a node only if there is no recent verdict, or if the breaker is about to let single calls through. */
   async function askPermission(): Promise<Permission> {
     const now = clock()
-    const age = now - verdict.heardAt
+    // A test may open a breaker or move the clock between any two calls.
+    const age = connection.standIn() ? Infinity : now - verdict.heardAt
     const isDenied = age < verdictTime && now < verdict.deniedUntil
     if (probes.letCallsPass() && (!isDenied || verdict.state === 'half_open')) return { allow: true }
     if (isDenied) return { allow: false }

@@ -1,13 +1,14 @@
 import type { CacheOptions } from './api.js'
-import type { Answer, Connection } from './connection.js'
+import type { Connection } from './connection.js'
 import { describe, isNotFound, isSignal, returnedError, statusOf } from './failures.js'
+import type { Answer } from './platform.js'
 import { readsOver } from './reads.js'
 import { clock, inMilliseconds, spanText, within } from './time.js'
 import { decode, encode, segment } from './values.js'
 
 // ---- The cache ----
 
-const leaseField = 'X-Tribe-Refresh'
+export const leaseField = 'X-Tribe-Refresh'
 /** How long a load may take, and so how long others wait for it. */
 const loadTime = 20_000
 /** Characters of JSON that a process remembers, in case no node answers. */
@@ -34,6 +35,7 @@ export function cacheOver(connection: Connection) {
   const loading = new Map<string, { found: Found; until: number }>()
   /** Rises with each change by this process, so that a load which began before it is not remembered. */
   let changes = 0
+  connection.onReset(hasChanged)
 
   function forget(key: string) {
     memorySize -= memory.get(key)?.text.length ?? 0

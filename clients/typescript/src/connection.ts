@@ -1,7 +1,7 @@
 import { TribeError, type Settings } from './api.js'
-import { describe, isSignal, isUnconnected } from './failures.js'
+import { describe, isNotImitated, isSignal, isUnconnected } from './failures.js'
 import { makePlaces } from './places.js'
-import { platformOf, variable } from './platform.js'
+import { platformOf, variable, type Answer } from './platform.js'
 import { after, clock } from './time.js'
 
 // ---- Asking nodes ----
@@ -32,12 +32,6 @@ export interface Question {
   signal?: AbortSignal | undefined
   /** Called for each request that is given up but may have taken effect. `late`: its answer, if one still comes. */
   onGivenUp?: (late: Promise<Answer | undefined>) => void
-}
-
-export interface Answer {
-  status: number
-  headers: Headers
-  text: string
 }
 
 export type Connection = ReturnType<typeof connect>
@@ -80,6 +74,7 @@ export function connect(settings: Settings) {
   let nodes: Node[] | undefined
   let token: string | undefined
   platform.checkOptions('createTribe', settings, 'url token waitUntil')
+  platform.onReset(() => { nodes = undefined })
 
   /** Variables are read when they are first needed: frameworks load `.env` files after they import this one. */
   function allNodes(): Node[] {
@@ -204,6 +199,8 @@ export function connect(settings: Settings) {
 
   /** Asks one node after the other until one answers; throws a `TribeError` if none does. */
   async function ask(method: string, path: string, question: Question = {}): Promise<Answer> {
+    const standIn = platform.standIn()
+    if (standIn) return standIn.answer(method, path, question)
     const all = allNodes()
     if (!all.length) throw new TribeError('TRIBE_URL is not set', 0, 'no_url')
     const failing = all.filter(node => node.failingSince)
@@ -236,7 +233,7 @@ export function connect(settings: Settings) {
   /** For what must never fail because of Tribe: undefined if no node answers, or if it refuses. */
   async function tryToAsk(method: string, path: string, question?: Question): Promise<Answer | undefined> {
     const answer = await ask(method, path, question).catch(error => {
-      if (isSignal(error)) throw error
+      if (isSignal(error) || isNotImitated(error)) throw error
       return undefined
     })
     if (!answer || answer.status < 400 || [404, 409].includes(answer.status)) return answer
@@ -245,7 +242,7 @@ export function connect(settings: Settings) {
     return undefined
   }
 
-  return { ...platform, ask, tryToAsk, hasNodes: () => allNodes().length > 0 }
+  return { ...platform, ask, tryToAsk, hasNodes: () => platform.standIn() !== undefined || allNodes().length > 0 }
 }
 
 /** As RFC 9457 has it, in one line: `422 Invalid body: /priority expected 0 to 9, got 11`. */

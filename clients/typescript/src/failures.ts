@@ -24,6 +24,9 @@ export const isNotFound = (error: unknown) => causes(error).some(each =>
 /** A breaker's refusal is no failure of any service. */
 export const isBreakerOpen = (error: unknown) => causes(error).some(each => each?.code === 'breaker_open')
 
+/** `useTestTribe` was asked for something that only a real node does. The test has to hear of it. */
+export const isNotImitated = (error: any): boolean => error?.code === 'not_imitated'
+
 /** How Node.js, Bun and Deno say that the address, the name lookup, the connect or the TLS handshake has failed. */
 const unconnected = new RegExp([
   'ERR_INVALID_URL|Invalid URL|Failed to parse URL|bad port|unknown scheme|includes credentials',

@@ -1,26 +1,45 @@
 import { adminOver } from './admin.js'
-import type { Settings, Tribe } from './api.js'
+import type { Settings, TestTribe, Tribe } from './api.js'
 import { breakersOver } from './breakers.js'
 import { cacheOver } from './cache.js'
-import { connect } from './connection.js'
+import { connect, type Connection } from './connection.js'
 import { jobRequestsOver, jobsOver } from './jobs.js'
 import { metricsOver } from './metrics.js'
-import { workersOver } from './workers.js'
+import { testTribeOver } from './testing.js'
+import { workersOver, type RunLeased } from './workers.js'
 
 // ---- All of it ----
 
-/** A client with settings of its own. The functions below are those of one that is configured by variables. */
-export function createTribe(settings: Settings = {}): Tribe {
+function assemble(settings: Settings): { tribe: Tribe; connection: Connection; runLeased: RunLeased } {
   const connection = connect(settings)
   const metrics = metricsOver(connection)
   const requests = jobRequestsOver(connection)
-  return {
-    ...cacheOver(connection), ...jobsOver(connection, requests), ...workersOver(connection, requests),
+  const { runLeased, ...workers } = workersOver(connection, requests)
+  const tribe = {
+    ...cacheOver(connection), ...jobsOver(connection, requests), ...workers,
     ...breakersOver(connection, metrics.track), ...metrics, adminHandler: adminOver(connection),
   }
+  return { tribe, connection, runLeased }
 }
 
-const standard = createTribe()
+/** A client with settings of its own. The functions below are those of one that is configured by variables. */
+export function createTribe(settings: Settings = {}): Tribe {
+  return assemble(settings).tribe
+}
+
+const standardParts = assemble({})
+const standard = standardParts.tribe
+
+/**
+ * For unit tests: makes the functions below use memory instead of nodes, until `restore`. Clients from `createTribe`
+ * are not affected. What only a real node can do throws a `TribeError` with the code `'not_imitated'`.
+ *
+ * @example const tribe = useTestTribe(); await signUp('ada@example.com'); await tribe.drain({ send_email: send })
+ */
+export function useTestTribe(): TestTribe {
+  return testTribeOver(standardParts.connection, standardParts.runLeased)
+}
+
 export const cacheWithRefresh: Tribe['cacheWithRefresh'] = standard.cacheWithRefresh
 export const get: Tribe['get'] = standard.get
 export const set: Tribe['set'] = standard.set

@@ -1,5 +1,6 @@
 import { TribeError, type EnqueueOptions, type JobDetails, type ScheduleOptions, type TimeSpan } from './api.js'
 import { problemOf, type Connection, type Question } from './connection.js'
+import { notImitated } from './imitation.js'
 import { randomName } from './platform.js'
 import { clock, inMilliseconds, optionError, sleep, spanText } from './time.js'
 import { decode, encode, segment, warnOfLosses } from './values.js'
@@ -10,7 +11,7 @@ import { decode, encode, segment, warnOfLosses } from './values.js'
 const restartTime = 2000
 
 /** The tag of a job whose payload has marks. Other payloads are plain JSON, whatever their text looks like. */
-const typedTag = 'tribe:typed'
+export const typedTag = 'tribe:typed'
 
 export const payloadOf = ({ payload, tags }: { payload: unknown; tags?: string[] }) =>
   tags?.includes(typedTag) ? decode(JSON.stringify(payload)) : payload
@@ -26,13 +27,29 @@ function uniqueOf(unique: NonNullable<EnqueueOptions['unique']>): object {
   return { ...rest, until: 'window', window: spanText(inMilliseconds(until, 'unique.until')) }
 }
 
+/** A job as a node takes it. */
+export function jobOf(
+  type: string, payload: unknown, { delay, unique, ...rest }: EnqueueOptions, warn: (text: string) => void): object {
+  // JSON would turn it into null, which means now.
+  if (rest.runAt instanceof Date && Number.isNaN(+rest.runAt)) throw optionError('runAt is an invalid Date')
+  const { text, hasTypes } = encode(payload, false, warn)
+  warnOfLosses([rest.onComplete, rest.onDead], warn)
+  return {
+    type, payload, ...rest,
+    ...hasTypes && { payload: JSON.parse(text!), tags: [...rest.tags ?? [], typedTag] },
+    ...delay !== undefined && { delay: spanText(Math.max(inMilliseconds(delay, 'delay'), 0)) },
+    ...unique !== undefined && { unique: uniqueOf(unique) },
+  }
+}
+
 type Asking = Question & { method?: string }
 
 export type JobRequests = ReturnType<typeof jobRequestsOver>
 
-export function jobRequestsOver({ ask }: Connection) {
+export function jobRequestsOver({ ask, onReset }: Connection) {
   /** Queues that took no requests lately, though a caller tried for as long as it takes. */
   const outages = new Set<string>()
+  onReset(() => outages.clear())
 
   /** Asks until a node has done it; without `content` by GET. After `deadline` it throws what stood in the way. */
   async function insist(path: string, content: object | undefined, deadline: number, question: Asking = {}) {
@@ -64,7 +81,7 @@ export function jobRequestsOver({ ask }: Connection) {
   return { insist, askQueue }
 }
 
-export function jobsOver({ warn }: Connection, { insist, askQueue }: JobRequests) {
+export function jobsOver({ warn, standIn }: Connection, { insist, askQueue }: JobRequests) {
   /** Null: it is unknown, or not in a state for this. */
   const askIfThere = (path: string, content?: object, question?: Asking) =>
     insist(path, content, clock() + restartTime, question).catch(error => {
@@ -75,34 +92,21 @@ export function jobsOver({ warn }: Connection, { insist, askQueue }: JobRequests
     askIfThere(`/v1/jobs/${segment(id)}${rest}`, content, { wait })
   const schedulePath = (id: string, queue = 'default') => `/v1/queues/${segment(queue)}/schedules/${segment(id)}`
 
-  function jobOf(type: string, payload: unknown, { delay, unique, ...rest }: EnqueueOptions) {
-    // JSON would turn it into null, which means now.
-    if (rest.runAt instanceof Date && Number.isNaN(+rest.runAt)) throw optionError('runAt is an invalid Date')
-    const { text, hasTypes } = encode(payload, false, warn)
-    warnOfLosses([rest.onComplete, rest.onDead], warn)
-    return {
-      type, payload, ...rest,
-      ...hasTypes && { payload: JSON.parse(text!), tags: [...rest.tags ?? [], typedTag] },
-      ...delay !== undefined && { delay: spanText(Math.max(inMilliseconds(delay, 'delay'), 0)) },
-      ...unique !== undefined && { unique: uniqueOf(unique) },
-    }
-  }
-
   return {
     async enqueue(type: string, payload: unknown, { idempotencyKey, ...options }: EnqueueOptions = {}) {
       const path = `/v1/jobs${idempotencyKey ? '' : '?keyFor=10m'}`
       // A header holds ASCII only.
       const key = idempotencyKey ? String(idempotencyKey).replace(/[^ -~]+/g, segment) : newKey()
       const { id, duplicate } = await askQueue(
-        options.queue ?? 'default', path, jobOf(type, payload, options), { headers: { 'Idempotency-Key': key } })
+        options.queue ?? 'default', path, jobOf(type, payload, options, warn), { headers: { 'Idempotency-Key': key } })
       return { id, duplicate: duplicate === true }
     },
 
     async schedule(id: string, cron: string, type: string, payload?: unknown, options: ScheduleOptions = {}) {
       const { queue, timeZone, misfire, ...rest } = options
-      const content = { cron, timeZone, misfire, job: jobOf(type, payload, rest) }
+      const content = { cron, timeZone, misfire, job: jobOf(type, payload, rest, warn) }
       const { next } = await insist(schedulePath(id, queue), content, clock() + restartTime, { method: 'PUT' })
-      return { next }
+      return standIn() ? { get next(): string[] { throw notImitated('the ticks of a schedule') } } : { next }
     },
 
     unschedule: async (id: string, options: { queue?: string } = {}) =>

@@ -33,8 +33,38 @@ export function currentRequest(): Pick<Settings, 'waitUntil'> | undefined {
   }
 }
 
+export interface Answer {
+  status: number
+  headers: Headers
+  text: string
+}
+
+/** Takes the place of all nodes during a test. */
+export interface StandIn {
+  answer(
+    method: string, path: string,
+    question: { body?: string; headers?: Record<string, string>; signal?: AbortSignal | undefined }): Promise<Answer>
+  /** Routes of `receive` accept it beside their own. */
+  signingKey: string
+  /** Stops each worker that was started on it. */
+  workers: AbortController[]
+}
+
 export function platformOf(settings: Settings) {
   const warned = new Set<string>()
+  let standIn: StandIn | undefined
+  const resets: (() => void)[] = [() => warned.clear()]
+
+  /** Every part of the client that remembers something says here how to forget it. */
+  function onReset(forget: () => void): void {
+    resets.push(forget)
+  }
+
+  /** Forgets everything, and asks `next` from now on; undefined: real nodes. */
+  function reset(next: StandIn | undefined): void {
+    standIn = next
+    for (const forget of resets) forget()
+  }
 
   /** The application works on, so its log is the only place to find out. Once for each `topic`, and 100 at most. */
   function warn(text: string, topic = text) {
@@ -103,12 +133,15 @@ export function platformOf(settings: Settings) {
         await send(`[${all.splice(0, count > 0 ? count : all.length)}]`)
       }
     }
+    onReset(() => { items = [] })
     return item => {
+      // A test leaves no timer behind.
+      if (standIn) return inBackground(send(JSON.stringify([item])))
       // Some platforms drop the timers of a request that has ended.
       if (!items.length || clock() > dueAt + 1000) inBackground(sendLater())
       if (items.length < 10_000) items.push(JSON.stringify(item))
     }
   }
 
-  return { warn, warnOfError, checkOptions, inBackground, handOverOrFinish, batched }
+  return { warn, warnOfError, checkOptions, inBackground, handOverOrFinish, batched, onReset, reset, standIn: () => standIn }
 }

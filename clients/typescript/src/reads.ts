@@ -1,6 +1,6 @@
 import type { TimeSpan } from './api.js'
-import type { Answer, Connection } from './connection.js'
-import { currentRequest } from './platform.js'
+import type { Connection } from './connection.js'
+import { currentRequest, type Answer } from './platform.js'
 import { clock, inMilliseconds } from './time.js'
 import { segment } from './values.js'
 
@@ -9,7 +9,7 @@ import { segment } from './values.js'
 /** Keys in one batch. A node takes 1,000, but all of them wait for the slowest. */
 const batchKeysMax = 100
 /** Bytes of a key. A node refuses the whole batch if one key is longer. */
-const keyBytesMax = 512
+export const keyBytesMax = 512
 /**
  * How long a node may wait for other nodes during a batch. A single read lets it wait for 200 of the 250 ms that it
  * has, so a batch that fails and the read after it fit into one time-out together.
@@ -55,10 +55,11 @@ function answerOfHit({ value, ttl }: BatchResult): Answer {
   return { status: 200, headers: new Headers({ 'Cache-Status': `tribe; hit${left}` }), text: textFromBase64(value) }
 }
 
-export function readsOver({ ask }: Connection) {
+export function readsOver({ ask, onReset }: Connection) {
   /** The batch that still takes keys, for each request of the platform: no request depends on another's `fetch`. */
   const gathering = new Map<unknown, Batch>()
   let pausedUntil = 0
+  onReset(() => { pausedUntil = 0 })
 
   /** A node that does not answer is marked as failing here, once, so the single reads do not wait for it again. */
   async function send(keys: string[]): Promise<BatchResult[]> {

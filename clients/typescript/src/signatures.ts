@@ -41,13 +41,18 @@ function sha256(first: Uint8Array, rest: Uint8Array) {
 }
 
 /**
- * Checks an HMAC-SHA256 (RFC 2104) without Web Crypto, in a time that does not tell how many bytes were right. Node.js 18
- * has no global `crypto`, and an import of its module would trouble the bundlers of edge runtimes.
+ * HMAC-SHA256 (RFC 2104) without Web Crypto. Node.js 18 has no global `crypto`, and an import of its module would
+ * trouble the bundlers of edge runtimes.
  */
-function isHMAC(signature: Uint8Array, key: Uint8Array, content: Uint8Array) {
+export function hmacOf(key: Uint8Array, content: Uint8Array): Uint8Array {
   const block = new Uint8Array(64)
   block.set(key.length > 64 ? sha256(key.subarray(0, 64), key.subarray(64)) : key)
-  const expected = sha256(block.map(byte => byte ^ 0x5c), sha256(block.map(byte => byte ^ 0x36), content))
+  return sha256(block.map(byte => byte ^ 0x5c), sha256(block.map(byte => byte ^ 0x36), content))
+}
+
+/** Takes a time that does not tell how many bytes were right. */
+function isHMAC(signature: Uint8Array, key: Uint8Array, content: Uint8Array) {
+  const expected = hmacOf(key, content)
   return key.length > 0 && !expected.reduce((difference, byte, index) => difference | byte ^ signature[index]!, 0)
 }
 

@@ -1,6 +1,6 @@
 import type { Handler, Job, ProcessOptions, ReceiveOptions, WorkOptions } from './api.js'
 import type { Connection } from './connection.js'
-import { describe, isBreakerOpen, isRateLimit, isSignal, retryAfterOf, returnedError } from './failures.js'
+import { describe, isBreakerOpen, isNotImitated, isRateLimit, isSignal, retryAfterOf, returnedError } from './failures.js'
 import { isPassing, payloadOf, type JobRequests } from './jobs.js'
 import { randomName, variable } from './platform.js'
 import { isSigned } from './signatures.js'
@@ -9,7 +9,7 @@ import { plainJSON, segment, warnOfLosses } from './values.js'
 
 // ---- Workers ----
 
-interface LeasedJob extends Omit<Job, 'signal'> {
+export interface LeasedJob extends Omit<Job, 'signal'> {
   token: string
   payload: unknown
 }
@@ -28,13 +28,21 @@ interface Ending {
   error?: unknown
 }
 
+/** Runs a job that is leased, and reports how it ended. */
+export type RunLeased = (job: LeasedJob, handler: Handler<never>, options: WorkOptions) => Promise<Ending>
+
+const planOf = (handler: Handler<never>, options: ProcessOptions): Plan => ({
+  ...options, handler,
+  lease: inMilliseconds(options.lease ?? '30s', 'lease'), timeout: inMilliseconds(options.timeout ?? Infinity, 'timeout'),
+})
+
 const workOptions = 'queue concurrency lease timeout isFailure keepResult waitsForBreakers'
 /** Bytes of a result that a node keeps. */
 const resultMax = 65_536
 /** After a 429, no job is started for as long as the service asks, up to this time. */
 const pauseMax = 10_000
 
-export function workersOver({ warn, checkOptions }: Connection, { insist, askQueue }: JobRequests) {
+export function workersOver({ warn, checkOptions, standIn }: Connection, { insist, askQueue }: JobRequests) {
   /** A result that cannot be kept is no reason to do the job again. */
   function kept(value: unknown): object {
     try {
@@ -112,8 +120,8 @@ export function workersOver({ warn, checkOptions }: Connection, { insist, askQue
   /** Leases no more jobs than it can start at once: a job that waits here could be done elsewhere. */
   async function work(type: string, handler: Handler<never>, options: ProcessOptions, stopping?: AbortSignal) {
     const { queue = 'default', concurrency = 1, max = Infinity } = options
-    const lease = inMilliseconds(options.lease ?? '30s', 'lease')
-    const plan = { ...options, handler, lease, timeout: inMilliseconds(options.timeout ?? Infinity, 'timeout') }
+    const plan = planOf(handler, options)
+    const { lease } = plan
     const ends = stopping ? Infinity : clock() + inMilliseconds(options.time ?? '50s', 'time')
     const worker = `${variable('HOSTNAME') || 'client'}-${randomName().slice(-6)}`
     const counts = { done: 0, failed: 0 }
@@ -127,7 +135,7 @@ export function workersOver({ warn, checkOptions }: Connection, { insist, askQue
         if (word === 'release') signal ??= error
         else counts[isNoted && word === 'complete' ? 'done' : 'failed']++
         // Otherwise every waiting job would spend an attempt on the same rate limit.
-        if (isRateLimit(error)) pausedUntil = clock() + Math.min(retryAfterOf(error) ?? 1000, pauseMax)
+        if (isRateLimit(error) && !standIn()) pausedUntil = clock() + Math.min(retryAfterOf(error) ?? 1000, pauseMax)
       })
       running.add(run)
       started++
@@ -145,7 +153,7 @@ export function workersOver({ warn, checkOptions }: Connection, { insist, askQue
         }, { wait, signal: stopping }))
         isHeld = !jobs.length && !stopping && await isHeldBack(queue, type)
       } catch (error) {
-        if (!stopping && !started) throw error
+        if (!stopping && !started || isNotImitated(error)) throw error
         if (isSignal(error)) signal = error
         if (!stopping || stopping.aborted) break
         if (!isPassing(error)) warn(`the worker for '${type}' gets no jobs: ${describe(error).message}`)
@@ -162,7 +170,11 @@ export function workersOver({ warn, checkOptions }: Connection, { insist, askQue
     return counts
   }
 
+  const runLeased: RunLeased = (job, handler, options) => perform(job, planOf(handler, options))
+
   return {
+    runLeased,
+
     processQueue(type: string, handler: Handler<never>, options: ProcessOptions = {}) {
       checkOptions('processQueue', options, `${workOptions} max time`)
       return work(type, handler, options)
@@ -170,7 +182,7 @@ export function workersOver({ warn, checkOptions }: Connection, { insist, askQue
 
     receive: (handlers: Record<string, Handler<never>>, options: ReceiveOptions = {}) => async (request: Request) => {
       const body = await request.text()
-      const keys = options.key ?? variable('TRIBE_SIGNING_KEY', true)
+      const keys = [options.key ?? variable('TRIBE_SIGNING_KEY', true), standIn()?.signingKey].filter(key => key).join(' ')
       if (!keys) warn('receive refuses all jobs: set TRIBE_SIGNING_KEY')
       if (!keys || !await isSigned(request.headers, body, keys)) return new Response('Wrong signature', { status: 401 })
       const job: LeasedJob = JSON.parse(body)
@@ -197,6 +209,7 @@ export function workersOver({ warn, checkOptions }: Connection, { insist, askQue
     worker(type: string, handler: Handler<never>, options: WorkOptions = {}) {
       checkOptions('worker', options, workOptions)
       const controller = new AbortController()
+      standIn()?.workers.push(controller)
       const ended = work(type, handler, options, controller.signal).catch(error =>
         warn(`the worker for '${type}' cannot start: ${describe(error).message}`))
       return {

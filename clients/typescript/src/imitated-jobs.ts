@@ -1,0 +1,269 @@
+import type { JobDetails, TestJob, TestSchedule, TimeSpan } from './api.js'
+import { checkJob, jobDefaults, pauseAfter, type NewJob } from './imitated-options.js'
+import { answerWith, notImitated, Refusal, type Asked, type Routes, type TestClock } from './imitation.js'
+import { payloadOf, typedTag } from './jobs.js'
+import type { Answer } from './platform.js'
+import { inMilliseconds } from './time.js'
+import type { LeasedJob } from './workers.js'
+
+// ---- The jobs of the imitated node (docs/jobs.md) ----
+
+/** Jobs that are kept, ended ones included. */
+const imitatedJobsMax = 100_000
+/** Attempts that `getJob` shows. */
+const attemptsShownMax = 10
+
+/** Numbers ids and tokens. It outlasts a reset, so a handler of an earlier test cannot end a later test's job. */
+let lastSerial = 0
+export const nextSerial = (): string => (++lastSerial).toString(16).padStart(16, '0')
+
+interface StoredJob {
+  id: string
+  queue: string
+  given: NewJob
+  idempotencyKey?: string | undefined
+  /** `waiting` is shown as `scheduled`, `retrying` or `ready`, by the clock. */
+  state: 'waiting' | 'leased' | 'completed' | 'dead' | 'cancelled'
+  enqueuedAt: number
+  runAt: number
+  attempt: number
+  attempts: JobDetails['attempts']
+  token?: string
+  result?: unknown
+}
+
+export interface ImitatedJobs {
+  routes: Routes
+  waiting(): TestJob[]
+  schedules(): TestSchedule[]
+  /** Leases the job that is next among those of these types, in any queue. */
+  leaseNext(types: string[]): { leased: LeasedJob; shown: TestJob; isDead(): boolean } | undefined
+}
+
+const priorityOf = (job: StoredJob): number => job.given.priority ?? jobDefaults.priority
+const attemptsMaxOf = (job: StoredJob): number => job.given.maxAttempts ?? jobDefaults.maxAttempts
+/** Keys of all kinds apply within one queue. */
+const keyIn = (queue: string, key: string): string => JSON.stringify([queue, key])
+
+/** A copy for a test to look at, without the marks of the encoding. */
+function shownParts(given: NewJob): Pick<TestJob, 'type' | 'payload' | 'options'> {
+  const { type, payload = null, queue, tags = [], ...options } = JSON.parse(JSON.stringify(given))
+  const ownTags = tags?.filter((tag: string) => tag !== typedTag)
+  return { type, payload: payloadOf({ payload, tags }), options: { ...options, ...ownTags?.length && { tags: ownTags } } }
+}
+
+function shownJob({ id, queue, given, idempotencyKey, runAt, attempt }: StoredJob): TestJob {
+  const { type, payload, options } = shownParts(given)
+  return { id, type, payload, queue, options: { ...options, ...idempotencyKey && { idempotencyKey } }, runAt: new Date(runAt), attempt }
+}
+
+export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
+  const jobs = new Map<string, StoredJob>()
+  const schedules = new Map<string, TestSchedule>()
+  /** `until`: the end of a window, and else infinite. */
+  const uniqueKeys = new Map<string, { job: StoredJob; until: number }>()
+  const idempotencyKeys = new Map<string, { body: string; answer: Answer; until: number }>()
+  /** When the jobs with a `limit.key` have started, within the period of its rate. */
+  const limitedStarts = new Map<string, number[]>()
+
+  function uniqueHolder(queue: string, { unique }: NewJob): StoredJob | undefined {
+    const held = unique && uniqueKeys.get(keyIn(queue, unique.key))
+    return held && now() < held.until ? held.job : undefined
+  }
+
+  function takeUniqueKey(job: StoredJob): void {
+    const { unique } = job.given
+    if (!unique || uniqueHolder(job.queue, job.given)) return
+    const until = job.enqueuedAt + inMilliseconds(unique.window ?? Infinity, 'window')
+    uniqueKeys.set(keyIn(job.queue, unique.key), { job, until })
+  }
+
+  function freeUniqueKey(job: StoredJob, ...moments: string[]): void {
+    const { unique } = job.given
+    if (!unique || !moments.includes(unique.until) || uniqueHolder(job.queue, job.given) !== job) return
+    uniqueKeys.delete(keyIn(job.queue, unique.key))
+  }
+
+  function add(queue: string, given: NewJob, idempotencyKey?: string): StoredJob {
+    if (jobs.size >= imitatedJobsMax) throw notImitated(`more than ${imitatedJobsMax} jobs`)
+    const enqueuedAt = now()
+    const runAt = given.runAt ? Date.parse(given.runAt) : enqueuedAt + inMilliseconds(given.delay ?? 0, 'delay')
+    const job: StoredJob = {
+      id: nextSerial(), queue, given, idempotencyKey, state: 'waiting', enqueuedAt, runAt: Math.max(runAt, enqueuedAt),
+      attempt: 0, attempts: [],
+    }
+    jobs.set(job.id, job)
+    takeUniqueKey(job)
+    return job
+  }
+
+  function enqueueOnce({ body, headers, query }: Asked): Answer {
+    const given: NewJob = JSON.parse(body)
+    checkJob(given)
+    const queue = given.queue ?? jobDefaults.queue
+    const key = headers['Idempotency-Key']!
+    const first = idempotencyKeys.get(keyIn(queue, key))
+    if (first && now() < first.until) {
+      if (first.body === body) return first.answer
+      throw new Refusal(422, 'idempotency_key_reused', 'This Idempotency-Key was already used with a different body.')
+    }
+    // The client sends `keyFor` with the keys that it makes up itself.
+    const keyFor = query.get('keyFor') as TimeSpan | null
+    const holder = uniqueHolder(queue, given)
+    const answer = holder ? answerWith(200, { id: holder.id, duplicate: true })
+      : answerWith(202, { id: add(queue, given, keyFor ? undefined : key).id })
+    idempotencyKeys.set(keyIn(queue, key), { body, answer, until: now() + inMilliseconds(keyFor ?? '24h', 'keyFor') })
+    return answer
+  }
+
+  /** Throws if the job's `limit` would hold it back. */
+  function countAgainstLimit({ queue, given: { limit } }: StoredJob): void {
+    if (!limit) return
+    const since = now() - inMilliseconds(limit.rate?.per ?? 0, 'per')
+    const starts = (limitedStarts.get(keyIn(queue, limit.key)) ?? []).filter(time => time > since)
+    const running = [...jobs.values()].filter(job =>
+      job.state === 'leased' && job.queue === queue && job.given.limit?.key === limit.key)
+    if (starts.length >= (limit.rate?.count ?? Infinity) || running.length >= (limit.concurrency ?? Infinity)) {
+      throw notImitated(`a job that waits for its limit '${limit.key}'`)
+    }
+    limitedStarts.set(keyIn(queue, limit.key), [...starts, now()])
+  }
+
+  function due(types: string[], queue?: string): StoredJob[] {
+    const time = now()
+    return [...jobs.values()]
+      .filter(job => job.state === 'waiting' && job.runAt <= time)
+      .filter(job => types.includes(job.given.type) && job.queue === (queue ?? job.queue))
+      .sort((a, b) => priorityOf(b) - priorityOf(a) || a.runAt - b.runAt)
+  }
+
+  function lease(job: StoredJob): LeasedJob {
+    countAgainstLimit(job)
+    freeUniqueKey(job, 'started')
+    job.state = 'leased'
+    job.token = nextSerial()
+    job.attempts = [...job.attempts, { number: ++job.attempt, outcome: 'running' }].slice(-attemptsShownMax)
+    return JSON.parse(JSON.stringify({ ...fieldsOf(job), token: job.token }))
+  }
+
+  const fieldsOf = (job: StoredJob): object => ({
+    id: job.id, queue: job.queue, type: job.given.type, payload: job.given.payload ?? null, tags: job.given.tags ?? [],
+    attempt: job.attempt, maxAttempts: attemptsMaxOf(job), priority: priorityOf(job), enqueuedAt: new Date(job.enqueuedAt),
+  })
+
+  function stateOf(job: StoredJob): JobDetails['state'] {
+    if (job.state !== 'waiting') return job.state
+    return job.runAt <= now() ? 'ready' : job.attempts.at(-1)?.outcome === 'failed' ? 'retrying' : 'scheduled'
+  }
+
+  function known(id: string): StoredJob {
+    const job = jobs.get(id)
+    if (!job) throw new Refusal(404, 'not_found', 'There is no such job.')
+    return job
+  }
+
+  function end(job: StoredJob, state: 'completed' | 'dead' | 'cancelled', outcome?: object): void {
+    job.state = state
+    freeUniqueKey(job, 'started', 'finished')
+    const next = { completed: job.given.onComplete, dead: job.given.onDead, cancelled: undefined }[state]
+    if (!next) return
+    const payload = { payload: next.payload ?? null, parent: { id: job.id, state, attempt: job.attempt, ...outcome } }
+    add(job.queue, { ...next, payload, tags: [...next.tags ?? [], `parent:${job.id}`] })
+  }
+
+  /** A route for the worker that holds a job's lease. `outcome` is noted for the attempt. */
+  const forHolder = (outcome: string, change: (job: StoredJob, report: any) => void) => ({ body }: Asked, id: string): Answer => {
+    const [job, report] = [known(id), JSON.parse(body)]
+    if (job.state !== 'leased' || job.token !== report.token) throw new Refusal(409, 'lease_lost', 'The lease has ended.')
+    Object.assign(job.attempts.at(-1)!, { outcome }, report.error && { error: report.error })
+    change(job, report)
+    return answerWith(200)
+  }
+
+  function putBack(job: StoredJob, milliseconds: number): void {
+    job.state = 'waiting'
+    job.runAt = now() + milliseconds
+  }
+
+  const wrongState = (): Refusal => new Refusal(409, 'conflict', "The job's current state does not allow this.")
+
+  const routes: Routes = {
+    'POST /v1/jobs': enqueueOnce,
+
+    async 'POST /v1/queues/*/lease'({ body, signal }, queue) {
+      const { types, max, wait } = JSON.parse(body)
+      const leased = await waitFor(() => {
+        const next = due(types, queue).slice(0, max).map(lease)
+        return next.length ? next : undefined
+      }, inMilliseconds(wait, 'wait'), signal)
+      return answerWith(200, { jobs: leased ?? [] })
+    },
+
+    // No queue has rules of its own, so none holds jobs back.
+    'GET /v1/queues/*': (_, name) => answerWith(200, { name, paused: false }),
+
+    // A lease never expires, as its worker lives in the same process.
+    'POST /v1/jobs/*/extend': forHolder('running', () => undefined),
+
+    'POST /v1/jobs/*/complete': forHolder('completed', (job, { result }) => {
+      job.result = result
+      end(job, 'completed', { result: result ?? null })
+    }),
+
+    'POST /v1/jobs/*/fail': forHolder('failed', (job, { error, retry }) => {
+      if (retry === false || job.attempt >= attemptsMaxOf(job)) end(job, 'dead', { error })
+      else putBack(job, pauseAfter(job.attempt, job.given))
+    }),
+
+    'POST /v1/jobs/*/release': forHolder('released', (job, { retryIn }) => {
+      job.attempt--
+      putBack(job, inMilliseconds(retryIn, 'retryIn'))
+    }),
+
+    'GET /v1/jobs/*'({ query }, id) {
+      const job = known(id)
+      if (query.has('wait') && ['waiting', 'leased'].includes(job.state)) throw notImitated('waiting for a job to end')
+      return answerWith(200, { ...fieldsOf(job), state: stateOf(job), result: job.result, attempts: job.attempts })
+    },
+
+    'POST /v1/jobs/*/cancel'(_, id) {
+      const job = known(id)
+      if (job.state === 'completed' || job.state === 'dead') throw wrongState()
+      if (job.state === 'leased') job.attempts.at(-1)!.outcome = 'cancelled'
+      end(job, 'cancelled')
+      return answerWith(200)
+    },
+
+    'POST /v1/jobs/*/retry'(_, id) {
+      const job = known(id)
+      if (job.state === 'leased') throw wrongState()
+      if (job.state !== 'waiting') {
+        job.attempt = 0
+        job.result = undefined
+        takeUniqueKey(job)
+      }
+      putBack(job, 0)
+      return answerWith(200)
+    },
+
+    'PUT /v1/queues/*/schedules/*'({ body }, queue, id) {
+      const { cron, timeZone = 'UTC', misfire, job } = JSON.parse(body)
+      checkJob(job)
+      const { type, payload, options } = shownParts(job)
+      schedules.set(keyIn(queue, id), { id, cron, timeZone, type, payload, queue, options: { ...options, ...misfire && { misfire } } })
+      return answerWith(200)
+    },
+
+    'DELETE /v1/queues/*/schedules/*': (_, queue, id) => answerWith(schedules.delete(keyIn(queue, id)) ? 204 : 404),
+  }
+
+  return {
+    routes,
+    waiting: () => [...jobs.values()].filter(job => job.state === 'waiting').map(shownJob),
+    schedules: () => [...schedules.values()],
+    leaseNext(types) {
+      const [job] = due(types)
+      return job && { leased: lease(job), shown: shownJob(job), isDead: () => job.state === 'dead' }
+    },
+  }
+}

@@ -1,0 +1,127 @@
+import { ownBreaker } from './breakers.js'
+import { isCallerError } from './failures.js'
+import { imitatedCache } from './imitated-cache.js'
+import { imitatedJobs, type ImitatedJobs } from './imitated-jobs.js'
+import { answerWith, notImitated, Refusal, type Routes, type TestClock } from './imitation.js'
+import type { StandIn } from './platform.js'
+
+// ---- A node in memory, for tests ----
+//
+// It answers the requests that the client would send, so encoding, options and failures take the same way as in
+// production. It sets no timer: whatever depends on time looks at the clock when it is asked.
+
+/** Requests that wait for a job or a value at the same time. */
+const imitatedWaitsMax = 10_000
+
+export interface ImitatedNode extends Pick<StandIn, 'answer'> {
+  jobs: ImitatedJobs
+  advance(milliseconds: number): void
+  /** Opens a breaker until further notice, or closes it and forgets its calls. */
+  setBreaker(name: string, isOpen: boolean): void
+  /** Ends the requests that wait. */
+  end(): void
+}
+
+function testClock(): TestClock & Pick<ImitatedNode, 'advance' | 'end'> & { wake(): void } {
+  let offset = 0
+  let hasEnded = false
+  const sleepers: (() => void)[] = []
+  const now = (): number => Date.now() + offset
+
+  function wake(): void {
+    for (const resolve of sleepers.splice(0)) resolve()
+  }
+
+  return {
+    now,
+    wake,
+
+    async waitFor(look, milliseconds, signal) {
+      const deadline = now() + milliseconds
+      while (!hasEnded && !signal?.aborted) {
+        const found = look()
+        if (found !== undefined || now() >= deadline) return found
+        if (sleepers.length >= imitatedWaitsMax) throw notImitated(`more than ${imitatedWaitsMax} requests that wait`)
+        signal?.addEventListener('abort', wake)
+        await new Promise<void>(resolve => sleepers.push(resolve))
+        signal?.removeEventListener('abort', wake)
+      }
+      return undefined
+    },
+
+    advance(milliseconds) {
+      offset += milliseconds
+      wake()
+    },
+
+    end() {
+      hasEnded = true
+      wake()
+    },
+  }
+}
+
+/** They follow the rule that a process uses when no node answers, which has the nodes' default settings. */
+function imitatedBreakers({ now }: TestClock): Pick<ImitatedNode, 'setBreaker'> & { routes: Routes } {
+  const breakers = new Map<string, ReturnType<typeof ownBreaker>>()
+  const forcedOpen = new Set<string>()
+
+  function named(name: string): ReturnType<typeof ownBreaker> {
+    if (!breakers.has(name)) breakers.set(name, ownBreaker(now))
+    return breakers.get(name)!
+  }
+
+  return {
+    setBreaker(name, isOpen) {
+      breakers.delete(name)
+      if (isOpen) forcedOpen.add(name)
+      else forcedOpen.delete(name)
+    },
+
+    routes: {
+      'POST /v1/breakers/*/acquire'(_, name) {
+        if (forcedOpen.has(name)) return answerWith(200, { allow: false, state: 'forced_open' })
+        const { allow, isProbe } = named(name).acquire()
+        return answerWith(200, { allow, state: !allow ? 'open' : isProbe ? 'half_open' : 'closed' })
+      },
+
+      'POST /v1/breakers/*/report'({ body }, name) {
+        for (const { outcome, status } of JSON.parse(body).reports) {
+          if (outcome !== 'ignored' || status) named(name).note(outcome === 'failure' && !isCallerError({ status }))
+        }
+        return answerWith(204)
+      },
+    },
+  }
+}
+
+export function imitatedNode(): ImitatedNode {
+  const time = testClock()
+  const jobs = imitatedJobs(time)
+  const breakers = imitatedBreakers(time)
+  const routes = Object.entries<Routes[string]>({
+    ...imitatedCache(time), ...jobs.routes, ...breakers.routes, 'POST /v1/metrics/events': () => answerWith(202),
+  }).map(([pattern, route]) => ({ pattern: new RegExp(`^${pattern.replace(/\*/g, '([^/]*)')}$`), route }))
+
+  return {
+    jobs, advance: time.advance, end: time.end, setBreaker: breakers.setBreaker,
+
+    async answer(method, target, { body = '', headers = {}, signal }) {
+      const [path, search = ''] = target.split('?')
+      const request = `${method} ${path}`
+      const match = routes.find(({ pattern }) => pattern.test(request))
+      if (!match) throw notImitated(request)
+      // Only the list of tags has plain commas. Once decoded, they could not be told from a comma within a tag.
+      const query = new URLSearchParams(search.replace(/,/g, '&tags='))
+      try {
+        const names = match.pattern.exec(request)!.slice(1).map(decodeURIComponent)
+        return await match.route({ query, headers, body, signal }, ...names)
+      } catch (error) {
+        if (error instanceof Refusal) return error.answer
+        throw error
+      } finally {
+        time.wake()
+      }
+    },
+  }
+}

@@ -1,0 +1,98 @@
+import { TribeError, type Drained, type DrainOptions, type Handler, type TestTribe } from './api.js'
+import type { Connection } from './connection.js'
+import { isSignal } from './failures.js'
+import { nextSerial } from './imitated-jobs.js'
+import { imitatedNode, type ImitatedNode } from './imitated-node.js'
+import { jobDefaults } from './imitated-options.js'
+import { base64Of, utf8Of } from './imitation.js'
+import { jobOf } from './jobs.js'
+import { randomName, type StandIn } from './platform.js'
+import { hmacOf } from './signatures.js'
+import { inMilliseconds, optionError } from './time.js'
+import type { RunLeased } from './workers.js'
+
+// ---- What a test controls ----
+
+/** Attempts in one `drain`. Handlers that always enqueue another job would keep it going for ever. */
+const drainAttemptsMax = 10_000
+
+/** Ends the `TestTribe` that is in use. */
+let restoreCurrent: (() => void) | undefined
+
+/** The call that a node makes to push a job (docs/push.md). Its time is the real one, by which `receive` judges it. */
+function pushedRequest(job: object, secret: Uint8Array): Request {
+  const { queue, priority, maxAttempts } = jobDefaults
+  const [id, time] = [nextSerial(), Math.floor(Date.now() / 1000)]
+  const body = JSON.stringify(
+    { id, queue, priority, maxAttempts, attempt: 1, enqueuedAt: new Date(), tags: [], ...job })
+  const signature = base64Of(hmacOf(secret, utf8Of(`${id}.${time}.${body}`)))
+  return new Request('http://localhost/', {
+    method: 'POST', body,
+    headers: {
+      'Content-Type': 'application/json', 'webhook-id': id, 'webhook-timestamp': `${time}`,
+      'webhook-signature': `v1,${signature}`,
+    },
+  })
+}
+
+export function testTribeOver(connection: Connection, runLeased: RunLeased): TestTribe {
+  const secret = utf8Of(randomName())
+  let node = imitatedNode()
+  const standIn: StandIn = {
+    answer: (...request) => node.answer(...request), signingKey: `whsec_${base64Of(secret)}`, workers: [],
+  }
+
+  /** After `restore`, the reports of a `drain` would go to real nodes. */
+  function inUse(): ImitatedNode {
+    if (connection.standIn() === standIn) return node
+    throw new TribeError('This test has restored the client. Call useTestTribe() again.', 0, 'restored')
+  }
+
+  async function drain(handlers: Record<string, Handler<any>>, options: DrainOptions = {}): Promise<Drained> {
+    connection.checkOptions('drain', options, 'timeout isFailure keepResult waitsForBreakers')
+    const drained: Drained = { completed: [], failed: [] }
+    for (let attempts = 0; attempts < drainAttemptsMax; attempts++) {
+      const next = inUse().jobs.leaseNext(Object.keys(handlers))
+      if (!next) return drained
+      const { word, error } = await runLeased(next.leased, handlers[next.leased.type]!, options)
+      if (isSignal(error)) throw error
+      if (word === 'complete') drained.completed.push(next.shown)
+      if (word === 'fail') drained.failed.push({ ...next.shown, error, isDead: next.isDead() })
+    }
+    throw new TribeError(`drain gives up after ${drainAttemptsMax} attempts. Do jobs enqueue each other?`, 0, 'endless_drain')
+  }
+
+  function restore(): void {
+    if (connection.standIn() !== standIn) return
+    for (const worker of standIn.workers) worker.abort()
+    node.end()
+    connection.reset(undefined)
+  }
+
+  restoreCurrent?.()
+  restoreCurrent = restore
+  connection.reset(standIn)
+
+  return {
+    get jobs() { return inUse().jobs.waiting() },
+    get schedules() { return inUse().jobs.schedules() },
+    drain,
+    restore,
+
+    advance(span) {
+      const milliseconds = inMilliseconds(span, 'advance')
+      if (milliseconds < 0 || milliseconds === Infinity) throw optionError(`advance: the clock cannot move by ${span}`)
+      inUse().advance(milliseconds)
+    },
+
+    breaker: name => ({ open: () => inUse().setBreaker(name, true), close: () => inUse().setBreaker(name, false) }),
+
+    request: (type, payload) => pushedRequest(jobOf(type, payload ?? null, {}, connection.warn), secret),
+
+    reset() {
+      inUse().end()
+      node = imitatedNode()
+      connection.reset(standIn)
+    },
+  }
+}
