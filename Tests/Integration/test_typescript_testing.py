@@ -1,8 +1,13 @@
 """What a test can do with `useTestTribe`. No node runs."""
+import re
+import subprocess
+import tarfile
 from collections.abc import Iterator
+from pathlib import Path
 
 import pytest
-from application import Application, JavaScriptError
+from application import CLIENT, Application, JavaScriptError
+from servers import REPOSITORY
 
 
 @pytest.fixture
@@ -122,3 +127,26 @@ def test_what_it_cannot_do_is_thrown(application: Application, code: str, proble
     with pytest.raises(JavaScriptError) as raised:
         application.run(code)
     assert raised.value.code == problem
+
+
+def passed_tests(file: Path) -> int:
+    result = subprocess.run(
+        ["node", "--test", "--test-reporter=tap", file], capture_output=True, text=True, timeout=60, check=False)
+    assert result.returncode == 0, result.stdout + result.stderr
+    return int(re.search(r"^# pass (\d+)", result.stdout, re.MULTILINE)[1])
+
+
+def test_the_example_of_the_manual_passes(tmp_path: Path) -> None:
+    with tarfile.open(CLIENT.with_name("tribe-client.tgz")) as package:
+        for name in ["package.json", "dist/tribe.js"]:
+            file = tmp_path / "node_modules/tribe-client" / name
+            file.parent.mkdir(parents=True, exist_ok=True)
+            file.write_bytes(package.extractfile(f"package/{name}").read())
+    page = (REPOSITORY / "docs/testing.md").read_text()
+    for name, code in re.findall(r"In `(\S+)`:\n\n```js\n(.*?)```", page, re.DOTALL):
+        (tmp_path / name).write_text(code)
+    assert passed_tests(tmp_path / "signup.test.mjs") == 4
+
+
+def test_the_unit_tests_of_the_shop_pass() -> None:
+    assert passed_tests(REPOSITORY / "examples/shop/shop.test.js") == 3

@@ -1,0 +1,226 @@
+"""`useTestTribe` cannot drift: each of these tests runs against it and against a real node."""
+from collections.abc import Callable, Iterator
+
+import pytest
+from application import Application
+from servers import Tribe
+from waiting import wait_until
+
+# Each test has a key and a queue of its own. `add` and `work` use that queue.
+PRELUDE = """
+    const add = (type, payload, options) => tribe.enqueue(type, payload, { queue: key, ...options })
+    const work = (type, handler, options) => tribe.processQueue(type, handler, { queue: key, ...options })
+    const stateOf = async id => (await tribe.getJob(id)).state
+    const fail = () => { throw new RangeError('too far') }
+"""
+
+Run = Callable[..., object]
+
+
+@pytest.fixture(scope="module", params=["imitated", "real"])
+def application(request: pytest.FixtureRequest) -> Iterator[Application]:
+    if request.param == "imitated":
+        with Application() as application:
+            application.run("kept.test = tribe.useTestTribe()")
+            yield application
+    else:
+        with Tribe() as node, Application(f"http://127.0.0.1:{node.port}") as application:
+            yield application
+
+
+@pytest.fixture
+def run(application: Application, key: str) -> Run:
+    return lambda code, **values: application.run(PRELUDE + code, key=key, **values)
+
+
+def in_time(run: Run, condition: str) -> None:
+    """Waits for something that takes a second or so. The imitation's clock is moved instead."""
+    if run("kept.test?.advance('2s'); return 'test' in kept"):
+        assert run(f"return {condition}")
+    else:
+        wait_until(lambda: run(f"return {condition}"), condition, 20)
+
+
+def test_values_keep_their_types_singly_and_in_batches(run: Run) -> None:
+    assert run("""
+        await tribe.set(key, { at: new Date(5), count: 5n, text: 'thé' }, { ttl: '1h' })
+        await tribe.set(`${key}/a b?`, new Set([1]))
+        const [value, set, missing] = await Promise.all([key, `${key}/a b?`, `${key}-`].map(tribe.get))
+        const alone = await tribe.get(key)
+        return [+value.at, typeof value.count, value.text, set.has(1), missing, alone.text,
+          await tribe.del(key), await tribe.get(key)]""") == [5, "bigint", "thé", True, None, "thé", True, None]
+
+
+def test_a_value_is_loaded_once_and_a_failure_is_not_cached(run: Run) -> None:
+    assert run("""
+        let loads = 0
+        const read = () => tribe.cacheWithRefresh(key, () => ++loads)
+        const error = await tribe.cacheWithRefresh(key, fail).catch(error => error.name)
+        return [error, ...await Promise.all([read(), read()]), await read()]""") == ["RangeError", 1, 1, 1]
+
+
+def test_an_expired_value_is_given_while_a_new_one_loads(run: Run) -> None:
+    run("await tribe.set(key, 'old', { ttl: '100ms', stale: '1h' })")
+    in_time(run, "await tribe.get(key) === null")
+    assert run("return tribe.cacheWithRefresh(key, () => 'new')") == "old"
+    in_time(run, "await tribe.get(key) === 'new'")
+
+
+def test_tags_and_prefixes_invalidate(run: Run) -> None:
+    assert run("""
+        const tags = { a: ['x', `${key},1`], b: [`${key}2`], c: [key], prefixed: [] }
+        for (const name in tags) await tribe.set(key + name, name, { tags: tags[name] })
+        await tribe.invalidate({ tag: [`${key},1`, `${key}2`] })
+        await tribe.invalidate({ prefix: `${key}pre` })
+        return Promise.all(Object.keys(tags).map(name => tribe.get(key + name)))""") == [None, None, "c", None]
+
+
+@pytest.mark.parametrize("change, cached", [
+    ("del(key)", None), ("invalidate({ tag: key })", None), ("invalidate({ prefix: key })", None),
+    ("set(key, 'set')", "set"), ("invalidate({ tag: 'another' })", "loaded")])
+def test_a_change_during_a_load_wins(run: Run, change: str, cached: str | None) -> None:
+    assert run(f"""
+        await tribe.cacheWithRefresh(key, () => tribe.{change}.then(() => 'loaded'), {{ tags: [key] }})
+        return tribe.get(key)""") == cached
+
+
+def test_the_cache_refuses_wrong_keys_and_tags(run: Run) -> None:
+    assert run("""return [
+        await tribe.set('k'.repeat(513), 1), await tribe.set(key, 1, { tags: ['t'.repeat(257)] }),
+        await tribe.set(key, 1, { tags: Array.from({ length: 33 }, (_, n) => `${n}`) }),
+        await tribe.invalidate({ prefix: '' }), await tribe.invalidate({ tag: key, prefix: key })]""") == [False] * 5
+
+
+def test_jobs_run_by_priority_and_then_in_order(run: Run) -> None:
+    assert run("""
+        await add('a', 'first')
+        await add('a', new Date(0))
+        await add('a', 5n, { priority: 9 })
+        await add('a', 'later', { runAt: new Date(Date.now() + 86_400_000) })
+        await add('b', 'another type')
+        const seen = []
+        return [await work('a', payload => seen.push(`${typeof payload} ${payload}`)), seen]
+        """) == [{"done": 3, "failed": 0}, ["bigint 5", "string first", "string 1970-01-01T00:00:00.000Z"]]
+
+
+def test_a_handler_is_told_of_its_job_and_its_result_is_kept(run: Run) -> None:
+    assert run("""
+        const { id } = await add('a', undefined, { tags: ['t'] })
+        await work('a', (payload, job) => [payload, Object.keys(job).filter(name => name !== 'expiresAt').sort()],
+          { keepResult: true })
+        const { state, attempt, maxAttempts, tags, result } = await tribe.getJob(id, { wait: 1 })
+        return [state, attempt, maxAttempts, tags, ...result, await tribe.getJob('unknown')]""") == [
+            "completed", 1, 20, ["t"], None,
+            ["attempt", "enqueuedAt", "id", "maxAttempts", "priority", "queue", "signal", "tags", "type"], None]
+
+
+def test_a_delayed_job_fails_until_it_is_dead(run: Run) -> None:
+    run("kept.id = (await add('a', 1, { delay: '100ms', maxAttempts: 2, backoff: { base: '100ms' } })).id")
+    for _ in range(2):
+        in_time(run, "await stateOf(kept.id) === 'ready'")
+        run("await work('a', fail, { max: 1 })")
+    assert run("""
+        const { state, attempts } = await tribe.getJob(kept.id)
+        return [state, attempts.map(({ number, outcome, error }) => [number, outcome, error.class, error.message])]
+        """) == ["dead", [[number, "failed", "RangeError", "too far"] for number in (1, 2)]]
+
+
+def test_jobs_are_cancelled_and_retried(run: Run) -> None:
+    assert run("""
+        const { id } = await add('a', 1, { delay: '1h', backoff: { base: '1h' } })
+        const seen = [await stateOf(id)]
+        for (const step of [
+          tribe.retryJob, () => work('a', fail).then(({ failed }) => failed), tribe.cancelJob, tribe.cancelJob,
+          tribe.retryJob, () => work('a', () => { throw new tribe.Discard() }).then(({ failed }) => failed),
+          tribe.cancelJob,
+        ]) seen.push(`${await step(id)} ${await stateOf(id)} ${(await tribe.getJob(id)).attempt}`)
+        return seen""") == ["scheduled", "true ready 0", "1 retrying 1", "true cancelled 1", "true cancelled 1",
+                            "true ready 0", "1 dead 1", "false dead 1"]
+
+
+def test_an_idempotency_key_adds_one_job_to_each_queue(run: Run) -> None:
+    assert run("""
+        const once = (payload, queue = key) => add('a', payload, { idempotencyKey: key, queue })
+        const { id } = await once(1)
+        await work('a', () => {})
+        const again = await once(1)
+        return [again.id === id, again.duplicate, await once(2).catch(error => error.code),
+          (await once(1, `${key}2`)).id === id]""") == [True, False, "idempotency_key_reused", False]
+
+
+@pytest.mark.parametrize("until, duplicates", [
+    ("started", [True, False]), ("finished", [True, True, False]), ("1h", [True, True, True])])
+def test_a_unique_key_holds_until_it_is_freed(run: Run, until: str, duplicates: list[bool]) -> None:
+    assert run("""
+        const seen = []
+        const again = async () => seen.push((await add('a', 1, { unique: { key, until } })).duplicate)
+        await again()
+        await again()
+        await work('a', again, { max: 1 })
+        if (seen.at(-1)) await again()
+        return seen""", until=until) == [False, *duplicates]
+
+
+def test_the_window_of_a_unique_key_ends(run: Run) -> None:
+    run("await add('a', 1, { unique: { key, until: '1s' } })")
+    in_time(run, "!(await add('a', 1, { unique: key })).duplicate")
+
+
+def test_follow_ups_hear_of_their_parent(run: Run) -> None:
+    assert run("""
+        const options = { maxAttempts: 1, onComplete: { type: 'next', payload: 7 }, onDead: { type: 'next' } }
+        for (const isFine of [true, false]) await add('a', isFine, options)
+        await work('a', isFine => isFine ? 'result' : fail(), { keepResult: true })
+        const seen = []
+        await work('next', ({ payload, parent }) =>
+          seen.push([payload, parent.state, parent.attempt, parent.result ?? parent.error.class]))
+        return seen""") == [[7, "completed", 1, "result"], [None, "dead", 1, "RangeError"]]
+
+
+@pytest.mark.parametrize("options", [
+    {"priority": 11}, {"maxAttempts": 0}, {"dely": 1}, {"tags": [""]}, {"tags": list("abcdefghijk")}, {"queue": ""},
+    {"delay": 1, "runAt": "2031-01-01T00:00:00Z"}, {"backoff": {"kind": "steep"}}, {"backoff": {"base": 9, "max": 1}},
+    {"timeout": "soon"}, {"limit": {"concurrency": 1}}, {"unique": {"key": "k", "untl": 1}},
+    {"onDead": {"type": "b", "onDead": {"type": "c"}}}], ids=str)
+def test_wrong_options_are_refused(run: Run, options: dict) -> None:
+    assert run("return add('a', 1, options).catch(error => [error.status, error.code])",
+               options=options) == [422, "invalid_body"]
+
+
+def test_a_payload_over_the_limit_is_refused(run: Run) -> None:
+    assert run("return add('a', 'x'.repeat(1 << 20)).catch(error => [error.status, error.code])"
+               ) == [413, "payload_too_large"]
+
+
+def test_a_worker_takes_jobs_as_they_come(run: Run) -> None:
+    assert run("""
+        let worker
+        const payload = new Promise(resolve => { worker = tribe.worker('a', resolve, { queue: key }) })
+        const { id } = await add('a', 'hello')
+        return [await payload, await worker.stop().then(() => stateOf(id))]""") == ["hello", "completed"]
+
+
+def test_a_schedule_is_deleted_once(run: Run) -> None:
+    assert run("""
+        await tribe.schedule(key, '0 3 1 1 *', 'report')
+        return [await tribe.unschedule(key), await tribe.unschedule(key)]""") == [True, False]
+
+
+def test_a_job_waits_for_an_open_breaker_without_spending_an_attempt(run: Run) -> None:
+    assert run("""
+        if (kept.test) kept.test.breaker(key).open()
+        else await fetch(`${process.env.TRIBE_URL}/v1/breakers/${key}/open`, { method: 'POST' })
+        const { id } = await add('a', 1)
+        await work('a', () => tribe.breaker(key).call(fail), { waitsForBreakers: true, max: 1 })
+        const { attempt, attempts } = await tribe.getJob(id)
+        return [attempt, attempts[0].outcome, await tribe.breaker(key).call(() => 1, 'fallback')]
+        """) == [0, "released", "fallback"]
+
+
+def test_outages_open_a_breaker_and_mistakes_do_not(run: Run) -> None:
+    run("""
+        for (const status of [402, 503]) {
+          for (let count = 0; count < 25; count++) await tribe.breaker(key + status).call(() => { throw { status } }, 0)
+        }""")
+    in_time(run, "await tribe.breaker(key + 503).call(() => false, true)")
+    assert run("return tribe.breaker(key + 402).call(() => 'called', 'refused')") == "called"
