@@ -233,3 +233,16 @@ def test_until_says_when_a_unique_key_is_free(
         await tribe.processQueue('index', add, { queue, max: 1 })
         if (seen.at(-1)) await add()
         return seen""", queue=key, until=until) == [False, *duplicates]
+
+
+def test_on_bun_only_a_request_for_a_lease_gets_a_new_connection(application: Application, key: str) -> None:
+    assert application.run("""
+        globalThis.Bun = {}
+        const [send, sent] = [fetch, []]
+        globalThis.fetch = (url, options) => {
+          sent.push([options.method, url.includes('refresh='), options.keepalive ?? 'pooled'])
+          return send(url, options)
+        }
+        for (const value of ['missed', 'hit']) await tribe.cacheWithRefresh(key, () => value)
+        return sent""", key=key) == [
+            ["GET", False, "pooled"], ["GET", True, False], ["PUT", False, "pooled"], ["GET", False, "pooled"]]

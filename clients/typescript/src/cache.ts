@@ -1,7 +1,7 @@
 import type { CacheOptions } from './api.js'
 import type { Connection } from './connection.js'
 import { describe, isNotFound, isSignal, returnedError, statusOf } from './failures.js'
-import type { Answer } from './platform.js'
+import { resendsUnseen, type Answer } from './platform.js'
 import { readsOver } from './reads.js'
 import { clock, inMilliseconds, spanText, within } from './time.js'
 import { decode, encode, segment } from './values.js'
@@ -150,9 +150,14 @@ export function cacheOver(connection: Connection) {
     // One caller gets the lease and loads; the others ask again and wait for the value. The first question finds out,
     // without that wait, whether the node hangs.
     const path = `/v1/cache/${segment(key)}?refresh=${spanText(loadTime)}`
-    let answer = await freshHit(key) ?? await tryToAsk('GET', path, { onGivenUp })
+    // A request that is sent again unseen would wait for its own lease, so it gets a new connection. That is too slow
+    // for hits, which a plain read finds first.
+    const isAlone = resendsUnseen()
+    let answer = await freshHit(key)
+    if (!answer && isAlone) answer = await tryToAsk('GET', `/v1/cache/${segment(key)}`)
+    if (isAlone ? answer?.status === 404 : !answer) answer = await tryToAsk('GET', path, { onGivenUp, isAlone })
     if (answer?.status === 404 && !answer.headers.has(leaseField) && !mayHoldLease) {
-      answer = await tryToAsk('GET', `${path}&wait=${spanText(loadTime)}`, { wait: loadTime, onGivenUp })
+      answer = await tryToAsk('GET', `${path}&wait=${spanText(loadTime)}`, { wait: loadTime, onGivenUp, isAlone })
     }
     const lease = answer?.headers.get(leaseField)
     if (answer?.status === 200) {
