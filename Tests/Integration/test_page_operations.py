@@ -93,6 +93,7 @@ def test_dead_and_waiting_jobs_are_deleted_after_a_question(browser, start_node,
     page.evaluate(f"{axe}; 0")
     confirm(page, "Delete…")
     wait_until(lambda: counts(node) == {"ready": 1, "dead": 2}, "one is deleted")
+    page.wait(f"!location.hash.includes('{first}')", "the page has left the deleted job")
     show(page, "queue/mail")
     wait_for_text(page, "Empty queue")
     judge(page, "queue-deletions")
