@@ -59,7 +59,7 @@ def test_the_retries_of_one_job_do_not_make_its_queue_failing(node):
         assert not failing(client, queue)
 
 
-def test_the_alert_names_the_queue_and_the_latest_error_which_no_metric_shows(node):
+def test_the_alert_names_the_queue_and_the_latest_error_which_only_admins_see(node):
     assert send(node, "PUT", f"{ALERTS}/rules/jobs-failing", {"for": "0s"}).status == 200
     with Connection(node.port) as client:
         queue = new_queue()
@@ -70,7 +70,7 @@ def test_the_alert_names_the_queue_and_the_latest_error_which_no_metric_shows(no
         assert alert["labels"] == {"queue": queue}
         assert "latest error: TypeError: mailer is undefined" in alert["summary"]
         wait_until(lambda: node.get("/api/health")["score"] <= 85, "the score is lower")
-        assert not [path for path in ("/metrics", "/metrics?scope=cluster")
+        assert not [path for path in ("/metrics", "/metrics?scope=cluster", "/api/health", "/v1/metrics/figures")
                     if b"mailer" in client.request("GET", path).body]
         enqueue(client, queue)
         settle(client, lease(client, queue)[0])

@@ -211,7 +211,9 @@ def test_the_alert_about_failing_jobs_leads_to_their_errors(browser, node, clien
     fail_jobs(client, "mail", 3, error=ERROR, retryIn="1h")
     page = open_page(browser, node.port)
     page.evaluate(f"{axe}; 0")
-    wait_for_text(page, MARKUP, ".verdict.bad li")
+    wait_for_text(page, "View errors", ".verdict.bad")
+    # The overview needs only the role read, which may not see a job's error.
+    assert MARKUP not in page.evaluate("document.querySelector('main').textContent")
     judge(page, "overview/failing")
     page.tab_to(lambda name: name == "View errors")
     page.press("Enter")

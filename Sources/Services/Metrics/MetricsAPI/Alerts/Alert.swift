@@ -30,6 +30,10 @@ struct Alert: Equatable, Sendable {
     var announcedAt: UInt64?
     /// What has to be sent, in its order.
     var notices: [Notice] = []
+    /// Such as a job's error. It may hold users' data, so only admins and the targets of alerts see it.
+    var detail: String?
+
+    var detailedSummary: String { detail.map { "\(summary) (\($0))" } ?? summary }
 
     /// A piece of news of an alert, and who has not got it yet.
     struct Notice: Equatable, Sendable {
@@ -76,6 +80,7 @@ extension Alert {
             json.object("labels") { AlertLabel.write(key.labels, to: &$0) }
             json.member("node", key.node.text)
             json.member("summary", summary)
+            if let detail { json.member("detail", detail) }
             json.member("severity", severity.rawValue)
             json.member("since", Int(since))
             json.member("value", value)
@@ -100,6 +105,7 @@ extension Alert {
         let severity = fields.required("severity", JSONShape<AlertRule.Severity>.word)
         let since = fields.required("since", .wallTime)
         let value = fields.optional("value", .number(in: -.greatestFiniteMagnitude ... .greatestFiniteMagnitude)) ?? 0
+        detail = fields.optional("detail", .string)
         endedAt = fields.optional("endedAt", .wallTime)
         announcedAt = fields.optional("announcedAt", .wallTime)
         let notices = fields.required("notices", .array(of: Notice.shape, countMax: Self.noticesMax))

@@ -171,9 +171,7 @@ struct AlertBook {
             var firing = alert ?? Alert(instance.labels, rule, input)
             if alert == nil || firing.endedAt != nil { firing.begin(rule, value, at: now) }
             firing.value = value
-            if let detail = input.details.first(where: { $0.series == rule.series && $0.labels == instance.labels }) {
-                firing.summary = "\(rule.summary) (\(detail.text))"
-            }
+            firing.detail = input.details.first { $0.series == rule.series && $0.labels == instance.labels }?.text
             firing.remind(input)
             alert = firing
         case .fine:

@@ -48,7 +48,7 @@ enum AlertDocument {
 
     static func write(_ view: RegistryView, evaluator: String?, to json: inout JSONWriter) {
         json.object { json in
-            json.array("alerts") { writeAlerts(view, to: &$0) }
+            json.array("alerts") { writeAlerts(view, forAdmin: true, to: &$0) }
             json.array("rules") { json in for kept in rules(in: view) { write(kept, to: &json) } }
             json.array("silences") { json in writeSilences(view, to: &json) }
             json.key("evaluator")
@@ -57,9 +57,10 @@ enum AlertDocument {
     }
 
     /// Those that fire, and those whose end is not told yet.
-    static func writeAlerts(_ view: RegistryView, to json: inout JSONWriter) {
+    static func writeAlerts(_ view: RegistryView, forAdmin: Bool, to json: inout JSONWriter) {
         let silences = silences(in: view)
-        for alert in alerts(in: view).sorted(by: { ($0.since, $0.key) < ($1.since, $1.key) }) {
+        for var alert in alerts(in: view).sorted(by: { ($0.since, $0.key) < ($1.since, $1.key) }) {
+            if !forAdmin { alert.detail = nil }
             write(alert, isSilenced: silences.contains { $0.covers(alert.key) }, to: &json)
         }
     }
@@ -68,7 +69,7 @@ enum AlertDocument {
     static func writeEpisode(_ alert: Alert, to json: inout JSONWriter) {
         json.member("rule", alert.key.rule)
         json.object("labels") { AlertLabel.write(alert.key.labels, to: &$0) }
-        json.member("summary", alert.summary)
+        json.member("summary", alert.detailedSummary)
         json.member("severity", alert.severity.rawValue)
         json.member("since", time: alert.since)
         if let endedAt = alert.endedAt { json.member("endedAt", time: endedAt) }

@@ -16,7 +16,7 @@ struct AlertMessage: Equatable, Sendable {
         let notice: Alert.Notice
 
         init(_ alert: Alert, _ notice: Alert.Notice) {
-            (key, summary, severity, self.notice) = (alert.key, alert.summary, alert.severity, notice)
+            (key, summary, severity, self.notice) = (alert.key, alert.detailedSummary, alert.severity, notice)
         }
 
         init(_ key: Alert.Key, _ rule: AlertRule, _ notice: Alert.Notice) {
