@@ -84,7 +84,7 @@ export const toneOf = (...checks) =>
     ? 'bad'
     : 'warn'
 
-/** A longer text, such as one with a job's error, would fill a phone as a heading. */
+/** A longer text, such as one with a long queue name, would fill a phone as a heading. */
 const headingMax = 80
 
 function verdict(now) {
