@@ -70,11 +70,14 @@ def test_the_alert_names_the_queue_and_the_latest_error_which_only_admins_see(no
         assert alert["labels"] == {"queue": queue}
         assert "latest error: TypeError: mailer is undefined" in alert["summary"]
         wait_until(lambda: node.get("/api/health")["score"] <= 85, "the score is lower")
-        assert not [path for path in ("/metrics", "/metrics?scope=cluster", "/api/health", "/v1/metrics/figures")
-                    if b"mailer" in client.request("GET", path).body]
+        for path in ("/metrics", "/metrics?scope=cluster", "/api/health", "/v1/metrics/figures"):
+            body = client.request("GET", path).body
+            assert queue.encode() in body and b"mailer" not in body, path
         enqueue(client, queue)
         settle(client, lease(client, queue)[0])
     wait_until(lambda: not firing(node, "jobs-failing"), "it ends", 30, 0.2)
+    ended = wait_until(lambda: node.get(f"{ALERTS}/history")["items"], "it is in the history", 30, 0.2)
+    assert [item for item in ended if "mailer is undefined" in item["summary"]]
 
 
 def test_a_rule_with_over_compares_the_increase(node):
