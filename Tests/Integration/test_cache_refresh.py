@@ -243,3 +243,15 @@ def test_leases_outlast_a_stall_of_a_single_node(start_node):
             ask(client, paths[0], "")
         assert client.read_response().status == 404
         assert {settle(client, path, token).status for path, token in zip(paths, tokens)} == {201}
+
+
+def test_a_repeated_request_gets_the_lease_of_its_load_again(client, path):
+    def lease_for(name, query=""):
+        return client.request("GET", f"{path}?refresh=30s{query}", {"X-Tribe-Refresh": name}).get("x-tribe-refresh")
+
+    lost = lease_for("mine")
+    assert lease_for("another") is None
+    token = lease_for("mine", "&wait=5s")
+    assert lost and token and token != lost
+    assert client.request("DELETE", f"{path}/refresh", {"X-Tribe-Refresh": lost}).status == 204
+    assert settle(client, path, token).status == 201

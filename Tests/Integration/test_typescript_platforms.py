@@ -235,14 +235,13 @@ def test_until_says_when_a_unique_key_is_free(
         return seen""", queue=key, until=until) == [False, *duplicates]
 
 
-def test_on_bun_only_a_request_for_a_lease_gets_a_new_connection(application: Application, key: str) -> None:
+def test_a_request_that_the_runtime_repeats_unseen_still_gets_its_lease(application: Application, key: str) -> None:
     assert application.run("""
-        globalThis.Bun = {}
         const [send, sent] = [fetch, []]
-        globalThis.fetch = (url, options) => {
-          sent.push([options.method, url.includes('refresh='), options.keepalive ?? 'pooled'])
+        globalThis.fetch = async (url, options) => {
+          sent.push(options.method)
+          if (url.includes('refresh=')) await (await send(url, options)).text()
           return send(url, options)
         }
-        for (const value of ['missed', 'hit']) await tribe.cacheWithRefresh(key, () => value)
-        return sent""", key=key) == [
-            ["GET", False, "pooled"], ["GET", True, False], ["PUT", False, "pooled"], ["GET", False, "pooled"]]
+        await tribe.cacheWithRefresh(key, () => 'tea')
+        return [[...sent], await tribe.get(key)]""", key=key) == [["GET", "PUT"], "tea"]

@@ -656,9 +656,6 @@ function variable(name: string, isNeeded = false): string | undefined {
   }
 }
 
-/** Bun sends a request again, unseen, if a connection that it has used before breaks. */
-const resendsUnseen = (): boolean => 'Bun' in globalThis
-
 /** Node.js 18 has no global `crypto`. */
 const randomName = () => globalThis.crypto?.randomUUID?.()
   ?? [Date.now(), Math.random(), Math.random()].map(number => number.toString(36).replace('0.', '')).join('-')
@@ -900,8 +897,6 @@ interface Question {
   wait?: number
   /** Ask failing nodes too, after the others. */
   insist?: boolean
-  /** Use a new connection, and do not keep it. Only Bun obeys. */
-  isAlone?: boolean
   signal?: AbortSignal | undefined
   /** Called for each request that is given up but may have taken effect. `late`: its answer, if one still comes. */
   onGivenUp?: (late: Promise<Answer | undefined>) => void
@@ -969,7 +964,7 @@ function connect(settings: Settings) {
     let began = clock()
     node.idle = node.idle.filter(since => began - since < connectionTime)
     // A new connection takes two more round trips, and a name lookup.
-    const isNew = question.isAlone || node.idle.pop() === undefined
+    const isNew = node.idle.pop() === undefined
     const patience = (!node.failingSince && question.patience || 250) + (isNew ? 750 : 0)
     const limit = patience + node.distance * (isNew ? 3 : 1) + (question.wait ?? 0)
     const controller = new AbortController()
@@ -1009,7 +1004,6 @@ function connect(settings: Settings) {
           return controller.signal
         },
         cache: 'no-store',
-        ...question.isAlone && { keepalive: false },
       })
       const response = await new Promise<Response>((resolve, reject) => {
         sent.catch(rethrow).then(resolve, reject)
@@ -1023,7 +1017,7 @@ function connect(settings: Settings) {
       timer = after(10_000, abort)
       const answer = await readAnswer(response).catch(rethrow)
       checkServes(answer)
-      if (!question.isAlone) node.idle.push(clock())
+      node.idle.push(clock())
       node.distance = Math.max(Math.min(node.distance || 500, clock() - began), 1)
       node.failingSince = 0
       return answer
@@ -1283,6 +1277,7 @@ const memoryMax = 8_000_000
 const memoryTime = 60_000
 /** Characters of a value beyond which decoding it from a batch costs more than a request of its own. */
 const batchValueMax = 16_000
+let loadCount = 0
 
 /** How a value is stored: for how many milliseconds, and the query of its PUT. */
 interface Storing {
@@ -1416,14 +1411,12 @@ function cacheOver(connection: Connection) {
     // One caller gets the lease and loads; the others ask again and wait for the value. The first question finds out,
     // without that wait, whether the node hangs.
     const path = `/v1/cache/${segment(key)}?refresh=${spanText(loadTime)}`
-    // A request that is sent again unseen would wait for its own lease, so it gets a new connection. That is too slow
-    // for hits, which a plain read finds first.
-    const isAlone = resendsUnseen()
-    let answer = await freshHit(key)
-    if (!answer && isAlone) answer = await tryToAsk('GET', `/v1/cache/${segment(key)}`)
-    if (isAlone ? answer?.status === 404 : !answer) answer = await tryToAsk('GET', path, { onGivenUp, isAlone })
+    // Bun and Deno repeat a request unseen when its connection breaks, and the node knows the repeat by this name. It
+    // is not random, because Next.js forbids random numbers during a prerender.
+    const headers = { [leaseField]: `${performance.timeOrigin}-${performance.now()}-${++loadCount}` }
+    let answer = await freshHit(key) ?? await tryToAsk('GET', path, { headers, onGivenUp })
     if (answer?.status === 404 && !answer.headers.has(leaseField) && !mayHoldLease) {
-      answer = await tryToAsk('GET', `${path}&wait=${spanText(loadTime)}`, { wait: loadTime, onGivenUp, isAlone })
+      answer = await tryToAsk('GET', `${path}&wait=${spanText(loadTime)}`, { headers, wait: loadTime, onGivenUp })
     }
     const lease = answer?.headers.get(leaseField)
     if (answer?.status === 200) {

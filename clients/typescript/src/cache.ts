@@ -1,7 +1,7 @@
 import type { CacheOptions } from './api.js'
 import type { Connection } from './connection.js'
 import { describe, isNotFound, isSignal, returnedError, statusOf } from './failures.js'
-import { resendsUnseen, type Answer } from './platform.js'
+import type { Answer } from './platform.js'
 import { readsOver } from './reads.js'
 import { clock, inMilliseconds, spanText, within } from './time.js'
 import { decode, encode, segment } from './values.js'
@@ -17,6 +17,7 @@ const memoryMax = 8_000_000
 const memoryTime = 60_000
 /** Characters of a value beyond which decoding it from a batch costs more than a request of its own. */
 const batchValueMax = 16_000
+let loadCount = 0
 
 /** How a value is stored: for how many milliseconds, and the query of its PUT. */
 interface Storing {
@@ -150,14 +151,12 @@ export function cacheOver(connection: Connection) {
     // One caller gets the lease and loads; the others ask again and wait for the value. The first question finds out,
     // without that wait, whether the node hangs.
     const path = `/v1/cache/${segment(key)}?refresh=${spanText(loadTime)}`
-    // A request that is sent again unseen would wait for its own lease, so it gets a new connection. That is too slow
-    // for hits, which a plain read finds first.
-    const isAlone = resendsUnseen()
-    let answer = await freshHit(key)
-    if (!answer && isAlone) answer = await tryToAsk('GET', `/v1/cache/${segment(key)}`)
-    if (isAlone ? answer?.status === 404 : !answer) answer = await tryToAsk('GET', path, { onGivenUp, isAlone })
+    // Bun and Deno repeat a request unseen when its connection breaks, and the node knows the repeat by this name. It
+    // is not random, because Next.js forbids random numbers during a prerender.
+    const headers = { [leaseField]: `${performance.timeOrigin}-${performance.now()}-${++loadCount}` }
+    let answer = await freshHit(key) ?? await tryToAsk('GET', path, { headers, onGivenUp })
     if (answer?.status === 404 && !answer.headers.has(leaseField) && !mayHoldLease) {
-      answer = await tryToAsk('GET', `${path}&wait=${spanText(loadTime)}`, { wait: loadTime, onGivenUp, isAlone })
+      answer = await tryToAsk('GET', `${path}&wait=${spanText(loadTime)}`, { headers, wait: loadTime, onGivenUp })
     }
     const lease = answer?.headers.get(leaseField)
     if (answer?.status === 200) {

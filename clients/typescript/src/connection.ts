@@ -29,8 +29,6 @@ export interface Question {
   wait?: number
   /** Ask failing nodes too, after the others. */
   insist?: boolean
-  /** Use a new connection, and do not keep it. Only Bun obeys. */
-  isAlone?: boolean
   signal?: AbortSignal | undefined
   /** Called for each request that is given up but may have taken effect. `late`: its answer, if one still comes. */
   onGivenUp?: (late: Promise<Answer | undefined>) => void
@@ -98,7 +96,7 @@ export function connect(settings: Settings) {
     let began = clock()
     node.idle = node.idle.filter(since => began - since < connectionTime)
     // A new connection takes two more round trips, and a name lookup.
-    const isNew = question.isAlone || node.idle.pop() === undefined
+    const isNew = node.idle.pop() === undefined
     const patience = (!node.failingSince && question.patience || 250) + (isNew ? 750 : 0)
     const limit = patience + node.distance * (isNew ? 3 : 1) + (question.wait ?? 0)
     const controller = new AbortController()
@@ -138,7 +136,6 @@ export function connect(settings: Settings) {
           return controller.signal
         },
         cache: 'no-store',
-        ...question.isAlone && { keepalive: false },
       })
       const response = await new Promise<Response>((resolve, reject) => {
         sent.catch(rethrow).then(resolve, reject)
@@ -152,7 +149,7 @@ export function connect(settings: Settings) {
       timer = after(10_000, abort)
       const answer = await readAnswer(response).catch(rethrow)
       checkServes(answer)
-      if (!question.isAlone) node.idle.push(clock())
+      node.idle.push(clock())
       node.distance = Math.max(Math.min(node.distance || 500, clock() - began), 1)
       node.failingSince = 0
       return answer

@@ -18,9 +18,6 @@ export function variable(name: string, isNeeded = false): string | undefined {
   }
 }
 
-/** Bun sends a request again, unseen, if a connection that it has used before breaks. */
-export const resendsUnseen = (): boolean => 'Bun' in globalThis
-
 /** Node.js 18 has no global `crypto`. */
 export const randomName = () => globalThis.crypto?.randomUUID?.()
   ?? [Date.now(), Math.random(), Math.random()].map(number => number.toString(36).replace('0.', '')).join('-')

@@ -19,7 +19,11 @@ extension CacheHandlers {
             if isFresh { answer(exchange, ServedEntry(entry, now: now), isShared: false, token: nil) }
         }
         guard !isFresh else { return }
-        shard.requestLease(key, lease: lease, wait: wait, waiter: WaitingExchange(exchange: exchange))
+        let (head, waiter) = (exchange.head, WaitingExchange(exchange: exchange))
+        guard let name = head[.xTribeRefresh] else {
+            return shard.requestLease(key, lease: lease, wait: wait, waiter: waiter)
+        }
+        shard.requestLease(key, lease: lease, wait: wait, loadName: name, waiter: waiter)
     }
 
     fileprivate static func answer(

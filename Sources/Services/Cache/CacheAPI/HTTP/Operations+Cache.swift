@@ -52,6 +52,9 @@ extension Operation {
                 "wait", .component(.duration),
                 "With refresh: how long to wait for the value that another caller is loading; at most 60s.",
                 role: .write),
+            .header(
+                "X-Tribe-Refresh", .string,
+                "With refresh: a unique name for this load. A request that repeats it gets the lease again."),
             .header("If-Match", .string, "ETags that the caller accepts: 412 if the value has another one."),
             .header("If-None-Match", .string, "ETags that the caller has: 304 if the value is one of them."),
         ],

@@ -51,15 +51,18 @@ extension CacheShard {
 
     /// Asks for a lease on `key`, which has no fresh value. `waiter` is answered now or later, once. Times in
     /// milliseconds.
-    package func requestLease(_ key: Span<UInt8>, lease: UInt64, wait: UInt64, waiter: any RefreshWaiter) {
+    package func requestLease(
+        _ key: Span<UInt8>, lease: UInt64, wait: UInt64, loadName: Span<UInt8> = Span(), waiter: any RefreshWaiter
+    ) {
         var staleTags: [UInt64]?
         _ = withEntry(key, allowStale: true, isCounted: false) { entry in
             staleTags = entry.tags.indices.map { entry.tags[$0] }
         }
         latestWaiter += 1
-        let request = RefreshLeases.Request(
+        var request = RefreshLeases.Request(
             waiter: RefreshLeases.WaiterID(latestWaiter), lease: .milliseconds(Int64(lease)),
             waitUntil: loop.monotonicNow + wait, hasStale: staleTags != nil, tags: staleTags ?? [])
+        if !loadName.isEmpty { request.loadName = leases.secret.hash(loadName) }
         let isNew = leases.flight(of: key) == nil
         guard !isNew || leases.heldBytes + leases.cost(of: key, tags: request.tags) <= leaseBytesMax else {
             return waiter.answer(request.hasStale ? .stale : .overloaded, on: self)

@@ -13,6 +13,7 @@ extension RefreshLeases {
         var token: LeaseToken
         var grantedAt: Version
         var expiresAt: UInt64
+        var loadName: UInt64?
         /// The ends of the list of those who wait, first come first.
         var firstWaiter: Int?
         var lastWaiter: Int?
@@ -39,6 +40,7 @@ extension RefreshLeases {
         /// How long it may load if the lease passes to it.
         let lease: Duration
         let flight: Int
+        let loadName: UInt64?
         var previous: Int?
         var next: Int?
     }
@@ -92,7 +94,7 @@ extension RefreshLeases {
         let flight = flights.insert(
             Flight(
                 key: copy, hash: hash, number: begun, tags: request.tags, token: token, grantedAt: moment.stamp,
-                expiresAt: expiresAt))
+                expiresAt: expiresAt, loadName: request.loadName))
         begun += 1
         flightOfKey[hash] = flight
         partBytes += flights[flight].partBytes
@@ -126,6 +128,7 @@ extension RefreshLeases {
             return
         }
         let waiter = dequeue(first)
+        flights[flight].loadName = waiter.loadName
         let token = grant(flight, lease: waiter.lease, at: moment, using: &generator)
         directives.append(.grant(waiter.id, token))
     }
@@ -141,7 +144,9 @@ extension RefreshLeases {
     mutating func enqueue(_ request: Request, on flight: Int) {
         let last = flights[flight].lastWaiter
         let waiter = waiters.insert(
-            Waiter(id: request.waiter, lease: request.lease, flight: flight, previous: last, next: nil))
+            Waiter(
+                id: request.waiter, lease: request.lease, flight: flight, loadName: request.loadName, previous: last,
+                next: nil))
         let other = waiterOfID.updateValue(waiter, forKey: request.waiter)
         precondition(other == nil, "two requests that wait share the number \(request.waiter.rawValue)")
         if let last {

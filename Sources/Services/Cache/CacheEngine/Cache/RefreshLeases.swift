@@ -58,6 +58,8 @@ package struct RefreshLeases: Sendable {
         package let hasStale: Bool
         /// The tags of that value: to invalidate one of them is to invalidate the key.
         package let tags: [UInt64]
+        /// The hash of the name that the caller gave this load, by which a repeated request is recognised.
+        package var loadName: UInt64?
 
         package init(waiter: WaiterID, lease: Duration, waitUntil: UInt64, hasStale: Bool, tags: [UInt64] = []) {
             self.waiter = waiter
@@ -147,7 +149,10 @@ extension RefreshLeases {
         }
         // Two keys with one hash, once in 2^64 pairs: the second is not controlled.
         guard flights[flight].isOf(key) else { return otherwise }
-        if flights[flight].firstWaiter == nil, flights[flight].expiresAt <= moment.now {
+        // The answer with the lease was lost. A new token keeps a late return of the old one from ending this load.
+        let isRepeat = request.loadName != nil && request.loadName == flights[flight].loadName
+        if isRepeat || flights[flight].firstWaiter == nil && flights[flight].expiresAt <= moment.now {
+            flights[flight].loadName = request.loadName
             return .granted(grant(flight, lease: request.lease, at: moment, using: &generator))
         }
         guard !request.hasStale, request.waitUntil > moment.now, waiters.count < limits.waitersMax,
