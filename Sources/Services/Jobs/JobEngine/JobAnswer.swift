@@ -1,6 +1,6 @@
 package import Cluster
 
-/// What a partition answers to a `JobCommand` or a `JobQuery`.
+/// A partition's answer to a `JobCommand` or a `JobQuery`.
 package enum JobAnswer: Hashable, Sendable {
     /// In the order of the request.
     case enqueued([Enqueued])
@@ -68,7 +68,7 @@ package enum JobRefusal: UInt8, CaseIterable, Sendable {
 
 /// A piece of a partition's file as it was at one moment, and the figures of that moment.
 package struct JobFilePart: Hashable, Sendable {
-    /// Of the whole file.
+    /// The size of the whole file, in bytes.
     package var size: UInt64 = 0
     package var queues = 0
     /// By `JobState.rawValue`.

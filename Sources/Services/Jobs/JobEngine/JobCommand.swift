@@ -1,7 +1,7 @@
 import Cluster
 
-// What may be asked of a job partition, and what it answers. The asking node checks all that can be checked without the
-// jobs, so the machine takes these as they are. Times are milliseconds.
+// The requests that a job partition accepts. The requesting node validates everything that does not depend on the
+// stored jobs, so the machine trusts these values. Times are in milliseconds.
 
 /// Changes a partition. `JobEntry` writes it down. Large cases are indirect, because a command is copied often.
 package enum JobCommand: Hashable, Sendable {
@@ -190,7 +190,7 @@ package struct QueueChange: Hashable, Sendable {
     package init() {}
 }
 
-/// Of settled jobs that are not dead; the limit that is reached first counts (Job rule 25).
+/// Retention limits for settled jobs, except dead ones. The first limit reached applies (Job rule 25).
 package struct JobRetention: Hashable, Sendable {
     package var count: Int
     package var age: UInt64

@@ -1,4 +1,4 @@
-/// What no request, answer or step of the job plane exceeds.
+/// Limits on the requests, answers and steps of the job plane.
 package enum JobLimits {
     /// Jobs that one entry touches (Job rule 7).
     package static let jobsPerEntryMax = 1_000
@@ -11,18 +11,18 @@ package enum JobLimits {
     /// Attempts that are kept of a job.
     package static let attemptsKeptMax = 10
     package static let tagsMax = 10
-    /// Of a partition.
+    /// Queues per partition.
     package static let queuesMax = 10_000
     package static let schedulesMax = 20_000
     package static let schedulesPerPageMax = 100
     /// A schedule adds two tags to each of its jobs.
     package static let scheduleTagsMax = tagsMax - 2
-    /// Of a job's plan, and of a schedule's payload.
+    /// Applies to a job's plan and to a schedule's payload.
     package static let planBytesMax = 64 << 10
     package static let followUpsMax = 2
-    /// Of a target.
+    /// Headers per push target.
     package static let headersMax = 100
-    /// Of a queue or a key: leases at once, and leases in the time of a rate.
+    /// The highest concurrency limit and rate limit (leases per period) of a queue or a key.
     package static let concurrencyMax = 10_000
     package static let rateMax = 1_000_000_000
     package static let priorityMax: UInt8 = 9
@@ -30,11 +30,11 @@ package enum JobLimits {
     package static let pushTestType = "tribe.test"
     package static let typesPerLeaseMax = 100
     package static let queuesPerLeaseMax = 100
-    /// Of a queue, a type, a key, a tag, a worker or a search text, in bytes of UTF-8.
+    /// The longest queue name, type, key, tag, worker name or search text, in UTF-8 bytes.
     package static let nameBytesMax = 512
-    /// Of a result or of progress: JSON.
+    /// The largest result or progress value, in bytes of JSON.
     package static let resultBytesMax = 64 << 10
-    /// Of each part of an error that a worker reports; what is longer is cut.
+    /// Each part of an error that a worker reports is truncated to this length.
     package static let errorBytesMax = 16 << 10
     /// Bytes of payloads that one lease hands out, unless its first job is longer.
     package static let leaseBytesMax = 4 << 20

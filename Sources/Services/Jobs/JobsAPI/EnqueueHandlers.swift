@@ -7,7 +7,7 @@ import Web
 enum EnqueueHandlers {
     /// Payloads of a batch together, unless a single one may be longer.
     static let batchMax = 4 << 20
-    /// What a body may have beside its payload.
+    /// The bytes allowed in a request body in addition to the payload.
     private static let envelopeMax = (64 << 10) + JobLimits.planBytesMax
 
     static func bodyMax(_ node: NodeContext) -> Int { node.live.jobPayloadMax + envelopeMax }

@@ -50,7 +50,7 @@ extension JobSummary {
         json.member("tags", texts: tags)
     }
 
-    /// What `stateAt` is the time of.
+    /// The JSON name for `stateAt`, whose meaning depends on the state.
     private var timeName: String {
         switch state {
         case .scheduled, .retrying: "runAt"

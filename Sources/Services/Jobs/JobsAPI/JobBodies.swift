@@ -100,7 +100,7 @@ struct JobBody: Sendable {
     }
 }
 
-/// What a worker asks for.
+/// The body of a worker's lease request.
 struct LeaseBody: Sendable {
     var request: LeaseRequest
     /// How long to wait for a job, in milliseconds.
@@ -123,7 +123,7 @@ struct LeaseBody: Sendable {
     }
 }
 
-/// What the job plane takes, in milliseconds but for the first.
+/// The values that the job plane accepts. All but `attemptsMax` are in milliseconds.
 enum JobRanges {
     static let attemptsMax: UInt32 = 1_000
     static let delay = 0...JobLimits.waitMax

@@ -57,7 +57,7 @@ struct JobCall: Sendable {
 
     // MARK: The job plane
 
-    /// Whoever makes up an id names a partition that may not exist; any will say that it has no such job.
+    /// A made-up id may name a partition that does not exist. Any partition can answer that it has no such job.
     func home(of id: JobID) -> JobPartitionID {
         JobPartitionID(rawValue: UInt16(id.partition) % UInt16(node.settings.jobPartitions))
     }
@@ -86,7 +86,7 @@ struct JobCall: Sendable {
     func answer(_ status: HTTPStatus = .ok, _ members: (inout JSONWriter) -> Void) { exchange.answer(status, members) }
 }
 
-// MARK: - What a path names
+// MARK: - Path parameters
 
 extension JobCall {
     /// The queue in the path; nil after having answered that it is none, or not the caller's.

@@ -1,7 +1,7 @@
 import Cluster
 import JobEngine
 
-/// What a request about jobs comes to.
+/// The outcome of a job request.
 enum JobReply: Sendable {
     /// The partition's own answer, which may be a refusal.
     case answer(JobAnswer)

@@ -279,7 +279,7 @@ extension JobGroup {
 }
 
 extension QueueFigures {
-    /// What makes a queue worth a row of its own.
+    /// Ranks the queues, to decide which ones get a row of their own.
     fileprivate var weight: Int {
         count(of: .ready) + count(of: .leased) + count(of: .retrying) + count(of: .scheduled) + count(of: .dead)
     }

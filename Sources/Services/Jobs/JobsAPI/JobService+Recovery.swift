@@ -17,8 +17,8 @@ struct JobRecovery: Sendable {
     var rewoundDatabases: [UInt8] = []
 }
 
-// What an operator decides when a node never came, or a partition has lost its majority (Job rules 3 and 17). Each call
-// changes the record of founders. On the first loop.
+// Operator actions for when a node never joined or a partition has lost its majority (Job rules 3 and 17). Each call
+// changes the record of founders. Runs on the first loop.
 extension JobService.Parts {
     typealias RecoveryCompletion = (Result<JobRecovery, Problem>) -> Void
 

@@ -6,8 +6,8 @@ import Reactor
 import Settings
 import Synchronization
 
-// What the routes of jobs call. All of it may be called on any loop, and `completion` is called there, once, at the
-// latest when `time` milliseconds are over.
+// The entry points for the job routes. They may be called on any loop. `completion` is called once, on the same loop,
+// within `time` milliseconds.
 extension JobService {
     /// Where the jobs of a queue are kept.
     nonisolated func partition(of queue: String) -> JobPartitionID {

@@ -1,7 +1,7 @@
 import JobEngine
 import Web
 
-// What the routes about jobs take and answer.
+// The request and response schemas of the job routes.
 
 extension OpenAPIComponent {
     static let newJob = OpenAPIComponent("NewJob") { newJobSchema }

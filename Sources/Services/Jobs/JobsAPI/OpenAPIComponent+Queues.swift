@@ -1,6 +1,6 @@
 import Web
 
-// What the routes about lists of jobs and about queues answer.
+// The response schemas of the job list and queue routes.
 
 extension OpenAPIComponent {
     static let jobPage = OpenAPIComponent("JobPage") { jobPageSchema }

@@ -38,7 +38,7 @@ enum QueueHandlers {
         configure(queue, RulesChange(), call) { change, _ in change.isPaused = isPaused }
     }
 
-    /// What the body leaves out stays as it is, or as `jobs.retention` says for a queue that is new.
+    /// Fields that the body omits keep their values. For a new queue, they default to `jobs.retention`.
     static let put: APIRoute.Handler = { service, exchange, body in
         let call = JobCall(service, exchange)
         guard let queue = call.queueInPath(),
@@ -139,7 +139,7 @@ enum QueueHandlers {
     }
 }
 
-/// What becomes of dead jobs.
+/// The body of a request to redrive dead jobs.
 struct RedriveBody: Sendable {
     var type: String?
     var max = Int.max

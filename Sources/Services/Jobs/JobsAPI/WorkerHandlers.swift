@@ -4,7 +4,7 @@ import JobEngine
 import Reactor
 import Web
 
-/// What workers call: they lease jobs, and settle them.
+/// The routes that workers use to lease and settle jobs.
 enum WorkerHandlers {
     static let leaseFromQueue: APIRoute.Handler = { service, exchange, body in
         let call = JobCall(service, exchange)
@@ -91,8 +91,8 @@ enum WorkerHandlers {
     }
 
     static let settleBodyMax = 16 << 20
-    /// Of the body of a single settlement: a result, or an error with its stack trace, which may be long before it is
-    /// cut.
+    /// The body limit for a single settlement. The body holds a result, or an error whose stack trace may be long
+    /// before it is truncated.
     static let reportMax = 1 << 20
 
     private static func settle(_ settlements: [Settlement], except forbidden: Set<JobID>, _ call: JobCall) {

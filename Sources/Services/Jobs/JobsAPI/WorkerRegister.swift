@@ -22,7 +22,7 @@ final class WorkerRegister: LoopPart {
 
     static let memory: UInt64 = 60_000
     private static let workersMax = 10_000
-    /// What a node tells others of: an answer has 64 KiB at most.
+    /// Limits the worker list that a node sends to its peers, because an answer holds at most 64 KiB.
     private static let bytesMax = 56 << 10
 
     static func of(_ loop: EventLoop) -> WorkerRegister { LoopParts.of(loop)[WorkerRegister.self] }

@@ -25,7 +25,7 @@ package actor WorkerService: NodeService {
         WorkerRegister.of(loop).note(request, from: address?.description ?? "", jobs: jobs, at: loop.now)
     }
 
-    // MARK: Who is there
+    // MARK: Listing workers
 
     private static let list: APIRoute.Handler = { service, exchange, _ in
         let (call, workers) = (JobCall(service, exchange), WorkerService.of(service.node))

@@ -66,6 +66,6 @@ package struct AutomationStatus: Equatable, Sendable {
     package var isSuspended = false
     /// By queue.
     package var rules: [String: QueueRules] = [:]
-    /// Of the schedule that was changed last.
+    /// The revision of the most recently changed schedule.
     package var scheduleRevision: UInt64 = 0
 }

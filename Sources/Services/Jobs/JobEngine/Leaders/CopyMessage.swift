@@ -1,8 +1,8 @@
 package import Cluster
 package import Raft
 
-/// What the copies of one job partition say to each other. All that a node has for a peer in one turn of its loop
-/// travels in one `JobMessage` (Job rule 33):
+/// A message between the copies of one job partition. All messages for a peer from one loop turn travel in one
+/// `JobMessage` (Job rule 33):
 ///
 ///     copies  (partition 2 | kind 1 | fields) …
 package enum CopyMessage: Hashable, Sendable {
@@ -61,7 +61,7 @@ package struct SnapshotPart: Hashable, Sendable {
         return members.voters.contains(own) ? .declined : nil
     }
 
-    /// What the receiver's new file has to hold, so that it never votes twice in a term.
+    /// The term and vote to store in the receiver's new file, so that it never votes twice in a term.
     package func promise(from leader: RaftMember, _ core: RaftCore?) -> RaftPromise {
         if let core, core.promise.term >= term { core.promise } else { RaftPromise(term: term, vote: leader) }
     }

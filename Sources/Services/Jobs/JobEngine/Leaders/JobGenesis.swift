@@ -25,7 +25,7 @@ package enum JobGenesisDirective: Hashable, Sendable {
 
 /// A pure core.
 package struct JobGenesis: Sendable {
-    /// What is on the disk of a node.
+    /// The state that a node keeps on disk.
     package struct Record: Hashable, Sendable {
         /// In force.
         package var plane: JobPlane?
@@ -101,7 +101,7 @@ extension JobGenesis {
         (self.roster, self.linked) = (roster, linked)
         asked = asked.filter { linked[$0] != nil }
         planes = planes.filter { linked[$0.key] != nil }
-        // Whoever was away may know of a later record, or have another one.
+        // A newly linked peer may have a later record, or a different one.
         let questions = new.map { JobGenesisDirective.ask($0, .know(above: 0)) }
         return questions + advance(using: &random)
     }

@@ -28,7 +28,7 @@ package struct JobOutage: Hashable, Sendable {
     package var nodes: [NodeID] { (unreachable + broken).sorted() }
 }
 
-/// What this node knows about the jobs of a node, which may be itself.
+/// This node's view of one node's job state. That node may be this one.
 package enum JobPeer: Hashable, Sendable {
     case linked(NodeUID, JobReport)
     /// It is there, or may soon be, but has not reported.
@@ -42,7 +42,7 @@ package struct JobGroup: Sendable {
     /// The nodes that should have copies, the preferred leader first.
     package let homes: [NodeID]
     package let copies: [RaftMember: JobReport.Copy]
-    /// Of the highest term that has one.
+    /// The leader of the highest term that has one.
     package let leader: RaftMember?
     package let members: RaftMembers
     /// The primary of a durable database whose log this is. If it leads, its calls make one round trip less.
@@ -116,7 +116,7 @@ extension JobGroup {
         return RaftTarget(nodes: homes, leader: preferredLeader, uids: Dictionary(uniqueKeysWithValues: uids))
     }
 
-    /// Of one or two nodes only the leader votes, so there a learner may be next.
+    /// With one or two nodes only the leader votes, so the preferred leader may then be a learner.
     private var preferredLeader: NodeID? {
         (homes.filter { $0 == favourite } + homes).lazy.compactMap(member).first { member in
             report(of: member.id)?.mayLead == true && isOpen(member) && copies[member]?.trouble == nil

@@ -31,7 +31,7 @@ package struct JobMessage: Hashable, Sendable {
         case relayed = 11
     }
 
-    /// Of an entry of the log, which has to fit into a message together with all headers.
+    /// The largest log entry. An entry must fit into one message along with all headers.
     package static let entryBytesMax = Frame.messageMax - 1_024
 
     package let kind: Kind

@@ -50,7 +50,7 @@ extension WireReader {
     }
 }
 
-/// What nodes ask each other about the record, in requests over the control link.
+/// A request to another node about the record, sent over the control link.
 package enum JobPlaneQuestion: Hashable, Sendable {
     /// "Which record do you have?" Of those above this revision; 0: any.
     case know(above: UInt32)

@@ -11,10 +11,10 @@ package enum JobUse: UInt8, Comparable, Sendable {
     package static func < (left: JobUse, right: JobUse) -> Bool { left.rawValue < right.rawValue }
 }
 
-/// What a node tells all others about its copies of job partitions: once a second, and at once when a leader, the
-/// members or the state of a copy change. Nodes without a copy find a partition's leader this way.
+/// A node's report on its copies of job partitions. It goes to all peers once a second, and immediately when a leader,
+/// the members or a copy's state changes. Nodes without a copy use it to find a partition's leader.
 package struct JobReport: Hashable, Sendable {
-    /// Of the node's `JobPlane`; 0: it has none.
+    /// The revision of the node's `JobPlane`, or 0 if it has none.
     package var revision: UInt32 = 0
     /// False while the node drains or its clock is wrong (Job rule 4).
     package var mayLead = true
@@ -31,7 +31,7 @@ package struct JobReport: Hashable, Sendable {
         package var isRestoring = false
         /// Nodes that it cannot pass messages on to.
         package var unheard: [NodeID] = []
-        /// What an operator should know and do, for `tribe status`.
+        /// Problems and advice for the operator, shown by `tribe status`.
         package var notices: [String] = []
 
         package init() {}
@@ -55,9 +55,9 @@ package struct JobReport: Hashable, Sendable {
         package var isSettled = false
         package var last = LogPosition.zero
         package var members = RaftMembers.none
-        /// Of a leader: the entries that each of `members.all` lacks.
+        /// On a leader, the number of entries that each of `members.all` lacks.
         package var behind: [UInt64] = []
-        /// What is wrong with the disk or the file, for people. Such a copy leads only if no other can.
+        /// Describes a problem with the disk or the file. Such a copy leads only if no other can.
         package var trouble: String?
 
         package init(log: UInt64, _ state: State) { (self.log, self.state) = (log, state) }

@@ -7,7 +7,7 @@ package import Cluster
 // unreachable they end, and say whether the change may have been made (rule 8). Patient ones, which are leases of
 // workers that wait for work, are kept until their time is over, so that no worker idles after an outage (rule 30).
 
-/// What became of a request.
+/// The reason a request ended without an answer.
 package enum JobRequestEnd: Hashable, Sendable {
     /// `mayStand`: the leader may have done what it was asked for.
     case unavailable(JobOutage, mayStand: Bool)
@@ -137,7 +137,7 @@ extension JobRequestTable {
     }
 }
 
-// MARK: - What happens meanwhile
+// MARK: - Events while requests are pending
 
 extension JobRequestTable {
     package mutating func changed(_ routes: [JobRoute]) -> [JobRequestDirective] {

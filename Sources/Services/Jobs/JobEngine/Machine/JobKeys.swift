@@ -57,7 +57,7 @@ final class JobKeys {
 
     // MARK: Idempotency keys
 
-    /// What a request with this key was answered, and the checksum of its body.
+    /// Returns the stored answer for this idempotency key, and the checksum of the original request's body.
     func answer(
         to key: String, in queue: QueueID, at time: UInt64
     ) throws(DatabaseFault) -> (body: UInt64, answer: [UInt8])? {

@@ -1,6 +1,6 @@
 import Reactor
 
-// What time does to jobs: those that are due become ready, leases end, and what is old goes.
+// Time-driven changes: due jobs become ready, leases expire, and old jobs are removed.
 
 extension JobMachine {
     /// Makes up to 1,000 jobs ready whose time has come, and ends leases. Returns whether there may be more.

@@ -1,6 +1,6 @@
 import Reactor
 
-// What operators and applications ask for beside the work itself.
+// Management commands from operators and applications.
 
 extension JobMachine {
     func cancel(_ id: JobID) throws(DatabaseFault) -> JobAnswer {

@@ -28,7 +28,7 @@ final class JobMachine {
     private(set) var isChanged = false
     /// Jobs that became ready in this transaction and were not taken yet.
     private(set) var ready = ReadyList()
-    /// Of queues that have no retention of their own.
+    /// Applies to queues that have no retention of their own.
     var defaultRetention = JobRetention()
 
     struct LastEntry {
@@ -68,7 +68,7 @@ final class JobMachine {
         return row
     }
 
-    /// Of the last entry.
+    /// The time of the last entry.
     var time: UInt64 { last.time }
 }
 

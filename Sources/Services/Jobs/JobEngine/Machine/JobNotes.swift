@@ -1,7 +1,7 @@
 import Cluster
 import Reactor
 
-/// What only some jobs have: progress, a result, attempts that failed, tags.
+/// Optional job data: progress, a result, failed attempts and tags.
 final class JobNotes {
     private let selectNotes: Statement
     private let setProgress: Statement

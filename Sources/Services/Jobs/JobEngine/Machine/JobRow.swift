@@ -14,7 +14,7 @@ struct JobRow: Sendable {
     var attempt: UInt32 = 0
     /// Leases that ended without an answer since a worker last gave one.
     var lostCount: UInt8 = 0
-    /// Of the last lease. It counts until another is given out (Job rule 21).
+    /// The token of the last lease. It stays valid until another is issued (Job rule 21).
     var token = JobToken(rawValue: 0)
     /// How the last lease ended. With a token of 0 it means nothing.
     var ending = JobAttempt.Ending.running
@@ -66,7 +66,7 @@ package enum JobRank {
     static func next(after rank: UInt64) -> UInt64 { (rank >> timeBits + 1) << timeBits }
 }
 
-/// What never changes of a job beside its payload.
+/// The immutable fields of a job, apart from its payload.
 struct JobHead: Sendable {
     let priority: UInt8
     let attemptsMax: UInt32

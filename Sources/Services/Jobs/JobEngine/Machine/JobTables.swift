@@ -214,7 +214,7 @@ extension JobPosition {
 }
 
 extension JobRow {
-    /// Of `JobTables.columns`. Nil: they are damaged.
+    /// Decodes a row of `JobTables.columns`. Returns nil if the row is corrupt.
     init?(_ row: borrowing DatabaseRow) {
         guard let state = JobState(rawValue: UInt8(truncatingIfNeeded: row.int(3))),
             let ending = JobAttempt.Ending(rawValue: UInt8(truncatingIfNeeded: row.int(8))),

@@ -8,7 +8,7 @@ final class ScheduleTable {
         var details: ScheduleDetails
     }
 
-    /// Of the schedule that was changed last.
+    /// The revision of the most recently changed schedule.
     private(set) var revision: UInt64
 
     private let insert: Statement

@@ -13,7 +13,7 @@ struct DiskWatch: Sendable {
     /// times, and holds up the other partitions on its disk too.
     private static let patience = 3
     private static let bytesPerSecond = 8 << 20
-    /// Of entries that wait for the disk. No more are proposed beyond it.
+    /// No more entries are proposed while more than this many bytes wait for the disk.
     private static let bytesMax = 64 << 20
 
     func isHung(_ settings: JobStoreSettings) -> Bool {

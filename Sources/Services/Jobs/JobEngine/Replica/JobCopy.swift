@@ -18,7 +18,7 @@ package final class JobCopy {
     /// Entries wait for absent members until they take this much, and half of the file: then a snapshot is cheaper.
     private static let logBytesMax = 256 << 20
 
-    /// What a copy without other members does with commands when its disk is full (Job rule 15).
+    /// The commands that a copy without other members accepts as its disk fills up (Job rule 15).
     package enum Admission: Sendable {
         case all
         case noNewJobs

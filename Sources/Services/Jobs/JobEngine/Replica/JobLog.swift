@@ -8,7 +8,7 @@ final class JobLog {
     var state: JobLogState
     /// All entries after `state.applied`.
     private(set) var unapplied: Deque<RaftEntry> = []
-    /// Of the entries in the table.
+    /// The total size of the entries in the table.
     private(set) var bytes: Int
 
     /// The table is known to have no entries.
@@ -39,7 +39,7 @@ final class JobLog {
         unapplied = Deque(try read(state.applied.index.next, through: Self.end, bytesMax: .max))
     }
 
-    /// What Raft starts from.
+    /// Loads the persistent state that Raft starts from.
     func stored() throws(DatabaseFault) -> RaftStored {
         var outline = LogOutline(base: state.base)
         let positions = try database.prepare("SELECT number, term FROM entries ORDER BY number").all {

@@ -55,7 +55,7 @@ package struct JobReplica: Sendable {
     private struct Proposal: Sendable {
         let ticket: UInt64
         let position: LogPosition
-        /// Of a lease.
+        /// The requested queues, if the command is a lease.
         let queues: [String]
     }
 
@@ -282,7 +282,7 @@ extension JobReplica {
     }
 }
 
-// MARK: - What is to be done
+// MARK: - Pending work
 
 extension JobReplica {
     /// When to call `takeWork` at the latest, in monotonic milliseconds. `raft.deadline` comes on top.

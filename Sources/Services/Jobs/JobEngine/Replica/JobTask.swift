@@ -1,7 +1,7 @@
 package import Cluster
 package import Raft
 
-/// What a `JobReplica` asks of its `JobCopy`. Tasks are done in order.
+/// Work that a `JobReplica` gives its `JobCopy`. Tasks run in order.
 package enum JobTask: Sendable {
     case write(RaftWrite)
     /// Entries up to this one are committed.
@@ -22,9 +22,9 @@ package enum JobRead: Sendable {
     case probe(LeaseRequest, id: WriteID?)
 }
 
-/// What came of some tasks.
+/// The results of a batch of tasks.
 package struct JobResults: Sendable {
-    /// Of the commands that were applied.
+    /// The answers to the applied commands.
     package var answers: [(position: LogPosition, answer: JobAnswer)] = []
     /// No answer: the probe has found something.
     package var reads: [(ticket: UInt64, answer: JobAnswer?)] = []
@@ -51,7 +51,7 @@ package struct JobCopyStatus: Sendable {
     package var applied = LogIndex.zero
     /// Entries up to this one are deleted.
     package var base = LogIndex.zero
-    /// Of the last entry.
+    /// The time of the last entry.
     package var time: UInt64 = 0
     /// When the next waiting job becomes ready.
     package var nextReady: UInt64?
@@ -60,6 +60,6 @@ package struct JobCopyStatus: Sendable {
     package var isUsed = false
     package var automation = AutomationStatus()
     package var failures = QueueFailures()
-    /// Of the durable groups that have been asked about.
+    /// The rows of the durable groups that have been queried.
     var groups: [UInt8: GroupTables.Row] = [:]
 }

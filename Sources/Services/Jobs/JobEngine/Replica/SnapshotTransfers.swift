@@ -6,7 +6,7 @@ import Raft
 struct SnapshotTransfers: Sendable {
     struct Transfer: Sendable {
         let member: RaftMember
-        /// Of the next part. Nil: the last one was sent.
+        /// The offset of the next part. Nil once the last part has been sent.
         var offset: UInt64? = 0
         var last = LogIndex.zero
         var deadline: UInt64

@@ -3,7 +3,7 @@ import Reactor
 /// A cron expression: five fields, a name like `@daily`, or `@every 90s` (docs/schedules.md).
 package struct Cron: Hashable, Sendable {
     package struct Fault: Error, Hashable, CustomStringConvertible {
-        /// Of the character where it begins, from 1.
+        /// The 1-based position of the character where the fault begins.
         package let position: Int
         let message: String
 

@@ -50,7 +50,8 @@ extension JobMachine {
         return start.endIndex == text.endIndex ? text : String(start) + "…"
     }
 
-    /// Of the jobs that completed last, by type. They are read from the table, so the figures survive a failover.
+    /// The run times of the most recently completed jobs, by type. They are read from the table, so the figures survive
+    /// a failover.
     func runTimes(in queue: String) throws(DatabaseFault) -> JobAnswer {
         guard let place = queues.place(of: queue) else { return .refused(.notFound) }
         let latest = try lists.next(

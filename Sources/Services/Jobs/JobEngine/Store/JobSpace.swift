@@ -10,8 +10,8 @@ struct JobSpace {
     private let free: Int
     private let settings: JobStoreSettings
 
-    /// Of the write-ahead log, before it is written into the database. A longer log writes pages that change often
-    /// fewer times, and takes longer to write.
+    /// The size of the write-ahead log that triggers a checkpoint. With a longer log, hot pages are written less often,
+    /// but each checkpoint takes longer.
     static let logBytesMax = 16 << 20
     private static let logBytesMin = 256 << 10
     /// A log is emptied after so many seconds without a change, unless it is this short: a file that has to grow takes

@@ -1,8 +1,8 @@
 import Raft
 import Reactor
 
-/// What a `JobStore` does on its thread: it takes the tasks that wait, does them in one transaction, and syncs once for
-/// all of them (Job rule 6).
+/// The part of a `JobStore` that runs on its disk thread. It runs all waiting tasks in one transaction and syncs once
+/// for the batch (Job rule 6).
 ///
 /// A snapshot is the database file itself. While one is sent, changes stay in the write-ahead log, so the file stands
 /// still. That takes no second connection, no copy on this disk, and no pause.

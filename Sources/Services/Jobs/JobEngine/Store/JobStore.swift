@@ -4,8 +4,8 @@ package import Reactor
 
 /// An open copy of a partition: the shell of a `JobReplica`, on one loop, with a thread of its own for the disk.
 ///
-/// Whatever it is told, it acts at the end of the loop's turn. So the commands of a turn share one write and one
-/// message, and no callback runs within a call.
+/// The store defers all work to the end of the loop's turn, so the commands of a turn share one write and one message,
+/// and no callback runs during a call.
 package final class JobStore {
     /// Nil: ask the leader.
     package typealias Completion = (JobAnswer?) -> Void

@@ -32,7 +32,7 @@ package enum JobStoreFault: Error, Hashable, CustomStringConvertible {
         }
     }
 
-    /// What an operator can do.
+    /// Advice for the operator.
     package var remedy: String {
         switch self {
         case .laterVersion: Self.upgrade

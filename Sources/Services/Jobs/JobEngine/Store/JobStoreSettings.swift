@@ -1,13 +1,13 @@
 package struct JobStoreSettings: Hashable, Sendable {
-    /// Of queues that have none of their own (`jobs.retention`).
+    /// The default for queues that have no retention of their own (`jobs.retention`).
     package var retention = JobRetention()
     /// Free disk below which enqueues are refused while settling goes on (`jobs.diskReserve`).
     package var diskReserve = 256 << 20
     /// Pages of this partition's file that are kept in memory: its share of `jobs.memory`.
     package var cacheBytes = 8 << 20
-    /// What the file may grow to. Nil: as the disk allows.
+    /// The maximum file size. If nil, only the disk limits it.
     package var bytesMax: Int?
-    /// What a store in memory may grow to, unless `bytesMax` says otherwise.
+    /// The maximum size of an in-memory store, unless `bytesMax` is set.
     package static let bytesInMemoryMax = 64 << 20
     /// Milliseconds after an election in which no lease ends (Job rule 22).
     package var leaseGrace: UInt64 = 10_000

@@ -8,7 +8,7 @@ package struct JobTick: Hashable, Sendable {
     /// Milliseconds since 1970.
     package var time: UInt64
     package var leasesMayEnd: Bool
-    /// Of queues that have none of their own, from this entry on.
+    /// The default for queues that have no retention of their own, from this entry on.
     package var retention: JobRetention
     /// Old jobs are dropped from this queue on. Nil: none are.
     package var oldPlace: Int?

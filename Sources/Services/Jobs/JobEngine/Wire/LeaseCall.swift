@@ -4,7 +4,7 @@ package import Cluster
 ///
 ///     call  id 16 | waits 1 | waited 4 | place 2 | nodes 2 | count 4 | (partition 2 | lease) …
 package struct LeaseCall: Hashable, Sendable {
-    /// Of the request. It stays the same when the call is sent again, so that nothing is leased twice.
+    /// The request id. A retry keeps the same id, so that nothing is leased twice.
     package var id: WriteID
     /// Whether it waits until there are jobs.
     package var waits: Bool

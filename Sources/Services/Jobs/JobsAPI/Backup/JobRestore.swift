@@ -12,7 +12,7 @@ package final class JobRestore: RestoreSink {
     private let parts: JobService.Parts
     private let pausesQueues: Bool
     private let files: [RestoredFile]
-    /// Of the files that are whole.
+    /// The log id of each fully restored file.
     private var logs: [JobPartitionID: UInt64] = [:]
     private var jobs: [UInt16: Int] = [:]
     private var groupKeys: [UInt16: Int] = [:]

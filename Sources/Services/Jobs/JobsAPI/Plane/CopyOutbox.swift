@@ -16,7 +16,7 @@ final class CopyOutbox {
     private let loop: EventLoop
     private let send: ([PeerMessage]) -> Void
 
-    /// Of a message, unless a single one of a partition is longer.
+    /// The size limit of a batched message. A single message from a partition may exceed it.
     private static let bytesMax = 1 << 20
 
     init(loop: EventLoop, send: @escaping ([PeerMessage]) -> Void) { (self.loop, self.send) = (loop, send) }

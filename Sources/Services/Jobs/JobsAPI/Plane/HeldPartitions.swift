@@ -26,7 +26,7 @@ final class HeldPartitions {
     /// Trouble of pushes and schedules, for this node's report.
     var moreNotices: () -> [String] = { [] }
     let peers: JobPeers
-    /// What each node has reported, this one too, as of the last review.
+    /// The report of each node, including this one, as of the last review.
     private(set) var reports: [NodeID: JobReport] = [:]
     /// See `JobGenesis.outrankedBy`.
     var outrankedBy: [NodeID] = [] { didSet { if outrankedBy != oldValue { reviewSoon() } } }
@@ -126,7 +126,7 @@ extension HeldPartitions {
         return isComplete || loop.monotonicNow >= startedAt + Self.meetingTime ? false : nil
     }
 
-    /// What is for an earlier life of a node, or has no link, is dropped: Raft sends it again.
+    /// Drops the message if there is no link, or if it is for an earlier uid of the node. Raft resends it.
     func send(_ message: CopyMessage, of partition: JobPartitionID, to member: RaftMember) {
         guard peers.reaches(member) else {
             self[partition]?.assumeIsolated { $0.lost(member.id, isReset: false) }

@@ -45,7 +45,7 @@ final class JobCalls {
     /// Leases that nobody waits for any more, and that may be granted all the same.
     private var recalled: Set<UInt64> = []
     private let own: NodeID
-    /// Of this start: with a number it makes the id of a request.
+    /// Identifies this run of the process. Combined with a number, it forms a request id.
     private let sender: UInt64
     private var latestRequest: UInt64 = 0
     private let held: HeldPartitions
@@ -59,11 +59,11 @@ final class JobCalls {
     private var timer: LoopTimer?
     private var isTicking = false
 
-    /// What is forgotten comes back to others when its lease ends.
+    /// If a recalled request is forgotten, its jobs become available again when their leases expire.
     private static let recalledMax = 100_000
     /// Milliseconds between two looks at deadlines.
     private static let tickTime: UInt64 = 25
-    /// What is longer goes over the bulk link, where it holds up no heartbeat.
+    /// Longer messages use the bulk link, where they cannot delay heartbeats.
     private static let controlMax = 32 << 10
 
     init(_ held: HeldPartitions, _ leases: WaitingLeases, send: @escaping ([PeerMessage]) -> Void) {
@@ -226,7 +226,7 @@ extension JobCalls {
     }
 }
 
-// MARK: - What comes back
+// MARK: - Answers
 
 extension JobCalls {
     /// - Parameter answer: nil: the node doesn't lead the partition.

@@ -3,8 +3,8 @@ import JobEngine
 import Raft
 import Reactor
 
-/// What a node keeps on its disk about jobs: the record of founders, and which logs it has founded. On the first loop;
-/// files are written in libuv's pool, one after the other.
+/// A node's job metadata on disk: the record of founders, and the logs that it has founded. Used on the first loop.
+/// Files are written one at a time in libuv's thread pool.
 final class JobFolder {
     private struct Contents: Hashable, Sendable {
         var record = JobGenesis.Record()
@@ -57,7 +57,7 @@ final class JobFolder {
         return folder.map { JobFile(path: "\($0)/jobs-\(number).sqlite") }
     }
 
-    /// What the founder of a log may do with its file.
+    /// Decides how the founder of a log may open its file.
     func purpose(of id: JobPartitionID, log: UInt64) -> JobOpening.Purpose {
         contents.founded[id.rawValue] == log ? .resume : contents.unreplicated[id.rawValue] == log ? .upgrade : .found
     }

@@ -17,7 +17,7 @@ final class JobPeers {
     private var reports: [NodeID: (from: PeerIdentity, report: JobReport)] = [:]
     /// Nodes that were heard since the start. One that was not may still hold files of an older schema.
     private var current: Set<NodeID> = []
-    /// What the others were told last, but for the figures that change with every entry. Nil: they are to be told.
+    /// The last report sent to the peers, without the figures that change with every entry. Nil if a report is due.
     private var told: JobReport?
     private let transmit: ([PeerMessage]) -> Void
 

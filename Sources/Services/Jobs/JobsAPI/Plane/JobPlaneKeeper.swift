@@ -28,7 +28,7 @@ final class JobPlaneKeeper {
     /// A cluster that starts as a whole is up by then.
     private static let ticksUntilMissed = 10
 
-    /// What an operator has asked for, until it is in force.
+    /// An operator's change that has not taken effect yet.
     private struct Change {
         let before: UInt32
         let end: UInt64

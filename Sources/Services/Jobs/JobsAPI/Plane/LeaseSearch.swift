@@ -6,7 +6,7 @@ import Reactor
 /// at all of them. The first that has jobs wins; what others grant meanwhile is given back. Used on the first loop.
 final class LeaseSearch {
     private let calls: JobCalls
-    /// Of the wait for work; 0: it doesn't wait.
+    /// When to stop waiting for jobs, or 0 if the search does not wait.
     private let deadline: UInt64
     private let time: UInt64
     private let loop: EventLoop
@@ -17,7 +17,7 @@ final class LeaseSearch {
     /// Calls that wait for work.
     private var waiting = 0
     private var completion: ((JobReply) -> Void)?
-    /// What became of a request that got no answer.
+    /// The outcome of a request that got no answer.
     private var failure: JobReply?
     /// A node has no jobs.
     private var isAnswered = false

@@ -32,16 +32,16 @@ actor QueuePartition: LoopActor {
     /// Nil: jobs are in memory.
     let file: JobFile?
     var state = State.closed(until: 0) { didSet { host.reviewSoon() } }
-    /// Of the log that `state` is about. Nil: jobs have not begun.
+    /// The origin of the log that `state` refers to. Nil until jobs have begun.
     private(set) var origin: JobPlane.Partition?
     var download: Download?
     /// A copy that was set aside because it differed from the others, until an operator takes it away.
     private(set) var divergedFile: String?
-    /// What an operator should know about the file, and do.
+    /// A problem with the file, and advice for the operator.
     private var trouble: (reason: String, remedy: String)?
     /// Its snapshot failed another node's checks.
     private var isSuspect = false
-    /// What hinders a file that is open.
+    /// A problem that affects the file while it is open.
     private var hindrance: (reason: String, remedy: String)?
     /// Since the last transaction that worked.
     private var failures: UInt64 = 0
@@ -336,7 +336,7 @@ extension QueuePartition {
 }
 
 extension JobCommand {
-    /// What a partition answers that never had a job; nil: it needs its file.
+    /// The answer of a partition that has never had a job. Nil if the command needs the partition's file.
     fileprivate var answerWithoutJobs: JobAnswer? {
         switch self {
         case .enqueue, .many, .configure, .setRules: nil

@@ -6,7 +6,7 @@ import Web
 struct PushCall: Sendable {
     let job: LeasedJob
     let order: PushOrder
-    /// Of a QStash callback: the job that it reports on. Nil if that is gone.
+    /// For a QStash callback, the job that it reports on. Nil if that job is gone.
     var parent: JobDetails?
 
     /// Milliseconds that an answer may put the next attempt off.

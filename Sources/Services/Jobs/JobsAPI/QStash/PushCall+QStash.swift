@@ -9,7 +9,7 @@ extension PushCall {
     /// QStash's wait after a failure, unless the message has its own.
     private static let defaultDelay = "1000 * exp(2.5 * (retried + 1))"
 
-    /// Of a successful answer in a callback: as much as QStash takes in a message.
+    /// The most bytes of a successful response that a callback includes. Matches QStash's message size limit.
     static let reportedBytesMax = 1 << 20
 
     var isAnswerReported: Bool { if case .message = order.destination { order.passesResultOn } else { false } }
