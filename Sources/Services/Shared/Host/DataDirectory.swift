@@ -88,10 +88,10 @@ package final class DataDirectory: Sendable {
         }
     }
 
-    /// What operators changed at run time.
+    /// The file that holds the operators' runtime changes.
     var registryFile: String { "\(folder)/registry" }
 
-    /// What the cache is kept in.
+    /// The file that holds the cache snapshot.
     package var snapshotFile: String { "\(folder)/snapshot" }
 
     /// For the files of services.

@@ -1,6 +1,6 @@
 /// How the open files that a node may have are shared out.
 package struct DescriptorShares {
-    /// Of the process.
+    /// The process's file descriptor limit.
     package let limit: Int
     package let loops: Int
 

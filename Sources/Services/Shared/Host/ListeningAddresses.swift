@@ -24,7 +24,7 @@ package struct ListeningAddresses {
     /// The roster's host, if it is a name or the node listens elsewhere.
     private let name: String?
 
-    /// What Debian's installer gives a machine's own name.
+    /// The address that Debian's installer assigns to the machine's hostname.
     private static let ownAddress = "127.0.1.1"
     private static let everyAddress = "0.0.0.0"
 

@@ -3,8 +3,7 @@ import Reactor
 package import Settings
 import Synchronization
 
-/// What changes while the node runs: settings that a reload or CONFIG SET put in force, as far as somebody looks at
-/// them with each request. Any thread.
+/// The settings that requests read and that a reload or CONFIG SET can change at run time. Thread-safe.
 package final class LiveSettings: Sendable {
     private let slowThreshold = Atomic<Int64>(slowLogMicrosecondsDefault)
     private let slowLength = Atomic<Int>(slowLogLengthDefault)
@@ -123,7 +122,7 @@ extension LiveSettings {
         set { clients.store(newValue, ordering: .relaxed) }
     }
 
-    /// What a full cache does.
+    /// The policy for a full cache.
     package var eviction: Eviction {
         get { refuses.load(ordering: .relaxed) ? .refuse : .evict }
         set { refuses.store(newValue == .refuse, ordering: .relaxed) }
@@ -145,6 +144,6 @@ extension LiveSettings {
     /// `limits.drainDelay`, milliseconds.
     package var drainDelay: UInt64 { drainDelayMilliseconds.load(ordering: .relaxed) }
     package var replicas: Int { copies.load(ordering: .relaxed) }
-    /// Of the settings file.
+    /// The generation of the settings file.
     var generation: Int { fileGeneration.load(ordering: .relaxed) }
 }

@@ -31,7 +31,7 @@ extension LoopPart {
     package func drain(time: UInt64, completion: @escaping (_ cut: Int) -> Void) { completion(0) }
 }
 
-/// What a node has on each of its loops, to be found from a call on the loop.
+/// A node's per-loop state, which any code running on the loop can look up.
 package final class LoopParts {
     package let node: NodeContext
     package let loop: EventLoop
@@ -61,12 +61,12 @@ package final class LoopParts {
         }
         loop.lagWatcher = { [unowned self] lateness in
             for part in services { part.look(lateness: lateness) }
-            // Of the first loop, which hears the other nodes: that another stands still says nothing of them.
+            // Only the first loop hears from peers, so a stall on another loop does not explain their silence.
             nodeCluster?.lag(lateness)
         }
     }
 
-    /// Of the first loop.
+    /// Available only on the first loop.
     package var nodeCluster: NodeCluster {
         guard let firstCluster else { preconditionFailure("the node's part in the cluster is on the first loop") }
         return firstCluster

@@ -2,7 +2,7 @@ package import Cluster
 package import Reactor
 package import Web
 
-/// What is read from one loop at a scrape, by a call on that loop.
+/// One loop's metrics, read on that loop during a scrape.
 package struct LoopReading: Sendable {
     package let loop: LoopStatistics
     package let connections: Int

@@ -4,7 +4,7 @@ package import Settings
 package import Synchronization
 package import Web
 
-/// What every part of a node may read: made at its start and not changed since, but for a few atomics.
+/// Node-wide state that every part may read. It is created at startup and is immutable, except for a few atomics.
 package final class NodeContext: Sendable {
     /// As the node was started; `live` has what may have changed since.
     package let settings: NodeSettings
@@ -79,7 +79,7 @@ package struct Copies: Sendable {
     package let othersAlive: Int
 }
 
-/// Who a node is.
+/// Identifies a node, its data directory and its current process.
 package struct NodeIdentity: Sendable {
     /// From the roster.
     package let id: String

@@ -4,8 +4,8 @@ package import Reactor
 package import Settings
 package import Web
 
-/// What a service brings to a node: its settings, its routes, and its part in the node's life. The top target lists
-/// the services; Host knows them by this protocol alone.
+/// A service adds settings, routes and lifecycle hooks to a node. The top target lists the services; Host knows them
+/// only through this protocol.
 ///
 /// A service is an actor on the first loop. Its state for each of the loops is a `LoopPart`.
 package protocol NodeService: LoopActor {
@@ -35,7 +35,7 @@ package protocol NodeService: LoopActor {
     /// Whether it holds data that has no other copy, and that a drain does not move.
     var holdsOnlyCopies: Bool { get }
 
-    /// What keeps it from being well in the whole cluster, for `tribe status`.
+    /// The service's cluster-wide health problems, for `tribe status`.
     var issues: [String] { get }
 
     /// Data of this node that is missing or at risk, for `tribe status`. Each text follows the node's id.
@@ -53,7 +53,7 @@ package protocol NodeService: LoopActor {
     /// Members, links or the roster have changed.
     func clusterChanged(_ view: ClusterView)
 
-    /// What operators changed at run time, each time that it changes and once after `start`.
+    /// Delivers the operators' runtime changes. Called once after `start`, and after each change.
     func registryChanged(_ view: RegistryView)
 
     /// Another node asks one of `questions`. `payload` begins behind the question's byte. An empty answer says that the
@@ -81,7 +81,7 @@ package protocol NodeService: LoopActor {
     /// Its figures for `/metrics`, alerts and health.
     func gatherMetrics() async -> [MetricFamily]
 
-    /// What it adds to documents of the whole node under `name`, as JSON; nil: nothing. On any loop.
+    /// The JSON that the service adds to node-wide documents under `name`, if any. Called on any loop.
     nonisolated func section(_ name: String, on loop: EventLoop) -> [UInt8]?
 }
 
@@ -134,7 +134,7 @@ package enum BreakerPosition: String, Sendable {
     case halfOpen = "half_open"
 }
 
-/// What a service is made from.
+/// The inputs for creating a service.
 package struct ServiceStart: Sendable {
     package let settings: NodeSettings
     package let identity: NodeIdentity

@@ -1,11 +1,11 @@
 package import Cluster
 package import Reactor
 
-/// What a node was told to be: one value of each key of the settings table, and what the command line adds.
+/// A node's configuration: a value for each key of the settings table, plus the command-line options.
 ///
 /// Sizes are bytes and times milliseconds. A new one has the defaults.
 package struct NodeSettings: Sendable {
-    // MARK: Who and where
+    // MARK: Identity and location
 
     package var nodeID = "dev"
     /// A developer's own node (`tribe dev`): it has DEBUG.
@@ -49,7 +49,7 @@ package struct NodeSettings: Sendable {
     package var eviction = Eviction.evict
     /// The letters of Redis' `notify-keyspace-events`.
     package var keyspaceEvents = ""
-    /// Of the largest value.
+    /// The size of the largest allowed value.
     package var valueMax = 64 << 20
     /// Between two snapshots on disk; nil: there are none.
     package var snapshotInterval: UInt64?
@@ -60,9 +60,9 @@ package struct NodeSettings: Sendable {
     // MARK: Limits
 
     package var limits = HTTPServerLimits()
-    /// What a client may leave unread beyond one reply, whatever that reply's size.
+    /// The output that a client may leave unread, in addition to one reply of any size.
     package var outputMax = 64 << 20
-    /// Of a request's body on the Upstash front. More lets larger values and pipelines in.
+    /// The request body limit of the Upstash front. Raising it allows larger values and pipelines.
     package var upstashBodyMax = 10_000_000
     /// How long a node that was told to stop says so and goes on serving before it closes its ports.
     package var drainDelay: UInt64 = 0
@@ -84,7 +84,7 @@ package struct NodeSettings: Sendable {
     package static let memoryMax = 1 << 50
     /// A value's length is kept in 32 bits.
     package static let valueMaxCeiling = 1 << 30
-    /// What goes from node to node in one message.
+    /// The largest value that fits into one message between nodes.
     static let replicatedValueMax = 64 << 20
     /// A node with peers takes no value that they could not have a copy of.
     package var valueMaxLimit: Int { roster.isEmpty ? Self.valueMaxCeiling : Self.replicatedValueMax }
@@ -132,13 +132,13 @@ package struct TLSSettings: Equatable, Sendable {
 package struct JobSettings: Equatable, Sendable {
     package var payloadMax = 1 << 20
     package var awaitsRestore = false
-    /// Of settled jobs, per queue; the first limit that is reached counts.
+    /// Per-queue retention of settled jobs. The first limit reached applies.
     package var retentionCount = 100_000
     package var retentionAge: UInt64 = 7 * 86_400_000
     package var retentionBytes = 1 << 30
-    /// Of all job files' pages.
+    /// The total page cache size for all job files.
     package var memory = 64 << 20
-    /// Of the disk, that jobs leave free.
+    /// The disk space that jobs leave free.
     package var diskReserve = 256 << 20
     /// Networks that pushes may reach beside public addresses.
     package var pushAllow: [String] = []

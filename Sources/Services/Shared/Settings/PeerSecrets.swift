@@ -13,7 +13,7 @@ package struct PeerSecrets: Equatable, Sendable {
     static let secretsMax = 8
     /// 128 bits in hexadecimal digits.
     static let lengthMin = 32
-    /// What TLS takes as a pre-shared key.
+    /// The longest pre-shared key that TLS accepts.
     static let lengthMax = 256
 
     package enum Fault: Error, Equatable, CustomStringConvertible {

@@ -1,7 +1,7 @@
 import Cluster
 
 extension RosterNode {
-    /// What to write for each member of a node in the file.
+    /// A hint for each field of a node in the settings file.
     static let hints = [
         "id": "Write 1 to 32 of the characters a to z, 0 to 9 and -",
         "host": "Write the address or name that the other nodes reach this one by; not 0.0.0.0",

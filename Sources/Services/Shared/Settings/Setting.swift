@@ -10,7 +10,7 @@ package struct Setting: Sendable {
     let fallback: String
     /// Meaning and trade-off.
     let help: String
-    /// What a value must be, and which of those are allowed.
+    /// Describe the expected kind of value and its allowed range.
     let phrase: String
     let bounds: String
     let sources: Sources
@@ -30,7 +30,7 @@ package struct Setting: Sendable {
     /// Takes over the value that other settings have.
     let copy: @Sendable (NodeSettings, inout NodeSettings) -> Void
 
-    /// What a change of it takes.
+    /// When a change to the setting takes effect.
     package enum Reload: String, CaseIterable, Sendable {
         /// In force at once.
         case live
@@ -94,7 +94,7 @@ package struct Setting: Sendable {
         copy = { source, target in target[keyPath: path] = source[keyPath: path] }
     }
 
-    /// What stands in the environment for it: `TRIBE_CACHE_MEMORY`.
+    /// The setting's environment variable, such as `TRIBE_CACHE_MEMORY`.
     var variable: String {
         key == SettingsTable.slackKey
             ? "TRIBE_SLACK_WEBHOOK_URL" : "TRIBE_" + key.uppercased().replacing(".", with: "_")
@@ -102,7 +102,7 @@ package struct Setting: Sendable {
 
     var pointer: String { "/" + key.replacing(".", with: "/") }
 
-    /// What to write.
+    /// Tells the user how to write a valid value.
     var hint: String { "Write \(phrase)\(bounds.isEmpty ? "" : ", \(bounds)")" }
 
     /// The value for people and programs; of a secret only that there is one.

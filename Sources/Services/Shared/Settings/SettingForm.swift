@@ -2,26 +2,26 @@ import Reactor
 
 /// How the values of one type are written: in the file as JSON, in variables and flags as text.
 package struct SettingForm<Value: Sendable>: Sendable {
-    /// What a value is: "a size".
+    /// Names the kind of value, such as "a size".
     let noun: String
     /// The same with an example: "a size such as \"64KiB\"".
     let phrase: String
     /// The values that are allowed, for the manual: `1 to 256`. Empty: the phrase says all.
     let bounds: String
-    /// Of the JSON values that it may be in the file.
+    /// The JSON types that the settings file may use for the value.
     let kinds: [JSONValue.Kind]
     /// From text: that of a variable or flag, the content of a JSON string, or a JSON number as it is written.
     let parse: @Sendable (String, SettingContext) -> Result<Value, SettingProblem>
     let show: @Sendable (Value) -> SettingValue
-    /// What else a file may have, as the list of nodes; nil: what `parse` understands.
+    /// Reads structured values from the file, such as the list of nodes. If nil, only `parse` is used.
     var readJSON: (@Sendable (JSONValue, SettingContext, JSONFaults, _ isSecret: Bool) -> Value?)?
 }
 
-/// What a value is read for.
+/// The context needed to parse a value.
 struct SettingContext: Sendable {
-    /// What relative paths begin at: the folder of the settings file, or the working directory.
+    /// The base for relative paths: the folder of the settings file, or the working directory.
     var folder: String
-    /// What `{id}` in a path stands for; nil: it stays.
+    /// Replaces `{id}` in paths. If nil, the placeholder stays.
     var nodeID: String?
 }
 
@@ -54,7 +54,7 @@ extension SettingForm {
         }
     }
 
-    /// What to write.
+    /// Tells the user how to write a valid value.
     var hint: String { "Write \(phrase)\(bounds.isEmpty ? "" : ", \(bounds)")" }
 
     /// The same, or nothing: null in the file, an empty variable.

@@ -1,7 +1,7 @@
 package import Cluster
 import Reactor
 
-/// What comes of settings that were read anew: all of it, or nothing if anything is wrong. A pure core.
+/// The result of reloading the settings. If anything is invalid, nothing is applied. A pure core.
 package struct SettingsChange: Sendable {
     /// Put in force.
     package private(set) var applied: [Setting] = []
@@ -9,9 +9,9 @@ package struct SettingsChange: Sendable {
     package private(set) var waiting: [Setting] = []
     /// Why all of it is refused.
     package private(set) var faults: [SettingFault]
-    /// What is in force afterwards.
+    /// The settings in force after the reload.
     package private(set) var settings: NodeSettings
-    /// Of the file that is in force afterwards.
+    /// The contents of the file in force after the reload.
     package private(set) var contents: String?
 
     package var isRejected: Bool { !faults.isEmpty }
@@ -57,7 +57,7 @@ package struct SettingsChange: Sendable {
         }
     }
 
-    /// What the cluster says of the roster: another node may have used its generation, or a higher one.
+    /// Applies the cluster's ruling on the roster. Another node may have used its generation, or a higher one.
     package mutating func judge(
         _ ruling: RosterKeeper.Ruling?, _ reading: SettingsReading, _ sources: SettingsSources
     ) {

@@ -60,7 +60,7 @@ package enum SettingOrigin: Equatable, Sendable {
     }
 }
 
-/// What was read: the settings, from where each comes, and everything that is wrong.
+/// The result of reading the settings: the values, the origin of each, and all faults.
 package struct SettingsReading: Sendable {
     package let table: SettingsTable
     package var settings: NodeSettings
@@ -69,7 +69,7 @@ package struct SettingsReading: Sendable {
     package var faults: [SettingFault] = []
     /// How many more there are in the file.
     package var faultsOmitted = 0
-    /// What the file says, apart from its generation and its looks. Nil: there is no file, or none that can be read.
+    /// The file's contents, ignoring its generation and formatting. Nil if the file is missing or unreadable.
     package var contents: String?
 
     package func origin(of setting: Setting) -> SettingOrigin { origins[setting.key] ?? .fallback }
@@ -149,7 +149,7 @@ package struct SettingsReader: Sendable {
         return reading
     }
 
-    /// What the setting at a pointer, or around it, must be.
+    /// The hint for the setting at a JSON pointer, or for the closest enclosing setting.
     private func hint(for pointer: String) -> String {
         let parts = pointer.split(separator: "/").map(String.init)
         if parts.count >= 3, parts[0] == "nodes" {

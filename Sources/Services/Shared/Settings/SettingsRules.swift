@@ -61,7 +61,7 @@ struct SettingsRules {
         faults.add(.missingMember, at: value, missing: name, hint: hint, message)
     }
 
-    // MARK: What must be there
+    // MARK: Required settings
 
     private mutating func checkRequired(_ root: JSONValue) {
         guard root.kind == .object else { return }
@@ -94,7 +94,7 @@ struct SettingsRules {
         }
     }
 
-    // MARK: What must fit together
+    // MARK: Consistency between settings
 
     private mutating func checkTogether(_ root: JSONValue?) {
         if settings.limits.uriMax > settings.limits.headerMax {
@@ -137,7 +137,7 @@ struct SettingsRules {
         }
     }
 
-    // MARK: Who may connect
+    // MARK: Access
 
     /// A node that listens beyond loopback needs tokens and a secret for its peers, unless `insecure` is set.
     private mutating func checkOpenness(_ root: JSONValue?) {

@@ -1,6 +1,6 @@
 package import Reactor
 
-/// What keeps a web page from using the browser of somebody who can reach this node.
+/// Stops a web page from reaching this node through a visitor's browser.
 ///
 /// A page of another origin may send requests that it cannot read the answers of, so nothing that changes anything is
 /// taken from one. A page may also have its own name resolve to this node's address (DNS rebinding) and then be of the

@@ -53,7 +53,7 @@ extension HTTPExchange {
         }
     }
 
-    /// What curl sends for `-d` counts too: that no page of another origin gets here is settled by `BrowserRules`.
+    /// Also accepts the content type of `curl -d`. This is safe because `BrowserRules` rejects cross-origin writes.
     private static func isJSON(_ type: Span<UInt8>) -> Bool {
         if type.isEqualIgnoringCase(to: "application/json") { return true }
         let essence = String(copying: type).lowercased().prefix { $0 != ";" && $0 != " " }

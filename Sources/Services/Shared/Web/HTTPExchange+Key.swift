@@ -2,8 +2,8 @@ import Cluster
 package import Reactor
 
 extension HTTPExchange {
-    /// What `body` makes of the key in the path, the first parameter of its route. Nil after having answered that it is
-    /// no key.
+    /// Calls `body` with the key in the path, which is the route's first parameter. If the key is invalid, responds and
+    /// returns nil.
     @discardableResult
     package func withKey<Result>(_ body: (Span<UInt8>) -> Result) -> Result? {
         guard let match else { preconditionFailure("a key is asked of a request without a route") }

@@ -3,9 +3,9 @@ package struct MetricFamily: Sendable {
     /// Carries its unit (`_seconds`, `_bytes`); counters end in `_total`.
     package let name: String
     package let kind: PrometheusText.Kind
-    /// What it counts or measures, for people.
+    /// A human-readable description of the metric.
     package let help: String
-    /// What the values of several nodes make together.
+    /// How the values of several nodes are combined.
     package let merging: Merging
     package var samples: [Sample] = []
 

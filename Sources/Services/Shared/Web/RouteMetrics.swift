@@ -1,6 +1,6 @@
 package import Histogram
 
-/// What one loop counts of one route: answers by status class, and how long they took.
+/// One loop's metrics for one route: responses by status class, and their latency.
 ///
 /// Times go into a high dynamic range histogram (two digits, 1 µs to 100 s), which merges exactly with those of other
 /// loops and nodes: percentiles do not.
@@ -41,7 +41,7 @@ package final class RouteRecorder {
     }
 }
 
-/// What the loops counted of each route, by its index in the table; the last is for requests of no route.
+/// The metrics of each route, by its index in the table. The last element counts requests that matched no route.
 package struct RequestMetrics: Sendable {
     package private(set) var routes: [RouteMetrics?]
 

@@ -16,7 +16,7 @@ package enum BackupBlock: Hashable, Sendable {
     package struct JobPiece: Hashable, Sendable {
         package var partition: UInt16 = 0
         package var offset: UInt64 = 0
-        /// Of the whole database; 0: the partition never had a job.
+        /// The size of the whole database, or 0 if the partition has never had a job.
         package var size: UInt64 = 0
         package var queues = 0
         /// The partition's jobs, by the name of their state.

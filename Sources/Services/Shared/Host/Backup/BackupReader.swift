@@ -39,7 +39,7 @@ package struct BackupReader: Sendable {
     private static let startBytes = 12
     private static let headBytes = 5
     private static let checksumBytes = 8
-    /// Of a block: the longest value of the cache, and a megabyte.
+    /// The size limit of a block's contents: the largest cache value plus 1 MiB.
     private static let contentsMax = 65 << 20
 
     package init() {}

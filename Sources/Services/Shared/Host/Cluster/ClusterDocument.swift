@@ -3,7 +3,7 @@ package import Reactor
 package import Replication
 import Settings
 
-/// What clients are told of the cluster, as JSON.
+/// The JSON description of the cluster for clients.
 package struct ClusterDocument {
     private let view: ClusterView
     private var snapshot: ClusterSnapshot { view.snapshot }

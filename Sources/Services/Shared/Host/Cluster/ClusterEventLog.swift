@@ -6,7 +6,7 @@ package struct ClusterEventLog: Sendable {
     package struct Entry: Equatable, Sendable {
         /// From 1, without a gap.
         package let number: UInt64
-        /// Of the event: `member`, `roster`, `condition`, `migration`.
+        /// The event name: `member`, `roster`, `condition`, `migration`.
         package let name: String
         /// JSON.
         package let data: String
@@ -41,14 +41,14 @@ package struct ClusterEventLog: Sendable {
         if entries.count >= 2 * entriesMax { entries.removeFirst(entries.count - entriesMax) }
     }
 
-    /// What names the place behind `number` in the stream.
+    /// The event id for the stream position after `number`.
     func id(_ number: UInt64) -> String { "\(String(start, radix: 16))-\(number)" }
 
     /// The place behind all there is.
     var latestID: String { id(latest) }
 
-    /// What came behind the place that `id` names; nil: that is of another start, or so far back that something in
-    /// between is gone.
+    /// Returns the events after `id`. Returns nil if `id` is from another run of the process, or is so old that some of
+    /// those events are gone.
     func entries(after id: Span<UInt8>) -> ArraySlice<Entry>? {
         let text = String(copying: id)
         let parts = text.split(separator: "-", omittingEmptySubsequences: false)

@@ -9,7 +9,7 @@ final class ClusterEventStream {
     private let didEnd: (ClusterEventStream) -> Void
     private var stream: HTTPResponseStream?
 
-    /// What a client waits before it connects again, milliseconds.
+    /// How long a client waits before it reconnects, in milliseconds.
     static let retryTime = 1_000
 
     init(didEnd: @escaping (ClusterEventStream) -> Void) { self.didEnd = didEnd }

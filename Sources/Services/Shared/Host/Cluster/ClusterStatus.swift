@@ -5,7 +5,7 @@ import Replication
 /// How every node of the cluster is, and what is wrong: `/v1/cluster/status`. A pure core.
 package struct ClusterStatus {
     let view: ClusterView
-    /// Of those that answered.
+    /// The figures of the nodes that answered.
     package let figures: [NodeID: NodeFigures]
     var serviceIssues: [String] = []
     var growthWarnings: [String] = []
@@ -55,7 +55,7 @@ package struct ClusterStatus {
         return reasons.map { phrases[$0] ?? String($0.trimmingPrefix("joined ")) }.joined(separator: ", ")
     }
 
-    /// What keeps the cluster from being well, one thing each.
+    /// The cluster's health problems, one per element.
     var issues: [String] {
         let snapshot = view.snapshot
         var issues: [String] = []

@@ -5,7 +5,7 @@ package import Settings
 /// The cluster as this node sees it, for all its loops: a value that is replaced and never changed.
 package struct ClusterView: Sendable {
     package var snapshot: ClusterSnapshot
-    /// What members said that they run.
+    /// The version that each member reported.
     package var versions: [NodeID: String] = [:]
     package var partitions = PartitionSummary()
     /// Where this node listens, whatever the roster says of it.
@@ -53,7 +53,7 @@ extension ClusterView {
 }
 
 extension Roster {
-    /// What the settings say; without a file, of this node alone, whose ports are nobody's business.
+    /// Builds the roster from the settings. Without a settings file it holds only this node, and its ports are unused.
     package init(of settings: NodeSettings, own: NodeID) {
         let alone = RosterNode(id: own, host: "127.0.0.1", peer: 0, http: 0, resp: 0)
         self.init(

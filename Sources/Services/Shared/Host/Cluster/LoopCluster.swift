@@ -1,8 +1,8 @@
 import Cluster
 import Reactor
 
-/// What one loop knows of the cluster: the view that the first loop has published, and the clients that are told of
-/// changes. Used on its loop.
+/// One loop's cluster state: the view that the first loop published, and the clients that subscribe to changes. Used
+/// only on its loop.
 package final class LoopCluster {
     package private(set) var view: ClusterView
     package let events: EventStreams

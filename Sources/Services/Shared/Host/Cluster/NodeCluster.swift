@@ -81,7 +81,7 @@ package final class NodeCluster: @unchecked Sendable {
         }
     }
 
-    /// Of each link; none: this node is alone.
+    /// The statistics of each link. Empty if this node is alone.
     var linkStatistics: [(peer: NodeID, kind: LinkKind, statistics: LinkStatistics)] { shell?.linkStatistics ?? [] }
 
     /// Messages to other nodes, in their order.
@@ -106,7 +106,7 @@ package final class NodeCluster: @unchecked Sendable {
 
     package func adopt(_ settings: MembershipSettings) { shell?.adopt(settings) }
 
-    /// What comes of the roster of a settings file that was read anew; nil: it is in force as a matter of course.
+    /// Decides on the roster of a reloaded settings file. Returns nil if it takes effect without a ruling.
     package func read(_ roster: Roster) -> RosterKeeper.Ruling? { shell?.read(roster) }
 
     /// Calls `completion` when `roster`, or a newer one, is in force, or with the reason why it is not.
@@ -150,7 +150,7 @@ package final class NodeCluster: @unchecked Sendable {
         spread(progress.map { [.init(number: number(), $0, time: loop.now)] } ?? [])
     }
 
-    /// Of the next event.
+    /// Allocates the next event number.
     private func number() -> UInt64 {
         eventCount += 1
         return eventCount

@@ -3,7 +3,7 @@ package import Reactor
 import Settings
 import Web
 
-/// What a node says of itself for `tribe status`.
+/// The figures that a node reports for `tribe status`.
 package struct NodeFigures: Equatable, Sendable {
     package enum Compared: String, CaseIterable, Sendable {
         case tokens, pushKeys, settings
@@ -31,7 +31,7 @@ package struct NodeFigures: Equatable, Sendable {
     /// Milliseconds that its loops were late at worst, since its start.
     var lagMax = 0
     var connections = 0
-    /// Of the roster in force.
+    /// The generation of the roster in force.
     var generation = 0
     package var rosterHash = ""
     /// Partitions that still need it; nil: it does not leave, or has not looked yet.

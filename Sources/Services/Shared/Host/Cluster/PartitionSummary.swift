@@ -1,7 +1,7 @@
 package import Cluster
 package import Replication
 
-/// What a node tells of partitions: how far they are on their way, and how it stands with its own.
+/// A node's report on partitions: the progress of their migration, and the state of its own copies.
 package struct PartitionSummary: Equatable, Sendable {
     /// Nil: nothing is known yet, or this node has no others beside it.
     package var census: PartitionCensus?

@@ -7,7 +7,7 @@ import Replication
 final class PartitionWatch: @unchecked Sendable {
     // Used on the first loop only; other threads at most carry the reference back to it.
 
-    /// What has changed since the last look.
+    /// The changes since the last check.
     struct News {
         let summary: PartitionSummary
         let progress: MigrationProgress.News?
@@ -24,7 +24,7 @@ final class PartitionWatch: @unchecked Sendable {
     private var gate: FillingGate
     private var progress = MigrationProgress()
     private var revisionSeen: UInt64?
-    /// Of which `summary.census` is.
+    /// The states that `summary.census` was computed from.
     private var statesSeen: PartitionStates?
     /// Counting all partitions takes its time: it is not to fill the loop's.
     private var nextCensusAt: UInt64 = 0

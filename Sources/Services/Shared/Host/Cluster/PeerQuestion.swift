@@ -1,4 +1,4 @@
-/// What nodes ask each other in requests over the control link: one byte that says what, then whatever that needs.
+/// A request to another node over the control link: one byte for the kind, followed by its arguments.
 package enum PeerQuestion: UInt8, CaseIterable {
     /// "How are you?" Answered with `NodeFigures`.
     case figures = 1

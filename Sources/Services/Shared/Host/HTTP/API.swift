@@ -27,7 +27,7 @@ package final class APIRoute: Sendable {
     }
 }
 
-/// What a route does.
+/// How a route's requests are handled.
 package enum RouteHandler: Sendable {
     /// Called on the loop of the connection.
     case anywhere(APIRoute.Handler)

@@ -1,7 +1,7 @@
 package import Reactor
 package import Web
 
-/// What a route demands of whoever calls it, from the route table.
+/// The permissions that a route requires, taken from the route table.
 struct RouteAccess: Sendable {
     let roles: Roles
     /// Parameters that demand other roles, in place of `roles`.
@@ -15,7 +15,7 @@ struct RouteAccess: Sendable {
         }
     }
 
-    /// What is demanded for a request with `query`: one role of each element.
+    /// The roles required for a request with `query`. The caller needs one role from each element.
     func demands(_ query: Span<UInt8>) -> [Roles] {
         guard !parameters.isEmpty, !query.isEmpty else { return [roles] }
         var found: [Roles] = []

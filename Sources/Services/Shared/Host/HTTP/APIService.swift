@@ -13,10 +13,10 @@ package final class APIService: HTTPService {
     private let router: Router<Int>
     /// Names besides addresses and single labels that `Host` may carry.
     private var hosts: [String] = []
-    /// What to do by the index of the route, without a look into the table.
+    /// The handlers by route index, which saves a lookup in the route table.
     private let handlers: [RouteHandler]
 
-    /// Who answers a request.
+    /// The handler chosen for a request.
     private enum Way {
         case route(Int)
         case fallback
@@ -54,7 +54,7 @@ package final class APIService: HTTPService {
     }
 
     package func respond(to exchange: HTTPExchange, body: Span<UInt8>) {
-        // What was admitted when only the head was there may have lost its right since.
+        // The token may have been revoked since the request's head was admitted.
         if exchange.match != nil, !access.isUnguarded, case .stranger = access.caller(of: exchange) {
             exchange.match = nil
         }
@@ -93,7 +93,7 @@ package final class APIService: HTTPService {
 
     // MARK: Finding the way
 
-    /// Who answers a request, or nil after having answered that nobody does, or that it may not be asked that way.
+    /// Finds the handler for a request. If there is none, or the request is not allowed, responds and returns nil.
     private func findWay(of exchange: HTTPExchange) -> Way? {
         let head = exchange.head
         let answer = router.match(head.method, head.path)

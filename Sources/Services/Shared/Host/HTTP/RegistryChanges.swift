@@ -3,7 +3,7 @@ package import Reactor
 package import Web
 
 extension HTTPExchange {
-    /// Who made a change, for the registry and the audit: the name of the token.
+    /// The author of a change, for the registry and the audit log: the token's name.
     package var authorName: String { (caller as? Token)?.name ?? "anonymous" }
 
     /// Refuses a token that is bound to keys or queues. Returns false if it has responded.

@@ -2,9 +2,9 @@ package import Cluster
 import Logging
 import Reactor
 
-/// What operators change at run time: breaker settings, alert rules, silences. Keeps it on disk, agrees on it with the
-/// other nodes, and publishes it to all loops, which read their copy (`LoopParts.of(loop).registry`) without waiting.
-/// Used on the first loop.
+/// The state that operators change at run time: breaker settings, alert rules, silences. Keeps it on disk, agrees on it
+/// with the other nodes, and publishes it to all loops, which read their copy (`LoopParts.of(loop).registry`) without
+/// waiting. Used on the first loop.
 package final class NodeRegistry: @unchecked Sendable {
     // Used on the first loop only; other threads at most carry the reference back to it.
 
@@ -153,7 +153,7 @@ package final class NodeRegistry: @unchecked Sendable {
     }
 }
 
-/// What came of a change.
+/// The outcome of a registry change.
 package enum RegistryOutcome: Equatable, Sendable {
     /// In force. `pending`: members that have not confirmed it; they get it when they are linked again.
     case done(pending: [NodeID])

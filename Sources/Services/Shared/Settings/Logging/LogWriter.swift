@@ -7,7 +7,7 @@ import Synchronization
 package final class LogWriter: Sendable {
     /// Bytes of lines that wait.
     package static let bytesMax = 1 << 20
-    /// Of this process, since its start.
+    /// The number of lines dropped since the process started.
     package static var droppedTotal: UInt64 { dropped.load(ordering: .relaxed) }
 
     private static let dropped = Atomic<UInt64>(0)
@@ -15,7 +15,7 @@ package final class LogWriter: Sendable {
     private let queue: Queue
     private let thread: WorkThread<String>
 
-    /// What both threads look at.
+    /// The state that both threads share.
     private final class Queue: Sendable {
         let bytes = Atomic<Int>(0)
         /// Lines dropped since the log last said so.

@@ -7,7 +7,7 @@ package struct NodeLogHandler: LogHandler {
         case text
         case json
 
-        /// What suits whoever reads standard error.
+        /// Text if standard error is a terminal, otherwise JSON.
         package static var standard: Style { HostProcess.isTerminal(descriptor: 2) ? .text : .json }
     }
 

@@ -1,4 +1,4 @@
-/// Who asks a front for something.
+/// The identity of a client on any front.
 package enum Caller: Sendable {
     /// There is no tokens file: anybody may do everything.
     case anybody

@@ -1,7 +1,6 @@
 package import Reactor
 
-/// Who may do what, on one loop: the tokens that are valid, and what they are asked for at the gates of all fronts.
-/// Used on its loop.
+/// Access control for one loop: the valid tokens, and the checks that all fronts make. Used only on its loop.
 ///
 /// A new table is published to every loop by a message and swapped in whole (`NodeContext.publish`). What a loop
 /// remembers of a token elsewhere (the latest request of a connection, a request under way) it can tell from
@@ -22,7 +21,7 @@ package final class LoopAccess {
     @inline(__always)
     package var isUnguarded: Bool { tokens == nil }
 
-    /// Who somebody is that has shown no token.
+    /// The identity of a client that has not presented a token.
     package var newcomer: Caller { isUnguarded ? .anybody : .stranger }
 
     /// Whether connections may have this name of a user. Everybody without a token is `default`.
@@ -37,7 +36,7 @@ package final class LoopAccess {
         case tooMany(UInt64)
     }
 
-    /// What comes of presenting a token. There is a tokens file.
+    /// Authenticates a token. Requires a tokens file.
     package func login(_ presented: Span<UInt8>, from address: @autoclosure () -> SocketAddress?) -> Login {
         if let token = tokens?.token(presented: presented), !token.isRevoked { return .token(token) }
         return failed(from: address())
@@ -49,7 +48,7 @@ package final class LoopAccess {
         return failures.note(address?.network ?? 0, now: seconds).map { .tooMany($0) } ?? .wrong
     }
 
-    /// What has become of somebody who was known as `caller` since another table is in force.
+    /// Looks `caller` up again after the token table has been replaced.
     package func renewed(_ caller: Caller) -> Caller {
         switch caller {
         case .anybody, .stranger: newcomer
@@ -61,7 +60,7 @@ package final class LoopAccess {
 // MARK: - HTTP
 
 extension LoopAccess {
-    /// Who makes a request over HTTP.
+    /// The result of authenticating an HTTP request.
     package enum Requester {
         case token(Token)
         case missing
@@ -69,7 +68,7 @@ extension LoopAccess {
         case tooMany(UInt64)
     }
 
-    /// Who asks. `extra`: a token that the request carries elsewhere than in `Authorization`. There is a tokens file.
+    /// Authenticates a request. `extra` is a token that it carries outside `Authorization`. Requires a tokens file.
     package func requester(of exchange: HTTPExchange, extra: [UInt8]? = nil) -> Requester {
         let head = exchange.head
         if let field = head[.authorization], let start = Self.startOfToken(in: field) {
@@ -104,7 +103,7 @@ extension LoopAccess {
         return start
     }
 
-    /// Who was found to make this request, if that still holds.
+    /// The caller that was authenticated for this request, or a stranger if its token has since been revoked.
     package func caller(of exchange: HTTPExchange) -> Caller {
         guard !isUnguarded else { return .anybody }
         guard let token = exchange.caller as? Token, !token.isRevoked else { return .stranger }

@@ -1,4 +1,4 @@
-/// What somebody may do, or what is demanded of him: a route or command names roles, and whoever has one of them may.
+/// The roles that a caller has, or that a route or command requires. Any one of the required roles grants access.
 ///
 /// Roles do not imply one another. Two are given by themselves: `open` to everybody, and `authenticated` to every
 /// token.
@@ -18,7 +18,7 @@ package struct Roles: OptionSet, Hashable, Sendable, BitwiseCopyable {
     /// To run scripts. The commands that they call need their own roles too.
     package static let scripts = Roles(rawValue: 1 << 6)
 
-    /// Of those without a tokens file, when everybody may do everything.
+    /// The roles of every caller when there is no tokens file.
     package static let everything: Roles = [.open, .authenticated, .read, .write, .jobs, .admin, .scripts]
 
     /// Whether somebody with these roles may do what demands one of `demanded`.

@@ -14,7 +14,7 @@ package final class Token: Sendable {
     package let limiter: RateLimiter?
     /// Where its Redis connections and Upstash requests start. It may still choose another one.
     package let database: DatabaseID
-    /// What the entry says, for comparing it with another.
+    /// The token's entry in the file, kept for comparison.
     private let entry: TokenEntry
     private let revoked = Atomic<Bool>(false)
 
@@ -55,7 +55,7 @@ package final class Token: Sendable {
     func isSame(as other: Token) -> Bool { entry == other.entry }
 }
 
-/// What the tokens file says of one token.
+/// One entry of the tokens file.
 package struct TokenEntry: Equatable, Sendable {
     package let name: String
     package let digest: SHA256Digest

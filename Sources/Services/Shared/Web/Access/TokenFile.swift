@@ -2,7 +2,7 @@ import Reactor
 
 /// Reading the tokens file (`tokensFile`).
 package enum TokenFile {
-    /// What it says; throws every fault of it.
+    /// Returns the file's entries, or throws all its faults at once.
     package static func read(_ path: String) throws(Faults) -> [TokenEntry] {
         let contents: [UInt8]
         do throws(HostFile.Fault) {

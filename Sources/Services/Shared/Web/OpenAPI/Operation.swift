@@ -1,15 +1,15 @@
-/// What a route tells about itself: everything of the OpenAPI document but its method and path.
+/// A route's OpenAPI description, apart from its method and path.
 package struct Operation: Sendable {
     /// Unique, camelCase: generated clients make a function of it.
     let id: String
     let summary: String
     let detail: String
     let tag: Tag
-    /// Who may: whoever has one of these.
+    /// The caller needs one of these roles.
     package let role: Roles
     package let parameters: [Parameter]
     let body: Body?
-    /// What it answers when all is well, and fields that a problem of the same status carries besides.
+    /// The successful responses, and any extra fields of a problem with the same status.
     let answers: [Answer]
     /// Its own; those that any route may answer with are added by the document.
     let problems: [ProblemCode]
@@ -60,7 +60,7 @@ extension Operation {
         let schema: Schema
         let detail: String
         let isRequired: Bool
-        /// What using it demands, where that is another role than the operation's.
+        /// The role needed to use this parameter, if it differs from the operation's.
         package let role: Roles?
 
         package enum Place: String, Sendable {

@@ -52,14 +52,14 @@ package enum ProblemCode: String, CaseIterable, Sendable {
     case httpVersionNotSupported = "http_version_not_supported"
 }
 
-/// What is always true of a code; a client reads it on the code's page.
+/// The fixed description of a problem code, shown on the code's page.
 package struct ProblemEntry: Hashable, Sendable {
     let code: String
     package let status: UInt16
     let title: String
-    /// What has happened, in words for somebody who did not write this server.
+    /// Explains the problem to a reader who does not know the server's internals.
     let meaning: String
-    /// What the caller can do about it.
+    /// Advice for the caller.
     let remedy: String
     /// Seconds of `Retry-After`, unless the problem itself knows better. Every 429 and 503 has them.
     package let retryAfter: Int?
