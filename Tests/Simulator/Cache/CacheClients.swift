@@ -35,7 +35,7 @@ final class CacheClients {
     private let partitions: [PartitionID]
     private let hasLists: Bool
     private var random: SeededRandom
-    /// What was last seen of a key, for those who compare.
+    /// The last value seen for each key, used for compare-and-set.
     private var seen: [Place: UInt64] = [:]
 
     struct Place: Hashable {

@@ -18,7 +18,7 @@ extension CacheInvariants {
         lists.demandAll(world)
     }
 
-    /// What was asked about a key, for who reads the story.
+    /// Adds the latest requests for a key to the trace, to help explain a failure.
     func explain(_ exchange: CacheClients.Exchange, until time: SimulatedTime, _ world: CacheWorld) {
         let place = exchange.place
         let exchanges = clients.history.filter {
@@ -50,7 +50,7 @@ extension CacheInvariants {
         }
     }
 
-    /// Who sends a read and then a change sees what was before, whatever becomes of the node that has the key.
+    /// A read never sees a write that the same client sent after it, even if the key's node fails.
     private func checkOrder(_ world: CacheWorld) {
         let places = Dictionary(grouping: clients.history, by: \.place)
         for exchanges in places.values.sorted(by: { $0[0].operation.number < $1[0].operation.number }) {
@@ -67,7 +67,7 @@ extension CacheInvariants {
         }
     }
 
-    /// Who asks a node that runs well all the time is told something before his patience ends.
+    /// A node that stays healthy answers every request before the client times out.
     private func checkAnswers(_ world: CacheWorld) {
         for exchange in clients.history where exchange.answer == nil {
             let machine = world.machines[exchange.machine]
@@ -99,7 +99,7 @@ extension CacheInvariants {
                     .equalCopies, world, "\(id) holds \(cache.stores[place].held.count) of \(partition.rawValue)")
             }
         }
-        // What the primary has just done may be on its way: then they were equal when they were looked at last.
+        // The primary's latest writes may be in flight, so accept copies that were equal at the last check.
         let wereEqual = settled[place].last.map { world.now.since($0.time) < 1_000_000 } ?? false
         if !wereEqual, !areEqual(place, on: owners, world) {
             fail(.equalCopies, world, "copies of \(partition.rawValue) differ")
@@ -108,7 +108,7 @@ extension CacheInvariants {
 
     // MARK: Losses
 
-    /// What was acknowledged is there, or something newer; unless as many nodes failed as held it.
+    /// An acknowledged write, or a newer one, survives unless as many nodes failed as held it.
     private func checkLosses(_ world: CacheWorld) {
         var newest: [CacheClients.Place: CacheClients.Exchange] = [:]
         for written in clients.history where written.outcome?.isWritten ?? false {
@@ -159,7 +159,7 @@ extension CacheInvariants {
         var holders = written.copies
         var failed: Set<Int> = []
         guard let answeredAt = written.endedAt else { return true }
-        // Of two rosters that were written at once one loses, and who was made primary by that has gone with it.
+        // When two rosters conflict, one loses, and a primary that only the loser lists leaves the cluster.
         let outsiders = reigned[place(of: written.operation.partition)].lazy
             .filter { $0.time >= answeredAt && !(self.cluster.best?.contains($0.machine) ?? true) }.map(\.machine)
         if Set(outsiders).count >= holders { return true }

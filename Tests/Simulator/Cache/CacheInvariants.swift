@@ -22,7 +22,7 @@ final class CacheInvariants {
     private(set) var settled: [[(time: SimulatedTime, holders: Int)]]
     /// When a partial reign was published.
     private(set) var partials: [[SimulatedTime]]
-    /// Who has reigned over each, and since when.
+    /// The past and present primaries of each partition, with the start of each reign.
     private(set) var reigned: [[(time: SimulatedTime, machine: Int)]]
     /// Entries that comparisons have sent, in all and by process.
     private(set) var entriesMoved: UInt64 = 0
@@ -33,7 +33,7 @@ final class CacheInvariants {
     private var takeovers: Takeovers
     /// By place: the last primary that handed over, and the record with which it did.
     private(set) var handovers: [Int: (from: CopyID, record: PartitionRecord)] = [:]
-    /// Of each operation that changed something: the version that it wrote last.
+    /// The last version that each write operation produced.
     private var executions: [UInt64: Version] = [:]
     /// Since when two nodes both serve a partition that hear each other.
     private var rivalsSince: [Rivals: SimulatedTime] = [:]
@@ -97,12 +97,12 @@ final class CacheInvariants {
         }
     }
 
-    /// What was sent to some copies alone before a primary died is fetched before another serves (Cache rule 5).
+    /// Before it serves, a new primary fetches the writes that the dead one sent to only some copies (Cache rule 5).
     private func checkTakeover(
         _ place: Int, _ waited: UInt64, _ machine: CacheMachine, _ cache: CacheNode, _ world: CacheWorld
     ) {
         guard takeovers.claimed[place] == cache.own, waited < ReplicationSettings().fetchTime,
-            // What the other side of a split has written comes to the living at any moment after it.
+            // After a split, the other side's writes can reach the surviving nodes at any moment.
             !troubles.mayBeArriving(at: world.now)
         else { return }
         for other in world.machines where other !== machine {
@@ -161,7 +161,7 @@ final class CacheInvariants {
             || partials[place(of: key.partition)].contains { $0 >= start }
     }
 
-    /// Who is counted holds it, or has died meanwhile.
+    /// Every node counted as a copy holds the write, or has died since.
     private func checkHolders(_ number: UInt64, _ version: Version, _ copies: Int, _ world: CacheWorld) {
         let exchange = clients.history[Int(number) - 1]
         let (key, place) = (exchange.operation.key, place(of: exchange.operation.partition))
@@ -232,7 +232,7 @@ final class CacheInvariants {
         surrenderedAt.map { world.now.since($0) < CacheBounds.surrenderTime * 1_000 } ?? false
     }
 
-    /// Of two that hear each other and both serve one gives way.
+    /// If two nodes that can reach each other both serve a partition, one steps down.
     private func checkReigns(_ place: Int, _ world: CacheWorld) {
         let serving = world.machines.filter { machine in
             guard let cache = machine.process?.cache, cache.replicas.count > place else { return false }
@@ -318,7 +318,7 @@ final class CacheInvariants {
     }
 }
 
-/// Who has made himself primary of each partition, and was not made it by the one before.
+/// Tracks which node took over each partition without a handover from the previous primary.
 private struct Takeovers {
     private(set) var claimed: [CopyID?]
     private var primaries: [CopyID?]

@@ -37,7 +37,7 @@ enum CacheLayout {
 
     static func index(of key: UInt64) -> Int { Int(key & 0xff) - 1 }
 
-    /// What is done with a key, so that invariants know what to expect of it.
+    /// How clients use a key, so that the invariants know what to expect of it.
     enum Use {
         /// Put, deleted, compared and set.
         case register

@@ -1,7 +1,7 @@
 import Cluster
 import Replication
 
-/// What the replicas of a node did that invariants look at, in order.
+/// The events of a node's replicas that the invariants check, in order.
 enum CacheNews: Sendable {
     /// A change is being executed; `over`: what it takes the place of.
     case executed(UInt64, deadline: UInt64, Version, over: Version?)
@@ -10,7 +10,7 @@ enum CacheNews: Sendable {
     case listsChanged(UInt64, [ListVersion], hearsMajority: Bool)
     /// A change of a list was answered without a second node, and no node was pulling a tree.
     case heldAlone(UInt64)
-    /// What a client is told.
+    /// The answer sent to a client.
     case answered(UInt64, CacheAnswer)
     case published(PartitionID, PartitionRecord)
     /// Requests are executed here from now on. `waited`: milliseconds since this could first be asked of the others.

@@ -1,7 +1,7 @@
 import Cluster
 import Replication
 
-// MARK: - What concerns all partitions of a node
+// MARK: - Node-wide state
 
 extension CacheNode {
     /// Before anything else, whatever has come: the loop may have stood still.

@@ -187,7 +187,7 @@ final class CacheNode {
 
     // MARK: Time
 
-    /// What is due by now.
+    /// Runs the work that is due.
     func wake() {
         if now >= nextPulseAt {
             nextPulseAt = now + Self.pulseInterval
@@ -207,7 +207,7 @@ final class CacheNode {
         drop(stores[place].drops(through: moment.wall, leavesMarks: replicas[place].dropsLeaveMarks), at: place)
     }
 
-    /// What went by itself.
+    /// Applies and replicates drops that no client asked for.
     func drop(_ drops: [ReplicaEntry], at place: Int) {
         guard !drops.isEmpty else { return }
         for drop in drops { _ = stores[place].apply(drop) }
@@ -223,7 +223,7 @@ final class CacheNode {
     /// Asked after every event, and so without a copy.
     private static func deadline(of core: inout ReplicationCore) -> UInt64 { core.nextDeadline }
 
-    /// What the turn has come to, for other nodes.
+    /// Returns the messages for peers that this turn produced.
     func endTurn() -> [PeerMessage] {
         repeat {
             for place in replicas.indices where isDirty[place] {

@@ -1,7 +1,7 @@
 import Cluster
 import Replication
 
-/// What a client asks about one key, and what is done with the key when it is executed.
+/// A client's operation on one key, and its effect when executed.
 struct CacheOperation: Hashable, Sendable {
     enum Kind: UInt8, CaseIterable, Sendable {
         case get, put, delete, increment
@@ -13,7 +13,7 @@ struct CacheOperation: Hashable, Sendable {
         case push, pop, move, rename
     }
 
-    /// Of all operations of the run, rising from 1. What a put stores, so that a value tells who wrote it.
+    /// Unique within the run, counting from 1. A put stores this number, so a value identifies its writer.
     let number: UInt64
     let partition: PartitionID
     let key: UInt64
@@ -71,11 +71,11 @@ struct CacheOperation: Hashable, Sendable {
     }
 }
 
-/// What an operation found or left: the answer, and what is remembered of a change.
+/// The result of an operation. It is the answer to the client, and is remembered for a write.
 struct CacheOutcome: Hashable, Sendable {
-    /// Of the key after it; nil: there is nothing.
+    /// The key's value after the operation. Nil if the key does not exist.
     var value: UInt64?
-    /// Of the entry, or of the mark that a delete has left.
+    /// The version of the entry, or of the tombstone that a delete left.
     var version = Version.zero
     /// It has written something.
     var isWritten = false
@@ -113,7 +113,7 @@ struct CacheOutcome: Hashable, Sendable {
 }
 
 extension CacheOperation {
-    /// What it comes to, on a table whose clock stamps with `stamp`.
+    /// Computes the operation's result on `store`. `stamp` supplies new versions.
     func run(
         on store: borrowing NaiveReplicaStore, now wall: UInt64, stamp: () -> Version
     ) -> (outcome: CacheOutcome, entry: ReplicaEntry?) {

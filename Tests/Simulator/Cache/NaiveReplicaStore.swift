@@ -127,7 +127,7 @@ package struct NaiveReplicaStore: ReplicaStore {
         return drops.count
     }
 
-    /// What ends the entries that have expired by then.
+    /// Returns a drop for each entry that has expired by `wall`.
     package func drops(through wall: UInt64, leavesMarks: Bool) -> [ReplicaEntry] {
         guard endingCount > 0 else { return [] }
         return held.values.filter { entry in

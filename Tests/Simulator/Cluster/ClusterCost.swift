@@ -1,16 +1,16 @@
 import Cluster
 
-/// What a node of a calm cluster costs: nothing fails, nobody comes, all is known.
+/// The cost of one node in a steady cluster: no failures, no joins, and nothing left to learn.
 ///
 /// Messages and bytes are counted while the cluster runs. Processor time is not taken then: hundreds of nodes take
 /// turns on one core, each turn finds the caches full of the others, and what a node costs would grow with their
 /// number. A node is a value, so a copy of it goes through what it was told once more, by itself.
 package struct ClusterCost: Sendable {
     package let nodes: Int
-    /// Of one node, for each second.
+    /// Per node and second.
     package let messages: Double
     package let bytes: Double
-    /// Of a core of this machine, microseconds.
+    /// CPU time on one core of this machine, in microseconds.
     package let cpu: Double
 
     /// Milliseconds until it is calm, and for which it is measured.

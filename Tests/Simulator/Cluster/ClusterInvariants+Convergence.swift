@@ -25,7 +25,7 @@ extension ClusterInvariants {
                 fail(.cost, world, "\(name(machine.index)) writes \(writes) times a second to \(peers) peers")
             }
         }
-        // Of those too who are no members: they have no reason to be busy.
+        // Check non-members too, since they have no reason to be busy.
         for machine in world.machines where machine.isRunning {
             let turns = (machine.counters.turns - watches[machine.index].counters.turns) / seconds
             let peers = UInt64(world.machines.count)
@@ -39,7 +39,7 @@ extension ClusterInvariants {
         world.machines.filter { $0.isInService && best?.contains($0.index) ?? false }
     }
 
-    /// What is not as it should be in the end; nil: all is.
+    /// Returns the first difference from the expected final state, or nil if there is none.
     private func difference(in world: ClusterWorld) -> (Invariant, String)? {
         guard let best else { return (.oneRoster, "no node has a roster") }
         let machines = members(of: world)

@@ -1,6 +1,6 @@
 import Cluster
 
-// MARK: - What nodes say of each other, against the truth
+// MARK: - Checking the nodes' views against the true state
 
 extension ClusterInvariants {
     private func hasLasted(_ since: SimulatedTime?, _ milliseconds: UInt64, at now: SimulatedTime) -> Bool {

@@ -11,7 +11,7 @@ final class ClusterInvariants {
     typealias ClusterWorld = World<ClusterProcess>
     typealias ClusterMachine = Machine<ClusterProcess>
 
-    /// What one machine's process has shown so far.
+    /// The observations so far of one machine's process.
     struct Watch {
         var boot = 0
         var startedAt = SimulatedTime.zero
@@ -162,7 +162,7 @@ final class ClusterInvariants {
         }
         if watches[index].roster != roster { watches[index].rosterSince = world.now }
         watches[index].roster = roster
-        // What a machine has that no other knows of it, because its operator's change was refused, binds nobody.
+        // Ignore the roster of a machine that the others do not know because its operator's change was refused.
         if best.map({ $0.contains(index) && roster.mark.supersedes($0.mark) }) ?? true { best = roster }
         if isCalm { fail(.calm, world, "\(name(index)) \(ClusterNews.roster(roster))") }
     }

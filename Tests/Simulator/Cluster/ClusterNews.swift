@@ -1,6 +1,6 @@
 package import Cluster
 
-/// What a node did that invariants look at, in order.
+/// The events of a node that the invariants check, in order.
 package enum ClusterNews: Sendable {
     /// It runs with this roster.
     case roster(Roster)
@@ -9,7 +9,7 @@ package enum ClusterNews: Sendable {
     case joined
     /// The epoch names the table.
     case placement(epoch: UInt64)
-    /// What came of the operator's file of this mark.
+    /// The ruling on the operator's file with this mark.
     case ruling(RosterKeeper.Ruling, of: RosterMark)
     case condition(ClusterCondition, text: String?)
 }

@@ -20,7 +20,7 @@ extension ClusterProcess {
             hasNewSnapshot = true
         case .joined: news.append(.joined)
         case .message(let peer, _, let type, let payload):
-            // Whoever takes it knows of the link that it came on.
+            // Publish the snapshot first, so that the receiver knows the link that the message arrived on.
             tellSnapshot()
             runningCache?.received(type, payload, from: peer)
         case .unsent(_, let payload, let peer): runningCache?.unsent(payload, to: peer)
@@ -66,7 +66,7 @@ extension ClusterProcess {
     }
 }
 
-/// What a node keeps in its data directory.
+/// The files in a node's data directory.
 enum KeptFile {
     static let identity = "identity"
     static let roster = "roster"

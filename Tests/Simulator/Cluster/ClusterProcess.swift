@@ -2,14 +2,14 @@ package import Cluster
 import Replication
 import TestSupport
 
-/// What an operator gives a node: the roster of its file, and which seeded bug it has, if any.
+/// A node's configuration: the roster in its file, and its seeded bug, if any.
 package struct ClusterConfiguration: Sendable {
     package var roster: Roster
     package var mutant: Mutant?
     package var membership = MembershipSettings()
-    /// Of which the node has replicas; none: the cache is left out.
+    /// The partitions that the node has replicas of. If empty, the cache is not simulated.
     package var partitions: [PartitionID] = []
-    /// What the node's memory is enough for.
+    /// The number of entries that fit into the node's memory.
     package var entriesMax = 0
 
     package var generation: Int { roster.generation }
@@ -23,7 +23,7 @@ package struct ClusterConfiguration: Sendable {
 /// `Input`, and its directives in `+Directives`; see docs/internals/simulation.md. The replicas of the cache have a
 /// loop of their own, `CacheNode`.
 package struct ClusterProcess: SimulatedProcess {
-    /// What waits to be handled, by the core it is for.
+    /// A pending input, tagged with the core that handles it.
     enum Input {
         case cluster(ClusterInput)
     }
@@ -31,10 +31,10 @@ package struct ClusterProcess: SimulatedProcess {
     let machine: Int
     package let own: PeerIdentity
     package internal(set) var core: ClusterCore
-    /// Of the placement in force; nil: there was none yet.
+    /// The epoch of the placement in force. Nil before the first placement.
     package internal(set) var epoch: UInt64?
     package internal(set) var isLeaving = false
-    /// What invariants have not looked at yet.
+    /// The events that the invariants have not checked yet.
     var news: [ClusterNews] = []
     var random: SeededRandom
 
@@ -53,7 +53,7 @@ package struct ClusterProcess: SimulatedProcess {
     var isStarted = false
     /// The operator's file as it was read again before the start.
     var file: Roster?
-    /// Of the operator's file that the core was last given.
+    /// The mark of the operator's file that the core last received.
     var fileRead: RosterMark
     /// The mark last reported as news.
     var shownRoster: RosterMark?
@@ -188,7 +188,7 @@ package struct ClusterProcess: SimulatedProcess {
         inbox.removeAll(keepingCapacity: true)
     }
 
-    /// What the replicas have to say leaves together.
+    /// Sends the replicas' messages in a batch.
     private mutating func endTurn(at moment: Moment, calls: inout [SystemCall]) {
         while let cache = runningCache {
             tellSnapshot()

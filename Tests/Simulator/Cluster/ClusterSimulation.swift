@@ -13,10 +13,10 @@ package struct ClusterSimulation {
     package var keeping = 0
 
     package static let spares = 2
-    /// Of so many runs with the cache one has short pauses alone, in which next to nothing may be moved.
+    /// One in this many cache runs has only short pauses, during which almost no data may move.
     private static let calmEvery: UInt64 = 25
 
-    /// What the nodes do.
+    /// The workload that the nodes run.
     package enum Plane: String, CaseIterable, Sendable {
         /// They know each other, and no more.
         case membership
@@ -68,12 +68,12 @@ package struct ClusterSimulation {
         package let hash: UInt64
         package let violation: Violation?
         package let events: UInt64
-        /// Of simulated time.
+        /// The run's length in simulated time.
         package let seconds: UInt64
         /// From healing to equal views, milliseconds; nil: it did not come to that.
         package let convergence: UInt64?
         package let falseSuspicions: Int
-        /// Of clients: how many, and how many were done.
+        /// The number of client operations requested and completed.
         package let operations: (asked: Int, done: Int)
         /// Entries that comparisons of copies have sent.
         package let entriesMoved: UInt64
@@ -240,7 +240,7 @@ final class ClusterOperators {
         case .forgetGeneration(let editor):
             let roster = roster(of: editor, in: world)
             let changed = roster.edited(generation: roster.generation)
-            // What the file said before is no change.
+            // Rewriting the file with the same contents is not a change.
             let isChange = changed != world.machines[editor].configuration.roster
             write(changed, on: editor, in: world, isRefused: isChange && world.machines[editor].isRunning)
         }

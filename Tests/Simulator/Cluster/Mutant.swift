@@ -3,11 +3,11 @@
 package enum Mutant: String, CaseIterable, Sendable {
     /// Its own incarnation stays as it was at the start, whatever is said of it.
     case skipRefutation = "skip-refutation"
-    /// What is said of a member under an older incarnation is taken for news.
+    /// Gossip about a member is accepted even if its incarnation is older.
     case acceptOlderIncarnation = "accept-older-incarnation"
     /// A loop that stood still goes through the rounds it missed as if it had been awake.
     case forgetStall = "forget-stall"
-    /// Of two rosters of one generation every other node keeps its own, whatever their hashes.
+    /// When two rosters have the same generation, every second node keeps its own, regardless of their hashes.
     case breakTiesPerNode = "break-ties-per-node"
     /// Its placement is salted with its own name.
     case seedPlacementPerNode = "seed-placement-per-node"
@@ -39,12 +39,12 @@ package enum Mutant: String, CaseIterable, Sendable {
     case spreadNoRumours = "spread-no-rumours"
     /// A refused dial is taken for one without an answer.
     case ignoreEvidence = "ignore-evidence"
-    /// Who is probed says nothing, nor over a relay.
+    /// A node answers no probes, direct or relayed.
     case answerNoProbes = "answer-no-probes"
     /// A loop that stood still says nothing of itself for two seconds.
     case returnSlowly = "return-slowly"
 
-    // Of the cache.
+    // Cache mutants.
 
     /// A copy takes itself for complete, whatever the record says.
     case promoteIncomplete = "promote-incomplete"
@@ -52,7 +52,7 @@ package enum Mutant: String, CaseIterable, Sendable {
     case skipFetch = "skip-fetch"
     /// Deletes leave no marks.
     case dropMarksEarly = "drop-marks-early"
-    /// What was given up is done all the same.
+    /// An operation is executed even after its deadline.
     case forgetDeadlines = "forget-deadlines"
     /// Stamps from elsewhere teach a clock nothing.
     case stampUnmerged = "stamp-unmerged"
@@ -74,11 +74,11 @@ package enum Mutant: String, CaseIterable, Sendable {
     case trustAfterStall = "trust-after-stall"
     /// Copies answer no comparisons.
     case compareNothing = "compare-nothing"
-    /// Who holds what is not its own keeps it.
+    /// A node keeps partitions that it does not own.
     case keepForeign = "keep-foreign"
     /// A copy says that it is equal when it is not.
     case claimEquality = "claim-equality"
-    /// Who could not be asked is forgotten.
+    /// Nodes that could not be asked for their data are forgotten.
     case forgetMissed = "forget-missed"
     /// Changes do not wait for reads that were asked before them.
     case letChangesPass = "let-changes-pass"
@@ -89,7 +89,7 @@ package enum Mutant: String, CaseIterable, Sendable {
     /// A read lease is counted from the arrival of its grant.
     case leaseFromGrant = "lease-from-grant"
 
-    // Of structures.
+    // Structure mutants.
 
     /// An edit is applied to whatever version of the tree is there.
     case editAnyBase = "edit-any-base"
@@ -102,7 +102,7 @@ package enum Mutant: String, CaseIterable, Sendable {
     /// A change of a structure waits for a second node no longer than any other.
     case answerAlone = "answer-alone"
 
-    // Of job partitions.
+    // Job partition mutants.
 
     /// A write counts as done when it is asked for.
     case answerBeforeSync = "answer-before-sync"
@@ -110,7 +110,7 @@ package enum Mutant: String, CaseIterable, Sendable {
     case forgetVote = "forget-vote"
     /// Entries are applied when most members have them, whatever their term.
     case countOldTerms = "count-old-terms"
-    /// Whoever finds itself a learner hears no candidate.
+    /// A node that considers itself a learner ignores candidates.
     case refuseAsLearner = "refuse-as-learner"
     /// A wiped node has the identity that it had.
     case keepIdentity = "keep-identity"

@@ -10,7 +10,7 @@ struct Mutation {
     /// The last frame of each connection that was a heartbeat.
     private var echoes: [ConnectionID: Frame] = [:]
     private var echoOrder: [ConnectionID] = []
-    /// Of the last heartbeat that was let out.
+    /// The round of the last heartbeat that was let through.
     private var lastRound: UInt64 = 0
     /// Monotonic milliseconds of the last input, and until when nothing is said.
     private var lastInput: UInt64?
@@ -73,7 +73,7 @@ struct Mutation {
         if echoes.updateValue(frame, forKey: connection) == nil { echoOrder.append(connection) }
     }
 
-    /// What is heard again at each wake.
+    /// The messages that are replayed at each wakeup.
     func echoesDue() -> [ClusterInput] {
         echoOrder.compactMap { connection in echoes[connection].map { .link(.received(connection, $0)) } }
     }

@@ -7,7 +7,7 @@ package struct Violation: Hashable, Sendable, CustomStringConvertible {
     package var description: String { "\(time): \(invariant.rawValue): \(text)" }
 }
 
-/// What must hold in every run. The names are those of docs/internals/simulation.md.
+/// The properties that must hold in every run. The names are those of docs/internals/simulation.md.
 package enum Invariant: String, CaseIterable, Sendable {
     /// Nodes with the same roster and the same members present have the same placement.
     case equalTables = "equal tables for equal inputs"
@@ -17,7 +17,7 @@ package enum Invariant: String, CaseIterable, Sendable {
     /// Nobody holds a member unreachable whose links and loop were healthy.
     case noWrongDeath = "no healthy member is unreachable"
     case fewFalseSuspicions = "false suspicions are few"
-    /// Who is silent is held unreachable in time, and who is back alive.
+    /// A silent node is marked unreachable in time, and a node that returns is marked alive.
     case detection = "the dead are noticed"
     case evidence = "the killed are noticed at once"
     case recovery = "the living are noticed"
@@ -36,11 +36,11 @@ package enum Invariant: String, CaseIterable, Sendable {
     case links = "one link of each kind for each pair"
     case cost = "cost is bounded"
 
-    // Of the cache.
+    // Cache invariants.
 
-    /// Of two nodes that hear each other one serves a partition.
+    /// Two nodes that can reach each other do not both serve a partition.
     case oneReign = "one reigns over a partition"
-    /// Whoever begins without a handover has what the others hold.
+    /// A primary that starts without a handover has all the data that the other nodes hold.
     case fetchedFirst = "who takes over has what the living hold"
     /// Only the primary of a reign edits its record, and everybody holds it as it was edited.
     case oneRecord = "records of one edition are equal"
@@ -59,14 +59,14 @@ package enum Invariant: String, CaseIterable, Sendable {
     case increments = "no two increments have one answer"
     case equalCopies = "copies are equal after healing"
 
-    // Of structures.
+    // Structure invariants.
 
     case keptElements = "every newer version of a list has its acknowledged changes"
     case equalLists = "a version of a list is the same everywhere"
     case secondNode = "a change of a list is answered when two nodes hold it"
     case listsGoOn = "lists change again after healing"
 
-    // Of job partitions.
+    // Job partition invariants.
 
     case oneLeader = "a term has one leader"
     case oneHistory = "machines are equal at equal entries"

@@ -53,7 +53,7 @@ package struct Fault: Hashable, Sendable {
         }
     }
 
-    /// What kinds are called, on the command line too.
+    /// The names of the fault kinds, also used on the command line.
     package enum Family: String, CaseIterable, Sendable {
         case loss, delay, reset
         case oneWay = "one-way"
@@ -84,7 +84,7 @@ package struct Fault: Hashable, Sendable {
     }
 }
 
-/// What operators do to cluster.json.
+/// An operator's edit to cluster.json.
 package enum RosterEdit: Hashable, Sendable {
     /// On `editor`'s file: the next machine that is not in it, with the next generation.
     case add(editor: Int)

@@ -50,7 +50,7 @@ extension World {
         case .loss, .delay, .cutOneWay, .cutLink, .split: impair(fault.kind, by: -1)
         case .crash(let machine): bringUp(machines[machine])
         case .wipe(let machine):
-            // Of two faults that keep a machine down, the later one's end starts it; the directory is empty by then.
+            // If two faults keep a machine down, it starts when the later one ends. The directory is empty by then.
             machines[machine].disk.wipe()
             bringUp(machines[machine])
         case .powerCut(let machine):
@@ -116,7 +116,7 @@ extension World {
         default: return
         }
         paths[from: source, to: target] = path
-        // What was under way when the fault ended may still be late.
+        // Packets in flight when the fault ended may still be late.
         paths.noteImpaired(source, target, until: now.after(milliseconds: 100))
     }
 

@@ -20,7 +20,7 @@ final class JobFiles: @unchecked Sendable {
         return latest
     }
 
-    /// What the disk has to keep for the file's open transaction to count.
+    /// Returns the record that the disk must persist for the file's open transaction to be durable.
     func beginSync(of file: UInt64) -> [UInt8] {
         latest += 1
         syncs[file] = latest
@@ -70,7 +70,8 @@ final class JobFiles: @unchecked Sendable {
 }
 
 extension JobCopy {
-    /// Of all that must be equal on copies that have applied the same entries. Between transactions.
+    /// A digest of all state that must match on copies that have applied the same entries. Call it between
+    /// transactions.
     func digest() throws -> UInt64 {
         var digest: UInt64 = 0
         let tables = ["queues", "jobs", "bodies", "attempts"]

@@ -36,7 +36,7 @@ struct JobProcess: SimulatedProcess {
     private var tasks: [JobTask] = []
     private var snapshots: [RaftMember] = []
     private var sentSnapshots: [RaftMember: LogIndex] = [:]
-    /// What the disk is at. It does one thing at a time.
+    /// The disk operation in progress. Only one runs at a time.
     private var wait: Wait?
     private var led: (term: Term, since: UInt64)?
     private var clock: ClusterClock

@@ -1,7 +1,7 @@
 import Cluster
 import Raft
 
-/// What happens to a `RaftStore`, as records of a journal: a start does all of it again.
+/// A journal record of a change to a `RaftStore`. The journal is replayed at startup.
 enum RaftRecord {
     /// The store begins with this.
     case machine(RaftMachine, RaftPromise)

@@ -11,11 +11,11 @@ struct RaftLinks {
         case snapshot(RaftMachine)
         /// Nil: the snapshot was declined.
         case installed(LogIndex?)
-        /// Of a `JobProcess`.
+        /// Sent by a `JobProcess`.
         case copy(CopyMessage)
         /// Its wall clock, as a heartbeat has it.
         case clock(UInt64)
-        /// Of a `GenesisProcess`.
+        /// Sent by a `GenesisProcess`.
         case question(JobPlaneQuestion)
         case answer(JobPlaneQuestion, JobPlaneAnswer)
     }
@@ -39,7 +39,7 @@ struct RaftLinks {
     private let own: RaftMember
     private var links: [SocketID: Link] = [:]
     private var lastSocket: UInt64 = 1
-    /// Of machines with higher numbers that are not linked.
+    /// When to dial each higher-numbered machine that has no link.
     private var dialAt: [Int: UInt64]
 
     private static let redialTime: UInt64 = 200

@@ -22,7 +22,7 @@ package struct RaftProcess: SimulatedProcess {
         }
     }
 
-    /// What invariants and clients hear.
+    /// Events for the invariants and the clients.
     package enum News: Sendable {
         case started(RaftMachine, RaftPromise)
         /// It has told a candidate that it has its vote.
@@ -341,7 +341,7 @@ package struct RaftProcess: SimulatedProcess {
     private mutating func compactIfLong(at now: UInt64) {
         guard compactAt <= now else { return }
         compactAt = now + 1_000
-        // Whoever is away for long gets a snapshot.
+        // A member that is away for long gets a snapshot.
         let index = store.entries.count > 200 ? store.machine.last.index : core!.releasable
         guard index > store.base.index else { return }
         store.compact(through: index)
@@ -379,7 +379,7 @@ extension RaftStore {
         _ = perform(write)
     }
 
-    /// What is not applied is taken for what never was.
+    /// Discards the log, including the entries that have not been applied.
     fileprivate mutating func cut() { self = RaftStore(machine, promise: promise) }
 }
 
@@ -390,7 +390,7 @@ extension UInt64 {
         return writer.bytes
     }
 
-    /// Of the first eight.
+    /// Decodes the first eight bytes.
     init(littleEndian bytes: [UInt8]) {
         self = bytes.prefix(8).reversed().reduce(0) { $0 << 8 | UInt64($1) }
     }

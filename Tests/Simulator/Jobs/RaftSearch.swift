@@ -14,7 +14,7 @@ package struct RaftSearch {
     package var forgetsVotes = false
 
     package private(set) var stateCount = 0
-    /// What was broken first, in the paper's words.
+    /// The first property violated, as the paper names it.
     package private(set) var violation: String?
 
     private let members: [RaftMember]
@@ -30,10 +30,10 @@ package struct RaftSearch {
 
     private struct State {
         var cores: [RaftCore]
-        /// Of each core, as far as it counts.
+        /// A hash of each core's relevant state.
         var keys: [Int]
         var letter: Letter?
-        /// Who has led each term.
+        /// The leader of each term.
         var leaders: [Term: Int] = [:]
         /// All that any member has known to be committed.
         var committed: [LogPosition] = []
@@ -105,7 +105,7 @@ package struct RaftSearch {
         return hasher.finalize()
     }
 
-    // MARK: What can happen
+    // MARK: Transitions
 
     private mutating func explore(_ state: State) {
         let isLate = state.letter.map { letter in state.cores.contains { $0.promise.term > letter.message.term } }
@@ -162,7 +162,7 @@ package struct RaftSearch {
         }
     }
 
-    /// What a leader has sent is lost, but for one letter. It may as well know.
+    /// All of a leader's messages are lost, except for one letter, so tell it that its links were lost.
     private mutating func normalise(_ place: Int, in state: inout State) {
         if state.cores[place].role == .leader {
             for member in members { state.cores[place].linkLost(to: member, isReset: false, at: 0) }
@@ -186,7 +186,7 @@ package struct RaftSearch {
         }
     }
 
-    // MARK: What must hold (Raft, figure 3)
+    // MARK: Safety properties (Raft, figure 3)
 
     private mutating func check(_ place: Int, in state: inout State) {
         let core = state.cores[place]

@@ -2,7 +2,7 @@ package import Cluster
 package import Raft
 import Reactor
 
-/// What a member of a group has on its disk: a naive twin of the tables that the shipping one uses.
+/// A group member's state on disk: a naive twin of the production tables.
 package struct RaftStore: Hashable, Sendable {
     package private(set) var promise = RaftPromise()
     /// The last entry that is no longer kept.
@@ -10,10 +10,10 @@ package struct RaftStore: Hashable, Sendable {
     package private(set) var entries: [RaftEntry] = []
     package private(set) var machine = RaftMachine(members: .none)
 
-    /// Of a member that joins.
+    /// Creates the store of a joining member.
     package init() {}
 
-    /// Of a member that has this machine, and no entries.
+    /// Creates a store with this machine and no entries.
     package init(_ machine: RaftMachine, promise: RaftPromise = RaftPromise()) {
         (self.machine, base, self.promise) = (machine, machine.last, promise)
     }
@@ -61,7 +61,7 @@ package struct RaftStore: Hashable, Sendable {
         return read
     }
 
-    /// What a start finds.
+    /// The state that Raft loads at startup.
     package var stored: RaftStored {
         var terms: [LogPosition] = []
         var members = [machine.members]

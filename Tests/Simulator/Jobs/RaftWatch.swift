@@ -126,7 +126,7 @@ package final class RaftWatch {
         if isRead { reads[number] = acknowledged.index }
     }
 
-    // MARK: What a group owes its clients
+    // MARK: Guarantees to clients
 
     /// To be called each second: where most voters are well and hear each other, commands are acknowledged, whatever
     /// has become of the others.

@@ -1,7 +1,7 @@
 internal import HeapModule
 
-/// What is yet to happen, by time; what happens at one time happens in the order in which it was scheduled. So one seed
-/// gives one order, whatever the machine.
+/// Future events, ordered by time. Simultaneous events run in the order in which they were scheduled, so a seed gives
+/// the same order on any machine.
 struct EventQueue<Event> {
     private struct Entry: Comparable {
         let time: SimulatedTime

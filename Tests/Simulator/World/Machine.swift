@@ -16,7 +16,7 @@ package final class Machine<Process: SimulatedProcess> {
     /// Whether the operator wants a process here at all.
     package internal(set) var isInService = false
 
-    // What faults do to it, counted because they overlap.
+    // The active faults. These are counters because faults overlap.
 
     /// Faults that keep the process from running.
     var downs = 0
@@ -33,7 +33,7 @@ package final class Machine<Process: SimulatedProcess> {
     var isInTurn = false
     /// The process is busy with its last turn until then.
     var busyUntil = SimulatedTime.zero
-    /// What waits for the process to run.
+    /// The events queued until the process runs.
     var pending: Deque<Errand<Process.Configuration>> = []
     var isTurnScheduled = false
     /// Milliseconds of the monotonic clock.
@@ -95,7 +95,7 @@ struct SocketPlace {
     let side: SimulatedConnection.Side
 }
 
-/// What one machine's process has done since the simulation began.
+/// Counts the activity of one machine's process since the simulation began.
 package struct MachineCounters: Sendable {
     package var turns: UInt64 = 0
     package var dials: UInt64 = 0

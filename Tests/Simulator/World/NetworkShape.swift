@@ -1,6 +1,6 @@
 package import TestSupport
 
-/// What the network is like when nothing is wrong with it. Drawn from the seed: a rack, a building, a region.
+/// The properties of the healthy network. The seed picks a rack, a building or a region.
 package struct NetworkShape: Sendable {
     /// Microseconds one way, and what may come on top.
     package var latency: UInt64

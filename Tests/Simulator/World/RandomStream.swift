@@ -1,8 +1,8 @@
 import Reactor
 package import TestSupport
 
-/// What randomness is drawn for. Each purpose has a generator of its own, so that one more draw for one of them moves
-/// no other: a shrunk schedule meets the same network as the whole one.
+/// Each purpose has its own random generator, so that an extra draw for one does not affect the others. A shrunk
+/// schedule therefore sees the same network as the full one.
 package enum RandomPurpose: UInt64, Sendable {
     case shape, schedule, network, machine, process, identity, clients
 }

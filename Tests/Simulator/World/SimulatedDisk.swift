@@ -11,7 +11,7 @@ struct SimulatedDisk {
         let isRecord: Bool
     }
 
-    /// What a start finds.
+    /// The files that a process finds at startup.
     private(set) var files: [String: [UInt8]] = [:]
     /// In the order in which they were asked for, which is the order in which they are done.
     private var pending: [Write] = []

@@ -24,7 +24,7 @@ package enum CloseReason: UInt8, Sendable {
     case reset
 }
 
-/// What the operating system tells a process.
+/// An event that the operating system delivers to a process.
 package enum ProcessEvent<Configuration: Sendable>: Sendable {
     case started
     /// The time that it asked to be woken at has come.
@@ -49,7 +49,7 @@ package enum ProcessEvent<Configuration: Sendable>: Sendable {
     case asked([UInt8])
 }
 
-/// What a process asks of the operating system.
+/// A request from a process to the operating system.
 package enum SystemCall: Sendable {
     case dial(SocketID, machine: Int)
     case write(SocketID, [UInt8])
@@ -66,7 +66,7 @@ package enum SystemCall: Sendable {
     case exit
 }
 
-/// What a process finds when it starts.
+/// The environment that a process starts in.
 package struct ProcessStart<Configuration: Sendable> {
     package let machine: Int
     /// The operator's file.

@@ -20,7 +20,7 @@ extension World {
         machines[machine].clock.moment(at: now)
     }
 
-    /// What the operator's file says from now on; a running process is told.
+    /// Replaces the operator's file, and tells a running process to reload it.
     package func configure(_ machine: Int, _ configuration: Process.Configuration) {
         machines[machine].configuration = configuration
         post(.reload(configuration), to: machines[machine])
