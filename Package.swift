@@ -1,7 +1,7 @@
 // swift-tools-version: 6.2
 import PackageDescription
 
-/// What every Swift target is compiled with.
+/// The compiler settings of every Swift target.
 let strict: [SwiftSetting] = [
     .swiftLanguageMode(.v6),
     .strictMemorySafety(),
@@ -189,8 +189,8 @@ if let wanted = Context.environment["TEST_TARGETS"]?.split(separator: " ") {
     package.targets.removeAll { $0.isTest && !wanted.contains($0.name[...]) }
 }
 
-// Of several `-sanitize` flags the compiler obeys the last, and the package manager passes them in random order: one
-// flag that names both comes behind them. Undefined behaviour in our C is a finding too.
+// The compiler obeys only the last `-sanitize` flag, and SwiftPM passes them in random order, so append one flag that
+// names both sanitizers. Undefined behaviour in our C code also counts as a finding.
 if isFuzzing {
     for target in package.targets where target.type == .regular || target.type == .executable {
         target.swiftSettings = (target.swiftSettings ?? []) + [.unsafeFlags(["-sanitize=fuzzer,address"])]
