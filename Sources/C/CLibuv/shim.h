@@ -1,5 +1,5 @@
-// What Swift cannot import: casts between libuv's handle types, socket options set before a bind, an ioctl, prctl, and
-// glibc's mallopt and adjtimex.
+// Wrappers for the C that Swift cannot import: casts between libuv's handle types, socket options set before a bind, an
+// ioctl, prctl, and glibc's mallopt and adjtimex.
 #ifndef TRIBE_CLIBUV_SHIM_H
 #define TRIBE_CLIBUV_SHIM_H
 

@@ -1,4 +1,4 @@
-// What the files of this module share.
+// Declarations shared by the files of this module.
 #ifndef TRIBE_CLUA_INTERNAL_H
 #define TRIBE_CLUA_INTERNAL_H
 
@@ -59,7 +59,7 @@ struct tribe_lua {
     int protocol;
     int function_count;
     uint64_t random;
-    // What patterns have taken so far.
+    // The steps that pattern matching has taken so far.
     unsigned steps;
     // Calls of `look_sometimes`.
     unsigned looks_asked;

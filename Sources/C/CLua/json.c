@@ -157,7 +157,7 @@ static void refuse_token(parser *parser, const char *expected, const char *found
         parser->lua, "Expected %s but found %s at character %d", expected, found, (int)(at - parser->start) + 1);
 }
 
-// Whatever stands here is not what should.
+// Raises an error that names the unexpected token at the current position.
 static void refuse_here(parser *parser, const char *expected) {
     static const struct {
         const char *text;

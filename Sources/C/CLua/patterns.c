@@ -176,7 +176,8 @@ static int is_frontier(matcher *matcher, const char *at, const char *set, const 
     return !is_in_set(before, set, end) && is_in_set(here, set, end);
 }
 
-// What follows `%` and is no class. Moves on what it has matched; returns 0 if it has not, and -1 if it is a class.
+// Matches a `%` item that is not a character class, and advances past the match. Returns 0 if it does not match, and -1
+// if the item is a class.
 static int match_special(matcher *matcher, const char **at, const char **pattern) {
     const char *rest = *pattern + 2;
     switch ((*pattern)[1]) {

@@ -1,4 +1,4 @@
-// What scripts see of Lua.
+// The sandbox: the part of Lua that scripts can see.
 //
 // Debian's Lua 5.1 is as it was released, without the changes that Redis made to its copy. So tables cannot be locked;
 // instead scripts get empty ones that show what is behind them. Whatever a script manages to write into those is seen

@@ -1,4 +1,5 @@
-// What Swift cannot import: OpenSSL's macros. Each function here is the macro of its name, or a few lines around one.
+// Wrappers for OpenSSL's macros, which Swift cannot import. Each function is the macro of the same name, or a few lines
+// around one.
 #ifndef TRIBE_COPENSSL_SHIM_H
 #define TRIBE_COPENSSL_SHIM_H
 
@@ -30,8 +31,8 @@ static inline void tribe_context_set_no_tickets(SSL_CTX *context) {
     SSL_CTX_set_num_tickets(context, 0);
 }
 
-// Of each handshake one: a client that wants to resume several sessions at once gets one from each. OpenSSL's default,
-// two, costs the server a tenth of the handshake more.
+// Issues one ticket per handshake, so a client gets one for each connection that it may want to resume. OpenSSL's
+// default of two adds a tenth to the server's handshake cost.
 static inline void tribe_context_set_one_ticket(SSL_CTX *context) { SSL_CTX_set_num_tickets(context, 1); }
 
 static inline int tribe_context_set_versions(SSL_CTX *context, int lowest) {

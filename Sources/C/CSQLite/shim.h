@@ -1,4 +1,4 @@
-// What Swift cannot import of SQLite: its macros that are pointers, and functions with a variable number of arguments.
+// Wrappers for the parts of SQLite that Swift cannot import: pointer macros and variadic functions.
 #ifndef TRIBE_CSQLITE_SHIM_H
 #define TRIBE_CSQLITE_SHIM_H
 

@@ -16,7 +16,7 @@ typedef struct {
     size_t count;
 } tribe_lua_word;
 
-// What scripts ask of the program.
+// The callbacks from a script into the host program.
 typedef struct {
     void *context;
     // Runs a command. The reply goes to `tribe_lua_answer`.
@@ -67,7 +67,7 @@ tribe_lua_outcome tribe_lua_run(tribe_lua *state, tribe_lua_word name, tribe_lua
 // Reads a script without running it. The output is null, or the error.
 tribe_lua_outcome tribe_lua_compile(tribe_lua *state, tribe_lua_word name, tribe_lua_word text);
 
-// What came of the latest run. Valid until the next.
+// The output of the latest run. Valid until the next run.
 tribe_lua_word tribe_lua_output(const tribe_lua *state);
 
 // Within `call`: the reply of the command.
