@@ -7,13 +7,13 @@ struct Leadership: Hashable, Sendable {
     var followers: [RaftProgress] = []
     /// The first entry of the leader's term. Once it is committed, the leader knows all that is.
     var firstIndex = LogIndex.zero
-    /// Of the last message to any follower.
+    /// The number of the last message sent to any follower.
     var number: UInt64 = 0
     var beatAt: UInt64 = 0
     /// Each follower is to get a message, whether there is anything to send or not.
     var isBeatDue = false
     var recent = RecentEntries()
-    /// Of this leader's own entries.
+    /// Counts only this leader's own entries.
     var uncommittedBytes = 0
     var reads = ReadRounds()
     var transfer: Transfer?

@@ -27,7 +27,7 @@ package struct LogOutline: Hashable, Sendable {
         return terms.last { $0.index <= index }?.term
     }
 
-    /// Of an entry that is kept, or of `base`.
+    /// `index` must be that of a retained entry, or of `base`.
     package func position(at index: LogIndex) -> LogPosition {
         guard let term = term(at: index) else { preconditionFailure("entry \(index) of a log from \(base) to \(last)") }
         return LogPosition(index: index, term: term)

@@ -2,8 +2,8 @@
 // majority answers it (§6.2, etcd's CheckQuorum), and leadership that is handed over (§3.10).
 
 extension RaftCore {
-    /// Whoever hears a leader votes for no other: a member that was cut off, or was removed and doesn't know it, can't
-    /// unseat a leader that does its work (Raft thesis §4.2.3).
+    /// A member that hears from a leader grants no votes. A member that was cut off, or removed without knowing it,
+    /// therefore cannot unseat a working leader (Raft thesis §4.2.3).
     var hearsLeader: Bool {
         switch role {
         case .leader: true

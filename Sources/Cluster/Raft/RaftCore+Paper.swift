@@ -8,8 +8,8 @@
 extension RaftCore {
     /// "Invoked by candidates to gather votes (§5.2)."
     ///
-    /// Whoever is asked votes, a learner too: it may have been made a voter by entries that it doesn't have yet, and
-    /// the group may need its vote to get them to it (etcd #10998).
+    /// Even a learner votes when asked. Entries that it does not have yet may have made it a voter, and the group may
+    /// need its vote to elect a leader that can send them (etcd #10998).
     mutating func answer(_ ask: RaftAsk, in term: Term, from candidate: RaftMember) {
         let isPreVote = ask.purpose == .preVote
         // "If votedFor is null or candidateId, …"

@@ -12,7 +12,7 @@ struct ReadRounds: Hashable, Sendable {
     struct Round: Hashable, Sendable {
         /// The last read that it serves.
         let through: UInt64
-        /// What the machine must have applied.
+        /// The read index: the machine must have applied the log up to here.
         let index: LogIndex
         /// Answers to later messages count.
         let number: UInt64

@@ -26,7 +26,7 @@ extension RaftCore {
     /// A position of the leader's log where a committed entry of this one is another.
     private func contradiction(in append: RaftAppend) -> LogPosition? {
         func contradicts(_ position: LogPosition) -> Bool {
-            // Of deleted entries only one thing is known: none had a later term than the last of them.
+            // All we know about compacted entries is that none had a later term than the last one.
             guard position.index >= log.base.index else { return position.term > log.base.term }
             return position.index <= committed && !log.contains(position)
         }
@@ -106,7 +106,7 @@ extension RaftCore {
         return entry.position
     }
 
-    /// What a member has on its disk, as far as the leader knows.
+    /// The last index that the leader knows to be on a member's disk.
     func match(_ member: RaftMember) -> LogIndex {
         member == own ? writes.synced : leadership.place(of: member).map { leadership.followers[$0].match } ?? .zero
     }
@@ -244,7 +244,7 @@ extension RaftCore {
     }
 }
 
-// MARK: - What may be deleted
+// MARK: - Log compaction
 
 extension RaftCore {
     /// Applied entries up to here are no longer needed: all members that are present have them.

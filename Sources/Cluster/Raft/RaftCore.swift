@@ -34,11 +34,11 @@ package struct RaftCore: Hashable, Sendable {
     /// `commitIndex`. What has been applied, `lastApplied`, only the shell knows.
     package internal(set) var committed: LogIndex
     package internal(set) var role = RaftRole.follower
-    /// Of a candidate, or of a member that asks whether it should be one.
+    /// The votes received as a candidate or pre-candidate.
     package internal(set) var votes: Set<RaftMember> = []
-    /// Of a leader; empty on others.
+    /// Empty unless this member is the leader.
     var leadership = Leadership()
-    /// Of a follower; empty on others.
+    /// Empty unless this member is a follower.
     package internal(set) var following = Following()
 
     // MARK: State that the paper leaves to the reader
@@ -62,7 +62,7 @@ package struct RaftCore: Hashable, Sendable {
     /// The last read that was asked for, in any term.
     var lastRead: UInt64 = 0
 
-    /// What a follower knows of its leader.
+    /// A follower's view of its leader.
     package struct Following: Hashable, Sendable {
         /// Nil: it has heard of none in this term.
         package var leader: RaftMember?
@@ -70,7 +70,7 @@ package struct RaftCore: Hashable, Sendable {
         var heardAt: UInt64?
         /// The log agrees with the leader's up to here.
         package var verified = LogIndex.zero
-        /// Of the leader's last message.
+        /// The number of the leader's last message.
         var number: UInt64 = 0
         /// The leader waits for an answer that a write holds up.
         var owesAnswer = false
@@ -101,7 +101,7 @@ package struct RaftCore: Hashable, Sendable {
     }
 }
 
-// MARK: - What has happened
+// MARK: - Inputs
 
 extension RaftCore {
     /// To be called at `deadline`, or later.
@@ -167,7 +167,7 @@ extension RaftCore {
     }
 }
 
-// MARK: - What is to be done
+// MARK: - Outputs
 
 extension RaftCore {
     /// When to call `tick`. Each input may change it.

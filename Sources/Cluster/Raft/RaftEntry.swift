@@ -12,7 +12,7 @@ package struct RaftEntry: Hashable, Sendable {
 
     package var position: LogPosition { LogPosition(index: index, term: term) }
 
-    /// What it counts for in limits: its content and a row of the store.
+    /// The size that counts against limits: the content plus the overhead of a row in the store.
     package var size: Int {
         if case .command(let bytes) = content { Self.overhead + bytes.count } else { 4 * Self.overhead }
     }

@@ -23,7 +23,7 @@ package struct RaftMembers: Hashable, Sendable {
     /// They receive the log and count for nothing. Sorted.
     package let learners: [RaftMember]
 
-    /// Of a node that has joined no group yet.
+    /// The value for a node that has not joined a group yet.
     package static let none = RaftMembers(voters: [])
 
     package static let countMax = 16

@@ -1,4 +1,4 @@
-/// What members of a group say to each other.
+/// A message between the members of a group.
 package struct RaftMessage: Hashable, Sendable {
     /// Random, of the group's log: a group that began anew under an old name ignores messages of the old one.
     package let log: UInt64

@@ -56,7 +56,7 @@ package struct RaftProgress: Hashable, Sendable {
         }
     }
 
-    // MARK: What the leader does
+    // MARK: Leader actions
 
     mutating func sent(_ entries: [RaftEntry]) {
         switch phase {
@@ -88,7 +88,7 @@ package struct RaftProgress: Hashable, Sendable {
         isWaiting = index == nil
     }
 
-    /// What was under way is perhaps lost.
+    /// Starts over, because the messages in flight may have been lost.
     mutating func restart() {
         isFetching = false
         if phase == .replicating { probe(from: match.next) }
@@ -108,7 +108,7 @@ package struct RaftProgress: Hashable, Sendable {
         underWayBytes = 0
     }
 
-    // MARK: What the follower answers
+    // MARK: Follower responses
 
     /// - Parameter latest: the leader's latest message.
     mutating func heard(_ number: UInt64, at now: UInt64) {

@@ -22,7 +22,7 @@ package struct RaftSettings: Hashable, Sendable {
 
     /// Sent to one follower and not acknowledged.
     package var underWayMax = 4 << 20
-    /// Of one message, unless a single entry is larger.
+    /// The size limit of a message. A single entry may exceed it.
     package var messageMax = 1 << 20
     /// Proposed and not committed. Further proposals are refused.
     package var uncommittedMax = 16 << 20

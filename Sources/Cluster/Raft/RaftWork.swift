@@ -1,4 +1,4 @@
-/// What a member has promised. It must be on the disk before anybody hears of it (Raft, figure 2: persistent state).
+/// A member's term and vote. They must be on disk before any message reveals them (Raft, figure 2: persistent state).
 package struct RaftPromise: Hashable, Sendable {
     /// The latest term that the member knows.
     package var term: Term
@@ -8,7 +8,7 @@ package struct RaftPromise: Hashable, Sendable {
     package init(term: Term = .zero, vote: RaftMember? = nil) { (self.term, self.vote) = (term, vote) }
 }
 
-/// What a member finds in its store when it starts.
+/// The state that a member loads from its store at startup.
 package struct RaftStored: Sendable {
     package var promise: RaftPromise
     /// The terms of the entries that are kept.
@@ -18,7 +18,7 @@ package struct RaftStored: Sendable {
     /// The members as of `applied`, then those of each later entry that changes them, in order.
     package var members: [RaftMembersRecord]
 
-    /// Of a member that joins: a leader sends it all it needs.
+    /// The state of a joining member. The leader sends it everything it needs.
     package static let nothing = RaftStored(members: [RaftMembersRecord(.none, since: .zero)])
 
     package init(
@@ -38,8 +38,8 @@ package struct RaftMembersRecord: Hashable, Sendable {
     package init(_ members: RaftMembers, since: LogIndex) { (self.members, self.since) = (members, since) }
 }
 
-/// What a shell has to do after it has told `RaftCore` something. The parts may be done in any order, and none waits
-/// for another: a message that must not leave before a write is kept by the core until the write is done.
+/// The work that the shell must do after an input to `RaftCore`. The parts are independent and may run in any order: if
+/// a message depends on a write, the core holds it back until the write is done.
 package struct RaftWork: Hashable, Sendable {
     /// For the storage thread, which does writes in order.
     package var write: RaftWrite?
@@ -99,7 +99,7 @@ package struct RaftFetch: Hashable, Sendable {
     package let bytesMax: Int
 }
 
-/// Who leads, as far as this member knows.
+/// This member's view of the current leadership.
 package struct RaftStanding: Hashable, Sendable {
     package let term: Term
     package let role: RaftRole
@@ -115,7 +115,7 @@ package enum RaftRole: Hashable, Sendable {
     case leader
 }
 
-/// What became of a proposal.
+/// The outcome of a proposal.
 package enum RaftProposal: Hashable, Sendable {
     /// It has this place in the log. It is committed if the entry that is applied at this index has this term too;
     /// otherwise another leader has overwritten it.
@@ -127,7 +127,7 @@ package enum RaftProposal: Hashable, Sendable {
     case full
 }
 
-/// What can't be while disks keep what they have acknowledged. The message that showed it was ignored.
+/// A state that is impossible unless a disk lost an acknowledged write. The message that revealed it was ignored.
 package enum RaftFault: Hashable, Sendable {
     /// This term has another leader.
     case twoLeaders(Term, other: RaftMember)

@@ -1,7 +1,7 @@
 internal import DequeModule
 
-/// What a member keeps on its disk, on the way there, and the messages that wait for it: whoever tells of a vote or of
-/// an entry before it is safe may deny it after a crash.
+/// A member's pending disk writes, and the messages that wait for them. If a member announced a vote or an entry before
+/// it was durable, a crash could make it go back on its word.
 struct RaftWrites: Hashable, Sendable {
     /// The log is on the disk up to here.
     private(set) var synced: LogIndex
@@ -26,7 +26,7 @@ struct RaftWrites: Hashable, Sendable {
         var messages: [RaftEnvelope]
     }
 
-    /// What has come of writes that are done.
+    /// The effects of completed writes.
     struct Done: Sendable {
         /// They may leave now.
         var messages: [RaftEnvelope] = []
@@ -70,7 +70,7 @@ struct RaftWrites: Hashable, Sendable {
         return true
     }
 
-    /// What was gathered, as one write. Nil: nothing was.
+    /// Returns the pending changes as one write, or nil if there are none.
     mutating func take(committed: LogIndex, isForMachineAlone: Bool) -> RaftWrite? {
         guard promise != nil || !entries.isEmpty else { return nil }
         lastNumber += 1
