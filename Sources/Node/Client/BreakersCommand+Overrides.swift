@@ -1,7 +1,7 @@
 import ArgumentParser
 import Reactor
 
-/// What every change by hand takes.
+/// The arguments shared by all manual breaker changes.
 struct BreakerChange: ParsableArguments {
     @Argument(help: "Name of the breaker.")
     var name: String

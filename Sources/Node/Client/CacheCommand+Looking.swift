@@ -93,7 +93,7 @@ extension CacheCommand {
     }
 }
 
-/// What there is to know of one node's cache.
+/// The statistics of one node's cache.
 struct CacheFigures: Equatable {
     let entries: Int
     let memoryUsed: Int

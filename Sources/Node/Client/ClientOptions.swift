@@ -1,7 +1,7 @@
 package import ArgumentParser
 import Reactor
 
-/// What every command that talks to a node takes.
+/// The options shared by all commands that talk to a node.
 package struct ClientOptions: ParsableArguments {
     @Option(
         help: ArgumentHelp(

@@ -108,7 +108,7 @@ extension NodeClient {
 
 /// Jobs for people.
 enum JobText {
-    /// Of the answer to an enqueue. Says it if nothing was enqueued.
+    /// Returns the job id from an enqueue response. Prints a notice if the job was a duplicate.
     static func id(inAnswer document: JSONDocument) -> String {
         if let isDuplicate = document.root.member("duplicate")?.boolean, isDuplicate {
             HostProcess.writeToStandardError("a job with this key already exists\n")

@@ -75,7 +75,7 @@ package struct NodeClient {
         return response
     }
 
-    /// What a refusal says: the words of the problem, or those of the Upstash front, or the bare status.
+    /// Describes an error response by its problem detail, its Upstash error, or else its status alone.
     package static func failure(_ response: HTTPTransfer.Response) -> CommandFailure {
         let kind: CommandFailure.Kind = response.status == 401 || response.status == 403 ? .forbidden : .negative
         let hint = response.status == 401 ? " (the token is read from TRIBE_TOKEN)" : ""

@@ -47,14 +47,14 @@ package struct PartitionsCommand: ParsableCommand {
     }
 }
 
-/// Who has each partition.
+/// The nodes that hold each partition.
 struct PartitionsReport: Equatable {
     struct Partition: Equatable {
         let number: Int
         /// Nil: nobody reigns at the moment.
         let primary: String?
         let complete: [String]
-        /// Who is to hold all of it, and does not yet.
+        /// The nodes that should have a complete copy but do not yet.
         let unfilled: [String]
         let reign: UInt64
         let isMoving: Bool

@@ -7,7 +7,7 @@ struct PushTrial {
     let client: NodeClient
 
     private static let callTime = "30s"
-    /// Of a second each. They cover the call and a short wait for a slot.
+    /// Each poll takes a second. Together they cover the call and a short wait for a slot.
     private static let looksMax = 45
 
     func run(printsJSON: Bool) throws {

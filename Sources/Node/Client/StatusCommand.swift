@@ -95,7 +95,7 @@ package struct StatusCommand: ParsableCommand {
     }
 }
 
-/// What a node says of its cluster.
+/// The cluster's status, as reported by one node.
 package struct StatusReport: Equatable {
     package struct Node: Equatable {
         package let id: String

@@ -5,7 +5,7 @@ import Reactor
 import Settings
 import Web
 
-/// What settings name but do not hold: clients' tokens, the certificate, the secret of the peers, push keys.
+/// The files that the settings refer to: clients' tokens, the certificate, the secret of the peers, push keys.
 ///
 /// The one place where they are read at the start, before anything listens, and with each reload, also of settings that
 /// are as they were: such a file may have changed by itself. A fault refuses the start or the reload.

@@ -6,8 +6,8 @@ import Settings
 /// The certificate of a node's two ports, for all its loops: replaced while the node runs, with new keys for session
 /// tickets now and then. Its state belongs to the first loop.
 ///
-/// What is in force is a value that each loop is sent. Connections keep the one that they began with, and a pair of
-/// files that cannot be used changes nothing.
+/// Each loop receives the current context as a value. Connections keep the context that they started with. If the new
+/// certificate and key files are unusable, nothing changes.
 final class NodeTLS: @unchecked Sendable {
     // `context` and `timer` are used on the first loop only, all else is set before `init` returns.
 
@@ -26,7 +26,8 @@ final class NodeTLS: @unchecked Sendable {
     /// Milliseconds since 1970.
     var end: Int64? { context?.certificate?.expiresAt }
 
-    /// What the settings ask for; nil: no TLS. Reads files: not on a loop. Throws what is wrong with them.
+    /// Loads the configured context, or returns nil if TLS is off. Throws if the files are invalid. Blocks on file
+    /// reads, so do not call it on a loop.
     static func load(_ settings: TLSSettings) throws(TLSFault) -> TLSContext? {
         guard let files = settings.files else { return nil }
         return try TLSContext.load(files, minVersion: settings.versionMin)

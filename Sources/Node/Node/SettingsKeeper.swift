@@ -152,7 +152,7 @@ extension SettingsKeeper {
         cluster.whenInForce(roster) { _ in completion(report) }
     }
 
-    /// What CONFIG SET has changed stays, unless the same setting has changed now.
+    /// Values from CONFIG SET stay in force, unless this reload changes the same setting.
     private func putInForce(_ changed: [Setting], former: NodeSettings) {
         guard !changed.isEmpty else { return }
         let keys = Set(changed.map(\.key))
@@ -208,9 +208,9 @@ extension SettingsKeeper {
     }
 }
 
-/// What a reload came to, for whoever asked for it.
+/// The result of a reload, for the caller that requested it.
 struct ReloadReport: Sendable {
-    /// Of the settings that are in force.
+    /// The generation of the settings in force.
     let generation: Int
     var applied: [String]
     let needsRestart: [String]

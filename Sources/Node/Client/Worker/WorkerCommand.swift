@@ -96,7 +96,7 @@ package struct WorkerCommand: ParsableCommand {
     }
 }
 
-/// What a worker was told.
+/// A worker's configuration.
 struct WorkerPlan: Sendable {
     let command: String
     let client: NodeClient
@@ -197,7 +197,7 @@ struct WorkerJob: Sendable {
     let attempt: Int
     let payload: [UInt8]
 
-    /// What the command finds in its environment.
+    /// The environment variables passed to the command.
     var variables: [(name: String, value: String)] {
         [
             ("TRIBE_JOB_ID", id), ("TRIBE_JOB_TYPE", type), ("TRIBE_JOB_QUEUE", queue),

@@ -3,7 +3,7 @@ import Reactor
 
 /// A word that should be a command and is none: `tribe stauts`.
 struct UnknownCommand: Equatable {
-    /// What it stands behind: `tribe cache`.
+    /// The parent command, such as `tribe cache`.
     let path: String
     let word: String
     /// The command that was probably meant.

@@ -4,7 +4,7 @@ import JobsAPI
 import Reactor
 import Settings
 
-/// What the machine offers, as `tribe doctor` found it.
+/// The machine's resources, as found by `tribe doctor`.
 struct HostFacts {
     /// Descriptors that a process may open at most.
     var descriptorMax: Int
@@ -42,7 +42,7 @@ extension NodeSettings {
     }
 }
 
-/// What would keep a node with these settings from running well on this machine, and what to do about each.
+/// Finds the problems that a node with these settings would have on this machine, and suggests a fix for each.
 struct Doctor: Equatable {
     enum Severity: String {
         case ok, warning, fault
@@ -85,7 +85,7 @@ struct Doctor: Equatable {
     }
 
     private static func descriptors(_ settings: NodeSettings, _ host: HostFacts) -> Finding {
-        // Of each protocol so many.
+        // The connection limit applies to each of the two protocols.
         let needed = 2 * settings.limits.connections + descriptorsOwn
         let detail = "the limit is \(host.descriptorMax); limits.connections needs \(needed)"
         guard host.descriptorMax < needed else { return Finding(severity: .ok, subject: "open files", detail: detail) }

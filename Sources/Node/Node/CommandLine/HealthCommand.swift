@@ -78,6 +78,6 @@ struct RunningNode: Equatable {
 
 /// A command that is a node.
 protocol NodeCommand {
-    /// What it reads its settings from.
+    /// Where the command reads its settings from.
     var sources: SettingsSources { get }
 }

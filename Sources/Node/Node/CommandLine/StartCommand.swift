@@ -26,7 +26,7 @@ struct StartCommand: ParsableCommand, NodeCommand {
 
     @OptionGroup var settings: SettingFlags
 
-    /// Of `tribe demo`, which this node ends with.
+    /// The process id of `tribe demo`. This node exits when that process does.
     @Option(help: .hidden)
     var parent: Int32?
 

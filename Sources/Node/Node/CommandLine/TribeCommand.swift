@@ -43,7 +43,7 @@ struct TribeCommand: ParsableCommand {
         ])
 }
 
-/// What main.swift calls.
+/// The entry point, called by main.swift.
 package func runTribe() -> Never {
     if let unknown = UnknownCommand.find(in: Array(CommandLine.arguments.dropFirst())) {
         HostProcess.writeToStandardError(unknown.message)

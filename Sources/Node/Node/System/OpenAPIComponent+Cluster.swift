@@ -1,6 +1,6 @@
 import Web
 
-// What the routes about the cluster answer.
+// The response schemas of the cluster routes.
 
 extension OpenAPIComponent {
     static let member = OpenAPIComponent("Member") { memberSchema }

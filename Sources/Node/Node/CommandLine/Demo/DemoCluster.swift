@@ -13,7 +13,7 @@ final class DemoCluster: @unchecked Sendable {
     private let end = ExitSignal()
     private var children: [ChildProcess?]
     private var state = State.starting
-    /// What the demo ends with.
+    /// The demo's exit code.
     private var code: Int32 = 0
     private var waitsForAnswer: Set<Int> = []
     private var readyNodes: Set<Int> = []

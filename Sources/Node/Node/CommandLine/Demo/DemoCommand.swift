@@ -104,7 +104,7 @@ struct DemoCommand: ParsableCommand {
         return DemoPlan(roster: reading.settings.roster)
     }
 
-    /// What a node would say of a port that is taken comes from one of several, and late.
+    /// Checks the ports up front. A node would report a taken port late, amid the output of the others.
     private func checkPorts(of plan: DemoPlan) throws {
         for address in plan.addresses {
             do {

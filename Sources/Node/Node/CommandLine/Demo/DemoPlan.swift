@@ -14,7 +14,7 @@ struct DemoPlan: Equatable {
 
     static let countMax = 16
     static let host = "127.0.0.1"
-    /// Of one node's cache; several share a machine that may be a laptop.
+    /// The cache size per node. Several nodes share one machine, which may be a laptop.
     static let memory = "256MiB"
     /// Beside the settings.
     static let keysFile = "push.keys"
@@ -66,7 +66,8 @@ struct DemoPlan: Equatable {
         return Array(text.utf8)
     }
 
-    /// What is printed when all are ready. `processes`: their numbers, in the order of the nodes. `file`: the settings.
+    /// The text printed once all nodes are ready. `processes` holds their process ids in node order, and `file` is the
+    /// settings file.
     func welcome(processes: [Int32], file: String) -> String {
         let rows = zip(nodes, processes).map { node, process in
             ["  \(node.id)", url(of: node), "\(Self.host):\(node.resp)", "\(process)"]
