@@ -1,6 +1,6 @@
 package import Cluster
 
-// What goes between the nodes.
+// The exchange of reports and verdicts between nodes.
 
 extension BreakerCore {
     /// Due every `tickTime` while `isBusy`.
@@ -23,7 +23,7 @@ extension BreakerCore {
         return takeDirectives()
     }
 
-    /// Of a breaker that this node owns: takes in its own callers' calls, decides, and says who has to hear of it.
+    /// For a breaker that this node owns: counts the local calls, updates the verdict, and notes which members to tell.
     private mutating func decide(
         _ name: String, at moment: Moment, using random: inout some RandomNumberGenerator
     ) {
@@ -86,7 +86,7 @@ extension BreakerCore {
         directives.append(.ask(latestToken, of: member, payload))
     }
 
-    /// What came of a question; nil: no answer has come in time.
+    /// Handles the answer to a question. `payload` is nil if the question timed out.
     package mutating func answered(_ token: UInt64, _ payload: [UInt8]?, at moment: Moment) -> [Directive] {
         switch questions.removeValue(forKey: token) {
         case .reports(let reports):

@@ -66,7 +66,7 @@ package struct BreakerCore: Sendable {
     package var isBusy: Bool { !busy.isEmpty }
     package var count: Int { entries.count }
 
-    // MARK: What the cluster is like
+    // MARK: Cluster changes
 
     /// `members`: present ones that know breakers, this node among them.
     package mutating func adopt(
@@ -122,7 +122,7 @@ package struct BreakerCore: Sendable {
         owners[Int(PartitionID(of: name.utf8.span, seed: seed).rawValue)]
     }
 
-    // MARK: What operators set
+    // MARK: Operator settings
 
     package mutating func adopt(
         _ rules: BreakerRules, at moment: Moment, using random: inout some RandomNumberGenerator
@@ -163,7 +163,7 @@ package struct BreakerCore: Sendable {
         return takeDirectives()
     }
 
-    // MARK: What loops tell
+    // MARK: News from the loops
 
     package mutating func take(_ news: [(name: String, news: BreakerNews)], at moment: Moment) -> [Directive] {
         for (name, news) in news {

@@ -32,13 +32,13 @@ struct BreakerEntry: Sendable {
     /// The state that was last announced.
     var announced = BreakerState.closed
 
-    // MARK: Of the owner
+    // MARK: Owner state
 
     /// Nil: another node decides.
     var owned: Breaker?
     /// Members that have to hear the verdict.
     var untold: Set<NodeID> = []
-    /// What they heard last, and when.
+    /// The last verdict sent to the members, and when it was sent.
     var told: BreakerVerdict?
     var toldAt: UInt64 = 0
 

@@ -1,10 +1,10 @@
 import Cluster
 
-/// What nodes say to each other about breakers. Times travel as what is left of them, since clocks differ.
+/// A message between nodes about breakers. Deadlines are sent as the time remaining, because clocks differ.
 enum BreakerMessage {
-    /// Of the node that asks to the owner; answered with a `BreakerAnswer` for each.
+    /// Sent to the owner, which returns a `BreakerAnswer` for each report.
     case reports([BreakerReport], now: UInt64)
-    /// Of the owner to every member; answered with `received`.
+    /// Sent by the owner to every member, which answers with `received`.
     case verdicts([(name: String, verdict: BreakerVerdict)])
 
     static let received: [UInt8] = [1]
@@ -20,7 +20,7 @@ enum BreakerMessage {
     }
 }
 
-/// What a node tells the owner of a breaker.
+/// A node's report to the owner of a breaker.
 struct BreakerReport: Hashable, Sendable {
     let name: String
     /// The verdict that the node holds.

@@ -1,6 +1,6 @@
-/// What one loop of a node has seen of a breaker since it last told the first loop.
+/// A breaker's activity on one loop since that loop last reported to the first loop.
 package struct BreakerNews: Hashable, Sendable {
-    /// Of the verdict that the loop held. What belongs to another epoch counts no more.
+    /// The epoch of the verdict that the loop held. News from another epoch no longer counts.
     package let epoch: UInt64
     package private(set) var calls: [CallerID: CallCounts] = [:]
     /// Probes that callers took.

@@ -79,7 +79,7 @@ package struct BreakerOverride: Hashable, Sendable {
     }
 }
 
-/// What operators have set, for all breakers.
+/// The operators' settings and overrides for all breakers.
 package struct BreakerRules: Sendable {
     /// By the name of a breaker, or by a prefix with `*` behind it.
     package let settings: [String: BreakerSettings]

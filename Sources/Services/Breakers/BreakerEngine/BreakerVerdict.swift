@@ -26,7 +26,7 @@ package enum BreakerState: UInt8, CaseIterable, Sendable {
     package var isOpen: Bool { self == .open || self == .forcedOpen }
 }
 
-/// What the owner of a breaker has decided. Every node holds the latest that it has heard of.
+/// The decision of a breaker's owner. Every node keeps the latest one that it has received.
 package struct BreakerVerdict: Hashable, Sendable {
     /// `closed`, `open` or `halfOpen`.
     package var state = BreakerState.closed

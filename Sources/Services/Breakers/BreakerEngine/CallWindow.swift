@@ -21,7 +21,7 @@ package struct CallCounts: Hashable, Sendable {
     }
 }
 
-/// Whoever reports calls, known by a hash of its name.
+/// Identifies a client that reports calls, by a hash of its name.
 package struct CallerID: Hashable, Comparable, Sendable {
     package let rawValue: UInt64
 
@@ -36,7 +36,7 @@ package struct CallerID: Hashable, Comparable, Sendable {
 /// The calls of the last seconds, by second and caller.
 package struct CallWindow: Hashable, Sendable {
     package struct Second: Hashable, Sendable {
-        /// Of the monotonic clock of the node that counted.
+        /// The second, on the monotonic clock of the node that counted the calls.
         package let number: UInt64
         package var callers: [CallerID: CallCounts]
         /// The number of the latest change, as the counting node numbers them.

@@ -40,7 +40,7 @@ enum BreakerHandlers {
         exchange.answer(json: json.span)
     }
 
-    /// Whoever reports: by its own name, else by its token and address.
+    /// Identifies the reporting client by the name that it gives, or else by its token and address.
     private static func caller(of exchange: HTTPExchange, _ service: APIService) -> CallerID {
         let head = exchange.head
         let seed = service.node.settings.placementSeed.rawValue
@@ -69,7 +69,7 @@ enum BreakerHandlers {
 }
 
 extension CallerID {
-    /// Of a hash, whatever it is.
+    /// Accepts any hash, and maps 0 to 1.
     fileprivate init(hash: UInt64) { self.init(rawValue: max(hash, 1)) }
 }
 

@@ -19,7 +19,7 @@ enum BreakerRecords {
         Array(view.entries(prefix: settingsPrefix)) + Array(view.entries(prefix: statePrefix))
     }
 
-    /// What the record of an override has. `now`: milliseconds since 1970.
+    /// The value and expiry of an override's record. `now` is in milliseconds since 1970.
     static func change(to state: BreakerState, for time: UInt64?, now: UInt64) -> (value: [UInt8], until: UInt64?) {
         let until = state == .closed ? now + resetTime : time.map { now + $0 }
         return (Array(#"{"state":"\#(state.word)"}"#.utf8), until)

@@ -18,7 +18,7 @@ package actor BreakerRegistry: NodeService {
     private var random = LoopRandom()
     /// How often breakers have opened that this node decides.
     private(set) var openings: [String: UInt64] = [:]
-    /// What operators have set, as it was last taken over.
+    /// The operators' records, as last adopted from the registry.
     private var records: [RegistryRecord] = []
     /// Probes that callers of this node may take.
     private var probes: [String: ProbeAllowance] = [:]

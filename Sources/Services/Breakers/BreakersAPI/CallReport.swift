@@ -19,7 +19,7 @@ struct CallReport: Sendable {
     var retryAfter: UInt64?
 }
 
-/// What `acquire` hands to a caller: the epoch in which it may call, and which probe it is, if it is one.
+/// The token that `acquire` returns: the epoch in which the call is allowed and, for a probe, its number.
 struct CallToken: Equatable, Sendable {
     let epoch: UInt64
     var probe: UInt32?

@@ -10,7 +10,7 @@ final class LoopBreaker {
     private(set) var figures = BreakerFigures()
     /// The first loop will hear of it in a moment.
     var isChanged = false
-    /// What a caller gets that may go ahead: the same for all in an epoch.
+    /// The response that allows a call. It is the same for all callers in an epoch.
     private var permission: [UInt8]
     /// Since when this loop holds the epoch.
     private var heldSince: UInt64
@@ -39,7 +39,7 @@ final class LoopBreaker {
 
     func adopt(_ probes: ProbeAllowance) { if probes.epoch == status.verdict.epoch { self.probes = probes } }
 
-    /// What the first loop has to hear.
+    /// Returns the news for the first loop, and resets it.
     func takeNews() -> BreakerNews {
         defer { (news, isChanged) = (BreakerNews(epoch: status.verdict.epoch), false) }
         return news
@@ -161,7 +161,7 @@ extension BreakerStatus {
     }
 }
 
-/// What callers of one breaker did on one loop since the node started.
+/// The call counts of one breaker on one loop since the node started.
 struct BreakerFigures: Sendable {
     var calls: UInt64 = 0
     var failures: UInt64 = 0
