@@ -149,7 +149,7 @@ package actor CacheService: NodeService {
 extension NodeContext {
     package var cache: CacheDirectory { CacheService.of(self).directory }
 
-    /// What a full cache does from now on, on every loop as soon as it hears of it.
+    /// Sets the eviction policy. Each loop applies it as soon as it is notified.
     package func adopt(_ eviction: Eviction) {
         live.eviction = eviction
         cache.adopt(CacheTable.Policy(eviction))
@@ -166,8 +166,8 @@ extension CacheTable.Policy {
 }
 
 extension NodeSettings {
-    /// What the stamps of this node's clock carry, to tell them from those of others: made from its id. Two nodes that
-    /// have the same are told apart by the values (Cache rule 13).
+    /// A hash of the node id that distinguishes this node's clock stamps from those of others. If two nodes have the
+    /// same hash, the values break the tie (Cache rule 13).
     fileprivate var clockNode: UInt16 {
         guard let own = ownNode else { return 0 }
         let name = own.id.text

@@ -5,8 +5,8 @@ import Reactor
 import Replication
 import Synchronization
 
-/// What makes a node one of several: on each loop the replicas of its partitions and the coordinator of requests for
-/// them, on the first loop what connects those of all loops with the links.
+/// Connects a node's cache to the cluster. Each loop has the replicas of its partitions and a request coordinator. The
+/// first loop also relays between all loops and the links.
 final class NodeReplication: ReplicatedPartitions, @unchecked Sendable {
     // Used on the first loop only, but for `connect`; other threads at most carry the reference back to it.
 
@@ -67,7 +67,7 @@ final class NodeReplication: ReplicatedPartitions, @unchecked Sendable {
 
     var orphanCount: Int { hosts.reduce(0) { $0 + $1.orphanCount } }
 
-    /// Who has each partition; nil: nothing is known yet.
+    /// The nodes that hold each partition. Nil if not known yet.
     var partitions: PartitionStates? { hub.partitions }
 
     /// Rises whenever `partitions` may say something else.
@@ -79,7 +79,7 @@ final class NodeReplication: ReplicatedPartitions, @unchecked Sendable {
 
     func received(_ type: FrameType, _ payload: [UInt8], from peer: PeerIdentity) {
         guard type == .exchange else { return hub.received(type, payload, from: peer) }
-        // What a later version sends and this one cannot read goes unanswered.
+        // A message from a newer version that this one cannot decode goes unanswered.
         try? port.received(payload, from: peer.id)
     }
 

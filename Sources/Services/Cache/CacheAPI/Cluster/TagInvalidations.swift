@@ -27,7 +27,7 @@ struct TagInvalidations {
     private var underWay: [Item] = []
     private var silent: Set<NodeID> = []
 
-    /// Of those that wait for a round.
+    /// The most invalidations that may wait for a round.
     static let waitingMax = 65_536
     /// Tags in one round: they fit a frame.
     static let tagsMax = 4_096

@@ -26,7 +26,7 @@ struct BatchWork: CoordinatedWork {
     }
 
     func run(on shard: isolated CacheShard, _ node: NodeContext) -> [UInt8] {
-        // Of this part alone, as long as it is made: what the whole batch may have is seen to where it was asked.
+        // Covers only this part, while it is built. The node that received the batch enforces the overall limit.
         let allowance = BatchAllowance(results: operations.count, account: node.cache.account)
         var writer = WireWriter()
         for operation in operations {

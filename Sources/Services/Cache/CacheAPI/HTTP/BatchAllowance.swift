@@ -1,8 +1,8 @@
 import CacheEngine
 import Synchronization
 
-/// What the answer of one batch may still grow by, shared by the loops that make its parts, and what the parts are
-/// charged at until the answer is handed over. Without it a small request could name a large value a thousand times.
+/// Limits the size of a batch's answer across the loops that build its parts, and charges the parts to the budget until
+/// the answer is handed over. Without it, a small request could ask for a large value a thousand times.
 final class BatchAllowance: Sendable {
     /// Bytes of a batch's answer.
     static let answerMax = 16 << 20

@@ -30,7 +30,7 @@ struct BatchOperation: Sendable {
     let key: [UInt8]
     let action: Action
 
-    /// Who may: `put`, `delete` and `increment` change something.
+    /// The role that the operation requires.
     var role: Roles {
         switch action {
         case .get: .read

@@ -79,7 +79,7 @@ extension CacheHandlers {
         }
     }
 
-    /// Of an answer that is captured whoever delivers it says that.
+    /// For a captured answer, the node that delivers it adds this header.
     static func writeCopies(_ response: borrowing HTTPResponse, _ node: NodeContext) {
         guard !response.exchange.isCaptured else { return }
         response.header("X-Tribe-Copies") { output in
@@ -193,7 +193,7 @@ extension CacheHandlers {
         }
     }
 
-    /// What `If-Match` and `If-None-Match` ask of the present entry.
+    /// The condition that `If-Match` and `If-None-Match` put on the current entry.
     static func readCondition(_ head: HTTPRequestHead, _ faults: inout [Problem.Fault]) -> CacheCondition {
         refuseRepeated([(.ifNoneMatch, "If-None-Match")], head, &faults)
         let wanted = readIfMatch(head, &faults)

@@ -3,7 +3,7 @@ import Host
 import Reactor
 import Web
 
-/// What is done with one key. Cases, not functions, because a case crosses to another loop for nothing.
+/// An action on one key. It is an enum rather than a closure, because a case is free to pass to another loop.
 enum KeyedAction: Sendable {
     case get, put, delete, touch, increment, giveUpRefresh
 
@@ -58,7 +58,7 @@ extension KeyedAction {
 }
 
 extension API {
-    /// What a request asks to be done with one key, which `exchange.match` then says where to find; nil: it does not.
+    /// Returns the request's single-key action, or nil if it has none. Sets `exchange.match`, which locates the key.
     func keyedAction(of exchange: HTTPExchange) -> KeyedAction? {
         let head = exchange.head
         guard case .found(let match) = router.match(head.method, head.path),

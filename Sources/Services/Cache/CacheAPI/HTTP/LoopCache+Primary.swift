@@ -139,7 +139,7 @@ extension WorkOutcome {
 }
 
 extension Problem {
-    /// Of a request that nobody did, as far as is known.
+    /// The problem for a request that is not known to have succeeded.
     init(_ ending: Forwarder.Ending) {
         switch ending {
         case .answered(.refused(.notEnoughCopies)):

@@ -129,7 +129,7 @@ final class SnapshotKeeper: @unchecked Sendable {
     }
 }
 
-/// Of the snapshots that this process has written.
+/// Statistics on the snapshots that this process has written.
 package struct SnapshotStatistics: Sendable {
     /// When the last one was begun, milliseconds since 1970; 0: there was none.
     package var time: UInt64 = 0
@@ -145,7 +145,7 @@ package struct SnapshotStatistics: Sendable {
 // MARK: - The start
 
 extension SnapshotKeeper {
-    /// What the node begins with.
+    /// The state restored at startup.
     struct Kept {
         var standings: [PartitionID: ReplicaStanding] = [:]
         var isDamaged = false

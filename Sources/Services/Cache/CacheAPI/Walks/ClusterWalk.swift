@@ -13,7 +13,7 @@ package struct ClusterWalk: EntryWalk {
     private let isReserved: Bool
     private let database: DatabaseID
     private var plan: WalkPlan
-    /// Of the entries that the last step looked at, the part that the filter let through.
+    /// The fraction of the entries examined in the last step that passed the filter.
     private var yield = 1.0
 
     /// Entries that a step is to look at if nobody wants fewer.

@@ -15,7 +15,7 @@ package protocol EntryWalk: Sendable {
     mutating func step(_ filter: KeyFilter, _ limits: WalkLimits) async throws(WalkFault) -> WalkFindings
 }
 
-/// What one step is to bring at most, or a little more, as keys of one hash stay together.
+/// The limits of one step. A step may slightly exceed them, because keys with the same hash stay together.
 package struct WalkLimits: Sendable {
     /// Entries that the filter lets through.
     package var rows = Int.max
@@ -46,7 +46,7 @@ package struct WalkRow: Equatable, Sendable {
 
     package var typeName: StaticString? { facts?.kind.typeName }
 
-    /// What a row costs apart from its key's bytes while it is collected.
+    /// The memory that a collected row takes in addition to its key, in bytes.
     package static let overhead = 32
 
     struct Facts: Equatable, Sendable {

@@ -41,7 +41,7 @@ package struct KeyFilter: Sendable {
 }
 
 extension KeyFilter {
-    /// What it lets through of an entry; nil: nothing.
+    /// Returns the row for an entry, or nil if the filter rejects it.
     func row(
         of entry: borrowing CacheEntry, _ hash: UInt32, work: inout Int
     ) -> WalkRow? {

@@ -27,7 +27,7 @@ extension NodeContext {
         return answers
     }
 
-    /// What this loop may answer itself takes no other way.
+    /// Answers directly if this loop may, and otherwise goes through the coordinator.
     private static func submit(
         _ work: WalkWork, to coordinator: Coordinator, _ isReserved: Bool, time: UInt64,
         completion: @escaping @Sendable (Result<WalkAnswer, WalkFault>) -> Void

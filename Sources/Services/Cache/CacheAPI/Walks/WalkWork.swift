@@ -136,7 +136,7 @@ package struct WalkWork: CoordinatedWork {
     }
 }
 
-/// What one partition answers.
+/// One partition's answer to a step of a walk.
 package struct WalkAnswer: Equatable, Sendable {
     package var rows: [WalkRow] = []
     /// Entries that were looked at, removed, or are there.
@@ -145,6 +145,6 @@ package struct WalkAnswer: Equatable, Sendable {
     var next: UInt32?
     /// More keys share one hash than an answer can hold.
     var isCut = false
-    /// Of `export`.
+    /// The result of `export`.
     var entries: [[UInt8]] = []
 }
