@@ -1,7 +1,7 @@
 import MetricsEngine
 import Web
 
-/// What applications reported, as metrics for `/metrics`, alerts and health: of one node, or of all together.
+/// Turns application reports into metrics for `/metrics`, alerts and health, for one node or the whole cluster.
 struct ApplicationFamilies {
     private let figures: ApplicationFigures
     private let series: [SeriesFigures]

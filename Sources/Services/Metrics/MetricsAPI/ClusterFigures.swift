@@ -7,7 +7,7 @@ import Web
 
 /// The figures of all nodes together. Any node gives the same.
 struct ClusterFigures: Sendable {
-    /// Of those that answered, this node among them.
+    /// The vitals of the nodes that answered, including this one.
     var nodes: [NodeID: NodeVitals] = [:]
     /// Members that did not answer in time, or are not there; in the order of their ids.
     var missing: [NodeID] = []
@@ -24,7 +24,7 @@ struct ClusterFigures: Sendable {
     /// The values of each metric, merged as its family says. Those of applications are among them.
     var families: [MetricFamily] = []
     var details: [AlertDetail] = []
-    /// What this node finds wrong with the cluster, in words.
+    /// Descriptions of the cluster problems that this node sees.
     let conditions: [String]
 
     /// How long (ms) members have to answer.
@@ -53,7 +53,7 @@ struct ClusterFigures: Sendable {
         return named.count + unnamed
     }
 
-    /// Of a node, or of the fullest.
+    /// A node's memory usage. Merging keeps the highest.
     static func memory(_ usage: Double) -> MetricFamily {
         MetricFamily(
             "tribe_memory_usage_ratio", .gauge, "Memory use relative to the limit of the machine or container, 0 to 1.",

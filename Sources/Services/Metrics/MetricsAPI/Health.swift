@@ -141,7 +141,7 @@ extension Health {
 
     private static func errors(_ figures: ClusterFigures) -> Check {
         var check = Check(name: "errors")
-        // Of a handful of requests one failure says little.
+        // One failure among a handful of requests means little.
         let (requests, rate) = (figures.application.requests, figures.application.errorRate)
         guard requests.count >= 20, rate > 0.05 else { return check }
         let issue = Issue("\(percent(rate)) of all requests fail", rule: "errors")
@@ -228,7 +228,7 @@ extension MetricFamily {
 // MARK: - JSON
 
 extension Health {
-    /// What everybody may know.
+    /// Writes the part that any caller may see.
     func writeVerdict(to json: inout JSONWriter) {
         json.member("status", status.rawValue)
         json.member("score", score)

@@ -8,7 +8,7 @@ enum MemberDocuments {
     /// Bytes of a document. A node with the most series that it may have needs half of that at worst.
     private static let documentMax = 64 << 20
 
-    /// What a member is asked for.
+    /// A request for a member's document.
     struct Request: Sendable {
         enum Kind: UInt8, Sendable {
             case report = 1
@@ -19,7 +19,7 @@ enum MemberDocuments {
         }
 
         let kind: Kind
-        /// What it means depends on the kind.
+        /// Its meaning depends on `kind`.
         var argument: [UInt8] = []
     }
 

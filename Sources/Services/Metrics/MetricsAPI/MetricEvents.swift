@@ -120,7 +120,7 @@ extension JSONShape where Output == String {
         }
     }
 
-    /// Of a user: text or a whole number, as databases have them.
+    /// A user id: a string or an integer, since databases use both.
     fileprivate static var identifier: JSONShape {
         JSONShape { value, faults in
             value.isInteger ? value.sourceText : name.read(value, faults)

@@ -15,9 +15,9 @@ package actor Metrics: NodeService {
     private var shelf = DocumentShelf()
     private var cacheReads = CacheReads()
     private var watch: LoopTimer?
-    /// Of the last second. Nil until the first look.
+    /// The health in the last second. Nil until the first check.
     private var latestHealth: Health?
-    /// Of the last second, if somebody watched.
+    /// The document for the last second, if a client was watching.
     private var latestDocument: String?
     /// Indexes of loops with open dashboards. One whose last client has left is removed with the next event.
     var watchedLoops: Set<Int> = []
@@ -71,7 +71,7 @@ package actor Metrics: NodeService {
 
     private var now: Moment { Moment(monotonic: loop.monotonicNow, wall: loop.now) }
 
-    // MARK: What applications report
+    // MARK: Application reports
 
     func record(_ events: [ApplicationEvent]) {
         let now = now

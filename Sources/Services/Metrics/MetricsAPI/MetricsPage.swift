@@ -10,7 +10,7 @@ struct MetricsPage {
     let node: NodeContext
     let readings: [LoopReading]
     let cluster: ClusterView
-    /// Of all services.
+    /// The metrics of all services.
     let services: [MetricFamily]
 
     /// Upper bounds of the latency histogram in microseconds: 100 µs to 10 s.

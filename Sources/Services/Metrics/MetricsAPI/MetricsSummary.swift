@@ -63,13 +63,13 @@ struct MetricsSummary {
 }
 
 extension ClusterFigures {
-    /// Of the fullest node.
+    /// The highest memory usage of any node.
     var memoryUsage: Double { nodes.values.map(\.memoryUsage).max() ?? 0 }
 
     /// In the last minute.
     var cacheReads: Int { nodes.values.reduce(0) { $0 + $1.cacheHits + $1.cacheMisses } }
 
-    /// Of the last minute.
+    /// The hit rate over the last minute.
     var cacheHitRate: Double {
         cacheReads == 0 ? 0 : Double(nodes.values.reduce(0) { $0 + $1.cacheHits }) / Double(cacheReads)
     }

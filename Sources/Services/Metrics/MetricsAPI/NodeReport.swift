@@ -3,16 +3,16 @@ import MetricsEngine
 import Reactor
 import Web
 
-/// What a node tells other nodes of its figures.
+/// The figures that a node sends to its peers.
 struct NodeReport: Sendable {
     var vitals = NodeVitals()
     var application = ApplicationFigures()
     /// Empty unless it was asked for.
     var series: [SeriesFigures] = []
-    /// Of all services but this one, whose figures are made from the members above once they are merged.
+    /// The metrics of all other services. This service's metrics are derived from the properties above after merging.
     var families: [MetricFamily] = []
 
-    /// What may be left out, because it is long.
+    /// The parts of a report that are optional because they are large.
     struct Parts: OptionSet, Sendable {
         let rawValue: UInt8
 
@@ -141,7 +141,7 @@ extension MetricFamily {
 }
 
 extension WireWriter {
-    /// Of at most 64 KiB; the rest is cut off.
+    /// Truncates the text to 64 KiB.
     fileprivate mutating func append(short text: String) {
         let bytes = text.utf8.span.extracting(first: Int(UInt16.max))
         append(UInt16(bytes.count))

@@ -13,7 +13,7 @@ package enum ApplicationEvent: Hashable, Sendable {
     case timing(SeriesKey, duration: UInt64)
 }
 
-/// What tells a series from others.
+/// Identifies a series.
 package struct SeriesKey: Hashable, Comparable, Sendable {
     package enum Kind: UInt8, CaseIterable, Sendable {
         case request = 1
@@ -43,7 +43,7 @@ package struct SeriesKey: Hashable, Comparable, Sendable {
     }
 
     package let kind: Kind
-    /// Of a request, its route.
+    /// For a request, this is its route.
     package let name: String
     /// In the order of their names.
     package let labels: [Label]

@@ -1,4 +1,4 @@
-/// What applications did in the last minute, as one node was told or as several were together.
+/// Application activity in the last minute, as reported to one node or merged from several.
 package struct ApplicationFigures: Equatable, Sendable {
     /// Since the nodes started.
     package struct Totals: Hashable, Sendable {
@@ -20,7 +20,7 @@ package struct ApplicationFigures: Equatable, Sendable {
     /// Errors that were reported as such.
     package var errors: UInt64 = 0
     package var totals = Totals()
-    /// Of the last five minutes.
+    /// The users active in the last five minutes.
     package var users = HyperLogLog()
     /// Calls to other services, in the order of their names.
     package private(set) var operations: [Operation] = []
@@ -59,7 +59,7 @@ package struct ApplicationFigures: Equatable, Sendable {
     /// Failed requests or reported errors, whichever are more: one failure is often reported as both.
     package var errorsPerMinute: UInt64 { max(errors, requests.errors) }
 
-    /// Of all requests, 0 to 1.
+    /// The fraction of all requests that failed, from 0 to 1.
     package var errorRate: Double { requests.count == 0 ? 0 : Double(requests.errors) / Double(requests.count) }
 }
 
@@ -67,7 +67,7 @@ package struct ApplicationFigures: Equatable, Sendable {
 package struct SeriesFigures: Hashable, Sendable {
     package let key: SeriesKey
     package var total: Tally
-    /// What was reported last, and when (milliseconds since 1970).
+    /// The last reported value, and its time (milliseconds since 1970).
     package var value: Double
     package var time: UInt64
 

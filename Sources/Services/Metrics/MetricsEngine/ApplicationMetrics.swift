@@ -1,6 +1,6 @@
 package import Cluster
 
-/// What applications have reported to this node.
+/// Stores the metrics that applications have reported to this node.
 ///
 /// A node has one store, and not one for each loop: a series takes 24 KiB, and a batch of events crosses to the store's
 /// loop in a single call. Recording an event of a known series allocates nothing.

@@ -67,7 +67,7 @@ struct HistogramRing: Sendable {
         counters[start(of: latest) + DurationHistogram.bucket(of: microseconds)] &+= 1
     }
 
-    /// Of all slots that are not too old.
+    /// Adds the counts of all slots that have not expired.
     func add(to histogram: inout DurationHistogram, upTo slot: UInt64) {
         for age in 0..<UInt64(slotCount) where age <= slot {
             let wanted = slot - age

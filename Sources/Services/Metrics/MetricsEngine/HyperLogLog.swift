@@ -23,7 +23,7 @@ package struct HyperLogLog: Equatable, Sendable {
         registers[index] = max(registers[index], UInt8(rank))
     }
 
-    /// What was seen by either.
+    /// Merges `other`, so that the result counts the items seen by either.
     package mutating func formUnion(_ other: HyperLogLog) {
         for index in registers.indices { registers[index] = max(registers[index], other.registers[index]) }
     }
@@ -39,7 +39,7 @@ package struct HyperLogLog: Equatable, Sendable {
     }
 }
 
-/// Who was active in each of the latest five minutes.
+/// The active users in each of the last five minutes.
 struct ActiveUsers: Sendable {
     private var minutes = [HyperLogLog](repeating: HyperLogLog(), count: minuteCount)
     private var latest: UInt64 = 0

@@ -39,7 +39,7 @@ package struct MetricSeries: Sendable {
 
     func lastMinute(at now: Moment) -> Tally { seconds.sum(last: 60, upTo: now.monotonic / 1_000) }
 
-    /// Of the last minute, and up to ten seconds more.
+    /// Adds the durations of the last minute, plus up to ten more seconds.
     func addDurations(to histogram: inout DurationHistogram, at now: Moment) {
         durations?.add(to: &histogram, upTo: now.monotonic / Self.longSlot)
     }
@@ -56,6 +56,6 @@ package struct MetricSeries: Sendable {
         return recent
     }
 
-    /// Of ten seconds; `slot`: monotonic time by `longSlot`.
+    /// The tally of a ten-second slot. `slot` is the monotonic time divided by `longSlot`.
     func tally(ofSlot slot: UInt64) -> Tally { hour[slot] }
 }

@@ -1,13 +1,13 @@
 package import Cluster
 
-/// What one series did lately, as one node was told or as several were together.
+/// The recent activity of one series, as reported to one node or merged from several.
 package struct RecentSeries: Equatable, Sendable {
     package let key: SeriesKey
     package var minute = Tally()
     package var hour = Tally()
-    /// Of the last minute, and up to ten seconds more. Nil: there are none.
+    /// The durations of the last minute, plus up to ten more seconds. Nil if there are none.
     package var durations: DurationHistogram?
-    /// What was reported last, and when (milliseconds since 1970).
+    /// The last reported value, and its time (milliseconds since 1970).
     package var value = 0.0
     package var time: UInt64 = 0
 

@@ -46,7 +46,7 @@ struct TallyRing: Sendable {
         slots[index].sum += value
     }
 
-    /// Of `slot` and those before it, `count` in all.
+    /// Sums the `count` slots that end with `slot`.
     func sum(last count: Int, upTo slot: UInt64) -> Tally {
         var sum = Tally()
         for age in 0..<UInt64(count) where age <= slot { sum += self[slot - age] }

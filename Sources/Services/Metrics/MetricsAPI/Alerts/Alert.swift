@@ -28,7 +28,7 @@ struct Alert: Equatable, Sendable {
     var endedAt: UInt64?
     /// When a message of it was made last; nil: never, as it is silenced.
     var announcedAt: UInt64?
-    /// What has to be sent, in its order.
+    /// The notices to send, in order.
     var notices: [Notice] = []
     /// Such as a job's error. It may hold users' data, so only admins and the targets of alerts see it.
     var detail: String?
@@ -51,7 +51,7 @@ struct Alert: Equatable, Sendable {
         var owed: [String]
     }
 
-    /// Of an alert that goes on and off while its targets do not answer. The oldest goes.
+    /// Limits the notices of an alert that flaps while its targets are down. The oldest is dropped.
     static let noticesMax = 6
 
     mutating func announce(_ kind: Notice.Kind, _ message: String, at time: UInt64, to targets: [String]) {

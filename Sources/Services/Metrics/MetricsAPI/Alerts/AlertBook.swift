@@ -6,7 +6,7 @@ import Cluster
 /// A message is owed from the moment it is in the registry until its target has taken it. Whichever node evaluates next
 /// finds there what is owed: a message may go out twice under one id, but none is forgotten.
 struct AlertBook {
-    /// What an evaluation goes by.
+    /// The inputs of an evaluation.
     struct Input {
         var rules: [AlertRule]
         var figures: [AlertFigure]
@@ -159,7 +159,7 @@ struct AlertBook {
         return isFiring || input.now.monotonic - since >= rule.hold ? .wrong(rule, value) : .unknown
     }
 
-    /// What becomes of an alert, or of none. Nil: there is none from now on.
+    /// Computes an alert's next state. For both `former` and the result, nil means that there is no alert.
     private static func successor(
         of former: Alert?, _ instance: Instance, _ verdict: Verdict, _ input: Input
     ) -> Alert? {
@@ -186,7 +186,7 @@ struct AlertBook {
 
     // MARK: Messages
 
-    /// What this target has still to be told, the oldest first.
+    /// The messages still owed to this target, oldest first.
     static func messages(for target: String, in alerts: [Alert]) -> [AlertMessage] {
         var messages: [String: AlertMessage] = [:]
         for alert in alerts.sorted(by: { $0.key < $1.key }) {

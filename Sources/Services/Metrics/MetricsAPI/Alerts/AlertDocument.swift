@@ -2,7 +2,7 @@ import Cluster
 import Reactor
 import Web
 
-/// What the registry holds of alerts, and how clients see it.
+/// The format of alert data in the registry and in responses to clients.
 enum AlertDocument {
     static let rulePrefix = "alerts/rules/"
 

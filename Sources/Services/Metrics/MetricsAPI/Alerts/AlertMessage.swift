@@ -32,7 +32,7 @@ struct AlertMessage: Equatable, Sendable {
     /// The same for all messages of a node.
     struct Sender: Sendable {
         let cluster: String
-        /// Of the node's dashboard.
+        /// The URL of the node's dashboard.
         let url: String
         /// The metric of each rule, by its id: the name tells the unit.
         var series: [String: String] = [:]
@@ -115,7 +115,7 @@ extension AlertMessage {
 // MARK: - Alertmanager
 
 extension AlertMessage.Item {
-    /// What Prometheus' Alertmanager sends to webhooks, version 4, when it groups by all labels.
+    /// The webhook payload of Prometheus Alertmanager (version 4), as sent when it groups by all labels.
     func alertmanager(from sender: AlertMessage.Sender) -> [UInt8] {
         let status = notice.kind == .resolved ? "resolved" : "firing"
         let own = [AlertLabel(name: "alertname", value: key.rule), AlertLabel(name: "cluster", value: sender.cluster)]

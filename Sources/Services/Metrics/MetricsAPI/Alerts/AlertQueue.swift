@@ -1,7 +1,7 @@
 /// The messages for one target, one after the other. A core: its shell sends what `next` returns and reports what came
 /// of it. A target that does not answer holds up no other.
 struct AlertQueue {
-    /// What came of a request.
+    /// The outcome of a delivery attempt.
     enum Answer: Equatable {
         case taken
         /// It may be taken later. `retryAfter`: milliseconds that the target asked for.
@@ -18,7 +18,7 @@ struct AlertQueue {
     private(set) var pausedUntil: UInt64 = 0
     private var brokenUntil: UInt64 = 0
 
-    /// What does not fit stays in the registry, and comes again.
+    /// Messages that do not fit stay in the registry and are queued later.
     static let messagesMax = 100
     /// Milliseconds between two attempts: from the first, twice as many each time.
     static let pauses: ClosedRange<UInt64> = 1_000...300_000
@@ -38,7 +38,7 @@ struct AlertQueue {
         messages.append(message)
     }
 
-    /// What is to be sent now; nil: nothing, or not yet.
+    /// Returns the next message to send, or nil if none may be sent now.
     mutating func next(now: UInt64) -> AlertMessage? {
         guard !isSending, now >= pausedUntil, let first = messages.first else { return nil }
         isSending = true

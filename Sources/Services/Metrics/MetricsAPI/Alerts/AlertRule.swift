@@ -1,7 +1,7 @@
 /// When an alert begins and when it ends.
 struct AlertRule: Equatable, Sendable {
     let id: String
-    /// What is wrong, in words for somebody who was just woken up.
+    /// Describes the problem for a reader who has just been woken up.
     let summary: String
     let severity: Severity
     /// The metric that is watched, as `/metrics?scope=cluster` or `AlertFigures` names it.
@@ -28,7 +28,7 @@ struct AlertRule: Equatable, Sendable {
         case above, below
     }
 
-    /// What it means that there is no value.
+    /// How to interpret a missing value.
     enum Missing: String, CaseIterable, Sendable {
         /// That nothing is wrong any more: the queue or breaker is gone.
         case ends

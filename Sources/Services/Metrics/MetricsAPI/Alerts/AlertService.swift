@@ -28,7 +28,7 @@ package actor AlertService: NodeService {
     private var isEvaluating = false
     /// The rules have changed while an evaluation was under way.
     private var isDue = false
-    /// Of the rules and silences that were evaluated last.
+    /// The versions of the rules and silences in the last evaluation.
     private var versions: [RegistryVersion] = []
     /// Monotonic milliseconds.
     private var heartbeatAt: UInt64 = 0
@@ -262,7 +262,7 @@ package actor AlertService: NodeService {
 
     // MARK: Testing
 
-    /// What came of a message to one target; `failure` nil: it was taken.
+    /// The result of a test message to one target. `failure` is nil if the target accepted it.
     typealias TestResult = (target: String, failure: String?)
 
     /// Sends an alert to each target at once, within the time that a request has, and then its end, so that no incident

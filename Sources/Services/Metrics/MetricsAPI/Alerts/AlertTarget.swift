@@ -87,7 +87,7 @@ extension HTTPClient.Outcome {
     /// Characters of a target's answer that are shown.
     private static let reasonMax = 200
 
-    /// What went wrong, with the target's own words; nil: nothing.
+    /// Describes the failure, quoting the target's response. Nil on success.
     func alertFailure(at url: String) -> String? {
         switch self {
         case .success(let response):
