@@ -15,7 +15,7 @@ final class LoopRedis: LoopPart {
     let resp: RESPLoopServer
     let waits: LoopWaits
     private let sweeper: FieldSweeper
-    /// Of the databases that RANDOMKEY was called in.
+    /// Has an entry for each database in which RANDOMKEY has been called.
     var partitionSizes: [DatabaseID: PartitionSizes] = [:]
 
     init(_ parts: LoopParts) {

@@ -11,7 +11,7 @@ enum NameReach: Sendable {
     case channels(KeyPositions)
     /// These words are patterns of channels.
     case channelPatterns(KeyPositions)
-    /// Of all names it shows those that the caller may have: the command sees to it.
+    /// The command itself filters its output to the names that the caller may access.
     case permitted
     /// Any: only who may have all names may call it.
     case everything

@@ -80,7 +80,7 @@ final class Command: Sendable {
         CommandExecutor.reply { () throws(CommandError) in try keyedHandler(keys, arguments) }
     }
 
-    /// What runs it on a keyspace; traps for a command that is not about keys.
+    /// The handler that runs the command on a keyspace. It traps if the command does not operate on keys.
     var keyedHandler: KeyedHandler {
         switch handler {
         case .keyed(let handler), .set(let handler): handler
@@ -121,7 +121,7 @@ extension Command {
     }
 }
 
-/// What a command is like, by Redis' names of its flags.
+/// A command's properties, named after the Redis flags.
 struct CommandFlags: OptionSet, Sendable {
     let rawValue: UInt32
 
@@ -194,7 +194,7 @@ typealias LocalHandler = @Sendable (CommandContext, Arguments) throws(CommandErr
 typealias NodeHandler = @Sendable (CommandContext, ArgumentList, @escaping @Sendable (Reply) -> Void) -> Void
 typealias StepsHandler = @Sendable (CommandContext, ArgumentList) async throws -> Reply
 
-/// Who runs a command, and how.
+/// Where and how a command runs.
 enum CommandHandler: Sendable {
     /// Touches the entries of its keys and nothing else: runs wherever they are.
     case keyed(KeyedHandler)
@@ -251,7 +251,7 @@ enum ControlCommand: Sendable {
     case hello, quit, reset, monitor, clientReply
 }
 
-/// What a command that is not about keys may look at. On the loop of the connection.
+/// The context of a command that does not operate on keys. Used on the connection's loop.
 struct CommandContext: Sendable {
     let node: NodeContext
     let loop: EventLoop

@@ -1,7 +1,7 @@
 import Reactor
 import RedisCommands
 
-// What COMMAND says of a command in Redis' words, derived from its row.
+// The description that COMMAND returns, in Redis terms, derived from the command's row in the table.
 
 extension CommandFlags {
     /// Those that Redis shows, in its order.
@@ -54,7 +54,7 @@ struct KeyUse {
     let keys: KeyPositions
     let flags: [StaticString]
 
-    /// What commands do with their keys, where it is not what their flags suggest.
+    /// The key flags of commands for which the command flags would suggest the wrong ones.
     private static let uses: [String: [StaticString]] = [
         "set": ["RW", "access", "update", "variable_flags"], "setnx": ["OW", "insert"], "setex": ["OW", "update"],
         "psetex": ["OW", "update"], "getset": ["RW", "access", "update"], "getdel": ["RW", "access", "delete"],
@@ -70,7 +70,7 @@ struct KeyUse {
         "object|encoding": ["RO"], "object|freq": ["RO"], "object|idletime": ["RO"], "memory|usage": ["RO"],
     ]
 
-    /// Of commands that do different things with their keys.
+    /// The commands whose keys have different flags.
     private static let mixed: [String: [KeyUse]] = [
         "rename": [KeyUse(.at(1), ["RW", "access", "delete"]), KeyUse(.at(2), ["OW", "update"])],
         "renamenx": [KeyUse(.at(1), ["RW", "access", "delete"]), KeyUse(.at(2), ["OW", "insert"])],
@@ -131,7 +131,7 @@ struct KeyUse {
         return [KeyUse(command.keys, uses[command.name] ?? usual)]
     }
 
-    /// What this call does with its keys: SET reads the old value only if it is asked for it.
+    /// The key flags of this particular call. For example, SET reads the old value only with the GET option.
     func flagsOfCall(_ command: Command, _ arguments: Arguments) -> [StaticString] {
         guard flags.contains(where: { $0.description == "variable_flags" }) else { return flags }
         switch command.name {

@@ -1,7 +1,7 @@
 import RedisCommands
 import Web
 
-/// What dispatch needs of a command, without references: it is looked at for every command that arrives.
+/// The data needed to dispatch a command. It holds no references, because it is read for every incoming command.
 struct CommandPlan: BitwiseCopyable {
     enum Kind: UInt8 {
         case get, set, keyed, local, node, control, container

@@ -72,7 +72,7 @@ final class CommandTable: Sendable {
         return nil
     }
 
-    /// Of a command or subcommand of the table. For those that are at the top this is their place.
+    /// The row of a command or subcommand. For a top-level command, this equals its position in the table.
     func row(of command: Command) -> Int {
         guard let row = rowByCommand[ObjectIdentifier(command)] else {
             preconditionFailure("'\(command.name)' is not in the table")

@@ -1,4 +1,5 @@
-/// What Redis 7.0 has and this node has no use for: tools read it, or set it to the value that it has.
+/// Redis 7.0 parameters that have no effect here. They exist because tools read them, or set them to their current
+/// value.
 extension ConfigParameter {
     static let defaults: [ConfigParameter] = table.split(separator: "\n").map { line in
         let words = line.split(separator: " ", maxSplits: 1)

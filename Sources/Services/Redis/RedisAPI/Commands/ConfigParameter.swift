@@ -13,7 +13,7 @@ import Settings
 struct ConfigParameter: Sendable {
     typealias Change = @Sendable (NodeContext) -> Void
 
-    /// What CONFIG SET does with it.
+    /// How CONFIG SET treats the parameter.
     enum Setting: Sendable {
         /// Redis cannot change it either.
         case immutable
@@ -93,8 +93,8 @@ struct ConfigParameter: Sendable {
         "volatile-ttl",
     ]
 
-    /// What a policy of Redis comes to here; nil: nothing changes. `volatile-…` would evict no entry without an end,
-    /// which neither policy of this node promises together with room for new ones.
+    /// Maps a Redis eviction policy to ours. Nil leaves the policy unchanged. `volatile-…` makes room for new entries
+    /// but never evicts one without an expiry, and neither of our policies promises both.
     private static func policy(named name: String) -> Eviction? {
         if name.hasPrefix("allkeys-") { return .evict }
         return Eviction.allCases.first { $0.redisName == name }
@@ -119,7 +119,7 @@ struct ConfigParameter: Sendable {
 }
 
 extension ConfigParameter {
-    /// What is to be done so that it has this value; nil: nothing.
+    /// Returns the change that sets the parameter to this value, or nil if none is needed.
     func change(_ node: NodeContext, _ text: String) throws(CommandError) -> Change? {
         switch setting {
         case .immutable:
@@ -197,7 +197,7 @@ extension ConfigParameter {
 }
 
 extension Eviction {
-    /// What `maxmemory-policy` says. Tools know the other names of Redis as algorithms that are not used here.
+    /// The value of `maxmemory-policy`. The other Redis names would suggest algorithms that Tribe does not use.
     var redisName: String {
         switch self {
         case .evict: "allkeys-s3fifo"

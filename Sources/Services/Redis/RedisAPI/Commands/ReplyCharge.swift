@@ -1,9 +1,9 @@
 import Reactor
 import RedisCommands
 
-/// What the replies of a transaction hold in memory, charged to the budget as they are made: hundreds of them, each
-/// within its limit, may together ask for more than there is. Given back with the last reference, unless whoever writes
-/// the replies has taken it over.
+/// Charges a transaction's replies to the budget as they are built. Hundreds of replies, each within its limit, could
+/// together exhaust memory. The charge is released with the last reference, unless the writer of the replies has taken
+/// it over.
 final class ReplyCharge: @unchecked Sendable {
     // Used by one loop at a time, with the replies that it is about.
 
@@ -35,7 +35,7 @@ final class ReplyCharge: @unchecked Sendable {
         return reply
     }
 
-    /// What is charged, which the caller now has to give back.
+    /// Returns the charged bytes, which the caller must now release.
     func handOver() -> Int {
         defer { charged = 0 }
         return charged

@@ -28,7 +28,7 @@ struct WatchedKey: Sendable {
         }
     }
 
-    /// What nodes send each other. It has the form of a version so that older releases can pass it on; as primaries
+    /// The value sent between nodes. It has the form of a version so that older releases can pass it on; as primaries
     /// they find no such version and abort the transaction, which is safe.
     var stamp: Version? { version ?? absentAt.map { Version(time: $0 | Self.absentBit, node: 0) } }
 

@@ -21,7 +21,8 @@ struct Transfer: Sendable {
     let source: [UInt8]
     let target: [UInt8]
 
-    /// What to write, given the entries under both keys. A removal comes last, so an interrupted move loses nothing.
+    /// The writes to make, given the entries under both keys. A removal comes last, so an interrupted move loses
+    /// nothing.
     func writes<Entry>(source atSource: Entry?, target atTarget: Entry?) -> [Write<Entry>] {
         let there = Write(key: target, old: atTarget, new: atSource)
         let back = Write(key: source, old: atSource, new: atTarget)

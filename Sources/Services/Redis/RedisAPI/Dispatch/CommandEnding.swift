@@ -3,8 +3,8 @@ import Cluster
 import RedisCommands
 import Replication
 
-/// What clients of commands are told of a request that nobody did, in the words that clients of Redis clusters know:
-/// those that `CLUSTERDOWN` and `TRYAGAIN` have tried again are requests that were not done.
+/// The errors for requests that the cluster could not complete, in the terms that Redis Cluster clients know. Clients
+/// retry on `CLUSTERDOWN` and `TRYAGAIN`, so those are used only for requests that were not executed.
 extension CommandError {
     static let crossSlot = CommandError(
         "CROSSSLOT Keys in request don't hash to the same slot: give them the same {hash tag}, or \(groupAdvice)")
@@ -25,7 +25,7 @@ extension CommandError {
     static let peerUnreadable = CommandError(
         "ERR the node that has this key runs another version and did not understand the request")
 
-    /// Of a command over keys of several partitions.
+    /// The error for a command on several partitions that succeeded on only some.
     static func doneInPart(_ error: CommandError) -> CommandError {
         CommandError("ERR the command succeeded for only some keys. For the others: \(error.text)")
     }

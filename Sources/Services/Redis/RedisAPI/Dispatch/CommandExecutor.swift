@@ -175,7 +175,7 @@ final class CommandExecutor: @unchecked Sendable {
         transaction.run { outcome in
             switch outcome {
             case .done(let replies, let charge):
-                // Whoever writes a reply charges it, and not beside this.
+                // Writing the reply charges it again, so release first to avoid counting it twice.
                 charge.release()
                 completion(replies[0])
             case .refused(let error): completion(.error(error))

@@ -100,7 +100,7 @@ struct CommandWork: CoordinatedWork {
         if shape == .transaction { keys.beginBatch() }
         defer { if shape == .transaction { keys.endBatch() } }
         let charge = ReplyCharge(account)
-        // What is longer than the error that would stand for it needs room beside as many errors as may follow.
+        // Reserve room for one error per command. A reply that is longer than the error must fit into the rest.
         let replacement = Reply.error(.noRoomForReply)
         let least = ReplyCodec.byteCount(of: replacement)
         var room = ExchangeCodec.bodyMax - ReplyCodec.byteCount(of: .array([])) - commands.count * least

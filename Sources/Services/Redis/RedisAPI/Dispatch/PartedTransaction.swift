@@ -109,7 +109,7 @@ final class PartedTransaction: @unchecked Sendable {
     }
 }
 
-// MARK: - What is not about keys, and the end
+// MARK: - Keyless commands and completion
 
 extension PartedTransaction {
     private func endRounds() {

@@ -53,7 +53,7 @@ enum ReplyCodec {
         return reply
     }
 
-    /// Of what `encode` makes, or somewhat more. Long values are not looked at for it.
+    /// An upper bound on the size that `encode` produces, computed without reading long values.
     static func byteCount(of reply: Reply) -> Int {
         switch reply {
         case .ok, .integer, .double, .null, .nullArray: 9

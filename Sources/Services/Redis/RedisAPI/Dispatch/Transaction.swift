@@ -21,7 +21,7 @@ final class Transaction: @unchecked Sendable {
     // Handed from loop to loop through their inboxes, whose mutex orders the accesses.
 
     enum Outcome: Sendable {
-        /// What the replies hold is charged until the last reference to the charge is gone.
+        /// The replies stay charged until the last reference to the charge is gone.
         case done([Reply], ReplyCharge)
         /// A watched key is not what it was.
         case watchedKeyChanged
@@ -29,7 +29,7 @@ final class Transaction: @unchecked Sendable {
         case refused(CommandError)
     }
 
-    /// What it needs of one loop.
+    /// The partitions and keys that the transaction needs on one loop.
     private struct Stop {
         let loop: Int
         /// Each once.
@@ -354,7 +354,7 @@ extension Transaction {
         home.execute { [self] in runNext() }
     }
 
-    /// What one command needs of what is reserved for all.
+    /// The part of the transaction's reservations that one command needs.
     private func stops(of queued: QueuedCommand) -> [Stop] {
         let arguments = queued.list.arguments
         var stops: [Int: Stop] = [:]

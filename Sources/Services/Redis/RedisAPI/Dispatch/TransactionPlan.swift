@@ -10,7 +10,7 @@ import RedisCommands
 /// hundred times as long. So do the parts of a command like MSET, which is split. A command about all keys, such as
 /// FLUSHALL, is a round of its own, and behind it partitions begin new parts.
 struct TransactionPlan: Sendable {
-    /// What one partition has to do.
+    /// The work for one partition.
     struct Part: Sendable {
         let partition: PartitionID
         var commands: [QueuedCommand] = []
@@ -19,7 +19,7 @@ struct TransactionPlan: Sendable {
     }
 
     struct Place: Sendable, Equatable {
-        /// Of the commands of the transaction.
+        /// The command's index in the transaction.
         let command: Int
         /// Nil: the command has its keys in one partition.
         let share: Int?
@@ -41,7 +41,7 @@ struct TransactionPlan: Sendable {
 
     /// The part of each partition since the last command about all keys.
     private var open: [PartitionID: Int] = [:]
-    /// What the parts of the last round begin with.
+    /// The name of the command that the parts of the last round begin with.
     private var beginning = ""
 
     /// Throws if a command needs keys of several partitions at once, or if the transaction watches keys and is about

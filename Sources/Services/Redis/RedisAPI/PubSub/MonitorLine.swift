@@ -56,7 +56,7 @@ enum MonitorLine {
         line += [UInt8(ascii: "\\"), letter]
     }
 
-    /// What stands for a password or token: everything behind AUTH, and the two words behind AUTH in HELLO.
+    /// The arguments that may hold a password or token: all those of AUTH, and the two after AUTH in HELLO.
     static func secretPlaces(in arguments: Arguments) -> Range<Int> {
         if arguments.has("auth", at: 0) { return 1..<max(1, arguments.count) }
         guard arguments.has("hello", at: 0) else { return 0..<0 }

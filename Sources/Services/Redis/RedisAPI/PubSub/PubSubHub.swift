@@ -23,7 +23,7 @@ final class PubSubHub: @unchecked Sendable {
     var linesToSend: [[UInt8]] = []
     var linesToSendBytes = 0
     private(set) var statistics = PubSubStatistics()
-    /// What the clients dropped in this turn held: part of it is free when their sockets are closed, in the next.
+    /// The bytes held by clients dropped in this turn. Some are freed only in the next turn, when the sockets close.
     private var leaving = 0
 
     /// After so many deliveries of one message it is looked at whether too much is unread.
@@ -42,7 +42,7 @@ final class PubSubHub: @unchecked Sendable {
     static func of(_ loop: EventLoop) -> PubSubHub { LoopRedis.of(loop).pubsub }
 }
 
-/// What is counted, and what there is, on one loop.
+/// The pub/sub counters and gauges of one loop.
 struct PubSubStatistics: Sendable {
     var channels = 0
     var patterns = 0
@@ -93,7 +93,7 @@ extension PubSubHub {
         }
     }
 
-    /// What `id` has subscribed, in order.
+    /// The names that `id` is subscribed to, in order.
     func names(of id: SubscriberID, _ kind: Subscriptions.Kind) -> [[UInt8]] { subscriptions.names(of: id, kind) }
 
     func count(of id: SubscriberID, _ kind: Subscriptions.Kind) -> Int { subscriptions.count(of: id, kind) }
@@ -220,7 +220,7 @@ extension CommandError {
 // MARK: - Slow readers
 
 extension PubSubHub {
-    /// What `connection` is pushed goes through this, which is ended with it.
+    /// Opens the output for all pushes to `connection`. It ends when the connection does.
     func openOutput(_ id: SubscriberID, _ connection: TCPConnection) -> PushOutput {
         let output = PushOutput(id: id, connection: connection, hub: self)
         outputs[id] = output

@@ -2,8 +2,8 @@ import Cluster
 import Host
 import Reactor
 
-/// What is published on this node goes to the subscribers of all others, and theirs comes here (Cache rule 25). On the
-/// first loop, where the links are.
+/// Relays published messages between this node and all others (Cache rule 25). Runs on the first loop, which owns the
+/// links.
 ///
 /// A message goes once to each linked member, over the control link, whose frames of this class leave in their order.
 /// It is not told whether anybody subscribes there: a member that said so would be late for the first message after a
@@ -12,7 +12,7 @@ final class PubSubRelay {
     private let node: NodeContext
     private let others: () -> [NodeID]
     private let send: ([PeerMessage]) -> Void
-    /// Of this turn.
+    /// The messages published in this turn.
     private var outbox = PublishedFrame(number: 0)
     private var isEnding = false
     /// The last frame that each start of a member has sent. One that comes later with a lower number was overtaken

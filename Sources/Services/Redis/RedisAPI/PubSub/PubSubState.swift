@@ -2,13 +2,13 @@ import Reactor
 import Settings
 import Synchronization
 
-/// What publishing has in common on all loops of a node.
+/// The pub/sub state that all loops of a node share.
 final class PubSubState: Sendable {
     let backlog: PushBacklog
     /// By loop: how many subscriptions and monitors it has. Others do not bother loops that have none.
     private let subscriptions: [SharedBytes]
     private let monitors: [SharedBytes]
-    /// Of all loops, and here by itself: every command that arrives looks at it.
+    /// The total over all loops, kept separately because every incoming command reads it.
     private let monitorsInAll = Atomic<Int>(0)
     /// By loop: bytes of lines for monitors that are on their way to it.
     private let linesUnderWay: [SharedBytes]

@@ -1,8 +1,8 @@
 import Reactor
 import Synchronization
 
-/// What messages and lines that clients have not read yet cost the node: what was copied for each of them, by loop, and
-/// payloads that they share. Clients who read too slowly are dropped when it is more than `bytesMax`.
+/// The memory taken by messages and MONITOR lines that clients have not read yet: per-client copies, counted by loop,
+/// and shared payloads. Slow clients are dropped when it exceeds `bytesMax`.
 ///
 /// As a budget it is charged the payloads, which count in the budget of the cache too, as every blob does.
 final class PushBacklog: MemoryBudget, Sendable {
@@ -31,7 +31,7 @@ final class PushBacklog: MemoryBudget, Sendable {
 
     var used: Int { copied.reduce(payloads.value) { $0 + $1.value } }
 
-    /// Of what is copied for clients on a loop.
+    /// Charges bytes that were copied for the clients of a loop.
     func charge(_ bytes: Int, loop: Int) { copied[loop].add(bytes) }
     func copied(on loop: Int) -> Int { copied[loop].value }
 

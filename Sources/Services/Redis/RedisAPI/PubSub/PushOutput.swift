@@ -1,7 +1,7 @@
 import CacheEngine
 import Reactor
 
-/// What one connection is sent without asking for it, as far as it has not read it.
+/// Tracks the pushed output that one connection has not read yet.
 ///
 /// Commands can be held up while a client does not read; messages cannot, so whoever leaves more than `outputMax` of
 /// them unread is disconnected. The message on top may have any size, and replies do not count. Used on one loop.

@@ -3,14 +3,14 @@ import Reactor
 import RedisCommands
 import Web
 
-/// What a connection of the Redis protocol has said about itself, and what it is in the middle of. Used on its loop.
+/// The state of a Redis connection: the client's details and its work in progress. Used only on its loop.
 final class ClientSession: @unchecked Sendable {
     // Used on its loop only; other threads at most carry the reference back to it.
 
     let id: UInt64
     let address: String
     let localAddress: String
-    /// Who it has shown to be.
+    /// The identity that the client has authenticated as.
     var caller: Caller
     /// Milliseconds since 1970.
     let connectedAt: UInt64
@@ -96,13 +96,13 @@ final class ClientSession: @unchecked Sendable {
 /// Between MULTI and EXEC.
 struct OpenTransaction: Sendable {
     var commands: [QueuedCommand] = []
-    /// What the queue holds, in bytes.
+    /// The size of the queued commands, in bytes.
     var byteCount = 0
-    /// What of it is charged.
+    /// The part of that size that is charged to the budget.
     let memory: ArrivingMemory
     /// A command could not be queued: EXEC will refuse.
     var isBroken = false
-    /// What a queued SELECT has chosen for the commands after it.
+    /// The database that a queued SELECT has chosen for the commands after it.
     var database: DatabaseID?
 
     /// More than this is not queued: every command of it stands in memory.
@@ -117,10 +117,10 @@ struct WatchedKeys: Sendable {
     private(set) var keys: [WatchedKey] = []
     private var names: Set<[UInt8]> = []
     private(set) var byteCount = 0
-    /// What they take is charged here.
+    /// The charge for the watched keys' memory.
     private var memory: ArrivingMemory?
 
-    /// Of one, beside its bytes: an array, its place in a list and in a set that doubles as it grows.
+    /// The overhead per key: an array, a slot in a list, and a slot in a set that doubles as it grows.
     private static let overhead = 160
 
     /// More keys, or longer ones, are not watched: they stand in memory until EXEC.
@@ -144,8 +144,8 @@ struct WatchedKeys: Sendable {
     }
 }
 
-/// What a client holds of a budget before the command that it belongs to can be done, given back with the last
-/// reference to this. A little is not charged: every connection may have it.
+/// Memory charged to a budget for a command that cannot run yet. The charge is released with the last reference. Every
+/// connection gets a small amount free of charge.
 final class ArrivingMemory: @unchecked Sendable {
     // Changed on the loop of its connection only; others at most carry the last reference away.
 

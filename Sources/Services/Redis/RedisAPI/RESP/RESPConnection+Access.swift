@@ -4,7 +4,7 @@ import Reactor
 import RedisCommands
 import Web
 
-// Who is at the other end of a connection of the Redis protocol, and what he may have run.
+// Authentication and authorization for a Redis connection.
 
 extension RESPConnection {
     /// He has shown no valid token, and there is a tokens file.
@@ -99,11 +99,11 @@ extension RESPConnection {
     }
 }
 
-// MARK: - What a stranger may send
+// MARK: - Limits before authentication
 
 extension RESPConnection {
-    /// Of a command of somebody who has shown no token, as Redis limits it: no more of his is kept in memory than it
-    /// takes to show one.
+    /// Limits on the commands of an unauthenticated client, as in Redis. The node buffers no more than the client needs
+    /// to present a token.
     private static let strangerArgumentsMax = 10
     private static let strangerBulkMax = 16 << 10
 

@@ -1,7 +1,7 @@
 import Host
 import Reactor
 
-/// What half a command costs, and how long it may take to come.
+/// Memory and time limits for a partly received command.
 ///
 /// All that is charged as arriving is a part of the budget that other clients wait for. So the rate that bodies by HTTP
 /// have to keep is that of commands too, once they are large enough to be charged.

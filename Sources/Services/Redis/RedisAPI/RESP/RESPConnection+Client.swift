@@ -84,7 +84,7 @@ extension RESPConnection {
         }
     }
 
-    /// What is done even if the client believes to be in another database.
+    /// Whether the command runs even though the client believes that it is in another database.
     func mayFollowRefusedSelect(_ command: Command) -> Bool {
         switch command.handler {
         case .control(.quit), .control(.reset): true

@@ -26,13 +26,13 @@ extension RESPConnection {
         replyInTurn { $0.error(error.text) }
     }
 
-    /// What came of a command, and how long it took.
+    /// Records a command's outcome and duration.
     func note(_ call: CommandCall, _ reply: Reply, _ arguments: Arguments) {
         if case .error(let error) = reply { noteFailure(error, of: call.row) }
         if call.startedAt != 0 { noteOwnTime(call.row, since: call.startedAt, arguments) }
     }
 
-    /// What a command took on this loop, which counts against the connection's share of the turn.
+    /// Records a command's time on this loop, which counts against the connection's share of the turn.
     func noteOwnTime(_ row: Int, since startedAt: UInt64, _ arguments: Arguments) {
         let nanoseconds = EventLoop.nanoseconds - startedAt
         connection.charge(nanoseconds: nanoseconds)

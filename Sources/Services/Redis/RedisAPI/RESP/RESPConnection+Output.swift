@@ -2,7 +2,7 @@ import CacheEngine
 import Reactor
 import RedisCommands
 
-/// What replies cost while their client has not read them.
+/// Memory accounting for replies that the client has not read yet.
 ///
 /// They are charged to the budget of the cache once the kernel takes no more of them: a client that does not read may
 /// have a mebibyte of them, and there may be thousands of such clients. More than a mebibyte, which one command can ask
@@ -15,7 +15,7 @@ extension RESPConnection {
     /// `reply`, for which memory is charged then; an error if there is none.
     func charged(_ reply: Reply) -> Reply { charge(reply) ? reply : .error(.outOfMemory) }
 
-    /// What the replies of a transaction hold is charged until they are read.
+    /// Keeps a transaction's replies charged until the client has read them.
     func takeOver(_ charge: ReplyCharge) {
         if connection.isOpen { replyCharge += charge.handOver() }
     }

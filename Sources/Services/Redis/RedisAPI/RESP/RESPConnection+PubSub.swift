@@ -30,7 +30,7 @@ extension RESPConnection: Subscriber {
         }
     }
 
-    /// What this connection is pushed goes through this.
+    /// Opens the output that carries all pushes to this connection.
     func openPushes() {
         if pushes == nil { pushes = hub.openOutput(subscriberID, connection) }
     }

@@ -27,7 +27,7 @@ extension RESPConnection {
     func queue(_ command: Command, _ row: Int, _ arguments: Arguments) -> Bool {
         let queued = QueuedCommand(command: command, list: ArgumentList(arguments), database: session.nextDatabase)
         do throws(CommandError) {
-            // Who the client is must not change among its commands: AUTH is one that could be queued, with tokens.
+            // The caller must not change during a transaction. With a tokens file, a queued AUTH would change it.
             let mayChangeCaller = command.flags.contains(.noAuth) && !server.access.isUnguarded
             guard !command.flags.contains(.noMulti), !mayChangeCaller else {
                 throw CommandError("ERR Command not allowed inside a transaction")

@@ -22,7 +22,7 @@ final class RESPConnection: ConnectionHandler, @unchecked Sendable {
     private let keyspace: ShardKeyspace
     let hasOneLoop: Bool
     @safe @exclusivity(unchecked) var decoder: RESPDecoder
-    /// What arrived and is not done with, and what it is charged.
+    /// The unprocessed input, and the bytes charged for it.
     @safe @exclusivity(unchecked) private var input: [UInt8] = []
     var inputCharge = 0
     /// Bytes that commands are being taken from.
@@ -56,9 +56,9 @@ final class RESPConnection: ConnectionHandler, @unchecked Sendable {
     var hasPaid = false
     /// Its commands are held to the limits of a stranger.
     var isLimitedAsStranger = false
-    /// Of the session; read for each reply.
+    /// Cached from the session, because every reply reads it.
     var version = RESPVersion.two
-    /// Of the session; read for each command.
+    /// Cached from the session, because every command reads it.
     var database = DatabaseID.zero
     /// Calls of the command at `countedPlace` that the statistics do not know of yet.
     private var countedPlace = 0
@@ -69,9 +69,9 @@ final class RESPConnection: ConnectionHandler, @unchecked Sendable {
     var isHeld = false
     /// Against commands that trickle.
     @safe @exclusivity(unchecked) var arrivalWindow = ArrivalWindow()
-    /// What replies that it has not read are charged.
+    /// The bytes charged for unread replies.
     var replyCharge = 0
-    /// What this client is pushed; nil until it subscribes or monitors.
+    /// The output for pushes. Nil until the client subscribes or monitors.
     var pushes: PushOutput?
     /// The blocking command under way, and its words as the client sent them.
     var blocked: (run: BlockedCommand, sent: QueuedCommand)?
@@ -177,7 +177,8 @@ extension RESPConnection {
     }
 
     func receivedEnd() {
-        // What was asked is answered: a client may shut its end and read on. Over TLS it may while commands wait.
+        // Answer pending commands first: a client may half-close and keep reading. Over TLS, that can happen while
+        // commands are waiting.
         if isWaiting || hasOrder || !input.isEmpty && (isHeld || !mayGoOn) { return }
         end()
     }

@@ -11,14 +11,14 @@ final class RESPLoopServer: @unchecked Sendable {
     let executor: CommandExecutor
     let access: LoopAccess
     let statistics: CommandStatistics
-    /// Of connections that are made from now on.
+    /// The limits for new connections.
     var limits = RESPLimits()
-    /// Of the whole node.
+    /// The connection count of the whole node.
     let connections: SharedCount
     private var listener: TCPListener?
     let binder = KeyBinder()
     var spareBatches: [PrimaryBatch] = []
-    /// Of the connections to come; nil: they are plain.
+    /// The TLS context for new connections. Nil for plaintext.
     var tls: TLSContext?
     /// By the id of the client.
     private(set) var clients: [UInt64: RESPConnection] = [:]
@@ -88,7 +88,7 @@ final class RESPLoopServer: @unchecked Sendable {
     @inline(__always)
     func count(_ row: Int, calls number: UInt64 = 1) { calls[row] &+= number }
 
-    /// Of commands, since the start of the node.
+    /// The command counts since the node started.
     var counts: CommandCounts {
         var counts = statistics.counts
         for row in calls.indices { counts.rows[row].calls = calls[row] }

@@ -5,7 +5,7 @@ import Web
 
 /// A script: its text, and what the line says that it may begin with, as in `#!lua flags=no-writes`.
 final class Script: Sendable {
-    /// What clients call it by.
+    /// The name that clients call the script by.
     let name: ScriptName
     /// The same as 40 digits.
     let digits: [UInt8]

@@ -1,7 +1,7 @@
 import Synchronization
 
-/// What the loops of a node tell each other of scripts that take long: SCRIPT KILL comes on another loop than the one
-/// that it is to free.
+/// Shares the state of slow scripts between loops, because SCRIPT KILL arrives on a different loop from the blocked
+/// one.
 final class ScriptControl: Sendable {
     private let running = Atomic<Int>(0)
     private let kills = Atomic<Int>(0)

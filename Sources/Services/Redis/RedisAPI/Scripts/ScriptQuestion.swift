@@ -2,7 +2,7 @@ import CacheAPI
 import Cluster
 import Reactor
 
-/// What nodes ask each other about scripts. The answer is one byte: 1 for yes, 0 for no.
+/// A request to another node about scripts. The answer is one byte: 1 for yes, 0 for no.
 enum ScriptQuestion {
     /// A part of a script to load. The answer says whether to send the next part.
     case load(Part)

@@ -44,7 +44,7 @@ extension Reply {
         if case .error(.needsAllLoops) = self { true } else { false }
     }
 
-    /// What a script has returned.
+    /// Converts a script's return value.
     init(_ value: LuaValue) {
         switch value {
         case .null: self = .null

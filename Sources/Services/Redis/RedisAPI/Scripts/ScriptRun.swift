@@ -38,7 +38,7 @@ final class ScriptRun {
     private var writtenLater: Set<[UInt8]> = []
     /// Calls of PUBLISH, which wait until the script is over.
     private var messages: [ArgumentList] = []
-    /// Of `replaced` and `messages`.
+    /// The combined size of `replaced` and `messages`.
     private var heldBytes = 0
     private var events: KeyEventMark?
     private var trace = ScriptTrace(rows: CommandTable.shared.rows.count)

@@ -31,7 +31,7 @@ final class ScriptRunner {
     private var isOverdue = false
     private let logger = Logger(label: "tribe")
 
-    /// Of all that scripts have in memory on one loop.
+    /// The memory limit for all scripts on one loop.
     static let bytesMax = 64 << 20
 
     init(executor: CommandExecutor) {
@@ -78,7 +78,7 @@ extension ScriptRunner {
         }
     }
 
-    /// What a script has returned. Throws if it was ended from outside.
+    /// Returns the script's result. Throws if the script was aborted.
     private func result(of ending: LuaState.Ending) throws(CommandError) -> LuaValue {
         defer {
             if watch != nil { node.redis.scripts.end() }

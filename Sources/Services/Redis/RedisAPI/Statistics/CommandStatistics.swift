@@ -1,7 +1,6 @@
 import RedisCommands
 
-/// What one loop counts of the commands that its clients call, but for the calls themselves, which `RESPLoopServer`
-/// counts. Used on its loop.
+/// One loop's command statistics, except for the call counts, which `RESPLoopServer` keeps. Used only on its loop.
 ///
 /// A command is counted where it came in, wherever its keys are. Time is added up only for commands that are measured
 /// (`Command.isMeasured`).
@@ -36,7 +35,7 @@ final class CommandStatistics: @unchecked Sendable {
 struct CommandCounts: Sendable {
     struct Row: Sendable {
         var calls: UInt64 = 0
-        /// Of the calls that were measured.
+        /// The total time of the measured calls.
         var microseconds: UInt64 = 0
         /// Not begun: a wrong number of words, or not allowed.
         var rejected: UInt64 = 0

@@ -144,7 +144,7 @@ extension InfoPage {
     }
 }
 
-// MARK: - What was done
+// MARK: - Statistics
 
 extension InfoPage {
     private var stats: [Line] {

@@ -33,7 +33,7 @@ struct SlowLogEntry: Sendable {
     let address: String
     let clientName: [UInt8]
 
-    /// Of a command so many words are kept, and of a word so many bytes, as Redis does.
+    /// An entry keeps this many words per command and bytes per word, as in Redis.
     static let wordsMax = 32
     static let wordBytesMax = 128
 

@@ -1,7 +1,7 @@
 import RedisCommands
 import Web
 
-// Of Redis' users there is what a client may ask about itself: who is who is said by the tokens file.
+// ACL support is limited to a client's questions about itself, because the tokens file defines the users.
 
 extension CommandTable {
     static let accessCommands: [Command] = [

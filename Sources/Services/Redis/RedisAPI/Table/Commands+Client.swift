@@ -79,7 +79,7 @@ extension CommandTable {
     ]
 }
 
-/// What a connection says of itself, and is told about itself.
+/// The commands that set or read a connection's own details.
 enum ClientCommands {
     static let id: LocalHandler = { context, _ throws(CommandError) in
         .integer(Int64(clamping: try context.session().id))

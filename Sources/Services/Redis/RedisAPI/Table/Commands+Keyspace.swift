@@ -40,9 +40,9 @@ extension CommandTable {
 }
 
 enum KeyspaceCommands {
-    /// What KEYS answers at most: names, and 32 bytes for each.
+    /// The size limit of a KEYS reply, counting each name plus 32 bytes.
     static let keysBytesMax = 64 << 20
-    /// What one SCAN answers at most, whatever its COUNT; the next goes on from there.
+    /// The size limit of a SCAN reply, regardless of COUNT. The next call continues from there.
     static let scanBytesMax = 4 << 20
 
     static func keys(_ context: CommandContext, _ list: ArgumentList) async throws -> Reply {

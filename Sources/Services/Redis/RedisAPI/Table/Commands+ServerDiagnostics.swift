@@ -157,7 +157,7 @@ enum DebugCommands {
         if arguments.count == 2, arguments.has("help", at: 1) {
             completion(.array(help.map { .status($0) }))
         } else if arguments.count == 3, arguments.has("sleep", at: 1) {
-            // What is no number is none at all, as Redis has it.
+            // An invalid number counts as zero, as in Redis.
             let seconds = Double(arguments.text(2)) ?? 0
             LoopRedis.of(context.loop).resp.sleep(min(max(seconds.isNaN ? 0 : seconds, 0), sleepMax), completion)
         } else {

@@ -46,7 +46,7 @@ enum InfoSection: String, CaseIterable {
     }
 }
 
-/// What INFO reads from one loop, by a call on it.
+/// One loop's figures for INFO, read on that loop.
 struct ServerReading: Sendable {
     let clients: Int
     let waiting: Int

@@ -8,7 +8,7 @@ import Web
 // Which commands this front offers, and how one is begun.
 
 extension UpstashFront {
-    /// What became of a command that was begun.
+    /// The result of starting a command.
     enum Step {
         case reply(Reply)
         /// It has to ask another loop, or to wait: the executor runs it.

@@ -13,7 +13,7 @@ import Web
 /// loop.
 final class UpstashEvents: Subscriber, CommandMonitor {
     let subscriberID: SubscriberID
-    /// Who is sent this, and as what.
+    /// The client that receives the stream, and the command that opened it.
     var caller: Caller
     private let command: Command
     private let words: ArgumentList

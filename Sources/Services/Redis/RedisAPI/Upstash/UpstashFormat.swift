@@ -8,7 +8,7 @@ enum UpstashFormat: Sendable {
     case text
     /// JSON, strings as the base64 of their bytes.
     case base64
-    /// What a client of the Redis protocol would get.
+    /// The bytes that a Redis client would receive.
     case resp2
 
     init(_ head: HTTPRequestHead) throws(CommandError) {

@@ -3,10 +3,11 @@ import Reactor
 import RedisCommands
 import Web
 
-// Who may use the Upstash front. Whether somebody may at all is decided by the head; what, command by command.
+// Access control for the Upstash front. The request head authenticates the caller, and each command is then authorized
+// separately.
 
 extension UpstashFront {
-    /// Who makes a request that was admitted.
+    /// The caller of an admitted request.
     func caller(of exchange: HTTPExchange) -> Caller { access.caller(of: exchange) }
 
     /// Whether the token in `Authorization` or `?_token=` is a right one, one use of which is taken; false after having

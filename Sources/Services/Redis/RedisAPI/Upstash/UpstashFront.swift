@@ -9,9 +9,9 @@ import Web
 /// The Upstash-compatible REST interface on one loop: the commands of the table over HTTP, as Upstash's clients send
 /// them.
 ///
-/// What makes this front apart from the interface under `/v1`: its requests are commands, written in a path or in JSON;
-/// a GET may change something; and all that goes wrong is `{"error":"…"}`. So it is asked before the rules of the other
-/// routes are, for everything that the route table says is its own or does not know (`APIService`).
+/// This front differs from the API under `/v1`: its requests are commands, given in the path or as JSON; a GET may
+/// write; and every error is `{"error":"…"}`. So `APIService` calls it before applying the rules of the other routes,
+/// for every request that the route table assigns to it or does not know.
 ///
 /// A command whose keys are on this loop is answered within the call, from buffers that are used again and again. Every
 /// other one keeps the exchange, which stays on its loop, and is run by the executor.
@@ -28,7 +28,7 @@ final class UpstashFront: HTTPFallback, @unchecked Sendable {
     /// The clients that are sent events, and what keeps their connections from looking idle.
     var streams: [SubscriberID: UpstashEvents] = [:]
     var heartbeat: LoopTimer?
-    /// What sync tokens of this node begin with.
+    /// The prefix of this node's sync tokens.
     let syncTokenPrefix: [UInt8]
 
     init(executor: CommandExecutor, access: LoopAccess) {
@@ -79,7 +79,7 @@ enum UpstashLimits {
     static let bodyMaxCeiling = NodeSettings.valueMaxCeiling
 }
 
-// MARK: - What is this front's
+// MARK: - Requests for this front
 
 extension UpstashFront {
     var bodyMax: Int { node.live.upstashBodyMax }
@@ -233,7 +233,7 @@ extension UpstashFront {
     }
 }
 
-// MARK: - What the server says by itself
+// MARK: - Errors raised by the server
 
 extension UpstashFront {
     func refuseTimeout(of exchange: HTTPExchange) {

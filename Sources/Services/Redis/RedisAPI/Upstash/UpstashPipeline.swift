@@ -21,9 +21,9 @@ final class UpstashPipeline: @unchecked Sendable {
     private let format: UpstashFormat
     private let database: DatabaseID
     private let front: UpstashFront
-    /// Of the commands that were begun; nil: it is under way.
+    /// One element per started command, nil while the command is running.
     private var replies: [Reply?] = []
-    /// Of the replies together.
+    /// The total size of the replies.
     private var weight = 0
     private var underWay = 0
     /// Among those under way there may be a write.
@@ -106,7 +106,7 @@ final class UpstashPipeline: @unchecked Sendable {
     }
 
     private func begin(_ arguments: Arguments, _ way: Way) {
-        // What would not fit into the answer is not run.
+        // Run no more commands once the answer is too large.
         guard weight <= front.answerMax else { return keep(.error(.answerTooLarge)) }
         if !replies.isEmpty, let refusal = front.charge(exchange) { return keep(.error(refusal)) }
         switch front.step(arguments, exchange, in: database, isBehindWrites: hasWritesUnderWay) {

@@ -7,7 +7,7 @@ struct UpstashReader: Sendable {
     private let budget: any MemoryBudget
     /// The words of the latest command.
     private(set) var words = ArgumentList()
-    /// What an escaped word is decoded into.
+    /// The buffer for decoding escaped words.
     private var scratch: [UInt8] = []
 
     /// `budget`: what long words are charged to.

@@ -20,8 +20,8 @@ package struct LongDecimal {
         self.value = value
     }
 
-    /// What C's strtold reads from all of `text`: decimal or hexadecimal, or a word for infinity. Nil: it is no number,
-    /// or one that is too large or too small.
+    /// Parses all of `text` like C's strtold: decimal, hexadecimal, or a word for infinity. Returns nil if it is not a
+    /// number, or if it overflows or underflows.
     package init?(parsing text: Span<UInt8>) {
         guard text.count > 0, text.count < Self.textMax else { return nil }
         // For the C library a text ends with a zero byte.

@@ -9,14 +9,14 @@ struct BitFieldStep {
         case increment(Int64)
     }
 
-    /// What happens when a number does not fit.
+    /// How to handle a number that does not fit.
     enum Overflow {
         case wrap, saturate, fail
     }
 
     let action: Action
     let type: BitFieldType
-    /// Of its first bit.
+    /// The offset of the field's first bit.
     let offset: Int
     let overflow: Overflow
 

@@ -15,7 +15,7 @@ extension BitmapCommands {
             length = value.count
         }
         let old = window.bits
-        // What is as it was is not written: nobody who watches the key sees a change.
+        // Skip the write if nothing changes, so that clients watching the key see no change.
         guard old != UInt64(bit) || length <= window.firstByte else { return .integer(Int64(old)) }
         window.bits = UInt64(bit)
         try keys.write(window.span, into: key, at: window.firstByte)

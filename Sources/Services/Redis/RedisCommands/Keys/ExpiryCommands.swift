@@ -77,8 +77,8 @@ package enum ExpiryCommands {
         return .flag(try set(.none, of: key, keys))
     }
 
-    /// What `read` makes of the time at which a key expires, in milliseconds since 1970. -2: there is no such key. -1:
-    /// it never expires.
+    /// Applies `read` to the key's expiry time, in milliseconds since 1970. Replies with -2 if the key does not exist,
+    /// and -1 if it never expires.
     package static func time(_ keys: any Keyspace, _ arguments: Arguments, _ read: (UInt64) -> UInt64) -> Reply {
         guard let facts = keys.facts(of: arguments[1], isCounted: true) else { return .integer(-2) }
         guard facts.deadlines.expiresAt != 0 else { return .integer(-1) }

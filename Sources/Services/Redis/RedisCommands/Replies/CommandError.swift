@@ -54,8 +54,8 @@ package struct CommandError: Error, Equatable, Sendable {
         CommandError("ERR invalid expire time in '\(name)' command")
     }
 
-    /// Of a command that does not exist. As Redis does, repeats of each word what comes before a zero byte, up to 128
-    /// bytes in all.
+    /// The error for an unknown command. Like Redis, it quotes each word up to its first zero byte, and at most 128
+    /// bytes in total.
     package static func unknown(_ arguments: Arguments) -> CommandError {
         var list = ""
         var index = 1

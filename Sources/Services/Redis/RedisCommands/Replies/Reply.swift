@@ -1,7 +1,7 @@
 package import CacheEngine
 package import Reactor
 
-/// What a command answers: a value that knows nothing of the wire. `RESPWriter` and the Upstash front render it.
+/// A command's reply, independent of the wire format. `RESPWriter` and the Upstash front render it.
 package enum Reply: Sendable {
     case ok
     /// A status: one word or line that is no data.

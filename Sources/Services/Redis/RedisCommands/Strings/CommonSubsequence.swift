@@ -1,6 +1,6 @@
 /// The longest bytes that two strings have in common, in this order but with gaps, by dynamic programming. A pure core.
 struct CommonSubsequence {
-    /// Of how many bytes a table for strings of these lengths is.
+    /// The size in bytes of the table for strings of these lengths.
     static func tableBytes(_ first: Int, _ second: Int) -> Int {
         let (cells, isTooLarge) = (first + 1).multipliedReportingOverflow(by: second + 1)
         let (bytes, isOverflow) = cells.multipliedReportingOverflow(by: MemoryLayout<UInt32>.stride)

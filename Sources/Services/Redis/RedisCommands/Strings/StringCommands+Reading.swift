@@ -37,7 +37,7 @@ extension StringCommands {
         return Reply(value)
     }
 
-    /// What is no string counts as absent.
+    /// A key that does not hold a string counts as missing.
     package static let getMany: KeyedHandler = { keys, arguments throws(CommandError) in
         var items: [Reply] = []
         items.reserveCapacity(arguments.count - 1)

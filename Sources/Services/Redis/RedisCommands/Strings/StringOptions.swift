@@ -1,7 +1,7 @@
 import CacheEngine
 package import Reactor
 
-/// What SET and GETEX say behind their key and value, parsed without an allocation.
+/// The options of SET and GETEX, parsed without allocating.
 package struct StringOptions {
     enum Presence {
         case any, absent, present
@@ -33,7 +33,7 @@ package struct StringOptions {
 
     private init() {}
 
-    /// Of SET.
+    /// Parses the options of SET.
     package init(set arguments: Arguments) throws(CommandError) {
         var index = 3
         while index < arguments.count {
@@ -55,7 +55,7 @@ package struct StringOptions {
         guard comparison == nil || presence == .any else { throw .syntax }
     }
 
-    /// Of GETEX.
+    /// Parses the options of GETEX.
     init(getex arguments: Arguments) throws(CommandError) {
         var index = 2
         while index < arguments.count {
