@@ -142,7 +142,7 @@ let package = Package(
 
         .target(name: "TestSupport", path: "Tests/TestSupport", swiftSettings: strict),
         .target(
-            name: "Simulator", dependencies: ["JobEngine", "Replication", "TestSupport"], path: "Tests/Simulator",
+            name: "Simulator", dependencies: ["JobEngine", "CacheEngine", "TestSupport"], path: "Tests/Simulator",
             swiftSettings: strict),
         .executableTarget(
             name: "Simulate", dependencies: ["Simulator", argumentParser], path: "Tests/Simulate",

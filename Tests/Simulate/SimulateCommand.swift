@@ -25,13 +25,14 @@ struct SimulateCommand: AsyncParsableCommand {
 
     @Option(
         help: """
-            What the nodes do: know each other alone, hold copies for clients too (cache), with lists (structures), or \
-            keep copies of a log (jobs). both: membership and cache. all: a run of each.
+            What the nodes do: know each other alone, hold copies for clients too (cache), with lists (structures), \
+            keep copies of a log (jobs), or serve a database from it (durable). both: membership and cache. \
+            all: a run of each.
             """)
     var plane = PlaneChoice.membership
 
     enum PlaneChoice: String, CaseIterable, ExpressibleByArgument {
-        case membership, cache, structures, jobs, both, all
+        case membership, cache, structures, jobs, durable, both, all
 
         var planes: [ClusterSimulation.Plane] {
             switch self {
@@ -39,6 +40,7 @@ struct SimulateCommand: AsyncParsableCommand {
             case .cache: [.cache]
             case .structures: [.structures]
             case .jobs: [.jobs]
+            case .durable: [.durable]
             case .both: [.membership, .cache]
             case .all: ClusterSimulation.Plane.allCases
             }

@@ -56,7 +56,8 @@ final class GroupNode {
 
     init(loops: Int = 1, chunkBytes: Int = 4_000, seed: UInt64 = TableHarness.seed) throws {
         harness = try TableHarness(loop: 8 % loops, loopCount: loops, seed: seed)
-        var limits = GroupLimits(chunkBytes: chunkBytes, tailBytesMin: 500, outcomeTime: 50, restTime: 5)
+        var limits = GroupLimits()
+        (limits.chunkBytes, limits.tailBytesMin, limits.outcomeTime, limits.restTime) = (chunkBytes, 500, 50, 5)
         (limits.coldBytesMin, limits.dropKeysMax) = (0, 2)
         core = GroupCore(testGroup, limits)
         core.home = .here(isWhole: true)

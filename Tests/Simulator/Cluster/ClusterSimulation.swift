@@ -26,6 +26,8 @@ package struct ClusterSimulation {
         case structures
         /// They keep copies of a log by Raft: once with plain commands, once with jobs. See `RaftRun`.
         case jobs
+        /// They serve a durable database from such a log.
+        case durable
     }
 
     package init(
@@ -45,6 +47,7 @@ package struct ClusterSimulation {
                 isCalm ? .shortPauses(seed: seed, machines: self.nodes) : schedule.withCloseClocks()
             if seed % 10 == 6, self.nodes == 3, families == Fault.Family.allCases { schedule = .slowCopy(seed: seed) }
         case .jobs: schedule = .forGroups(seed: seed, machines: self.nodes, families: families)
+        case .durable: schedule = .forGroups(seed: seed, machines: self.nodes, families: families).withCloseClocks()
         }
     }
 
@@ -81,7 +84,22 @@ package struct ClusterSimulation {
         package let lines: [String]
     }
 
-    package func run() -> Outcome { plane == .jobs ? runGroup() : runCluster() }
+    package func run() -> Outcome {
+        switch plane {
+        case .membership, .cache, .structures: runCluster()
+        case .jobs: runGroup()
+        case .durable: runDurable()
+        }
+    }
+
+    private func runDurable() -> Outcome {
+        let run = RaftRun(seed: seed, nodes: nodes, schedule: schedule, mutant: mutant, keeping: keeping)
+        let (world, watch) = run.runDurable()
+        return Outcome(
+            seed: seed, nodes: nodes, schedule: schedule, hash: world.trace.hash, violation: watch.violation,
+            events: world.eventCount, seconds: world.now.milliseconds / 1_000, convergence: nil, falseSuspicions: 0,
+            operations: watch.ledger.counts, entriesMoved: 0, story: world.trace.story, lines: world.trace.lines)
+    }
 
     private func runGroup() -> Outcome {
         let run = RaftRun(seed: seed, nodes: nodes, schedule: schedule, mutant: mutant, keeping: keeping)

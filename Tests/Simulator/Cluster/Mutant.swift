@@ -141,6 +141,23 @@ package enum Mutant: String, CaseIterable, Sendable {
     /// A leader takes the time from its own clock before it has heard any other.
     case leadByOwnClock = "lead-by-own-clock"
 
+    // Durable databases.
+
+    case replyBeforeLog = "reply-before-log"
+    /// A primary passes the check of its epoch without asking the log.
+    case checkLocally = "check-locally"
+    /// The log's leader gives a former primary's append the current epoch.
+    case rewriteStaleEpoch = "rewrite-stale-epoch"
+    /// Writes are logged without their ids and outcomes.
+    case dropWriteMarks = "drop-write-marks"
+    /// A failed append is reported as stored.
+    case trustFailedAppend = "trust-failed-append"
+    case expireOnStandby = "expire-on-standby"
+    /// Pages do not show that the log was compacted.
+    case hideNewStart = "hide-new-start"
+    /// All chunks seem to be of one epoch, so an unfinished record is not discarded.
+    case eraseChunkEpochs = "erase-chunk-epochs"
+
     /// Where it can be found.
     package var plane: ClusterSimulation.Plane {
         switch self {
@@ -159,6 +176,9 @@ package enum Mutant: String, CaseIterable, Sendable {
             .forgetRequestIDs, .snapshotWithoutKeys, .takeOldToken, .letTimeGoBack, .endLeasesAtOnce, .twoChangesAtOnce,
             .dropParkedLeases, .genesisWithoutAll, .foundAgain, .acknowledgeUnheld, .repeatTerms, .leadByOwnClock:
             .jobs
+        case .replyBeforeLog, .checkLocally, .rewriteStaleEpoch, .dropWriteMarks, .trustFailedAppend, .expireOnStandby,
+            .hideNewStart, .eraseChunkEpochs:
+            .durable
         }
     }
 }

@@ -85,6 +85,13 @@ package enum Invariant: String, CaseIterable, Sendable {
     case jobTime = "the time of a partition goes back only by a rewind"
     case notEarly = "no delayed job runs early"
     case leaseGrace = "a new leader ends no lease for ten seconds"
+
+    // Durable databases.
+
+    case realTimeOrder = "no request precedes one that was answered before it began"
+    case replayedReplies = "replaying the writes gives every reply"
+    case expiry = "a key vanishes at its deadline, and does not return"
+    case readableLog = "the log can be loaded"
 }
 
 /// How soon, how often. Milliseconds unless they say otherwise.

@@ -74,9 +74,9 @@ extension JobCopy {
     /// transactions.
     func digest() throws -> UInt64 {
         var digest: UInt64 = 0
-        let tables = ["queues", "jobs", "bodies", "attempts"]
-        let added = try status().automation.isRaised ? ["plans", "limits", "keyed"] : []
-        for source in ["entry, last_job FROM meta"] + (tables + added).map({ "* FROM \($0)" }) {
+        let present = try database.prepare("SELECT name FROM sqlite_schema").all { $0.text(0) }
+        let tables = ["queues", "jobs", "bodies", "attempts", "plans", "limits", "keyed", "groups", "chunks"]
+        for source in ["entry, last_job FROM meta"] + tables.filter(present.contains).map({ "* FROM \($0)" }) {
             let select = try database.prepare("SELECT \(source)")
             _ = try select.all { row in
                 for column in 0..<Int32(select.columnCount) {

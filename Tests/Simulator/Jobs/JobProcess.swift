@@ -21,12 +21,16 @@ struct JobProcess: SimulatedProcess {
         case rewinds(LogIndex)
         case fault(RaftFault)
         case diverged
+        /// A message for the process that wraps this one.
+        case heard(RaftLinks.Message, from: RaftMember)
     }
 
     let own: RaftMember
     /// Nil: it has no file, or is replacing it.
     private(set) var replica: JobReplica?
     var news: [News] = [.reset]
+    /// When its timer is due, in monotonic milliseconds.
+    private(set) var wakeAt: UInt64 = 0
     private var configuration: Configuration
     private var links: RaftLinks
     private var random: SeededRandom
@@ -77,7 +81,8 @@ struct JobProcess: SimulatedProcess {
             preconditionFailure("a database in memory has failed: \(error)")
         }
         let deadline = replica.map { min($0.deadline, $0.raft.deadline) } ?? moment.monotonic + 60_000
-        calls.append(.wake(at: min(links.nextWake, deadline, tellTimeAt)))
+        wakeAt = min(links.nextWake, deadline, tellTimeAt)
+        calls.append(.wake(at: wakeAt))
     }
 
     private mutating func take(_ event: ProcessEvent<Configuration>, at moment: Moment, calls: inout [SystemCall])
@@ -169,6 +174,25 @@ struct JobProcess: SimulatedProcess {
 
     // MARK: Other nodes
 
+    var peers: [RaftMember] { links.peers }
+
+    var isMeantToHaveCopy: Bool { configuration.copies.contains { own.id.text == "n\($0 + 1)" } }
+
+    /// The member with the longest log. Nil: most of its voters have lost their files.
+    static func survivor(of processes: [JobProcess]) -> RaftCore? {
+        let cores = processes.compactMap { $0.replica?.raft }
+        let latest = cores.max { $0.log.last < $1.log.last }
+        return latest?.members.hasQuorum(cores.map(\.own).contains) == true ? latest : nil
+    }
+
+    mutating func send(_ message: RaftLinks.Message, to member: RaftMember, calls: inout [SystemCall]) {
+        if member == own {
+            news.append(.heard(message, from: own))
+        } else {
+            links.send(message, to: member, calls: &calls)
+        }
+    }
+
     private mutating func adoptTarget(at now: UInt64) {
         replica?.raft.adopt(configuration.target(linked: links.peers), at: now)
     }
@@ -227,7 +251,7 @@ struct JobProcess: SimulatedProcess {
             self.news.append(.reset)
             sync(.install(from: peer), calls: &calls)
         case .message(.copy(let message), let peer): replica?.receive(message, from: peer, at: now)
-        case .message: preconditionFailure("a message of another kind of run")
+        case .message(let message, let peer): self.news.append(.heard(message, from: peer))
         }
     }
 
@@ -245,10 +269,14 @@ struct JobProcess: SimulatedProcess {
 
     // MARK: Clients
 
-    /// No bytes: a read.
+    /// A client sends a ticket, followed by these bytes or by those of a `JobEntry`, which never begin with zero.
+    static func bytes(of query: JobQuery) -> [UInt8] { [0] + query.bytes }
+
     private mutating func ask(_ ticket: UInt64, _ bytes: [UInt8], at moment: Moment) throws {
         guard replica?.isDiskHung == false else { return news.append(.answered(ticket, nil)) }
-        guard !bytes.isEmpty else { return replica!.ask(ticket, .queues, at: moment) }
+        guard bytes[0] != 0 else {
+            return replica!.ask(ticket, try JobQuery(reading: bytes.span.extracting(droppingFirst: 1)), at: moment)
+        }
         var entry = try JobEntry(reading: bytes.span)
         if mutant == .forgetRequestIDs { entry.id = nil }
         if mutant == .takeOldToken, case .settle(var all) = entry.command {

@@ -146,7 +146,7 @@ final class JobWatch {
     private func send(_ number: UInt64, _ world: JobWorld) {
         guard let request = requests[number], world.now < request.end else { return }
         let anywhere = Int.random(in: 0..<world.machines.count, using: &random)
-        let bytes = UInt64(tickets.count).littleEndianBytes + (request.entry?.bytes ?? [])
+        let bytes = UInt64(tickets.count).littleEndianBytes + (request.entry?.bytes ?? JobProcess.bytes(of: .queues))
         tickets.append(number)
         _ = world.ask(random.happens(permille: 200) ? anywhere : leader.machine, bytes)
         world.schedule(at: world.now.after(milliseconds: 500)) { self.send(number, $0) }
@@ -211,6 +211,7 @@ final class JobWatch {
             case .endsLeases(let time): check(time >= 10_000, .leaseGrace, world, "\(name) does after \(time) ms")
             case .fault(.contradiction) where lostTerm != nil: break
             case .fault(let fault): check(false, .soundDisks, world, "\(name): \(fault)")
+            case .heard: preconditionFailure("a message of another kind of run")
             case .diverged: check(lostTerm != nil, .soundDisks, world, "\(name) sets its copy aside")
             }
         }
@@ -233,10 +234,7 @@ final class JobWatch {
 
     /// Unless most voters have lost their files.
     func demandAll(_ world: JobWorld) {
-        let cores = world.machines.compactMap { $0.process?.replica?.raft }
-        guard let latest = cores.max(by: { $0.log.last < $1.log.last }),
-            latest.members.hasQuorum(cores.map(\.own).contains)
-        else { return }
+        guard let latest = JobProcess.survivor(of: world.machines.compactMap(\.process)) else { return }
         check(world.now.since(lastAnswerAt) < 5_000_000, .progress, world, "no answer since \(lastAnswerAt)")
         let missing = acknowledged.subtracting(tokens.keys).subtracting(mayDelayJobs ? delayed : []).sorted()
         check(missing.isEmpty, .keptJobs, world, "never delivered: \(missing)")

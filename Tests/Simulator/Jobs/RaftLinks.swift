@@ -18,6 +18,9 @@ struct RaftLinks {
         /// Sent by a `GenesisProcess`.
         case question(JobPlaneQuestion)
         case answer(JobPlaneQuestion, JobPlaneAnswer)
+        /// A `DurableProcess` asks the log, under a number of its choice.
+        case call(UInt64, [UInt8])
+        case reply(UInt64, JobAnswer?)
     }
 
     enum News {
@@ -167,6 +170,14 @@ struct RaftLinks {
             case .clock(let wall):
                 writer.append(UInt8(6))
                 writer.append(wall)
+            case .call(let number, let bytes):
+                writer.append(UInt8(7))
+                writer.append(number)
+                writer.append(raw: bytes)
+            case .reply(let number, let answer):
+                writer.append(UInt8(8))
+                writer.append(number)
+                answer?.write(to: &writer)
             }
         }
         calls.append(.write(socket, writer.bytes))
@@ -187,6 +198,11 @@ struct RaftLinks {
             let question = try JobPlaneQuestion(reading: try reader.span(length))
             return .answer(question, try JobPlaneAnswer(reading: try reader.span(reader.remaining)))
         case 6: return .clock(try reader.number())
+        case 7: return .call(try reader.number(), try reader.raw(reader.remaining))
+        case 8:
+            let number: UInt64 = try reader.number()
+            return .reply(
+                number, reader.remaining == 0 ? nil : try JobAnswer(reading: try reader.span(reader.remaining)))
         default: throw .invalid
         }
     }

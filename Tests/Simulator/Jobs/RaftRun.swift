@@ -68,6 +68,21 @@ package struct RaftRun {
         return (world, watch)
     }
 
+    /// A durable database on top of the log.
+    func runDurable() -> (world: World<DurableProcess>, watch: DurableWatch) {
+        let world = makeWorld(of: DurableProcess.self).world
+        let (watch, nemesis) = (DurableWatch(seed: seed), RaftNemesis(seed: seed))
+        // A run whose only voter loses its file has no final history to check.
+        for machine in world.machines { machine.configuration.mayLoseFile = false }
+        world.afterTurn = { world, machine in watch.look(at: machine, in: world) }
+        if !schedule.faults.isEmpty { watch.onElection = { nemesis.strike($0, in: $1) } }
+        watch.homes.plan(schedule, in: world)
+        world.schedule(at: SimulatedTime(milliseconds: Self.clientsFrom), watch.goOn)
+        world.schedule(at: SimulatedTime(milliseconds: FaultSchedule.end - 1), watch.demandAll)
+        world.run(until: SimulatedTime(milliseconds: FaultSchedule.end))
+        return (world, watch)
+    }
+
     /// See `JobMishaps`.
     func runMishaps() -> (world: World<JobProcess>, watch: JobWatch) {
         let mishaps = JobMishaps(seed: seed, mutant: mutant, keeping: keeping)
@@ -129,6 +144,7 @@ private protocol GroupProcess: SimulatedProcess where Configuration == RaftProce
 
 extension RaftProcess: GroupProcess {}
 extension JobProcess: GroupProcess {}
+extension DurableProcess: GroupProcess {}
 extension GenesisProcess: GroupProcess {}
 
 /// Fells leaders at the worst time, which chance would seldom hit: when they have just been elected, or have begun to

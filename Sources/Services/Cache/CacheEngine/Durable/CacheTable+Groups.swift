@@ -27,7 +27,7 @@ extension CacheTable {
     }
 
     /// On a node that has no other to tell, only durable groups have a use for changes.
-    mutating func takeDurableChanges() -> ShardChanges {
+    package mutating func takeDurableChanges() -> ShardChanges {
         defer { keepsJournals = false }
         changes.keepDurable()
         return changes.isEmpty ? ShardChanges() : takeChanges()

@@ -1,24 +1,24 @@
-import Cluster
+package import Cluster
 import DequeModule
-import Replication
+package import Replication
 
 /// One node's part in a durable group: it claims the log, loads it into the table, and holds every reply back until the
 /// log has confirmed it (Group rules 1 to 4). A pure core: tell it what happens, then call `nextCall` and `takeEnded`.
 ///
 /// Requests run before their records are stored, so the table is ahead of the log. After any failure the core
 /// therefore drops all keys and loads again. The other owners of the home follow the log as standbys (Group rule 9).
-struct GroupCore<Waiter> {
+package struct GroupCore<Waiter> {
     /// Where the cache plane has the group's home partition.
-    enum Home: Equatable {
+    package enum Home: Equatable {
         /// `isWhole`: this node is sure to have the newest keys of the old database.
         case here(isWhole: Bool)
         case unsure
         case away
 
-        var isHere: Bool { if case .here = self { true } else { false } }
+        package var isHere: Bool { if case .here = self { true } else { false } }
     }
 
-    enum Phase {
+    package enum Phase {
         case idle, claiming, movingIn, loading
         /// The loaded keys replace a log of another cluster name.
         case rewriting
@@ -31,21 +31,21 @@ struct GroupCore<Waiter> {
 
     let database: DatabaseID
     private let limits: GroupLimits
-    private(set) var phase = Phase.idle
-    var home = Home.unsure
+    package private(set) var phase = Phase.idle
+    package var home = Home.unsure
     /// The home is here, but another node may be serving the group with a majority (Cache rule 41).
-    var mayHaveRival = false
+    package var mayHaveRival = false
     /// This node is to hold a copy of the home, so it may be the next primary.
-    var isOwner = false
+    package var isOwner = false
     /// A request waits for the group to be loaded.
-    var isWanted = false
+    package var isWanted = false
     /// The log's last answer, without chunks.
-    private(set) var known: GroupAnswer?
+    package private(set) var known: GroupAnswer?
     /// `known` is from after the home last came to this node, and from after the last restore.
     private var isCurrent = false
     /// Why the last load failed.
-    private(set) var fault: GroupLoad.Fault?
-    private(set) var recent = RecentWrites()
+    package private(set) var fault: GroupLoad.Fault?
+    package private(set) var recent = RecentWrites()
 
     private var load: GroupLoad?
     private var writer: GroupWriter?
@@ -71,28 +71,30 @@ struct GroupCore<Waiter> {
     private var isLogReplaced = false
     private var counts = (loads: 0, appends: 0)
 
-    init(_ database: DatabaseID, _ limits: GroupLimits = GroupLimits()) {
+    package init(_ database: DatabaseID, _ limits: GroupLimits = GroupLimits()) {
         (self.database, self.limits) = (database, limits)
     }
 
-    var takesRequests: Bool { phase == .serving && heldBytes + (writer?.tail.untaken ?? 0) < limits.backlogBytesMax }
+    package var takesRequests: Bool {
+        phase == .serving && heldBytes + (writer?.tail.untaken ?? 0) < limits.backlogBytesMax
+    }
 
     /// Logs changes that the table has just made.
-    mutating func record(_ entries: [ReplicaEntry], mark: WriteMark? = nil, now: UInt64) {
+    package mutating func record(_ entries: [ReplicaEntry], mark: WriteMark? = nil, now: UInt64) {
         guard phase == .serving else { return }
         writer?.tail.add(entries, mark: mark)
         if let mark { recent.insert(mark, now: now) }
     }
 
     /// Holds a reply of so many bytes until all that its request has seen or done is stored.
-    mutating func hold(_ waiter: Waiter, bytes: Int = 0) {
+    package mutating func hold(_ waiter: Waiter, bytes: Int = 0) {
         guard phase == .serving, let end = writer?.tail.end else { return ended.append((waiter, nil)) }
         waiting.append((waiter, end, bytes))
         heldBytes += bytes
     }
 
     /// `copies`: disks that have the change. Nil: the request has to be tried again, and may have taken effect.
-    mutating func takeEnded() -> [(waiter: Waiter, copies: Int?)] {
+    package mutating func takeEnded() -> [(waiter: Waiter, copies: Int?)] {
         defer { ended = [] }
         return ended
     }
@@ -101,7 +103,7 @@ struct GroupCore<Waiter> {
     mutating func forgetLog() { (isCurrent, fault, restsUntil, isLogReplaced) = (false, nil, 0, true) }
 
     /// Call it at the end of each turn in which something has happened, and several times a second.
-    mutating func nextCall(_ table: inout CacheTable, now: UInt64) -> (ticket: UInt64, request: GroupRequest)? {
+    package mutating func nextCall(_ table: inout CacheTable, now: UInt64) -> (ticket: UInt64, request: GroupRequest)? {
         recent.forget(before: now - min(now, limits.outcomeTime))
         leaveIfDue(&table, now: now)
         if home == .away { isCurrent = false }
@@ -123,7 +125,9 @@ struct GroupCore<Waiter> {
     }
 
     /// The answer to a call that was given up is ignored.
-    mutating func answered(_ ticket: UInt64, _ answer: GroupAnswer?, _ table: inout CacheTable, at moment: Moment) {
+    package mutating func answered(
+        _ ticket: UInt64, _ answer: GroupAnswer?, _ table: inout CacheTable, at moment: Moment
+    ) {
         guard let (awaited, count) = call, awaited == ticket else { return }
         (call, hasAsked) = (nil, true)
         answeredSince = answer != nil && home.isHere ? answeredSince ?? moment.monotonic : nil

@@ -4,8 +4,8 @@ import Replication
 import Structures
 
 /// Rebuilds a durable group in a table from the pages of its log, and keeps a standby up to date (Group rules 5, 9).
-struct GroupLoad {
-    enum Fault: Error {
+package struct GroupLoad {
+    package enum Fault: Error {
         /// The table has no addresses left.
         case tooLarge
         case unreadable

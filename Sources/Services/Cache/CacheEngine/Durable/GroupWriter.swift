@@ -66,12 +66,12 @@ struct GroupWriter {
 }
 
 /// Times are milliseconds.
-struct GroupLimits {
-    var chunkBytes = GroupChunk.bytesMax
+package struct GroupLimits {
+    package var chunkBytes = GroupChunk.bytesMax
     /// A shorter tail is not compacted.
-    var tailBytesMin = 4 << 20
+    package var tailBytesMin = 4 << 20
     /// With so many bytes of unsent records and held replies, further requests wait.
-    var backlogBytesMax = 16 << 20
+    package var backlogBytesMax = 16 << 20
     /// An outcome is remembered for this long: longer than a change is retried, by any node's clock.
     var outcomeTime = ForwardDeadline.changeTimeMax + 2_000
     /// After a failed call.
@@ -87,5 +87,7 @@ struct GroupLimits {
     var coldTimeMax: UInt64 = 60_000
     var coldBytesMin = 4 << 20
     /// Keys that are dropped in one turn.
-    var dropKeysMax = 16_384
+    package var dropKeysMax = 16_384
+
+    package init() {}
 }

@@ -1,0 +1,106 @@
+import CacheEngine
+import Cluster
+import Replication
+import TestSupport
+
+/// One node's part in a durable database: the shipping `GroupCore`, behind an imitation of `GroupHost`.
+final class DurableNode {
+    var core: GroupCore<DurableReply>
+    private(set) var keys: DurableKeys
+    /// Requests that have arrived and not run.
+    var requests: [DurableRequest] = []
+    /// Replies that have left the node.
+    var replies: [DurableReply] = []
+    /// When to call `nextCall` at the latest, in monotonic milliseconds.
+    private(set) var tickAt: UInt64 = 0
+    private let mutant: Mutant?
+    /// For `Mutant.hideNewStart`: the state in the first page of this load.
+    private var firstPage: GroupState?
+
+    private static let tickInterval: UInt64 = 250
+
+    /// The limits are so small that records span chunks, and that each run meets compactions and backlogs.
+    init(machine: Int, mutant: Mutant?, using random: inout SeededRandom) {
+        var limits = GroupLimits()
+        limits.chunkBytes = .random(in: 500...4_000, using: &random)
+        (limits.tailBytesMin, limits.backlogBytesMax, limits.dropKeysMax) = (2_000, 3_000, 4)
+        core = GroupCore(DurableKeys.database, limits)
+        keys = DurableKeys(machine: machine, using: &random)
+        self.mutant = mutant
+    }
+
+    /// Runs the waiting requests if it may, and returns the next call to the log.
+    func nextCall(at moment: Moment) -> (ticket: UInt64, request: GroupRequest)? {
+        if tickAt <= moment.monotonic { expireKeys(at: moment) }
+        requests.removeAll {
+            !ForwardDeadline.allows($0.issuedAt + ForwardDeadline.changeTimeMax, now: moment.wall, hops: 1)
+        }
+        if core.home == .away { requests = [] }
+        while core.home.isHere, core.takesRequests, !requests.isEmpty { run(requests.removeFirst(), at: moment) }
+        if core.home.isHere, !requests.isEmpty { core.isWanted = true }
+        defer { releaseReplies() }
+        if core.phase == .idle { firstPage = nil }
+        guard let call = core.nextCall(&keys.table, now: moment.monotonic) else { return nil }
+        guard mutant == .checkLocally, case .check = call.request else { return call }
+        core.answered(call.ticket, core.known, &keys.table, at: moment)
+        return nil
+    }
+
+    func answered(_ ticket: UInt64, _ request: GroupRequest, _ answer: GroupAnswer?, at moment: Moment) {
+        let answer = tampered(answer, to: request)
+        core.answered(ticket, answer, &keys.table, at: moment)
+        releaseReplies()
+    }
+
+    private func expireKeys(at moment: Moment) {
+        tickAt = moment.monotonic + Self.tickInterval
+        if mutant == .expireOnStandby, core.phase == .following { keys.removeExpiredUnlogged(now: moment.wall) }
+        _ = keys.table.expireSome(now: moment.wall, visits: 16)
+        recordChanges(mark: nil, at: moment)
+    }
+
+    private func run(_ request: DurableRequest, at moment: Moment) {
+        let id = WriteID(high: 1, low: request.id)
+        switch core.recent.answer(to: id, issuedAt: request.issuedAt) {
+        case .forgotten: break
+        case .done(let outcome): hold(DurableReply(outcome))
+        case .unknown:
+            let reply = keys.run(request, now: moment.wall)
+            let mark = WriteMark(id: id, executedAt: moment.wall, outcome: reply.bytes)
+            recordChanges(mark: request.isWrite && mutant != .dropWriteMarks ? mark : nil, at: moment)
+            hold(reply)
+        }
+    }
+
+    private func recordChanges(mark: WriteMark?, at moment: Moment) {
+        for part in keys.table.takeDurableChanges().parts {
+            core.record(part.written + part.dropped, mark: mark, now: moment.monotonic)
+        }
+    }
+
+    private func hold(_ reply: DurableReply) {
+        if mutant == .replyBeforeLog { replies.append(reply) } else { core.hold(reply, bytes: 128) }
+    }
+
+    private func releaseReplies() {
+        for (reply, copies) in core.takeEnded() where copies != nil { replies.append(reply) }
+    }
+
+    private func tampered(_ answer: GroupAnswer?, to request: GroupRequest) -> GroupAnswer? {
+        switch (mutant, request, answer) {
+        case (.trustFailedAppend, .append(let append), nil):
+            var stored = core.known
+            stored?.state.last = append.number
+            // It notices at its next call. Otherwise it would never stop serving, which is too easy to find.
+            return append.tail.isEmpty || append.number.isMultiple(of: 2) ? nil : stored
+        case (.hideNewStart, .page, var page?):
+            let first = firstPage ?? page.state
+            (firstPage, page.state.start, page.state.sealed) = (first, first.start, first.sealed)
+            return page
+        case (.eraseChunkEpochs, .page, var page?):
+            page.chunks = page.chunks.map { GroupChunk(number: $0.number, epoch: 0, bytes: $0.bytes) }
+            return page
+        default: return answer
+        }
+    }
+}

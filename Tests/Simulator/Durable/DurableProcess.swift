@@ -1,0 +1,112 @@
+import Cluster
+import JobEngine
+import Raft
+import TestSupport
+
+/// A `DurableNode` and a `JobProcess` in one process. It takes the node's calls to the log's leader, as `JobCalls` does.
+struct DurableProcess: SimulatedProcess {
+    typealias Configuration = RaftProcess.Configuration
+
+    let node: DurableNode
+    private(set) var log: JobProcess
+    /// The news of `log` that is not about calls.
+    var news: [JobProcess.News] = []
+    private let mutant: Mutant?
+    private var random: SeededRandom
+    /// The node's latest call. It ignores the answers to earlier ones.
+    private var call: Call?
+    /// The member that gave the last answer, for a node without a copy of the log.
+    private var lastLeader: RaftMember?
+    /// The senders of the calls that `log` is working on, by the numbers of their attempts.
+    private var callers: [UInt64: RaftMember] = [:]
+    /// For `Mutant.rewriteStaleEpoch`: the highest epoch in any answer of this copy.
+    private var latestEpoch: UInt64 = 0
+
+    /// Times are monotonic milliseconds.
+    private struct Call {
+        let ticket: UInt64
+        let request: GroupRequest
+        let failsAt: UInt64
+        var sendAt: UInt64
+        var attempt: (number: UInt64, member: RaftMember)?
+    }
+
+    /// Milliseconds before a call is sent again: after "ask the leader", and without any answer.
+    private static let retryTime: UInt64 = 50
+    private static let silenceMax: UInt64 = 2_500
+    /// A real page ends at 512 KiB, which no log here reaches.
+    private static let pageChunks = 1...40
+
+    init(_ start: ProcessStart<Configuration>) {
+        var start = start
+        random = SeededRandom(seed: start.random.next())
+        mutant = start.configuration.mutant
+        node = DurableNode(machine: start.machine, mutant: mutant, using: &random)
+        log = JobProcess(start)
+    }
+
+    mutating func handle(_ event: ProcessEvent<Configuration>, at moment: Moment, calls: inout [SystemCall]) {
+        // Clients put their requests into `node.requests`, and `asked` only wakes the process.
+        if case .asked = event {} else { log.handle(event, at: moment, calls: &calls) }
+        if case .terminate = event { return }
+        repeat {
+            while !log.news.isEmpty { take(log.news.removeFirst(), at: moment, calls: &calls) }
+            if call?.failsAt ?? .max <= moment.monotonic { finish(nil, at: moment) }
+            if let (ticket, request) = node.nextCall(at: moment) {
+                call = Call(ticket: ticket, request: request, failsAt: moment.monotonic + GroupRequest.time, sendAt: 0)
+            }
+            sendIfDue(at: moment.monotonic, calls: &calls)
+        } while !log.news.isEmpty
+        calls.append(.wake(at: min(log.wakeAt, node.tickAt, call?.sendAt ?? .max, call?.failsAt ?? .max)))
+    }
+
+    private mutating func take(_ news: JobProcess.News, at moment: Moment, calls: inout [SystemCall]) {
+        switch news {
+        case .heard(.call(let number, let bytes), let caller):
+            callers[number] = caller
+            log.handle(.asked(number.littleEndianBytes + tampered(bytes)), at: moment, calls: &calls)
+        case .answered(let number, var answer):
+            guard let caller = callers.removeValue(forKey: number) else { return }
+            if case .group(var page) = answer {
+                page.chunks = Array(page.chunks.prefix(.random(in: Self.pageChunks, using: &random)))
+                (answer, latestEpoch) = (.group(page), max(latestEpoch, page.state.epoch))
+            }
+            log.send(.reply(number, answer), to: caller, calls: &calls)
+        case .heard(.reply(let number, let answer), let member):
+            guard number == call?.attempt?.number else { return }
+            lastLeader = answer == nil ? nil : member
+            switch answer {
+            case nil: call?.sendAt = moment.monotonic + Self.retryTime
+            case .group(let answer): finish(answer, at: moment)
+            default: finish(nil, at: moment)
+            }
+        default: self.news.append(news)
+        }
+    }
+
+    private mutating func finish(_ answer: GroupAnswer?, at moment: Moment) {
+        if let call = call.take() { node.answered(call.ticket, call.request, answer, at: moment) }
+    }
+
+    private mutating func sendIfDue(at now: UInt64, calls: inout [SystemCall]) {
+        guard var call else { return }
+        // A copy that was removed from the log goes on naming its last leader.
+        let leader = log.isMeantToHaveCopy ? log.replica?.raft.standing.leader : nil
+        guard call.sendAt <= now || leader != nil && leader != call.attempt?.member else { return }
+        if call.attempt != nil { lastLeader = nil }
+        let member = leader ?? lastLeader ?? (log.peers + [log.own]).randomElement(using: &random)!
+        let (number, body) = (random.next() as UInt64, GroupCall(group: 8, call.request))
+        (call.attempt, call.sendAt) = ((number, member), now + Self.silenceMax)
+        self.call = call
+        let bytes = call.request.isChange ? JobEntry(.group(body), id: nil).bytes : JobProcess.bytes(of: .group(body))
+        log.send(.call(number, bytes), to: member, calls: &calls)
+    }
+
+    private func tampered(_ bytes: [UInt8]) -> [UInt8] {
+        guard mutant == .rewriteStaleEpoch, case .group(let call) = (try? JobEntry(reading: bytes.span))?.command,
+            case .append(var append) = call.request
+        else { return bytes }
+        append.epoch = max(append.epoch, latestEpoch)
+        return JobEntry(.group(GroupCall(group: call.group, .append(append))), id: nil).bytes
+    }
+}
