@@ -1,10 +1,10 @@
-/// Nodes that the roster no longer has, and that have not gone yet.
+/// Tracks nodes that were removed from the roster but have not left yet.
 ///
-/// What only they hold has to reach others first (Cache rule 18), so they stay linked and heard like members, while
-/// placement and everybody's lists of members are without them already. Each node does so by itself, from the roster
-/// that it had before, and one that has just started from its disk and from what it is told with each link: nothing is
-/// agreed on. It ends when the removed node says that it goes, or when the time for it is over. A crash of either side
-/// does not end it, because job partitions may need the removed node's vote.
+/// Data that only they hold must reach other nodes first (Cache rule 18). So they keep their links and heartbeats,
+/// although placement and the member lists already exclude them. There is no agreement protocol: each node derives the
+/// departures from its previous roster or, after a start, from its disk and from the list sent on each new link. A
+/// departure ends when the removed node says goodbye or its time runs out. A crash on either side does not end it,
+/// because job partitions may need the removed node's vote.
 extension ClusterCore {
     struct Departure: Sendable {
         let node: RosterNode
@@ -12,7 +12,7 @@ extension ClusterCore {
         let endsAt: UInt64
     }
 
-    /// Those of the roster that was in force before `roster`; who is back in it stays.
+    /// Starts a departure for each present node that `roster` removes, and cancels it for each node that is back.
     mutating func beginDepartures(to roster: Roster, at moment: Moment) {
         departures.removeAll { roster.index(of: $0.node.id) != nil }
         guard departureTime > 0 else { return }
@@ -22,14 +22,14 @@ extension ClusterCore {
         }
     }
 
-    /// The nodes that depart once `roster` is in force. They go to the disk before it does.
+    /// The nodes that depart once `roster` is in force. They are saved to disk before the roster.
     package func departingNodes(under roster: Roster) -> [RosterNode] {
         let company = formerCompany + departures.map(\.node) + links.roster.nodes.filter { isPresent($0.id) }
         var seen: Set<NodeID> = []
         return company.filter { roster.index(of: $0.id) == nil && seen.insert($0.id).inserted }
     }
 
-    /// At the start. Whether these nodes still run is not known, so each gets the whole time again.
+    /// Called at startup. These nodes may still be running, so each gets the full departure time again.
     mutating func resumeDepartures(at moment: Moment) {
         defer { formerCompany = [] }
         guard departureTime > 0, !formerCompany.isEmpty else { return }
@@ -37,7 +37,8 @@ extension ClusterCore {
         if !departures.isEmpty { takeOver(roster, at: moment) }
     }
 
-    /// Before anything else on a new link: a node that takes them for gone would take over what only they hold.
+    /// Must come first on a new link: a peer that thinks these nodes are gone would take over partitions whose data
+    /// only they hold.
     mutating func tellDepartures(to peer: NodeID, at moment: Moment) {
         for departure in departures where departure.node.id != peer && departure.endsAt > moment.monotonic {
             guard let claim = membership.claim(about: departure.node.id) else { continue }
@@ -66,7 +67,7 @@ extension ClusterCore {
         takeOver(keeper.current, at: moment)
     }
 
-    /// The roster has this node no longer, and no partition needs it.
+    /// Ends this node's own departure, once no partition needs it.
     mutating func depart(at moment: Moment) {
         guard departures.contains(where: { $0.node.id == own.id }) else { return }
         departures.removeAll { $0.node.id == own.id }
@@ -82,7 +83,7 @@ extension ClusterCore {
         return state == .alive || state == .suspect
     }
 
-    /// Who is linked and heard: the roster, and those who depart.
+    /// The nodes that links and membership deal with: the roster plus the departing nodes.
     func company(of roster: Roster) -> Roster {
         let staying = departures.prefix(Roster.nodesMax - roster.nodes.count)
         guard !staying.isEmpty else { return roster }

@@ -1,13 +1,12 @@
-/// A node that has reached none of the others since it started serves all the same, and what it stores is missing
-/// elsewhere. Nothing else tells: to this node the others are merely down. So it raises a condition that names what
-/// stands in the way.
+/// A node that has reached no peer since it started still serves, and the other nodes miss its writes. Nothing else
+/// reveals this, because to this node the others just look down. So it raises a condition that names the likely cause.
 extension ClusterCore {
-    /// From the start, or from the roster that first has others, to the first warning. Milliseconds: long enough for
-    /// a dial to time out.
+    /// Milliseconds from startup, or from the first roster with peers, to the first warning. Long enough for a dial to
+    /// time out.
     package static let isolationPatience: UInt64 = 5_000
-    /// Between two looks at what stands in the way, which may have changed.
+    /// Milliseconds between updates of the warning, whose cause may change.
     private static let isolationInterval: UInt64 = 60_000
-    /// So many nodes are named.
+    /// The most nodes that the warning names.
     private static let obstaclesMax = 3
 
     mutating func watchIsolation(at now: UInt64) {
@@ -40,7 +39,7 @@ extension ClusterCore {
 }
 
 extension LinkObstacle {
-    /// For an operator: what happened, and where to look.
+    /// Tells the operator what happened and where to look.
     package func likelyCause(at node: RosterNode) -> String {
         switch self {
         case .dial(.refused):

@@ -1,4 +1,4 @@
-/// Between the links and the others.
+/// Connects the link table to the other cores.
 extension ClusterCore {
     /// Passes on the services' frames, which are nearly all inputs, without the rest of a step. Returns nil for any
     /// other input.
@@ -21,7 +21,7 @@ extension ClusterCore {
         switch phase {
         case .running, .leaving: perform(links.step(input, at: moment, using: &random), at: moment)
         case .created, .starting:
-            // Too early for anybody: he will dial again.
+            // This node is not ready for connections. The peer will dial again.
             guard case .accepted(let connection, _) = input else { return }
             outbox.append(.link(.close(connection, afterWriting: false)))
         }
@@ -60,7 +60,7 @@ extension ClusterCore {
         perform(requests.linkLost(peer.id), at: moment)
     }
 
-    /// A frame goes to the core that it is for.
+    /// Passes a frame to the core that handles its type.
     private mutating func route(
         _ frame: Frame, from peer: PeerIdentity, over kind: LinkKind, at moment: Moment
     ) {
@@ -106,7 +106,7 @@ extension ClusterCore {
         if let write = links.write(frame, to: peer, .control, .gossip, at: moment) { outbox.append(.link(write)) }
     }
 
-    // MARK: Messages of others
+    // MARK: Service messages
 
     mutating func send(_ messages: [PeerMessage], at moment: Moment) {
         outbox.reserveCapacity(outbox.count + messages.count)

@@ -1,38 +1,38 @@
 import Reactor
 
-/// A node of a cluster as one core: links, membership, roster, clock and placement behind one directive loop.
+/// A cluster node as one core: links, membership, roster, clock and placement behind one directive loop.
 ///
-/// Each of them is a core of its own that knows none of the others. An input goes to the one that it is for; what that
-/// one directs is either a directive of the whole, or a call of another, which is made at once. So a step ends when
-/// nothing is left to do, and all of it can be read in one place, in `perform`.
+/// Each part is a separate core that knows nothing of the others. An input goes to the core that handles it. That
+/// core's directives are either passed out to the shell or turned into immediate calls to another core. So a step ends
+/// when no work is left, and all the wiring is in `perform`.
 ///
-/// A later core (the 1024 partitions of the cache, a group of Raft) joins as these did: a stored property; a case in
-/// `route` for the frames that are its own; a `perform` for its directives; what it must know of (a member that went, a
-/// roster, a placement) passed on where that is performed here; and its deadline among those of `plan`. Where its
-/// directives depend on a disk, it holds them back itself until its own `…Kept` input, as `RosterKeeper` does: this
-/// core releases nothing early, and it needs no order between writes of different cores.
+/// To add a core (such as the cache's 1024 partitions or a Raft group), give it a stored property, a case in `route`
+/// for its frames, a `perform` for its directives, and a deadline in `plan`. Pass it the events that it needs (a lost
+/// member, a roster, a placement) where they are performed here. If its directives depend on a disk write, it must hold
+/// them back until its own `…Kept` input, as `RosterKeeper` does. That way this core releases nothing early and need
+/// not order the writes of different cores.
 ///
-/// Nothing leaves a node before its first roster is on the disk.
+/// A node sends nothing until its first roster is on disk.
 package struct ClusterCore: Sendable {
     package let own: PeerIdentity
     package internal(set) var membership: Membership
     package internal(set) var keeper: RosterKeeper
     package internal(set) var links: LinkTable
     package internal(set) var requests = RequestTable()
-    /// Learns from every heartbeat. Where this node stamps, its clocks start above `clock.latest`.
+    /// Merges the time of every heartbeat. The clocks that stamp this node's writes start above `clock.latest`.
     package internal(set) var clock: HybridClock
     package internal(set) var placement: Placement
     /// Members whose clocks are so far ahead that their times are refused, sorted.
     package internal(set) var clocksAhead: [NodeID] = []
-    /// By who says so, itself too: whose clocks it finds ahead.
+    /// For each member, including this node, the members whose clocks it reports as ahead.
     private var ahead: [NodeID: [NodeID]] = [:]
-    /// Members whose clocks are not those of most; all agree on them.
+    /// Members whose clocks disagree with most others. All nodes reach the same verdict.
     package private(set) var clocksAstray: [NodeID] = []
     /// The wall clock of each other member that is present, minus this node's monotonic clock.
     package private(set) var clockOrigins: [NodeID: Int64] = [:]
 
-    /// How long a node that the roster no longer has stays linked at most, so that others get what only it has; 0: no
-    /// longer than it takes to tell it.
+    /// The longest that a removed node stays linked to hand off its data, in milliseconds. With 0, it stays only until
+    /// it has been sent the new roster.
     package var departureTime: UInt64 = 0
     /// Set before the start: the nodes of the kept roster, and those that were departing when this node stopped.
     package var formerCompany: [RosterNode] = []
@@ -40,25 +40,26 @@ package struct ClusterCore: Sendable {
 
     var gate: JoinGate
     var phase = Phase.created
-    /// When the first roster is to be kept again, which could not be.
+    /// When to retry saving the first roster after a failure.
     private var startAgainAt: UInt64?
-    /// Some node has taken this one in since its start: one with an older roster that does not is the one that lags.
+    /// Whether any peer has accepted this node since it started. If so, a peer that refuses it because of an older
+    /// roster is just lagging.
     var wasLinked = false
-    /// When to look next whether this node has reached any other; nil: it has, or there is none.
+    /// When the next isolation check is due. Nil if this node has reached a peer or has no peers.
     var isolationDueAt: UInt64?
     var order: PlacementOrder
-    /// When the placement is computed again; nil: it is that of the members as they are.
+    /// When to recompute the placement. Nil if it is up to date.
     var placementDueAt: UInt64?
     var placementMadeAt: UInt64?
     var conditionsHeld: [ClusterCondition: Condition] = [:]
     var wakeAsked: UInt64?
-    /// The state of the links that was told last.
+    /// The last `links.revision` reported to the shell.
     var linksTold: UInt64 = 0
     var outbox: [ClusterDirective] = []
 
     enum Phase: Sendable {
         case created
-        /// The first roster is being kept.
+        /// The first roster is being saved.
         case starting
         case running
         case leaving
@@ -66,19 +67,19 @@ package struct ClusterCore: Sendable {
 
     struct Condition: Sendable {
         let text: String
-        /// It ends by itself then, unless it is seen again.
+        /// When the condition expires, unless it is seen again.
         let endsAt: UInt64?
     }
 
-    /// A clock that was too far ahead is taken again when it is no further than this, milliseconds: its node is not to
-    /// come and go with each message.
+    /// A clock that was too far ahead is accepted again once it leads by at most this many milliseconds. The hysteresis
+    /// keeps its node from flapping.
     private static let clockReturnMax = HybridClock.aheadMax - 100
     /// Milliseconds by which `clockOrigins` may be off, so that not every late heartbeat makes a new snapshot.
     private static let clockOriginSlack: Int64 = 250
     private static let startAgainTime: UInt64 = 1_000
-    /// Between two placements, milliseconds: a thousand members that come up one by one are a few tables.
+    /// Minimum milliseconds between placements, so that a thousand members coming up one by one cause only a few.
     package static let placementGap: UInt64 = 20
-    /// A condition that is only seen now and then lasts so long after the last time.
+    /// Milliseconds that an intermittent condition lasts after it was last seen.
     static let conditionTime: UInt64 = 30_000
 
     package init(
@@ -97,29 +98,29 @@ package struct ClusterCore: Sendable {
         placement = Placement(order: order, skipping: Set(keeper.current.nodes.map(\.id)).subtracting([own.id]))
     }
 
-    // MARK: What is held
+    // MARK: State
 
-    /// In force.
+    /// The roster in force.
     package var roster: Roster { keeper.current }
 
-    /// All nodes of the roster by id, this one among them.
+    /// All roster nodes, including this one, sorted by id.
     package var members: [Member] {
         departures.isEmpty ? membership.members : membership.members.filter { roster.index(of: $0.id) != nil }
     }
 
-    /// Those that the roster no longer has and that are still linked, this one among them.
+    /// Nodes that were removed from the roster but are still linked. May include this one.
     package var departing: [Member] {
         departures.isEmpty ? [] : membership.members.filter { roster.index(of: $0.id) == nil && $0.isPresent }
     }
 
-    /// Every other member was heard of, or had the time for it. From then on for good.
+    /// Whether this node has heard of every other member or has stopped waiting. Once true, it stays true.
     package var isJoined: Bool { gate.isOpen }
 
-    /// The number of the control link to a member, another whenever something that was sent may not have come, or may
-    /// come later than what is sent next; nil: there is none to this start of it.
+    /// Identifies the control link to a member. The number changes whenever a sent frame may have been lost or may be
+    /// overtaken by later ones. Nil if there is no link to the member's current process.
     package func linkNumber(of member: Member) -> UInt64? { member.identity.flatMap { links.number(of: $0) } }
 
-    /// What somebody should look at now, by name.
+    /// The conditions that need attention now, sorted by name.
     package var conditions: [(condition: ClusterCondition, text: String)] {
         conditionsHeld.map { ($0.key, $0.value.text) }.sorted { $0.condition < $1.condition }
     }
@@ -176,7 +177,7 @@ package struct ClusterCore: Sendable {
         }
     }
 
-    /// What heartbeats of this step carry.
+    /// Sets the cargo for heartbeats sent in this step.
     private mutating func load(_ moment: Moment) {
         membership.cargo = HeartbeatCargo(
             clock: clock.reading(now: moment.wall), roster: keeper.current.mark, epoch: placement.epoch,
@@ -237,7 +238,7 @@ package struct ClusterCore: Sendable {
         if phase == .starting, keeper.current.mark == mark {
             membership.cargo.roster = mark
             perform(directives.filter { if case .adopted = $0 { false } else { true } }, at: moment)
-            // The operator's file may have been read anew since the cores were made.
+            // The operator's file may have been reloaded since the cores were created.
             if membership.roster.mark != mark { takeOver(keeper.current, at: moment) }
             run(at: moment)
         } else {
@@ -280,7 +281,7 @@ package struct ClusterCore: Sendable {
         takeOver(roster, at: moment)
     }
 
-    /// Tells the cores. The placement comes last: it is of the members that the new roster has.
+    /// Passes a roster to the cores. Placement comes last, because it depends on the new roster's members.
     mutating func takeOver(_ roster: Roster, at moment: Moment) {
         order = Self.order(of: roster)
         hold(.rosterWithoutNode, roster.index(of: own.id) == nil ? "generation \(roster.generation)" : nil)
@@ -320,7 +321,7 @@ package struct ClusterCore: Sendable {
         placementDueAt = min(placementDueAt ?? due, due)
     }
 
-    /// A frame of the type `membership` has come.
+    /// Handles a `membership` frame.
     mutating func received(
         _ message: MembershipMessage, from peer: PeerIdentity, at moment: Moment
     ) {
@@ -329,7 +330,7 @@ package struct ClusterCore: Sendable {
             return perform(keeper.received(roster, from: peer.id, at: moment.monotonic), at: moment)
         }
         if case .departing(let departure) = message { return learn(departure, from: peer, at: moment) }
-        // A wiped node whose link came up while its predecessor was still heard was no member then.
+        // Membership ignored a wiped node's link if it came up while the node's predecessor was still being heard.
         if !membership.isLinked(to: peer), links.peer(peer.id) == peer {
             perform(membership.linkUp(peer, at: moment), at: moment)
         }
@@ -368,14 +369,14 @@ package struct ClusterCore: Sendable {
                 ? nil : "over \(HybridClock.aheadMax) ms ahead of this node's clock: \(names); their times are refused")
     }
 
-    /// What a member says of the others' clocks, this one too.
+    /// Records which clocks a member, possibly this node, reports as ahead.
     private mutating func setAhead(_ ids: [NodeID], of id: NodeID) {
         guard ids != ahead[id] ?? [] else { return }
         ahead[id] = ids.isEmpty ? nil : ids
         judgeClocks()
     }
 
-    /// Whenever somebody says something else of them, or is there no longer, or again.
+    /// Called whenever a member's report on the clocks changes, or a member comes or goes.
     private mutating func judgeClocks() {
         guard !ahead.isEmpty || !clocksAstray.isEmpty else { return }
         let astray = ClockVerdict.astray(among: members.filter(\.isPresent).map(\.id), ahead: ahead)
@@ -408,7 +409,8 @@ package struct ClusterCore: Sendable {
 
     // MARK: Conditions
 
-    /// `moment`: it ends some time after it, unless it is seen again.
+    /// Raises a condition, or clears it if `text` is nil. Given a `moment`, the condition expires `conditionTime` after
+    /// it unless raised again.
     mutating func hold(_ condition: ClusterCondition, _ text: String?, until moment: Moment? = nil) {
         let before = conditionsHeld[condition]?.text
         conditionsHeld[condition] = text.map {

@@ -1,9 +1,9 @@
-/// What reaches `ClusterCore`. Its shell passes on what happens and decides nothing.
+/// An input to `ClusterCore`. The shell passes events on and makes no decisions.
 package enum ClusterInput: Sendable {
-    /// The first of all.
+    /// Must be the first input.
     case start
-    /// The time of the last `wake` directive has come. Late is no fault of the shell: the core takes it for a stall.
-    /// Too early does no harm: the core asks again.
+    /// The time of the last `wake` directive has come. The shell may be late, which the core treats as a stall, or
+    /// early, in which case the core asks again.
     case wake
     case link(LinkInput)
     /// The operator's file was read again.
@@ -12,49 +12,49 @@ package enum ClusterInput: Sendable {
     /// `persist` is done: the roster is on the disk.
     case rosterKept(RosterMark)
     case rosterNotKept(RosterMark, reason: String)
-    /// The worst lag of the node's loops since the last of these.
+    /// The worst lag of the node's loops since the last `lag` input.
     case lag(milliseconds: UInt64)
-    /// A request of this node to another, under a token of the node's choice. Answered by `answered`, in any case.
+    /// Sends a request to another node, under a token that the caller chooses. Always followed by `answered`.
     case ask(UInt64, of: NodeID, payload: [UInt8], deadline: UInt64)
-    /// The answer of `ask` is waited for no longer.
+    /// Stops waiting for the answer to `ask`.
     case cancel(UInt64)
     /// The answer to `asked`, under the token that it came with.
     case answer(UInt64, payload: [UInt8])
-    /// Messages to other nodes, in their order. One that is handed back (`FrameType.isHandedBack`) is told by
-    /// `unsent` if it does not leave.
+    /// Sends messages to other nodes, in order. A message that cannot be sent comes back in `unsent` if its type says
+    /// so (`FrameType.isHandedBack`).
     case send([PeerMessage])
-    /// The roster no longer has this node, and nobody needs what it holds.
+    /// This node was removed from the roster, and its data is no longer needed.
     case depart
     /// The node was told to stop.
     case leave
 }
 
-/// What `ClusterCore` wants done, in this order.
+/// Work that `ClusterCore` gives its shell, to be performed in order.
 package enum ClusterDirective: Sendable {
-    /// To the transport: `dial`, `write` and `close`. And `rejected`, for the log.
+    /// `dial`, `write` and `close` go to the transport; `rejected` goes to the log.
     case link(LinkDirective)
-    /// Keep the roster on the disk, then say `rosterKept`. Nothing that depends on it is directed before.
+    /// Save the roster to disk, then report `rosterKept`. Directives that depend on it are held back until then.
     case persist(Roster)
-    /// What came of `file`.
+    /// The outcome of a `file` input.
     case ruling(RosterKeeper.Ruling)
     case event(MemberEvent)
     /// This roster is in force.
     case roster(Roster)
     /// This placement is in force.
     case placement(Placement)
-    /// Every other member was heard of, or had the time for it: once.
+    /// This node has heard of every other member or has stopped waiting. Issued once.
     case joined
-    /// Another node asks. Answered by `answer` until `deadline`, a monotonic time of this node.
+    /// A request from another node. Reply with `answer` before `deadline`, which is on this node's monotonic clock.
     case asked(UInt64, from: PeerIdentity, payload: [UInt8], deadline: UInt64)
-    /// The answer to `asked` is waited for no longer.
+    /// The peer no longer waits for the answer to `asked`.
     case withdrawn(UInt64)
-    /// What came of `ask`, once for each.
+    /// The outcome of an `ask`. Issued once per request.
     case answered(UInt64, RequestOutcome)
-    /// A message of `send` by another node.
+    /// A message that another node passed to `send`.
     case message(from: PeerIdentity, over: LinkKind, FrameType, [UInt8])
-    /// There was no link, or no room.
+    /// A message was not sent, because there was no link or its queue was full.
     case unsent(FrameType, [UInt8], to: NodeID)
-    /// A link to that node, of either kind, has broken: what was sent may not have come.
+    /// A link to that node, of either kind, has broken. Sent frames may have been lost.
     case lost(NodeID)
     /// A control link came up, went down or has another connection: `linkNumber` says which.
     case links
@@ -62,8 +62,8 @@ package enum ClusterDirective: Sendable {
     case clocks
     /// The departing nodes on the disk may be forgotten.
     case departuresEnded
-    /// Nil: it has ended.
+    /// A condition was raised or changed, or has ended if `text` is nil.
     case condition(ClusterCondition, text: String?)
-    /// Nothing is due before this monotonic time, in milliseconds. The last one counts.
+    /// Nothing is due before this monotonic time, in milliseconds. Replaces any earlier `wake`.
     case wake(at: UInt64)
 }

@@ -1,11 +1,11 @@
 import DequeModule
 package import Reactor
 
-/// Performs what `ClusterCore` directs: reads the clocks, has links dialled and written to, wakes the core in time, and
-/// lets an observer know what has changed. It decides nothing.
+/// Performs the directives of `ClusterCore`: reads the clocks, drives the transport, wakes the core on time, and
+/// reports changes to an observer. It makes no decisions.
 ///
-/// Used on its loop only. What a directive brings about at once (a write to a connection that is closed) is an input
-/// like others, and waits until the directives before it are performed.
+/// Used on its loop only. An input that a directive causes synchronously (such as by writing to a closed connection) is
+/// queued until the earlier directives have been performed.
 package final class ClusterShell: PeerRequests, @unchecked Sendable {
     // Used on its loop only; other threads at most carry the reference back to it.
 
@@ -19,24 +19,24 @@ package final class ClusterShell: PeerRequests, @unchecked Sendable {
     private var isStepping = false
     private var isClosed = false
 
-    /// Requests of this node that are unanswered, by their tokens.
+    /// This node's unanswered requests, by token.
     private var questions: [UInt64: ([UInt8]?) -> Void] = [:]
     private var latestToken: UInt64 = 0
-    /// What came of the file that is being read.
+    /// The ruling on the file that `read` is processing.
     private var ruling: RosterKeeper.Ruling?
-    /// Who waits for a roster to be in force or not kept.
+    /// Callers waiting for a roster to take effect or fail to be saved.
     private var waiters: [(mark: RosterMark, completion: (String?) -> Void)] = []
 
-    /// Of the directives performed since the observer was told last.
+    /// Changes collected since the observer was last notified.
     private var events: [MemberEvent] = []
     private var hasNewRoster = false
     private var hasChanged = false
 
-    /// Milliseconds: at 100 MiB/s the time for 60 GiB.
+    /// Milliseconds: enough to transfer 60 GiB at 100 MiB/s.
     private static let departureTime: UInt64 = 600_000
 
-    /// On the loop. `file`: the roster of the settings file; `kept`: the one on the disk, if there is one.
-    /// `formerCompany`: see `ClusterCore`.
+    /// Call on the loop. `file` is the roster in the settings file, and `kept` is the saved one, if any. For
+    /// `formerCompany`, see `ClusterCore`.
     package init(
         loop: EventLoop, own: PeerIdentity, file: Roster, kept: Roster?, formerCompany: [RosterNode],
         settings: MembershipSettings,
@@ -49,7 +49,7 @@ package final class ClusterShell: PeerRequests, @unchecked Sendable {
         (core.departureTime, core.formerCompany) = (Self.departureTime, formerCompany)
     }
 
-    /// Begins. `links` hands what happens to `linkInput`.
+    /// Starts the core. `links` must pass its events to `linkInput`.
     package func start(_ links: PeerLinks) {
         self.links = links
         wake = LoopTimer(loop: loop) { [unowned self] in take(.wake) }
@@ -68,13 +68,13 @@ package final class ClusterShell: PeerRequests, @unchecked Sendable {
     /// See `LinkTable.hasMetAll`.
     package func hasMetAll(at version: UInt16) -> Bool { core.links.hasMetAll(at: version) }
 
-    /// The roster no longer has this node, and nobody needs what it holds.
+    /// Call when this node has been removed from the roster and its data is no longer needed.
     package func depart() { take(.depart) }
 
-    /// Says to all that this node goes. The links are closed behind that by the core.
+    /// Tells all peers that this node is leaving. The core then closes the links.
     package func leave() { take(.leave) }
 
-    /// Closes its handles and the links; `whenClosed`: what was written on them last has left.
+    /// Closes the shell's handles and the links. Calls `whenClosed` after the last writes have been sent.
     package func close(whenClosed: @escaping () -> Void = {}) {
         isClosed = true
         wake?.close()
@@ -83,7 +83,7 @@ package final class ClusterShell: PeerRequests, @unchecked Sendable {
         questions = [:]
     }
 
-    // MARK: What comes in
+    // MARK: Inputs
 
     package func linkInput(_ input: LinkInput) { take(.link(input)) }
 
@@ -92,7 +92,7 @@ package final class ClusterShell: PeerRequests, @unchecked Sendable {
 
     package func adopt(_ settings: MembershipSettings) { take(.settings(settings)) }
 
-    /// The operator's file has this roster. What comes of it is told at once; nil: nothing, for the node is closed.
+    /// Submits the roster from the operator's file and returns the ruling, or nil if the shell is closed.
     package func read(_ file: Roster) -> RosterKeeper.Ruling? {
         precondition(!isStepping, "a file read within a step")
         guard !isClosed else { return nil }
@@ -102,8 +102,8 @@ package final class ClusterShell: PeerRequests, @unchecked Sendable {
         return ruling
     }
 
-    /// Calls `completion` once when a roster of this mark, or one in its place, is in force, or with the reason why it
-    /// could not be kept.
+    /// Calls `completion` once: with nil when this roster or one that supersedes it is in force, or with the reason why
+    /// it could not be saved.
     package func whenInForce(_ mark: RosterMark, completion: @escaping (_ failure: String?) -> Void) {
         guard !isClosed else { return completion("the node is stopping") }
         waiters.append((mark, completion))
@@ -117,17 +117,17 @@ package final class ClusterShell: PeerRequests, @unchecked Sendable {
         take(.ask(latestToken, of: node, payload: payload, deadline: Self.moment.monotonic + time))
     }
 
-    /// Messages to other nodes, in their order; see `PeerMessage`.
+    /// Sends messages to other nodes, in order; see `PeerMessage`.
     package func send(_ messages: [PeerMessage]) { take(.send(messages)) }
 
-    /// Of each link since the start.
+    /// Each link's counters since the node started.
     package var linkStatistics: [(peer: NodeID, kind: LinkKind, statistics: LinkStatistics)] { core.links.statistics }
 
     package var snapshot: ClusterSnapshot { core.snapshot }
 
     // MARK: Steps
 
-    /// The clocks as they are, not as they were when the turn began: a process may be stopped at any place.
+    /// Reads the clocks instead of using the loop's cached time, because the process can be paused at any point.
     private static var moment: Moment {
         Moment(
             monotonic: EventLoop.nanoseconds / 1_000_000, wall: UInt64(max(0, HostProcess.wallMilliseconds)))
@@ -161,20 +161,20 @@ package final class ClusterShell: PeerRequests, @unchecked Sendable {
         case .placement, .joined, .links, .clocks: hasChanged = true
         case .departuresEnded: if core.keeper.pending == nil { observer?.forgetDepartures() }
         case .message(let peer, _, let type, let payload):
-            // Whoever takes it knows of the link that it came on.
+            // The observer must learn of the link before it gets a message from it.
             tellObserver()
             observer?.received(type, payload, from: peer)
         case .lost(let node): observer?.lost(node)
         case .unsent(let type, let payload, let node): observer?.unsent(type, payload, to: node)
         case .asked(let token, let peer, let payload, _): answer(token, peer, payload)
-        // What this node is asked is quickly found out; an answer that nobody waits for goes nowhere.
+        // Requests to this node are cheap, so they are not cancelled. An unwanted answer is dropped.
         case .withdrawn: break
         case .answered(let token, let outcome): answered(token, outcome)
         case .condition(let condition, let text):
             hasChanged = true
             observer?.condition(condition, text: text)
         case .wake(let time):
-            // Never at once: a timer that starts itself with no delay can keep the loop from its sockets (libuv #4245).
+            // Wait at least 1 ms: a timer that restarts itself with no delay can starve the sockets (libuv #4245).
             wake?.start(after: max(time, loop.monotonicNow + 1) - loop.monotonicNow)
         }
     }
@@ -197,7 +197,7 @@ package final class ClusterShell: PeerRequests, @unchecked Sendable {
         if case .answer(let payload) = outcome { completion(payload) } else { completion(nil) }
     }
 
-    // MARK: What goes out
+    // MARK: Notifications
 
     private func tellObserver() {
         guard hasChanged else { return }
@@ -212,7 +212,7 @@ package final class ClusterShell: PeerRequests, @unchecked Sendable {
         let all = waiters
         waiters = []
         for waiter in all {
-            // Of one generation another roster may have won: it stays until the file has a higher one.
+            // Another roster of the same generation may have won. It stays until the file has a higher generation.
             if current.generation >= waiter.mark.generation {
                 waiter.completion(nil)
             } else if let notKept, notKept.mark == waiter.mark {
@@ -224,22 +224,22 @@ package final class ClusterShell: PeerRequests, @unchecked Sendable {
     }
 }
 
-/// Who is told what happens in the cluster, and does what reaches beyond it. Used on one loop.
+/// Receives cluster events and does the work that lies outside this module. Used on one loop.
 package protocol ClusterObserver: AnyObject {
-    /// Keeps a roster on the disk and calls `completion` on this loop: nil, or why it could not be kept.
+    /// Saves a roster to disk and calls `completion` on this loop, with nil or the reason for the failure.
     func keep(_ roster: Roster, departing: [RosterNode], completion: @escaping (_ failure: String?) -> Void)
     func forgetDepartures()
     /// Members, links, roster, placement or conditions have changed.
     func changed(_ snapshot: ClusterSnapshot, _ events: [MemberEvent], rosterChanged: Bool)
     func condition(_ condition: ClusterCondition, text: String?)
-    /// Another node asks. `completion` is called on this loop.
+    /// Handles a request from another node. `completion` is called on this loop.
     func asked(by peer: PeerIdentity, _ payload: [UInt8], completion: @escaping ([UInt8]) -> Void)
-    /// A message of another node; see `PeerMessage`. The links are as they were told last.
+    /// Handles a message from another node; see `PeerMessage`. Any change of links has already been reported.
     func received(_ type: FrameType, _ payload: [UInt8], from peer: PeerIdentity)
-    /// A message has not left; see `FrameType.isHandedBack`.
+    /// A message could not be sent; see `FrameType.isHandedBack`.
     func unsent(_ type: FrameType, _ payload: [UInt8], to node: NodeID)
     /// A link to that node, of either kind, has broken.
     func lost(_ node: NodeID)
-    /// A connection was refused: another cluster's, a second node of one id, a protocol that is too old.
+    /// A connection was refused, for example because of a wrong cluster, a duplicate node id or an old protocol.
     func rejected(_ node: NodeID?, _ rejection: LinkRejection)
 }

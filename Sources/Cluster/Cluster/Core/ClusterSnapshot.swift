@@ -1,23 +1,22 @@
-/// The cluster as this node sees it at one moment. Never changed: the next one takes its place, on every loop.
+/// The cluster as this node sees it at one moment. Immutable: the next snapshot replaces it on every loop.
 package struct ClusterSnapshot: Sendable {
     package let own: PeerIdentity
-    /// In force.
+    /// The roster in force.
     package let roster: Roster
-    /// All of the roster by id, this node among them.
+    /// All roster nodes, including this one, sorted by id.
     package let members: [Member]
-    /// Those that the roster no longer has, and that are linked until others have what only they hold.
+    /// Nodes that were removed from the roster and stay linked until they have handed off their data.
     package let departing: [Member]
     package let placement: Placement
-    /// The number of the control link to each member that has one, another after each break; see
-    /// `ClusterCore.linkNumber`.
+    /// The number of each member's control link, which changes after each break; see `ClusterCore.linkNumber`.
     package let links: [NodeID: UInt64]
-    /// What somebody should look at, with a text for people.
+    /// The conditions that need attention, each with a message for the operator.
     package let conditions: [(ClusterCondition, String)]
-    /// Members whose clocks are not those of most.
+    /// Members whose clocks disagree with most others.
     package let clocksAstray: [NodeID]
     /// See `ClusterCore.clockOrigins`.
     package let clockOrigins: [NodeID: Int64]
-    /// Every other member was heard of, or had the time for it. From then on for good.
+    /// Whether this node has heard of every other member or has stopped waiting. Once true, it stays true.
     package let isJoined: Bool
 
     package init(
@@ -40,13 +39,13 @@ package struct ClusterSnapshot: Sendable {
 
     package subscript(_ id: NodeID) -> Member? { members.first { $0.id == id } }
 
-    /// Others refuse this node, because their roster does not have it, and nobody takes it: it is not of this cluster.
+    /// This node is outside the cluster: peers refuse it because it is not in their roster, and none accepts it.
     package var isStranger: Bool { links.isEmpty && conditions.contains { $0.0 == .rosterWithoutNode } }
 
-    /// This node's clock is not that of most others.
+    /// This node's clock disagrees with most others.
     package var isAstray: Bool { clocksAstray.contains(own.id) }
 
-    /// The same with another roster, which has the same nodes.
+    /// A copy with another roster, which must have the same nodes.
     package func with(_ roster: Roster) -> ClusterSnapshot {
         ClusterSnapshot(
             own: own, roster: roster, members: members, departing: departing, placement: placement, links: links,

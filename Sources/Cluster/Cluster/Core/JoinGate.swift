@@ -1,17 +1,16 @@
-/// When a node that starts has joined: it has heard of every other member, or they had the time for it. Before, its
-/// view is one of a cluster that seems to be gone. It never closes again. A pure core.
+/// Decides when a starting node has joined: when it has heard of every other member or has waited long enough. Until
+/// then, the rest of the cluster wrongly looks down. The gate never closes again. A pure core.
 package struct JoinGate: Sendable {
     package private(set) var isOpen = false
-    /// Monotonic milliseconds, when it opens whoever is there.
+    /// When the gate opens even if members are missing, in monotonic milliseconds.
     package let opensAt: UInt64
 
-    /// `patience`: milliseconds. The time after which a silent member is suspect is the time after which one that says
-    /// nothing at all is not waited for.
+    /// `patience` is in milliseconds. The node waits for an unheard member as long as it takes to suspect a silent one.
     package init(startingAt now: UInt64, patience: UInt64) {
         opensAt = now + patience
     }
 
-    /// Looks again. True: it has opened now.
+    /// Checks the members. Returns true if this call opened the gate.
     package mutating func look(_ members: [Member], now: UInt64) -> Bool {
         guard !isOpen, now >= opensAt || members.allSatisfy({ $0.identity != nil }) else { return false }
         isOpen = true

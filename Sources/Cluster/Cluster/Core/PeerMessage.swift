@@ -1,17 +1,17 @@
-/// A message to another node that this core passes on and does not look into: of replication, of records, and what
-/// requests come to that are carried out elsewhere.
+/// A message to another node that the core passes on without reading, such as replication data, partition records, or
+/// forwarded requests and their results.
 package struct PeerMessage: Hashable, Sendable {
     package let type: FrameType
     package let payload: [UInt8]
     package let to: NodeID
-    /// What is for the bulk link goes over control while that is all there is.
+    /// A message for the bulk link uses the control link while bulk is down.
     package let kind: LinkKind
-    /// What becomes of it when the peer reads too slowly.
+    /// Decides what happens to the message if the peer reads too slowly.
     let frameClass: FrameClass
 
     /// - Parameters:
     ///   - payload: at most `bytesMax` of its type.
-    ///   - isAskedForAgain: if it does not come. Then it is no reason to close a link.
+    ///   - isAskedForAgain: the message is requested again if it is lost, so dropping it need not close the link.
     package init(
         _ type: FrameType, _ payload: [UInt8], to id: NodeID, over kind: LinkKind = .control,
         isAskedForAgain: Bool = false
@@ -28,8 +28,8 @@ package struct PeerMessage: Hashable, Sendable {
         type.mayBeCut ? Frame.messageMax : LinkKind.control.payloadMax
     }
 
-    /// Only a stream of writes makes no sense with a part missing: requests are sent elsewhere, records are compared
-    /// every now and then, and a question about them is given up.
+    /// Only the replication stream cannot tolerate a gap. Requests are retried elsewhere, records are compared
+    /// periodically, and a query about them times out.
     private static func frameClass(of type: FrameType) -> FrameClass {
         switch type {
         case .replication: .replication

@@ -1,6 +1,6 @@
-/// Asking other nodes, over whatever links there are. Used on one loop.
+/// Sends requests to other nodes over the available links. Used on one loop.
 package protocol PeerRequests: AnyObject {
-    /// Asks `node`; `completion` is called there once, with the answer, or with nil if none has come within `time`
-    /// milliseconds or none will.
+    /// Sends a request to `node`. Calls `completion` once, on that loop, with the answer, or with nil if the request
+    /// fails or takes more than `time` milliseconds.
     func ask(_ node: NodeID, _ payload: [UInt8], time: UInt64, completion: @escaping ([UInt8]?) -> Void)
 }

@@ -8,7 +8,7 @@ package struct NodeID: Hashable, Comparable, Sendable, CustomStringConvertible {
 
     package static let lengthMax = 32
 
-    /// Nil: `text` is no name of a node.
+    /// Returns nil if `text` is not a valid node name.
     package init?(_ text: String) {
         guard (1...Self.lengthMax).contains(text.utf8.count), text.utf8.allSatisfy(Self.isAllowed) else { return nil }
         var words = InlineArray<4, UInt64>(repeating: 0)

@@ -1,4 +1,4 @@
-/// The life of a node's data directory: random, and kept in it. A wiped node is another one.
+/// Identifies a node's data directory. It is random and stored there, so a wiped node gets a new one.
 package struct NodeUID: Hashable, Comparable, Sendable {
     package let high: UInt64
     package let low: UInt64
@@ -13,8 +13,9 @@ package struct NodeUID: Hashable, Comparable, Sendable {
     }
 }
 
-/// One start of a node's process. Of two starts of one data directory the later has the larger number: milliseconds
-/// since 1970 in the upper 48 bits, random below, and always above the last one that the directory remembers.
+/// Identifies one start of a node's process. Later starts with the same data directory have larger numbers. The upper
+/// 48 bits are milliseconds since 1970 and the rest is random, but the number always exceeds the last one saved in the
+/// directory.
 package struct BootID: Hashable, Comparable, Sendable {
     package let rawValue: UInt64
 
@@ -30,7 +31,7 @@ package struct BootID: Hashable, Comparable, Sendable {
     package static func < (left: BootID, right: BootID) -> Bool { left.rawValue < right.rawValue }
 }
 
-/// Who a node is, as it says in HELLO.
+/// A node's identity, as sent in HELLO.
 package struct PeerIdentity: Hashable, Sendable {
     package let id: NodeID
     package let uid: NodeUID

@@ -1,4 +1,4 @@
-/// The number of a request, drawn by the node that took it from its client. It stays the same when it is sent again.
+/// Identifies a request. The node that receives it from the client picks the id, and retries reuse it.
 package struct WriteID: Hashable, Comparable, Sendable {
     package let high: UInt64
     package let low: UInt64

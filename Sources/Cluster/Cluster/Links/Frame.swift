@@ -1,10 +1,10 @@
 /// One message on a link.
 package struct Frame: Hashable, Sendable {
     package let type: FrameType
-    /// What the type makes of it: of HELLO the kind of link, of GOODBYE the reason, of a response whether it is one, of
-    /// types that may be cut which part this is.
+    /// Depends on the type: the link kind for HELLO, the reason for GOODBYE, whether a response holds an answer, or the
+    /// part marker for types that may be split.
     package let flags: UInt8
-    /// Which request it belongs to; 0: none.
+    /// The request that the frame belongs to, or 0 for none.
     package let stream: UInt32
     package let payload: [UInt8]
 
@@ -15,17 +15,17 @@ package struct Frame: Hashable, Sendable {
         self.payload = payload
     }
 
-    /// Bytes of it on the wire, but for the headers of further parts.
+    /// The size on the wire in bytes, excluding the headers of further parts.
     package var size: Int { FrameCodec.headerSize + payload.count }
 }
 
-// A message that is longer than a frame of the control link goes in parts: other frames pass between them, so that a
-// value of many megabytes holds up no heartbeat. `OutboundQueue` cuts and `FrameDecoder` joins; nobody else sees parts.
-// Of one connection only one message at a time is under way in parts.
+// A message too long for one control frame is sent in parts. Other frames can pass between the parts, so a value of
+// many megabytes does not delay heartbeats. Only `OutboundQueue`, which splits, and `FrameDecoder`, which joins, see
+// parts. A connection carries one split message at a time.
 extension Frame {
-    /// Bytes that a message which may be cut may have: the longest value, and a megabyte for all that goes with it.
+    /// The size limit of a split message, in bytes: the longest value plus a megabyte of overhead.
     package static let messageMax = 65 << 20
-    /// Bytes of one part. A longer message is cut on either kind of link.
+    /// The size limit of one part, in bytes. A longer message is split on either kind of link.
     package static let partMax = LinkKind.control.payloadMax
 
     /// Flags of all parts but the last.
@@ -33,25 +33,25 @@ extension Frame {
     /// Flags of the last part.
     static let lastPart: UInt8 = 3
 
-    /// Whether it goes in parts.
+    /// Whether the frame is sent in parts.
     package var isLong: Bool { type.mayBeCut && payload.count > Self.partMax }
 }
 
-/// Numbers are for ever: what a version of the protocol does not know it refuses.
+/// The raw values must never change. A node rejects types that its protocol version does not know.
 package enum FrameType: UInt8, CaseIterable, Sendable {
     /// The first frame of each side. See `Hello`.
     case hello = 1
     /// The last frame of a side. See `GoodbyeReason`.
     case goodbye = 2
-    /// Asks for any frame, by an end that has sent something and hears nothing.
+    /// Asks for a sign of life. Sent by an end that has written but received nothing since.
     case ping = 3
     case pong = 4
     /// See `MembershipMessage`.
     case membership = 5
-    /// Milliseconds left (UInt32), then what is asked.
+    /// The payload is the milliseconds left (UInt32), followed by the request.
     case request = 6
     case response = 7
-    /// Whoever asked no longer waits.
+    /// The requester has stopped waiting.
     case cancel = 8
     /// See `ReplicationMessage`.
     case replication = 9
@@ -76,7 +76,7 @@ package enum FrameType: UInt8, CaseIterable, Sendable {
         }
     }
 
-    /// Whether a message that does not leave is handed back to its sender.
+    /// Whether a message that cannot be sent is handed back to its sender.
     package var isHandedBack: Bool { self == .exchange || self == .jobs }
 
     /// Whether a message may be longer than a frame.
@@ -88,14 +88,14 @@ package enum FrameType: UInt8, CaseIterable, Sendable {
     }
 }
 
-/// The two connections of a pair of nodes. What is long goes over the one where it holds up nobody.
+/// The two connections between a pair of nodes. Long transfers have their own, so that they delay nothing else.
 package enum LinkKind: UInt8, CaseIterable, Sendable {
     /// Heartbeats, gossip, requests.
     case control = 0
     /// Snapshots, migration.
     case bulk = 1
 
-    /// Bytes that a frame's payload may have.
+    /// The size limit of a frame's payload, in bytes.
     package var payloadMax: Int {
         switch self {
         case .control: 64 << 10
@@ -104,47 +104,47 @@ package enum LinkKind: UInt8, CaseIterable, Sendable {
     }
 }
 
-/// What becomes of a frame whose peer reads too slowly.
+/// Decides what happens to a frame when the peer reads too slowly.
 package enum FrameClass: CaseIterable, Sendable {
-    /// The link's own: a few bytes, always taken.
+    /// The link's own frames, which are tiny and always accepted.
     case link
-    /// The oldest goes.
+    /// The oldest frame is dropped.
     case gossip
-    /// It is refused, and whoever asked is told.
+    /// The frame is refused, and the sender is told.
     case request
-    /// It is refused, and nobody is told. These frames leave in their order, long ones too.
+    /// The frame is dropped silently. These frames are sent in order, even long ones.
     case publish
-    /// The link is closed: what follows would make no sense without it.
+    /// The link is closed, because later frames are useless without this one.
     case replication
-    /// It is refused, and nobody is told: entries that a comparison was to bring, which are asked for again.
+    /// The frame is dropped silently. It carries entries for a comparison, which requests them again.
     case transfer
 }
 
-/// Why an end stops writing. After it comes nothing more from there.
+/// The reason why an end stops writing. GOODBYE is the last frame that it sends.
 package enum GoodbyeReason: UInt8, CaseIterable, Sendable {
-    /// This reason is not known here: a later version's.
+    /// A reason from a later version that this one does not know.
     case unknown = 0
-    /// The node stops.
+    /// The node is stopping.
     case leaving = 1
-    /// Another connection takes the place of this one. No failure.
+    /// Another connection replaces this one. Not a failure.
     case replaced = 2
     case wrongCluster = 3
-    /// No version of the protocol is common.
+    /// The nodes have no protocol version in common.
     case version = 4
-    /// Another node of that id, with another data directory, is still heard.
+    /// A node with the same id but another data directory is still alive.
     case uidConflict = 5
-    /// A later start of this node is connected.
+    /// A newer process of this node is connected.
     case bootSuperseded = 6
     case notInRoster = 7
-    /// HELLO names another node than the key, or than the one that was dialled.
+    /// The node named in HELLO does not match the key, or is not the one that was dialled.
     case wrongIdentity = 8
     /// A bulk link without its control link.
     case noControl = 9
-    /// It is closed on purpose: the peer is held unreachable, or is silent, or the secret has gone.
+    /// Closed on purpose: the peer is considered unreachable or is silent, or its secret was removed.
     case closed = 10
-    /// What the peer sent cannot be.
+    /// The peer sent invalid data.
     case malformed = 11
-    /// The peer is in no roster that this node has, but in a later one perhaps.
+    /// The peer is not in this node's roster, but may be in a later one.
     case rosterOutdated = 12
 
     package var frame: Frame { Frame(type: .goodbye, flags: rawValue) }
@@ -153,7 +153,7 @@ package enum GoodbyeReason: UInt8, CaseIterable, Sendable {
 }
 
 extension GoodbyeReason {
-    /// For the log of the node that is told this reason.
+    /// The log text for the node that receives this reason.
     var explanation: String {
         switch self {
         case .unknown: "it runs a later release, and gives a reason that this one does not know"

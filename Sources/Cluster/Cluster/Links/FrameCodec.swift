@@ -1,11 +1,11 @@
 package import Reactor
 
-/// What is wrong with bytes of a peer. Its connection is closed: nothing after them can be told apart.
+/// A framing error in a peer's bytes. It closes the connection, because later frames cannot be delimited.
 package enum FrameFault: Error, Hashable, Sendable {
-    /// A payload of so many bytes is not taken.
+    /// The payload length, in bytes, exceeds the limit.
     case tooLong(Int)
     case unknownType(UInt8)
-    /// What must be zero is not.
+    /// A reserved field or flag is not zero.
     case reserved
     case checksum
     /// A stream that does not begin with HELLO.
@@ -14,7 +14,7 @@ package enum FrameFault: Error, Hashable, Sendable {
     case strayPart
 }
 
-/// A frame as bytes:
+/// The wire format of a frame:
 ///
 ///     0   UInt32   length of the payload
 ///     4   UInt8    type
@@ -25,8 +25,8 @@ package enum FrameFault: Error, Hashable, Sendable {
 ///     16           payload
 ///
 /// Numbers are little-endian. The checksum is the lower half of XXH3 over the payload, seeded with XXH3 over the first
-/// 12 bytes: so it covers all, and neither side has to join what is apart. It finds what memory or a cable has broken;
-/// against somebody who alters frames there is TLS.
+/// 12 bytes. So it covers the whole frame, and neither side has to copy header and payload into one buffer. It detects
+/// corruption in memory or on the wire; TLS protects against tampering.
 package enum FrameCodec {
     package static let headerSize = 16
     private static let checkedSize = 12
@@ -60,28 +60,28 @@ package enum FrameCodec {
     }
 }
 
-/// Cuts a stream into frames, and joins what came in parts. Total: any bytes in any pieces come to frames or to a
-/// fault, and a fault is the end.
+/// Splits a stream into frames and reassembles messages sent in parts. Any input, in any pieces, yields frames or a
+/// fault. A fault is final.
 ///
-/// It holds no more than one message and one frame that are not whole yet, beside the piece that was appended last. The
-/// first frame has to be a short HELLO, whose kind says how long the others may be: so a stranger can make it hold next
-/// to nothing.
+/// The decoder buffers at most one incomplete message and one incomplete frame, plus the last appended piece. The first
+/// frame must be a short HELLO, whose link kind sets the limit for the rest, so a stranger can make it buffer very
+/// little.
 package struct FrameDecoder: Sendable {
     private var bytes: [UInt8] = []
     private var start = 0
-    /// Nil: HELLO has not come.
+    /// Nil until HELLO arrives.
     private var kind: LinkKind?
     private var fault: FrameFault?
-    /// The parts of a message that have come; nil: none is under way.
+    /// The parts of a split message received so far. `joinedType` is nil if there are none.
     private var joined: [UInt8] = []
     private var joinedType: FrameType?
 
-    /// Bytes that HELLO may have.
+    /// The size limit of HELLO's payload, in bytes.
     package static let helloMax = 512
 
     package init() {}
 
-    /// Bytes of a frame, and of a message, that are not whole.
+    /// The bytes buffered for an incomplete frame and an incomplete message.
     package var pendingCount: Int { bytes.count - start + joined.count }
 
     package mutating func append(_ more: Span<UInt8>) {
@@ -93,7 +93,7 @@ package struct FrameDecoder: Sendable {
         bytes.append(span: more)
     }
 
-    /// The next frame; nil: it has not come yet.
+    /// Returns the next frame, or nil if it has not fully arrived.
     package mutating func next() throws(FrameFault) -> Frame? {
         if let fault { throw fault }
         do {
@@ -112,7 +112,7 @@ package struct FrameDecoder: Sendable {
         }
     }
 
-    /// The frame, or the message that it is the last part of; nil: more parts are to come.
+    /// Returns the frame itself or the message that it completes, or nil if more parts will follow.
     private mutating func join(_ frame: Frame) throws(FrameFault) -> Frame? {
         guard frame.type.mayBeCut, frame.flags != 0 else { return frame }
         guard frame.flags == Frame.part || frame.flags == Frame.lastPart else { throw .reserved }
@@ -135,11 +135,11 @@ package struct FrameDecoder: Sendable {
         start = 0
     }
 
-    /// The frame that stands first, and the kind of link that it opens.
+    /// The first frame in the buffer, and the kind of link that it opens.
     private func cut() throws(FrameFault) -> (Frame, LinkKind?)? {
         let waiting = bytes.span.extracting(start..<bytes.count)
         guard waiting.count >= FrameCodec.headerSize else { return nil }
-        // Looked at before the payload is there, or a stranger could have a megabyte kept for it.
+        // Check the header before the payload arrives, or a stranger could make this node buffer a megabyte.
         let length = Int(Self.number(waiting, at: 0))
         guard let type = FrameType(rawValue: waiting[4]) else { throw .unknownType(waiting[4]) }
         guard waiting[6] == 0, waiting[7] == 0 else { throw .reserved }

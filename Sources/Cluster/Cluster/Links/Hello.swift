@@ -1,15 +1,15 @@
-/// How the two ends of a connection introduce themselves: the dialler first, the other in answer if it agrees.
+/// The first frame from each end of a connection. The dialler sends it first, and the other end replies if it accepts.
 ///
-/// Its layout outlives versions of the protocol, or two of them could not find out what they have in common: later ones
-/// append fields, and whoever does not know them reads past.
+/// The layout is stable across protocol versions, or two releases could not negotiate one. Later versions may append
+/// fields, which older ones ignore.
 package struct Hello: Hashable, Sendable {
-    /// Those that the sender speaks. The pair speaks the highest one that both do.
+    /// The protocol versions that the sender speaks. The pair uses the highest common one.
     package let versions: ClosedRange<UInt16>
     package let cluster: String
     package let identity: PeerIdentity
     package let kind: LinkKind
-    /// Rises with each dial between the same two starts of nodes: a dial of a higher round was made after its dialler
-    /// knew of all lower ones, or had lost them. The answer repeats it.
+    /// Increases with each dial between the same two processes. The dialler of a higher round already knew of all lower
+    /// ones, or had lost them. The reply repeats the round.
     package let round: UInt32
     /// The roster in force at the sender.
     package let roster: RosterMark
@@ -26,14 +26,14 @@ package struct Hello: Hashable, Sendable {
         self.roster = roster
     }
 
-    /// Those that this program speaks. Version 4 is that of release 3039966; version 5 adds durable groups, and
-    /// version 6 everything behind the protocol gate. Never raise the lower bound: a peer takes a bound of 5 or more to
-    /// mean that the cluster has switched to durable groups.
+    /// The protocol versions that this release speaks. Version 4 is that of release 3039966; version 5 adds durable
+    /// groups, and version 6 everything behind the protocol gate. Never raise the lower bound: a peer takes a bound of
+    /// 5 or more to mean that the cluster has switched to durable groups.
     package static let versionsSpoken: ClosedRange<UInt16> = 4...6
     package static let versionWithGroups: UInt16 = 5
     package static let versionWithGate: UInt16 = 6
 
-    /// Nobody could dial for long beyond this.
+    /// Higher rounds are rejected, so that further dials cannot soon overflow the counter.
     private static let roundMax = UInt32.max / 2
 
     static func kind(flags: UInt8) -> LinkKind? { LinkKind(rawValue: flags) }

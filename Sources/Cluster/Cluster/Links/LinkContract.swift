@@ -1,5 +1,5 @@
-/// A connection of this process. Dialled ones have odd numbers, given out by `LinkTable`; accepted ones even ones,
-/// given out by the transport. None is used twice.
+/// Identifies a connection within this process. `LinkTable` gives odd numbers to dialled connections, and the transport
+/// gives even numbers to accepted ones. Numbers are never reused.
 package struct ConnectionID: Hashable, Comparable, Sendable {
     package let rawValue: UInt64
 
@@ -12,69 +12,69 @@ package struct ConnectionID: Hashable, Comparable, Sendable {
     package static func < (left: ConnectionID, right: ConnectionID) -> Bool { left.rawValue < right.rawValue }
 }
 
-/// What a transport tells `LinkTable`.
+/// An event that the transport reports to `LinkTable`.
 package enum LinkInput: Sendable {
-    /// Somebody connected. `claimed`: whom his key proves him to be; nil: there are no secrets.
+    /// A peer has connected. `claimed` is the node id that its key proves, or nil if no secret is configured.
     case accepted(ConnectionID, claimed: NodeID?)
-    /// A dial has come to a connection, on which the peer has proved to know a secret if there is one.
+    /// A dial has succeeded. If a secret is configured, the peer has proved that it knows it.
     case connected(ConnectionID)
     case dialFailed(ConnectionID, DialFailure)
     case received(ConnectionID, Frame)
-    /// It has ended, though nobody here told it to.
+    /// The connection ended without a `close` directive.
     case closed(ConnectionID, CloseCause)
     /// There was no room for a frame of the classes `gossip` or `request`.
     case undelivered(ConnectionID, Frame)
-    /// The secret by which it was proved is one no longer.
+    /// The secret that authenticated the connection was removed.
     case outdated(ConnectionID)
     /// `nextDeadline` has come.
     case tick
 }
 
-/// Why there is no connection.
+/// The reason why a dial failed.
 package enum DialFailure: CaseIterable, Sendable {
-    /// Nobody listens there: the machine is up and the node is not.
+    /// Nothing listens on the port: the machine is up but the node is not.
     case refused
-    /// No way there, or no such name.
+    /// There is no route to the host, or its name does not resolve.
     case unreachable
     case timedOut
-    /// The two have no secret in common.
+    /// The nodes have no secret in common.
     case handshake
 }
 
 package enum CloseCause: Hashable, Sendable {
-    /// The peer's machine has reset it, or the kernel has given it up.
+    /// The peer's machine reset the connection, or the kernel gave up on it.
     case reset
     /// The peer's end of stream.
     case ended
-    /// What came is no frame.
+    /// The peer sent an invalid frame.
     case fault(FrameFault)
     /// There was no room for a frame of the class `replication`.
     case overflow
 }
 
-/// How a link was lost: what it says about the peer.
+/// How a link was lost, as evidence of the peer's state.
 package enum LinkEvidence: CaseIterable, Sendable {
     /// The connection was reset, or ended without a GOODBYE: the process may have died.
     case reset
     case ended
-    /// The peer said that it stops.
+    /// The peer said that it is stopping.
     case goodbye
-    /// The peer has started anew, or has another connection that did not come about here.
+    /// The peer has restarted, or has moved to a connection that never opened at this end.
     case replaced
-    /// The peer sent what cannot be.
+    /// The peer sent invalid data.
     case fault
-    /// It took what was sent and sent nothing for `silenceMax`.
+    /// The peer accepted frames but sent nothing for `silenceMax`.
     case silence
-    /// One of the two closed it on purpose.
+    /// One end closed the link on purpose.
     case closed
-    /// It read more slowly than it was replicated to.
+    /// The peer could not keep up with the replication stream.
     case overflow
 }
 
 /// Why a connection was refused.
 package struct LinkRejection: Hashable, Sendable {
     package let reason: GoodbyeReason
-    /// It is the peer that refused.
+    /// True if the peer refused, false if this node did.
     package let isByPeer: Bool
     /// For the log.
     package let detail: String
@@ -86,7 +86,7 @@ package struct LinkRejection: Hashable, Sendable {
     }
 }
 
-/// What kept an attempt at a link from succeeding.
+/// The reason why an attempt to open a link failed.
 package enum LinkObstacle: Hashable, Sendable {
     case dial(DialFailure)
     /// The peer closed the connection before it said anything.
@@ -94,47 +94,47 @@ package enum LinkObstacle: Hashable, Sendable {
     case rejection(LinkRejection)
 }
 
-/// What `LinkTable` wants done, in this order. The first three are the transport's.
+/// Work that `LinkTable` gives its caller, to be performed in order. The first three cases go to the transport.
 package enum LinkDirective: Sendable {
-    /// Connect to `to.peerAddress`, and prove oneself. Answered by `connected` or `dialFailed`, within `dialTime`.
+    /// Connect to `to.peerAddress` and authenticate. Report `connected` or `dialFailed` within `dialTime`.
     case dial(ConnectionID, to: RosterNode, kind: LinkKind)
     case write(ConnectionID, Frame, class: FrameClass)
-    /// It is forgotten, dialled or open: no input is to follow. `afterWriting`: first send what was written, for at
-    /// most `LinkSettings.retireTime`.
+    /// Close the connection or abort its dial, and report no more inputs for it. With `afterWriting`, first flush
+    /// pending writes, for at most `LinkSettings.retireTime`.
     case close(ConnectionID, afterWriting: Bool)
 
-    /// Frames can be sent, and come. A connection that takes the place of another between the same two starts of nodes
-    /// is no news: what was sent on either arrives, though perhaps in another order.
+    /// Frames can be sent and received. Not repeated when a connection replaces another between the same two processes:
+    /// frames sent on either arrive, though possibly out of order.
     case up(PeerIdentity, LinkKind)
     case down(PeerIdentity, LinkKind, evidence: LinkEvidence)
-    /// Nobody listens at that node's address.
+    /// Nothing listens at that node's address.
     case dialRefused(NodeID)
-    /// A frame that is not the link's own.
+    /// A received frame for the layers above the link.
     case deliver(from: PeerIdentity, kind: LinkKind, Frame)
-    /// A frame of a request that there was no room for.
+    /// A request frame was dropped because the queue was full.
     case undelivered(to: PeerIdentity, kind: LinkKind, Frame)
     case rejected(NodeID?, LinkRejection)
 }
 
-/// Times of links, in milliseconds.
+/// Link timeouts and delays, in milliseconds.
 package struct LinkSettings: Hashable, Sendable {
-    /// Between two dials, doubling, each drawn between its half and its whole.
+    /// Reconnect backoff: doubles each time, with jitter of 50 to 100 %.
     package var redialMin: UInt64 = 100
     package var redialMax: UInt64 = 5_000
-    /// What the node with the higher id waits longer, so that not both dial.
+    /// Extra delay for the node with the higher id, so that the two do not dial at once.
     package var yieldTime: UInt64 = 100
-    /// What the node that accepted control waits longer before it dials bulk.
+    /// Extra delay before the node that accepted the control link dials the bulk link.
     package var bulkYieldTime: UInt64 = 1_000
-    /// Until a dial has failed, its handshake included.
+    /// The timeout for a dial, including its handshake.
     package var dialTime: UInt64 = 3_000
-    /// Until HELLO has come.
+    /// The timeout for receiving HELLO.
     package var helloTime: UInt64 = 3_000
-    /// An end that has sent something and heard nothing for half of it asks; after the whole of it the link is closed.
-    /// Well above the time after which membership holds a silent member unreachable.
+    /// An end that has written but received nothing since sends a ping after half this time, and closes the link after
+    /// all of it. Well above the time that membership takes to declare a silent member unreachable.
     package var silenceMax: UInt64 = 10_000
-    /// What a connection that was replaced, or is to be closed after writing, has to end.
+    /// The time that a connection gets to finish when it is replaced or closed after writing.
     package var retireTime: UInt64 = 2_000
-    /// How long a link goes on whose secret is one no longer, while another in its place does not come about.
+    /// How long a connection whose secret was removed stays open while waiting for a replacement.
     package var outdatedTime: UInt64 = 30_000
 
     package init() {}

@@ -1,7 +1,7 @@
-// When a peer is dialled.
+// Decides when to dial a peer.
 extension LinkTable {
-    /// The first dial of a node that has not been tried: the lower id's at once, the others' a little later. In a large
-    /// roster they are spread out, or every node would have hundreds of handshakes in the same instant.
+    /// Schedules the first dial to a peer: at once if this node has the lower id, otherwise a little later. In a large
+    /// roster the dials are spread out, or every node would run hundreds of handshakes at once.
     mutating func planFirstDial(to place: Int, at now: UInt64) {
         let isCrowd = peers.count > Self.crowdMin
         let spread = isCrowd ? UInt64((place &* Self.spreadStep) % peers.count) * Self.crowdGap : 0
@@ -9,13 +9,13 @@ extension LinkTable {
     }
 
     private static let crowdMin = 64
-    /// Milliseconds between two first dials of a crowd, and how far apart in the roster they are.
+    /// Milliseconds between first dials in a large roster, and the stride that scatters their order.
     private static let crowdGap: UInt64 = 2
     private static let spreadStep = 7_919
 
-    /// Plans a dial in `delay` milliseconds; one of the two ends takes longer. For control it is the one with the
-    /// higher id, for bulk the one that accepted control: it dials all the same, since the other may not learn for long
-    /// that the link is down, when packets are lost.
+    /// Schedules a dial in `delay` milliseconds. One end waits longer: for control the one with the higher id, for bulk
+    /// the one that accepted control. That end still dials, because under packet loss the other may take long to notice
+    /// that the link is down.
     mutating func planDial(to place: Int, _ kind: LinkKind, in delay: UInt64, at now: UInt64) {
         guard !isLeaving else { return }
         let yield =
@@ -27,7 +27,7 @@ extension LinkTable {
         remind(at: now + delay + yield)
     }
 
-    /// Plans a dial after a failure: each waits twice as long as the one before.
+    /// Schedules a dial after a failure, with exponential backoff.
     mutating func planRedial(
         to place: Int, _ kind: LinkKind, at now: UInt64, using random: inout some RandomNumberGenerator
     ) {
@@ -58,7 +58,7 @@ extension LinkTable {
         outbox.append(.dial(id, to: node, kind: kind))
     }
 
-    /// Whether the link is down, or another connection should take its place.
+    /// Whether the link is down or its connection needs replacing.
     func isWanted(_ way: Way) -> Bool {
         guard let current = way.current else { return true }
         return connections[current]?.isOutdated ?? true
@@ -87,7 +87,7 @@ extension LinkTable {
         if failure == .refused, kind == .control { outbox.append(.dialRefused(peer)) }
     }
 
-    /// Ends dials under way and plans none.
+    /// Cancels scheduled dials and those in progress.
     mutating func forgetDials(to place: Int) {
         for kind in LinkKind.allCases {
             peers[place][kind].dialAt = nil

@@ -7,11 +7,11 @@ extension LinkTable {
         at now: UInt64, using random: inout some RandomNumberGenerator
     ) {
         guard peers[place][kind].current == id else {
-            // Both have said it: whatever was written has come.
+            // Both ends have said GOODBYE, so all written frames have arrived.
             return drop(id, afterWriting: true)
         }
         if reason == .replaced {
-            // The other connection is not open here yet. Until it is this one is read there.
+            // The replacement is not open here yet. Until it is, the peer keeps reading this connection.
             var session = session
             session.hasHeardGoodbye = true
             connections[id]?.phase = .open(session)
@@ -25,13 +25,13 @@ extension LinkTable {
             return outbox.append(
                 .rejected(session.peer.id, LinkRejection(reason: reason, isByPeer: true, detail: detail)))
         }
-        // It will not be there at once.
+        // A peer that is stopping will not be back right away.
         guard kind == .control, !isLeaving else { return }
         peers[place].control.wait = settings.redialMax / 2
         planRedial(to: place, .control, at: now, using: &random)
     }
 
-    /// Another connection has taken the place of `id`, which is read on until the peer has said GOODBYE too.
+    /// Retires a replaced connection. Reading continues until the peer has said GOODBYE too.
     mutating func retire(_ id: ConnectionID, _ place: Int, _ kind: LinkKind, at now: UInt64) {
         guard var session = session(id) else { return }
         writeOwn(GoodbyeReason.replaced.frame, on: id)
@@ -43,7 +43,7 @@ extension LinkTable {
         remind(at: now + settings.retireTime)
     }
 
-    /// The secret of a connection has gone: another is dialled, which will take its place.
+    /// Dials a replacement for a connection whose secret was removed.
     mutating func outdated(_ id: ConnectionID, at now: UInt64) {
         guard let connection = connections[id] else { return }
         connections[id]?.isOutdated = true
@@ -56,7 +56,7 @@ extension LinkTable {
         dialWhatIsDue(place, kind, at: now)
     }
 
-    // MARK: Ends
+    // MARK: Closing
 
     mutating func closed(
         _ id: ConnectionID, _ cause: CloseCause, at now: UInt64, using random: inout some RandomNumberGenerator
@@ -82,7 +82,7 @@ extension LinkTable {
         lost(place, kind, session.peer, evidence, at: now, using: &random)
     }
 
-    /// Closes an open connection by a decision made here.
+    /// Closes an open connection on this node's initiative.
     mutating func fail(
         _ id: ConnectionID, _ reason: GoodbyeReason, evidence: LinkEvidence, at now: UInt64,
         using random: inout some RandomNumberGenerator
@@ -95,7 +95,7 @@ extension LinkTable {
         lost(place, kind, session.peer, evidence, at: now, using: &random)
     }
 
-    /// The link has no connection any more. Control takes bulk with it, and is dialled again.
+    /// Takes down a link that has lost its connection, and schedules a redial. Losing control also ends bulk.
     private mutating func lost(
         _ place: Int, _ kind: LinkKind, _ peer: PeerIdentity, _ evidence: LinkEvidence, at now: UInt64,
         using random: inout some RandomNumberGenerator
@@ -114,7 +114,7 @@ extension LinkTable {
         outbox.append(.down(peer, kind, evidence: evidence))
     }
 
-    /// Ends a link, for control that of bulk too, without planning another.
+    /// Ends a link without scheduling a redial. Ending control also ends bulk.
     mutating func end(_ place: Int, _ kind: LinkKind, saying reason: GoodbyeReason, evidence: LinkEvidence) {
         if kind == .bulk {
             peers[place].bulk.dialAt = nil
@@ -128,7 +128,7 @@ extension LinkTable {
         down(place, kind, peer, evidence)
     }
 
-    /// Says GOODBYE if anybody hears it, and forgets the connection.
+    /// Says GOODBYE if the peer can still receive it, and forgets the connection.
     mutating func refuse(_ id: ConnectionID, _ reason: GoodbyeReason) {
         guard let connection = connections[id] else { return }
         switch connection.phase {
@@ -169,7 +169,7 @@ extension LinkTable {
             guard deadline > now else { return expired(id, connection, at: now, using: &random) }
             remind(at: deadline)
         }
-        // Behind GOODBYE nothing is asked, and its own deadline ends it.
+        // No pings follow GOODBYE: the connection's own deadline ends it.
         guard let since = connection.unansweredSince, session(id)?.hasSaidGoodbye != true else { return }
         guard now < since + settings.silenceMax else {
             return fail(id, .closed, evidence: .silence, at: now, using: &random)
@@ -188,7 +188,7 @@ extension LinkTable {
         case .dialling: break
         case .greeting, .accepted: reject(id, .closed, "no HELLO arrived", at: now, using: &random)
         case .open(let session):
-            // Silent or outdated, or the connection that was to take its place has not come.
+            // The connection is silent or outdated, or its replacement never opened.
             let evidence: LinkEvidence = session.hasHeardGoodbye ? .replaced : .closed
             fail(id, session.hasHeardGoodbye ? .replaced : .closed, evidence: evidence, at: now, using: &random)
         }

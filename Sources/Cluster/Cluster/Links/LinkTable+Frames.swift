@@ -1,4 +1,4 @@
-// What comes and goes on connections.
+// Handles incoming and outgoing frames.
 extension LinkTable {
     mutating func received(
         _ id: ConnectionID, _ frame: Frame, at now: UInt64, using random: inout some RandomNumberGenerator
@@ -58,7 +58,7 @@ extension LinkTable {
         return (session.peer, kind)
     }
 
-    /// The peer does not want the connection that was dialled.
+    /// Handles a GOODBYE that the peer sent in place of HELLO.
     private mutating func refused(
         _ id: ConnectionID, _ reason: GoodbyeReason, at now: UInt64, using random: inout some RandomNumberGenerator
     ) {
@@ -77,7 +77,7 @@ extension LinkTable {
         peers[place][kind].statistics.framesDropped += 1
         switch frame.type {
         case .request, .response, .cancel, .exchange, .jobs: outbox.append(.undelivered(to: peer, kind: kind, frame))
-        // Each of these is told again, in one way or another; but for what is published, which comes at most once.
+        // These are all resent in some way, except for published messages, which are delivered at most once.
         case .hello, .goodbye, .ping, .pong, .membership, .replication, .records, .state, .tags, .publish: break
         }
     }

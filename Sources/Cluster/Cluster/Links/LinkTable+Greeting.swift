@@ -1,4 +1,4 @@
-// HELLO: who is there, whether the two can talk, and which of two connections stays.
+// The HELLO exchange: identifies the peer, checks compatibility, and picks between duplicate connections.
 extension LinkTable {
     mutating func accepted(_ id: ConnectionID, _ claimed: NodeID?, at now: UInt64) {
         precondition(connections[id] == nil && !id.isDialled, "connection \(id.rawValue) was accepted")
@@ -42,7 +42,7 @@ extension LinkTable {
         }
     }
 
-    /// Why the two cannot talk.
+    /// The reason to refuse this HELLO, or nil if it is acceptable.
     private func refusal(of hello: Hello, on id: ConnectionID) -> (GoodbyeReason, String)? {
         let peer = hello.identity
         if let known = connections[id]?.peer, known != peer.id {
@@ -82,7 +82,7 @@ extension LinkTable {
         return nil
     }
 
-    /// Whether `new` takes the place of `old` between the same two starts. Both ends come to the same.
+    /// Breaks the tie between two connections to the same process: true if `new` wins. Both ends pick the same one.
     private func isAbove(_ new: ConnectionID, _ old: ConnectionID, peer: PeerIdentity) -> Bool {
         guard let left = connections[new]?.round, let right = connections[old]?.round else { return true }
         guard left == right, new.isDialled != old.isDialled else { return left >= right }
@@ -119,8 +119,8 @@ extension LinkTable {
         writeOwn(hello(kind, round: connections[id]?.round ?? 0), on: id)
     }
 
-    /// No further dial is wanted. One whose HELLO has been sent is left to arbitration, since the peer may have opened
-    /// it by now.
+    /// Cancels further dials. A dial that has already sent HELLO is left to the tie-break, since the peer may have
+    /// opened it by now.
     private mutating func settleDials(_ id: ConnectionID, _ place: Int, _ kind: LinkKind) {
         peers[place][kind].dialAt = nil
         guard let dialled = peers[place][kind].dialled else { return }
@@ -132,7 +132,8 @@ extension LinkTable {
         }
     }
 
-    /// Another connection stays. If this one was dialled, the peer has opened it and may have written on it.
+    /// Ends the connection that lost the tie-break. If this node dialled it, the peer has opened it and may have
+    /// written to it.
     private mutating func lose(
         _ id: ConnectionID, _ session: Session, _ place: Int, _ kind: LinkKind, at now: UInt64
     ) {
@@ -143,7 +144,7 @@ extension LinkTable {
         if let dialAt = peers[place][kind].dialAt { remind(at: dialAt) }
     }
 
-    /// Says no, and why.
+    /// Refuses a connection and reports the reason.
     mutating func reject(
         _ id: ConnectionID, _ reason: GoodbyeReason, _ detail: String, at now: UInt64,
         using random: inout some RandomNumberGenerator
@@ -154,13 +155,13 @@ extension LinkTable {
         report(peer, LinkRejection(reason: reason, isByPeer: false, detail: detail))
     }
 
-    /// `peer`: nil if it has not said, or proved, which node it is.
+    /// `peer` is nil if the other end has not identified itself.
     mutating func report(_ peer: NodeID?, _ rejection: LinkRejection) {
         if let peer, let place = place(of: peer) { peers[place].obstacle = .rejection(rejection) }
         outbox.append(.rejected(peer, rejection))
     }
 
-    /// A dial came to nothing after it was connected.
+    /// Handles a dial that connected but failed in the HELLO exchange.
     mutating func failGreeting(
         _ id: ConnectionID, at now: UInt64, using random: inout some RandomNumberGenerator
     ) {

@@ -1,24 +1,24 @@
-// Which connections there should be between this node and the others, and which of those that are there count.
+// Decides which connections this node should have to its peers, and which of the existing ones to use.
 //
-// Each pair of nodes has one link of each kind. Both ends may dial it, for neither knows whether the other can; the
-// higher id waits a moment longer. So two connections of one kind can meet, and both ends have to keep the same one
-// without asking each other. Both know of each connection who dialled it, and the round that its HELLO names:
+// Each pair of nodes has one link of each kind. Both ends may dial it, because neither knows whether the other can; the
+// higher id waits a little longer. So two connections of one kind can exist at once, and both ends must keep the same
+// one without negotiating. For each connection, both know the dialler and the round in its HELLO:
 //
-//   1. Of two starts (boot ids) of a node the newer counts. What is connected to the older is closed.
-//   2. Between the same two starts the higher round counts. A node dials with a round above all that it has dialled or
-//      seen, so a dial made because a connection was lost, or is to be replaced, beats the one that the other end may
-//      still believe in.
-//   3. Of one round, that is of dials that crossed, the one by the lower UID.
+//   1. A node's newer process (boot id) wins. Connections to the older one are closed.
+//   2. Between the same two processes, the higher round wins. A node dials with a round above all that it has dialled
+//      or seen. So a dial that replaces a lost or outdated connection beats the one that the other end may still be
+//      using.
+//   3. Within one round, which means that the dials crossed, the dial from the lower UID wins.
 //
-// The one that goes ends without loss: each end says GOODBYE on it once it writes to the other instead, and reads on
-// until it hears GOODBYE. The link has never been down.
+// The losing connection ends without losing frames: each end says GOODBYE on it after switching its writes to the
+// winner, and keeps reading until it hears GOODBYE. The link stays up throughout.
 //
 // A second UID for an id whose link is up is refused (two machines with one id, or a wiped one whose predecessor is
-// still heard). A bulk link is dialled after control, first by whoever dialled that, and falls with it.
+// still heard). The bulk link is dialled after control, first by the same dialler, and goes down with it.
 //
-// Nothing is asked of a peer while nothing is sent to it: an idle link costs nothing, however many there are.
+// A peer is pinged only after something was sent to it, so idle links cost nothing, however many there are.
 
-/// The links of a node as a core. It numbers dials, and is told by `LinkInput` what came of its directives.
+/// The core that manages a node's links. It numbers dials, and learns the results of its directives from `LinkInput`.
 package struct LinkTable: Sendable {
     package let own: PeerIdentity
     package let settings: LinkSettings
@@ -26,10 +26,10 @@ package struct LinkTable: Sendable {
     /// The other nodes of the roster, in ascending order of their ids.
     var peers: [Peer] = []
     var connections: [ConnectionID: Connection] = [:]
-    /// Nothing is due before this monotonic time; perhaps nothing at it either.
+    /// A lower bound on when the next work is due, in monotonic milliseconds.
     package internal(set) var nextDeadline = UInt64.max
 
-    /// Rises when a control link comes up, goes down or has another connection.
+    /// Increases when a control link comes up, goes down or changes its connection.
     package internal(set) var revision: UInt64 = 0
     /// The oldest version of the protocol that is still offered. It rises to that of any peer (Cache rule 33).
     var versionMin = Hello.versionsSpoken.lowerBound
@@ -43,7 +43,7 @@ package struct LinkTable: Sendable {
     /// Another node of the roster.
     struct Peer: Sendable {
         var node: RosterNode
-        /// What kept the latest attempt at a control link from succeeding; nil: nothing yet, or the link came up.
+        /// Why the latest attempt at a control link failed. Nil if none has failed yet, or the link has come up since.
         var obstacle: LinkObstacle?
         /// The version of the latest link, even if that is down. Zero if there has been none.
         var lastVersion: UInt16 = 0
@@ -56,33 +56,33 @@ package struct LinkTable: Sendable {
         }
     }
 
-    /// How it stands with one kind of link to one peer.
+    /// The state of one kind of link to one peer.
     struct Way: Sendable {
-        /// The connection that is written to; it is open.
+        /// The open connection that frames are written to.
         var current: ConnectionID?
-        /// The dial under way, up to its HELLO.
+        /// The dial in progress, until its HELLO is answered.
         var dialled: ConnectionID?
-        /// When to dial next; nil: there is no reason to.
+        /// When to dial next. Nil if no dial is needed.
         var dialAt: UInt64?
-        /// What was waited for before the last dial; 0: nothing has failed since the link was up.
+        /// The current backoff, in milliseconds. 0 if nothing has failed since the link was last up.
         var wait: UInt64 = 0
-        /// The highest that was dialled or seen.
+        /// The highest round dialled or seen.
         var round: UInt32 = 0
         var statistics = LinkStatistics()
     }
 
-    /// From the dial or accept to the close.
+    /// The state of a connection, from dial or accept to close.
     struct Connection: Sendable {
         var phase: Phase
-        /// Accepted: nil until HELLO.
+        /// Nil for an accepted connection until HELLO arrives.
         var kind: LinkKind?
-        /// Dialled: whom. Accepted: whom the key proves, then whom HELLO names.
+        /// The node that was dialled. For an accepted connection, the node that its key proves or its HELLO names.
         var peer: NodeID?
-        /// Of its dialler.
+        /// The round that the dialler chose.
         var round: UInt32 = 0
-        /// When it is given up; nil: it need not hurry.
+        /// When the connection times out, if ever.
         var deadline: UInt64?
-        /// Since when something has been sent and nothing heard.
+        /// The time of the first write since a frame was last received.
         var unansweredSince: UInt64?
         var hasAsked = false
         var isOutdated = false
@@ -93,19 +93,19 @@ package struct LinkTable: Sendable {
         case dialling
         /// Dialled, our HELLO is sent.
         case greeting
-        /// Accepted, no HELLO has come.
+        /// Accepted, waiting for HELLO.
         case accepted
-        /// HELLO has come and was answered.
+        /// Both ends have sent HELLO.
         case open(Session)
     }
 
     struct Session: Sendable {
         let peer: PeerIdentity
-        /// Of the protocol, as HELLO agreed on it.
+        /// The protocol version negotiated in HELLO.
         let version: UInt16
-        /// Ours is said: nothing more is written.
+        /// This end has sent GOODBYE and writes nothing more.
         var hasSaidGoodbye = false
-        /// Theirs is heard: nothing more comes.
+        /// The peer has sent GOODBYE, so nothing more will arrive.
         var hasHeardGoodbye = false
     }
 
@@ -138,16 +138,16 @@ package struct LinkTable: Sendable {
     }
 }
 
-// MARK: - What is held
+// MARK: - State
 
 extension LinkTable {
-    /// Who is at the other end of the link to `id`; nil: it is down.
+    /// The process at the other end of the link to `id`, or nil if the link is down.
     package func peer(_ id: NodeID, _ kind: LinkKind = .control) -> PeerIdentity? {
         guard let place = place(of: id) else { return nil }
         return session(peers[place][kind].current)?.peer
     }
 
-    /// The version of the protocol that the link to `id` speaks; nil: it is down.
+    /// The protocol version of the link to `id`, or nil if the link is down.
     package func version(of id: NodeID) -> UInt16? {
         guard let place = place(of: id) else { return nil }
         return session(peers[place].control.current)?.version
@@ -156,9 +156,9 @@ extension LinkTable {
     /// Whether the latest link to each other node spoke at least this version.
     package func hasMetAll(at version: UInt16) -> Bool { peers.allSatisfy { $0.lastVersion >= version } }
 
-    /// The number of the connection that carries the control link to `id`, another after each break and when another
-    /// connection takes its place: what was sent on one may be lost, or come later than what is sent on the next. Nil:
-    /// the link is down, or the node at its other end is another start than `identity`.
+    /// The number of the connection that carries the control link to `identity`. It changes after each break or
+    /// replacement: frames sent on one connection may be lost, or arrive after those sent on the next. Nil if the link
+    /// is down or leads to another process of that node.
     package func number(of identity: PeerIdentity) -> UInt64? {
         guard let place = place(of: identity.id), let current = peers[place].control.current,
             session(current)?.peer == identity
@@ -166,7 +166,7 @@ extension LinkTable {
         return current.rawValue
     }
 
-    /// Of each link that ever was, in ascending order of the peers' ids.
+    /// The counters of every link, sorted by peer id.
     package var statistics: [(peer: NodeID, kind: LinkKind, statistics: LinkStatistics)] {
         peers.flatMap { peer in
             LinkKind.allCases.map { kind in
@@ -181,7 +181,7 @@ extension LinkTable {
 // MARK: - Entry points
 
 extension LinkTable {
-    /// The first dials. Before that the table only answers.
+    /// Starts dialling. Until then the table only accepts connections.
     package mutating func start(at moment: Moment) -> [LinkDirective] {
         for place in peers.indices { planFirstDial(to: place, at: moment.monotonic) }
         dialWhatIsDue(at: moment.monotonic)
@@ -205,7 +205,7 @@ extension LinkTable {
         return takeOutbox()
     }
 
-    /// The way of a frame to a node; nil: the link is down.
+    /// Returns the directive that sends a frame to a node, or nil if the link is down.
     package mutating func write(
         _ frame: Frame, to id: NodeID, _ kind: LinkKind, _ frameClass: FrameClass, at moment: Moment
     ) -> LinkDirective? {
@@ -223,7 +223,7 @@ extension LinkTable {
         return .write(connection, frame, class: frameClass)
     }
 
-    /// Dials at once if there is neither a link nor a dial under way. What comes of it is evidence.
+    /// Dials at once, unless the link is up or a dial is in progress. Membership uses the result as evidence.
     package mutating func dialNow(_ id: NodeID, at moment: Moment) -> [LinkDirective] {
         guard let place = place(of: id), !isLeaving, peers[place].control.current == nil else { return [] }
         peers[place].control.wait = 0
@@ -232,8 +232,8 @@ extension LinkTable {
         return takeOutbox()
     }
 
-    /// Closes the links to a node, which is held unreachable if nothing else is said. They are dialled again as after
-    /// any loss.
+    /// Closes the links to a node, by default because it is considered unreachable. They are redialled as after any
+    /// loss.
     package mutating func closeLinks(
         to id: NodeID, saying reason: GoodbyeReason = .closed, at moment: Moment
     ) -> [LinkDirective] {
@@ -243,7 +243,7 @@ extension LinkTable {
         return takeOutbox()
     }
 
-    /// Another roster is in force.
+    /// Updates the links for a new roster.
     package mutating func rosterChanged(_ roster: Roster, at moment: Moment) -> [LinkDirective] {
         for place in peers.indices where roster[peers[place].node.id] == nil {
             end(place, .control, saying: .notInRoster, evidence: .closed)
@@ -263,7 +263,7 @@ extension LinkTable {
         return takeOutbox()
     }
 
-    /// The node stops: says so on every link, and takes and makes no more.
+    /// Says GOODBYE on every connection because the node is stopping. No more are accepted or dialled.
     package mutating func leave(at moment: Moment) -> [LinkDirective] {
         isLeaving = true
         revision += 1

@@ -1,31 +1,31 @@
 import DequeModule
 
-/// Frames of one connection that its socket has no room for yet: in the order in which they were written, and bounded
-/// in bytes for each class. A pure core; nothing ever waits for it.
+/// Queues a connection's frames while its socket is full. Frames keep their write order, and each class has a byte
+/// limit. A pure core that never makes a writer wait.
 ///
-/// A long message leaves in parts. What is left of it counts as written when a part leaves: so everything that waits
-/// gets its turn between two parts, but for other long messages, which wait until this one is whole.
+/// A long message is sent in parts. After each part, the remainder counts as newly written, so waiting frames get a
+/// turn between parts. Other long messages are the exception: they wait until this one is complete.
 package struct OutboundQueue: Sendable {
     package enum Outcome: Sendable {
         case taken
-        /// There was no room; for a frame of replication that is the end of the connection.
+        /// There was no room. For a replication frame, this ends the connection.
         case full
-        /// It was taken, and these older ones had to go.
+        /// The frame was queued, and these older ones were dropped to make room.
         case dropped([Frame])
     }
 
-    /// A frame and when it was written, counted over all classes.
+    /// A frame and its position in the write order across all classes.
     private struct Entry: Sendable {
         var number: UInt64
         let frame: Frame
-        /// Bytes of its payload that have left in parts.
+        /// The payload bytes already sent in parts.
         var sent = 0
     }
 
     private struct Lane: Sendable {
         var entries: Deque<Entry> = []
         var bytes = 0
-        /// Those of them that belong to long messages.
+        /// The part of `bytes` that belongs to long messages.
         var longBytes = 0
     }
 
@@ -36,13 +36,13 @@ package struct OutboundQueue: Sendable {
     private var replication = Lane()
     private var transfer = Lane()
     private var lastNumber: UInt64 = 0
-    /// The class whose first message is under way in parts.
+    /// The class whose first message is partly sent.
     private var cutClass: FrameClass?
 
     package init() {}
 
-    /// Bytes that frames of a class may have here, headers included; long messages have room of their own, so that one
-    /// of them is no reason to refuse others.
+    /// The byte limit for a class, including headers. Long messages have a separate limit, so that one of them does not
+    /// crowd out other frames.
     package static func bytesMax(_ frameClass: FrameClass) -> Int {
         switch frameClass {
         // A handful of frames of 16 bytes, and HELLO.
@@ -53,12 +53,12 @@ package struct OutboundQueue: Sendable {
         }
     }
 
-    /// Bytes that long messages of a class may have here.
+    /// The byte limit for the long messages of a class.
     package static func longBytesMax(_ frameClass: FrameClass) -> Int {
         switch frameClass {
         case .link, .gossip: 0
         case .request, .publish: Frame.messageMax + FrameCodec.headerSize
-        // A copy is not given up because of two values of the longest kind.
+        // Two values of the maximum size must not cause a follower to be dropped.
         case .replication, .transfer: 2 * (Frame.messageMax + FrameCodec.headerSize)
         }
     }
@@ -127,7 +127,7 @@ package struct OutboundQueue: Sendable {
             ? cut(first.entry, of: first.frameClass) : removeFirst(of: first.frameClass)
     }
 
-    /// The next part of the message that stands first in its class.
+    /// Takes the next part of the first message in a class.
     private mutating func cut(_ entry: Entry, of frameClass: FrameClass) -> Frame {
         let frame = entry.frame
         let end = min(entry.sent + Frame.partMax, frame.payload.count)

@@ -1,22 +1,22 @@
 import Reactor
 
-/// One connection of `PeerLinks`: bytes to frames, and a bounded queue for what the socket has no room for.
+/// One connection of `PeerLinks`. Decodes bytes into frames, and has a bounded queue for when the socket is full.
 final class PeerConnection: ConnectionHandler {
     enum Stage {
         /// Dialled; the handshake is under way.
         case dialling
-        /// Accepted; no frame has come. Nothing leaves but the handshake.
+        /// Accepted, but no frame has arrived. Only the handshake is sent.
         case stranger
         /// Known to the core.
         case open
-        /// Written out and ended; the core has forgotten it.
+        /// Flushing its last writes. The core has forgotten it.
         case ending
         case closed
     }
 
     let id: ConnectionID
     let connection: TCPConnection
-    /// When it is closed if it is still in the same stage, monotonic milliseconds; nil: no hurry.
+    /// When the current stage times out, in monotonic milliseconds. Nil if it has no timeout.
     var deadline: UInt64?
     private(set) var stage: Stage
     private unowned let links: PeerLinks
@@ -31,7 +31,7 @@ final class PeerConnection: ConnectionHandler {
         self.deadline = deadline
     }
 
-    /// Bytes that wait for the socket, in all.
+    /// The total bytes waiting for the socket.
     var backlog: Int { queue.bytes + connection.backlog }
 
     func open() {
@@ -66,7 +66,7 @@ final class PeerConnection: ConnectionHandler {
 
     func receivedEnd() { links.ended(self, .ended) }
 
-    /// A stranger who knows nothing of this port, or a node without a secret.
+    /// The sender is a stranger on the wrong port, or a node without a secret.
     func receivedPlainText() { connection.close() }
 
     func checkDeadlines(now: UInt64) {}
@@ -86,7 +86,7 @@ final class PeerConnection: ConnectionHandler {
         return outcome
     }
 
-    /// Moves frames to the socket's output while it is not congested; all of a turn leave in one write.
+    /// Moves frames to the socket's output until it is congested. All frames of a turn go out in one write.
     private func pump() {
         while !connection.isCongested, let frame = queue.next() {
             FrameCodec.append(frame, to: connection.output)
@@ -101,7 +101,7 @@ final class PeerConnection: ConnectionHandler {
 
     // MARK: End
 
-    /// Sends what was written, then ends; at `deadline` at the latest.
+    /// Flushes pending frames and then closes, by `deadline` at the latest.
     func end(by deadline: UInt64) {
         stage = .ending
         self.deadline = deadline

@@ -1,13 +1,13 @@
 import Reactor
 
-/// A dial from the directive to a connection that is secure: name, address, connection, handshake, and the handshake
-/// again with the next secret if the newest is not known there yet.
+/// One dial, from the directive to a secure connection: resolve, connect, handshake. If the peer does not know the
+/// newest secret yet, the dial retries with the next one.
 final class PeerDial {
     let id: ConnectionID
     let node: RosterNode
-    /// For all of it.
+    /// The deadline for all steps together.
     let deadline: UInt64
-    /// Which secret is offered.
+    /// The index of the secret being offered.
     var place = 0
     var addresses: [SocketAddress] = []
     var step = Step.resolving
@@ -45,7 +45,7 @@ extension PeerLinks {
         }
     }
 
-    /// Asks the system's resolver, once for all who wait for the same name: it may take as long as it likes.
+    /// Asks the system's resolver, which can take arbitrarily long. Dials to the same name share one lookup.
     private func resolve(_ name: String, for id: ConnectionID) {
         resolving[name, default: []].append(id)
         guard resolving[name]?.count == 1 else { return }
@@ -93,7 +93,7 @@ extension PeerLinks {
         connection.secure(keys.client, time: settings.dialTime, secret: dial.place)
     }
 
-    /// The peer has proved to know the secret, if there is one.
+    /// Completes a dial. If a secret is configured, the peer has proved that it knows it.
     func connected(_ connection: PeerConnection) {
         dials[connection.id] = nil
         open[connection.id] = connection
@@ -102,7 +102,7 @@ extension PeerLinks {
         noteIfOutdated(connection)
     }
 
-    /// The peer may not know the newest secret yet: the next one is tried, on another connection.
+    /// The peer may not know the newest secret yet, so try the next one on a new connection.
     func handshakeFailed(_ connection: PeerConnection) {
         guard let dial = dials[connection.id] else { return }
         dial.place += 1

@@ -1,12 +1,12 @@
 package import Reactor
 
-// The connections to other nodes, on one loop. It performs what `LinkTable` directs and tells it what happens; it
-// decides nothing but what a stranger may cost.
+// Holds the connections to other nodes, on one loop. It performs the directives of `LinkTable` and reports events to
+// it. Its only policy is to limit the resources that strangers can use.
 //
-// With secrets each connection is TLS 1.3 with a pre-shared key (`TLSContext.peer`). Until a connection has proved to
-// know one, nothing leaves for it but the handshake; until its first frame is whole (which has to be a short HELLO) the
-// core does not hear of it, and it holds one of few places: when they are used up the oldest goes, so that a flood of
-// strangers does not keep out a peer, whose handshake takes milliseconds.
+// With secrets, each connection is TLS 1.3 with a pre-shared key (`TLSContext.peer`). A connection is sent nothing but
+// the handshake until it has proved a secret. Until its first frame (which must be a short HELLO) is complete, it is
+// hidden from the core and occupies one of a few slots. When the slots are full the oldest connection is closed, so a
+// flood of strangers cannot lock out a peer, whose handshake takes milliseconds.
 
 /// The transport of `LinkTable`: the peer port, dials, TLS, frames. Used on its loop.
 package final class PeerLinks: @unchecked Sendable {
@@ -15,7 +15,7 @@ package final class PeerLinks: @unchecked Sendable {
     let loop: EventLoop
     let settings: LinkSettings
     let step: (LinkInput) -> Void
-    /// Nil: peers prove nothing.
+    /// Nil if peers are not authenticated.
     private(set) var keys: PeerKeys?
     private var listener: TCPListener?
     private var isClosing = false
@@ -27,26 +27,26 @@ package final class PeerLinks: @unchecked Sendable {
     /// Known to the core.
     var open: [ConnectionID: PeerConnection] = [:]
     var dials: [ConnectionID: PeerDial] = [:]
-    /// Who waits for the address of a name.
+    /// The dials waiting for each name to resolve.
     var resolving: [String: [ConnectionID]] = [:]
-    /// Names that the resolver was not asked for yet, in order, and how many it has been.
+    /// The names queued for the resolver, in order, and the number of lookups in progress.
     var namesWaiting: [String] = []
     var lookups = 0
-    /// Each may hold a thread of libuv's pool for as long as a name server is silent; files need the others.
+    /// A lookup can block a thread of libuv's pool for as long as a name server is silent. File I/O needs the others.
     static let lookupsMax = 2
-    /// Accepted, in the order of their coming, not yet known to the core.
+    /// Accepted connections that the core does not know yet, oldest first.
     private var strangers: [PeerConnection] = []
-    /// Forgotten by the core, not yet written out.
+    /// Connections that the core has forgotten and that are still flushing.
     private var ending: [PeerConnection] = []
     private var lastAccepted: UInt64 = 0
     package private(set) var statistics = PeerPortStatistics()
 
-    /// Connections that have proved nothing.
+    /// The limit on `strangers`.
     package static let strangersMax = 64
     private static let sweepTime: UInt64 = 100
 
-    /// Listens on `claim`, if any. `secrets`: newest first; nil: without TLS. `own`: the name under which this
-    /// node proves itself. `step`: hands an input to the core; may call `perform`. On `loop`.
+    /// Listens on `claim`, if any. Call on `loop`. `secrets` are newest first, or nil for no TLS. `own` is the name
+    /// that this node authenticates as. `step` passes an input to the core, and may call `perform`.
     package init(
         loop: EventLoop, claim: PortClaim?, secrets: [String]?, own: NodeID, settings: LinkSettings = LinkSettings(),
         step: @escaping (LinkInput) -> Void
@@ -70,8 +70,8 @@ package final class PeerLinks: @unchecked Sendable {
 
     // MARK: Directives
 
-    /// Performs those that are a transport's: `dial`, `write`, `close`. What comes of them is told later, never from
-    /// within this call.
+    /// Performs the transport's directives: `dial`, `write` and `close`. Results are reported later, never from within
+    /// this call.
     package func perform(_ directive: LinkDirective) {
         switch directive {
         case .dial(let id, let node, _): dial(id, node)
@@ -98,7 +98,7 @@ package final class PeerLinks: @unchecked Sendable {
         }
     }
 
-    /// After the call in which it came about.
+    /// Reports an input after the current call has returned.
     func tell(_ input: LinkInput) {
         loop.execute { [self] in
             if !isClosed { step(input) }
@@ -116,8 +116,8 @@ package final class PeerLinks: @unchecked Sendable {
 
     // MARK: Secrets
 
-    /// New handshakes use these, the newest first, and accept all of them. What was proved by one that is not among
-    /// them is told to the core as outdated. Only of a node that has had secrets from the start.
+    /// Replaces the secrets. New handshakes offer the newest first and accept all of them. Connections that used a
+    /// removed secret are reported to the core as outdated. Throws if the node started without secrets.
     package func replaceSecrets(_ secrets: [String]) throws(TLSFault) {
         guard let before = keys else { throw .secret(reason: "this node was started without a secret") }
         let keys = try PeerKeys(own: before.own, secrets: secrets)
@@ -149,7 +149,7 @@ package final class PeerLinks: @unchecked Sendable {
         setTimer()
     }
 
-    /// The first frame of a stranger has come.
+    /// Called when a stranger's first frame arrives.
     func introduced(_ stranger: PeerConnection) {
         let proof = stranger.connection.peerProof
         let claimed = proof?.name.flatMap(NodeID.init)
@@ -164,7 +164,7 @@ package final class PeerLinks: @unchecked Sendable {
         noteIfOutdated(stranger)
     }
 
-    /// Secrets may have been replaced while it introduced itself.
+    /// The secrets may have been replaced while the connection was being set up.
     func noteIfOutdated(_ connection: PeerConnection) {
         if open[connection.id] != nil, isOutdated(connection) { step(.outdated(connection.id)) }
     }
@@ -173,7 +173,7 @@ package final class PeerLinks: @unchecked Sendable {
         step(.received(connection.id, frame))
     }
 
-    /// A connection has ended, not by us.
+    /// Handles the end of a connection that this node did not close.
     func ended(_ connection: PeerConnection, _ cause: CloseCause) {
         let stage = connection.stage
         connection.close()
@@ -216,8 +216,8 @@ package final class PeerLinks: @unchecked Sendable {
 
     // MARK: End
 
-    /// Listens, dials and tells no more. What is to be closed after writing still has its time; then `whenClosed`, with
-    /// which every handle is closed or closing.
+    /// Stops listening, dialling and reporting. Connections that are flushing keep their deadlines. Calls `whenClosed`
+    /// once every handle is closed or closing.
     package func close(whenClosed: @escaping () -> Void = {}) {
         guard !isClosing else { return }
         isClosing = true
@@ -240,16 +240,16 @@ package final class PeerLinks: @unchecked Sendable {
     }
 }
 
-/// What the peer port has seen of strangers.
+/// Counters of incoming connections on the peer port.
 package struct PeerPortStatistics: Hashable, Sendable {
     package var accepted: UInt64 = 0
-    /// Those that ended, or ran out of time, without having proved anything or said HELLO.
+    /// Connections that ended or timed out before authenticating and sending HELLO.
     package var unproven: UInt64 = 0
-    /// Those that had to go because too many came after them.
+    /// Strangers' connections that were closed to make room for newer ones.
     package var crowdedOut: UInt64 = 0
 }
 
-/// What new connections are secured with. Replaced as a whole.
+/// The keys that secure new connections. Replaced as a whole.
 struct PeerKeys {
     let own: NodeID
     let secrets: TLSSecrets

@@ -7,12 +7,12 @@ package import Reactor
 package final class PeerProbe: @unchecked Sendable {
     // Used on its loop only.
 
-    /// By the index of the node, once it is known. Nil: nothing stands in the way.
+    /// The outcomes so far, by node index. A nil outcome means that the node would accept this one.
     package private(set) var outcomes: [Int: LinkObstacle?] = [:]
     private let hello: Hello
     private var links: PeerLinks?
 
-    /// Dials all `nodes` at once. On `loop`.
+    /// Dials all `nodes` at once. Call on `loop`.
     package init(loop: EventLoop, own: NodeID, cluster: String, secrets: [String]?, nodes: [RosterNode]) throws {
         hello = Hello(
             versions: Hello.probeVersions, cluster: cluster,

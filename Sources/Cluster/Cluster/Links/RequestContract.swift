@@ -1,26 +1,26 @@
-/// What came of a request to a peer.
+/// The outcome of a request to a peer.
 package enum RequestOutcome: Hashable, Sendable {
     case answer([UInt8])
-    /// The deadline has passed. It may have been carried out.
+    /// The deadline has passed. The request may have been executed.
     case timedOut
-    /// The link was lost while the answer was waited for. It may have been carried out.
+    /// The link was lost before the answer arrived. The request may have been executed.
     case linkLost
-    /// There is no link: it was not sent.
+    /// The request was not sent, because there is no link.
     case noLink
-    /// Too many are under way, or the peer reads too slowly: it was not sent, or not taken.
+    /// The request was not sent or not accepted, because too many are in flight or the peer reads too slowly.
     case refused
-    /// Whoever asked took it back.
+    /// The caller cancelled the request.
     case cancelled
 }
 
-/// What `RequestTable` wants done.
+/// Work that `RequestTable` gives its caller.
 package enum RequestDirective: Sendable {
-    /// A frame of the class `request`, over the control link. If there is none, or no room: `undelivered`.
+    /// Send a frame of class `request` over the control link. Call `undelivered` if the link is down or full.
     case send(Frame, to: NodeID)
-    /// The end of a request, under the token that it was asked with.
+    /// The request with this token has ended.
     case answered(UInt64, RequestOutcome)
-    /// A peer asks. Answered by `answer` with this token until `deadline`, a monotonic time of this node.
+    /// A peer's request. Call `answer` with this token before `deadline`, which is on this node's monotonic clock.
     case asked(UInt64, from: PeerIdentity, payload: [UInt8], deadline: UInt64)
-    /// The answer to `asked` is waited for no longer.
+    /// The peer no longer waits for the answer to `asked`.
     case withdrawn(UInt64)
 }

@@ -1,13 +1,13 @@
 import HeapModule
 
-/// Requests under way between this node and its peers: who asked what on which stream, and until when it matters.
+/// Tracks the requests in flight between this node and its peers, with their streams and deadlines.
 ///
-/// A core. Streams are numbered by whoever asks, so the two directions never meet; a number is used again after four
-/// billion others. The deadline travels as the milliseconds that are left, since clocks differ: the way there lengthens
-/// it at the other end by as much as it takes.
+/// A core. The requester numbers the streams, so the two directions never collide; a number is reused after four
+/// billion others. Clocks differ, so a deadline is sent as the milliseconds remaining. The receiver's deadline is
+/// therefore later by the transit time.
 ///
-/// A request ends once: by its answer, its deadline, the loss of the link, or because it was taken back; an answer that
-/// comes later finds nobody. Both tables are bounded, and what is over the bound is refused at once.
+/// A request ends exactly once: with its answer, its deadline, the loss of the link, or cancellation. A later answer is
+/// ignored. Both tables are bounded, and a request over the limit is refused at once.
 package struct RequestTable: Sendable {
     /// Asked by this node.
     private struct Asked: Sendable {
@@ -27,7 +27,7 @@ package struct RequestTable: Sendable {
         let number: UInt32
     }
 
-    /// Something that ends at a time: a request of ours, or one that is served. Equal times end in order of `number`.
+    /// The deadline of an outgoing or incoming request. Equal deadlines are ordered by `number`.
     private struct Ending: Comparable, Sendable {
         let deadline: UInt64
         let number: UInt64
@@ -55,24 +55,24 @@ package struct RequestTable: Sendable {
     private var lastStream: UInt32 = 0
     private var lastServed: UInt64 = 0
     private var lastEnding: UInt64 = 0
-    /// What has ended meanwhile stays in it for a while.
+    /// Entries of finished requests are removed lazily.
     private var endings: Heap<Ending> = []
     private var outbox: [RequestDirective] = []
 
-    /// How many are under way with one peer.
+    /// The number of requests in flight with one peer.
     private struct Counts: Sendable {
         var asked = 0
         var serving = 0
     }
 
-    /// Requests under way to one peer, and from one peer.
+    /// The most requests in flight with one peer, in each direction.
     package static let perPeerMax = 4_096
-    /// Bytes that a request or an answer may have.
+    /// The size limit of a request or an answer, in bytes.
     package static let payloadMax = LinkKind.control.payloadMax - timeSize
     private static let timeSize = 4
-    /// Milliseconds that a peer may ask for.
+    /// The longest timeout that a peer may ask for, in milliseconds.
     package static let timeMax: UInt64 = 600_000
-    /// Flags of a response: the peer does not take the request.
+    /// The flags of a response that refuses the request.
     private static let refusal: UInt8 = 1
 
     package init() {}
@@ -80,14 +80,14 @@ package struct RequestTable: Sendable {
     package var askedCount: Int { asked.count }
     package var servingCount: Int { serving.count }
 
-    /// Nothing ends by time before; perhaps nothing at it either.
+    /// A lower bound on when the next request times out.
     package var nextDeadline: UInt64 { endings.min?.deadline ?? .max }
 }
 
 // MARK: - Asking
 
 extension RequestTable {
-    /// `token`: the caller's name for it, which no other request under way has. `deadline`: monotonic milliseconds.
+    /// The caller's `token` must be unique among requests in flight. `deadline` is in monotonic milliseconds.
     package mutating func ask(
         _ token: UInt64, of peer: NodeID, payload: [UInt8], deadline: UInt64, at moment: Moment
     ) -> [RequestDirective] {
@@ -106,7 +106,7 @@ extension RequestTable {
         return [.send(Frame(type: .request, stream: stream.number, payload: writer.bytes), to: peer)]
     }
 
-    /// Whoever asked no longer waits.
+    /// Cancels a request and tells the peer.
     package mutating func cancel(_ token: UInt64) -> [RequestDirective] {
         guard let stream = streams[token] else { return [] }
         finish(stream, .cancelled)
@@ -133,7 +133,7 @@ extension RequestTable {
 // MARK: - Serving
 
 extension RequestTable {
-    /// The answer to `asked`. Too late: nothing happens.
+    /// Answers an `asked` request. Does nothing if the request has already ended.
     package mutating func answer(_ token: UInt64, payload: [UInt8], at moment: Moment) -> [RequestDirective] {
         precondition(payload.count <= Self.payloadMax, "an answer of \(payload.count) bytes")
         guard let request = endServing(token), request.deadline > moment.monotonic else { return [] }
@@ -174,7 +174,7 @@ extension RequestTable {
 // MARK: - Links and time
 
 extension RequestTable {
-    /// A frame of the types `request`, `response` and `cancel`.
+    /// Handles a `request`, `response` or `cancel` frame.
     package mutating func received(_ frame: Frame, from peer: PeerIdentity, at moment: Moment) -> [RequestDirective] {
         let stream = Stream(peer: peer.id, number: frame.stream)
         switch frame.type {
@@ -188,15 +188,15 @@ extension RequestTable {
         return takeOutbox()
     }
 
-    /// A frame of `send` did not leave. `outcome`: `noLink` or `refused`.
+    /// Handles a frame that could not be sent. `outcome` is `noLink` or `refused`.
     package mutating func undelivered(_ frame: Frame, to peer: NodeID, _ outcome: RequestOutcome) -> [RequestDirective]
     {
-        // The other end's deadline is all that is left for an answer; a cancel is a courtesy.
+        // A lost response just times out at the other end, and a cancel is best effort.
         if frame.type == .request { finish(Stream(peer: peer, number: frame.stream), outcome) }
         return takeOutbox()
     }
 
-    /// The control link to `peer` is down: nothing that is under way will be answered.
+    /// Ends all requests in flight with `peer`, because its control link is down.
     package mutating func linkLost(_ peer: NodeID) -> [RequestDirective] {
         let lost = asked.keys.filter { $0.peer == peer }.sorted { $0.number < $1.number }
         for stream in lost { finish(stream, .linkLost) }
@@ -222,7 +222,7 @@ extension RequestTable {
         endings = Heap(endings.unordered.filter(isUnderWay))
     }
 
-    /// Ended requests that may stand in `endings`.
+    /// Extra entries of finished requests that `endings` may hold before it is rebuilt.
     private static let endingsSlack = 64
 
     private func isUnderWay(_ ending: Ending) -> Bool {

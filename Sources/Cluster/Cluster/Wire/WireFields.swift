@@ -1,5 +1,4 @@
-// Fields as they are written to disk and sent between nodes: lengths and counts in 4 bytes, a
-// flag before what may be missing.
+// Field encodings for disk and network. Lengths and list counts take 4 bytes, and a flag precedes an optional value.
 
 extension WireWriter {
     package mutating func append(data: [UInt8]) {
@@ -52,7 +51,7 @@ extension WireReader {
         let count = Int(try number(UInt32.self))
         guard count <= max else { throw .tooLong }
         var values: [Value] = []
-        // Each value has at least one byte, so a count that lies reserves no memory to speak of.
+        // Each value takes at least one byte, so a forged count cannot reserve much memory.
         values.reserveCapacity(min(count, remaining))
         for _ in 0..<count { values.append(try read(&self)) }
         return values

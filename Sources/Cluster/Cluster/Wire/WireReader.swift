@@ -1,19 +1,19 @@
 import Reactor
 
-/// What is wrong with bytes from a peer.
+/// An error in decoding a peer's bytes.
 @usableFromInline
 package enum WireFault: Error, Hashable, Sendable {
-    /// They end too early.
+    /// The bytes end too early.
     case truncated
-    /// More follows than belongs to it.
+    /// Extra bytes follow the message.
     case trailing
-    /// A number stands for nothing, or a text is none that is allowed there.
+    /// A number or a text has a value that is not allowed.
     case invalid
-    /// A list or text is longer than it may be.
+    /// A list or a text exceeds its limit.
     case tooLong
 }
 
-/// Reads what `WireWriter` wrote, and checks all of it.
+/// Reads and validates the output of `WireWriter`.
 @usableFromInline
 package struct WireReader: ~Escapable {
     @usableFromInline let bytes: Span<UInt8>
@@ -51,7 +51,7 @@ package struct WireReader: ~Escapable {
         }
     }
 
-    /// A number in one byte that stands for a case.
+    /// Reads an enum case from its one-byte raw value.
     @inlinable
     package mutating func word<Word: RawRepresentable>(
         _ type: Word.Type = Word.self
@@ -77,7 +77,7 @@ package struct WireReader: ~Escapable {
         [UInt8](span: try span(count))
     }
 
-    /// The next bytes as they lie there.
+    /// Returns the next bytes without copying them.
     @_lifetime(copy self)
     package mutating func span(_ count: Int) throws(WireFault) -> Span<UInt8> {
         guard count <= remaining else { throw .truncated }
@@ -91,7 +91,7 @@ package struct WireReader: ~Escapable {
         return place - length..<place
     }
 
-    /// All must have been read.
+    /// Throws unless all bytes have been read.
     package consuming func finish() throws(WireFault) {
         guard remaining == 0 else { throw .trailing }
     }

@@ -1,6 +1,6 @@
 package import Reactor
 
-/// Appends numbers and texts as they go over a link: little-endian, lengths first.
+/// Encodes numbers and texts for a link: little-endian, with length prefixes.
 @usableFromInline
 package struct WireWriter: Sendable {
     package private(set) var bytes: [UInt8] = []
@@ -25,7 +25,7 @@ package struct WireWriter: Sendable {
     @usableFromInline
     package mutating func append(_ flag: Bool) { bytes.append(flag ? 1 : 0) }
 
-    /// Its length in one byte, then its letters.
+    /// Appends the id's length in one byte, then its letters.
     package mutating func append(_ id: NodeID) {
         id.withLetters { letters in
             bytes.append(UInt8(letters.count))
@@ -56,7 +56,7 @@ package struct WireWriter: Sendable {
         append(span: bytes.span.extracting(first: numbers.count))
     }
 
-    /// The length of what `write` appends (UInt32), then that.
+    /// Appends the output of `write`, prefixed with its length (UInt32).
     package mutating func append(sized write: (inout WireWriter) -> Void) {
         append(UInt32(0))
         let start = bytes.count
