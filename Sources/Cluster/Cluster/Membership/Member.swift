@@ -1,24 +1,24 @@
 /// How others see a member.
 package enum MemberState: UInt8, CaseIterable, Sendable {
     case alive = 0
-    /// Silent, or its link broke. It still counts as there; only it can refute that it is gone.
+    /// The member is silent, or its link broke. It still counts as present, and only it can refute the suspicion.
     case suspect = 1
-    /// Gone as far as anybody can tell. Others act in its place.
+    /// The member is presumed gone. Others take over its work.
     case unreachable = 2
-    /// It said that it goes, or the roster no longer has it.
+    /// The member said goodbye, or was removed from the roster.
     case left = 3
 }
 
-/// What orders all that is said about one member (SWIM §4.2): of two claims the one with the higher number is newer.
-/// Only the member itself raises its number, to refute what others say of it.
+/// Orders the claims about one member (SWIM §4.2): the claim with the higher number is newer. Only the member itself
+/// raises its number, to refute accusations.
 ///
-/// The first of a process is its boot id, so a node that starts anew is above all that was said before.
+/// A process starts at its boot id, so a restarted node supersedes all earlier claims.
 package struct Incarnation: Hashable, Comparable, Sendable {
     package let rawValue: UInt64
 
-    /// A claim beyond this is refused. At it only the member's own word counts (`Membership.isLastWord`).
+    /// Claims above this value are rejected. At it, only the member's own claim counts (`Membership.isLastWord`).
     package static let highest = Incarnation(rawValue: UInt64.max / 2)
-    /// Of a member that was never heard of.
+    /// The incarnation of a member that was never heard of.
     package static let none = Incarnation(rawValue: 0)
 
     package init(rawValue: UInt64) {
@@ -37,13 +37,13 @@ package struct Incarnation: Hashable, Comparable, Sendable {
 /// A node of the roster as this node sees it.
 package struct Member: Hashable, Sendable {
     package let id: NodeID
-    /// Nil: it was never heard of since this node started. It counts as unreachable.
+    /// Nil if this node has not heard of the member since starting. Such a member counts as unreachable.
     package let identity: PeerIdentity?
     package let incarnation: Incarnation
     package let state: MemberState
-    /// Its loop's lag as it last said, milliseconds.
+    /// The member's last reported loop lag, in milliseconds.
     package let lag: UInt64
-    /// How long ago it last gave a sign of life, milliseconds; nil: never. Of this node itself 0.
+    /// Milliseconds since the member's last sign of life, or nil if there was none. 0 for this node.
     package let heardAgo: UInt64?
 
     package init(
@@ -58,31 +58,31 @@ package struct Member: Hashable, Sendable {
         self.heardAgo = heardAgo
     }
 
-    /// Whether it counts as there: alive or suspect.
+    /// Whether the member is alive or suspect.
     package var isPresent: Bool { state == .alive || state == .suspect }
 }
 
-/// Something that changed in how this node sees a member.
+/// A change in this node's view of a member.
 package struct MemberEvent: Hashable, Sendable {
     package let id: NodeID
-    /// Nil: it was never heard of.
+    /// Nil if the member was never heard of.
     package let identity: PeerIdentity?
     package let incarnation: Incarnation
-    /// The states before and after. Equal if only the process behind the member is another one.
+    /// The states before and after. Equal if only the member's process has changed.
     package let previous: MemberState
     package let state: MemberState
     package let cause: Cause
 
     package enum Cause: String, CaseIterable, Sendable {
-        /// It was heard itself, directly or over a relay.
+        /// The member itself was heard, directly or through a relay.
         case heard
-        /// Nothing was heard of it for too long.
+        /// The member was silent for too long.
         case silence
         /// A broken link, or a refused dial.
         case evidence
         /// Another member said so.
         case rumour
-        /// It said that it goes.
+        /// The member said that it is leaving.
         case goodbye
         /// The roster has changed.
         case roster

@@ -1,17 +1,17 @@
-/// What one node says about a member: the unit of gossip.
+/// One node's statement about a member: the unit of gossip.
 package struct MemberClaim: Hashable, Sendable {
     package let identity: PeerIdentity
     package let incarnation: Incarnation
     package let state: MemberState
-    /// Who suspects it, each by itself; only of a suspect. At most `accusersMax`.
+    /// The nodes that independently suspect the member, at most `accusersMax`. Empty unless it is suspect.
     package let accusers: [Accuser]
 
-    /// One who accuses, and three who confirm it (Lifeguard §IV-B).
+    /// The first accuser plus three confirmations (Lifeguard §IV-B).
     package static let accusersMax = 4
 
     package struct Accuser: Hashable, Sendable {
         package let id: NodeID
-        /// It dialled the member and was refused: nobody listens there any more.
+        /// The accuser's dial to the member was refused, so nothing listens there any more.
         package let wasRefused: Bool
 
         package init(id: NodeID, wasRefused: Bool) {
@@ -32,8 +32,8 @@ package struct MemberClaim: Hashable, Sendable {
 
     package var id: NodeID { identity.id }
 
-    /// Whether this is newer: by incarnation, then the graver state. Two processes of one incarnation, which takes
-    /// a wiped directory and a coincidence, are ordered too, so that all nodes end with one of them.
+    /// Whether this claim is newer: the higher incarnation wins, then the worse state. Two processes with the same
+    /// incarnation (which takes a wiped directory and a coincidence) are ordered too, so that all nodes converge.
     package func supersedes(_ other: MemberClaim) -> Bool {
         let (left, right) = (identity, other.identity)
         if incarnation != other.incarnation { return incarnation > other.incarnation }

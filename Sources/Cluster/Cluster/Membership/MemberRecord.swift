@@ -1,38 +1,38 @@
-/// What this node holds of one other node of the roster, and since when.
+/// This node's knowledge of one other roster node.
 struct MemberRecord: Sendable {
     typealias Accuser = MemberClaim.Accuser
 
     let id: NodeID
-    /// Nil: never heard of ("absent"). Then the state is unreachable and nothing is told of it.
+    /// Nil if the member was never heard of ("absent"). It then counts as unreachable and is left out of gossip.
     var identity: PeerIdentity?
     var incarnation = Incarnation.none
     var state = MemberState.unreachable
-    /// Who suspects it; empty unless it is suspect.
+    /// The nodes that suspect the member. Empty unless it is suspect.
     var accusers: [Accuser] = []
-    /// As it last said, milliseconds.
+    /// The member's last reported lag, in milliseconds.
     var lag: UInt64 = 0
 
-    // What this node alone knows of it. Monotonic milliseconds.
+    // The rest is local knowledge and is not gossiped. Times are monotonic milliseconds.
 
     /// The process at the other end of the control link.
     var linked: PeerIdentity?
-    /// Since when.
+    /// When the control link came up.
     var linkedAt: UInt64?
-    /// The last sign of life, by its own link or over a relay.
+    /// The last sign of life, direct or relayed.
     var heardAt: UInt64?
-    /// The last frame by its own link, since that is up.
+    /// When the last frame arrived on the member's current link.
     var directAt: UInt64?
-    /// When the last answer over a relay was asked for, since there was evidence against it.
+    /// When the last successful relayed probe was sent. Evidence against the member clears it.
     var answeredAt: UInt64?
-    /// Since when a sign of life is due. Nil: none is, because it is not present, or was not asked for one.
+    /// When the wait for a sign of life began. Nil if the member is not present or was not probed.
     var silentSince: UInt64?
     /// When relays were last asked during this silence.
     var relayedAt: UInt64?
-    /// Since when relays hear it and its own link is silent: the link is dead, and not the member.
+    /// When the member began to answer through relays only, which means that the link is dead but the member is not.
     var muteSince: UInt64?
-    /// When it was last told, out of turn, how it is held.
+    /// When the member was last sent an extra heartbeat to tell it how it is seen.
     var toldAt: UInt64?
-    /// The first and the last refused dial since it is suspect.
+    /// The first and the last refused dial since the member became suspect.
     var refusedAt: UInt64?
     var refusedAgainAt: UInt64?
     /// Whether the second dial after a refusal has been asked for.
@@ -56,14 +56,14 @@ struct MemberRecord: Sendable {
         isRedialled = false
     }
 
-    /// Adds what others say to who accuses it. False: nothing new.
+    /// Adds accusers that other nodes have reported. Returns false if nothing changed.
     mutating func merge(_ others: [Accuser]) -> Bool {
         var isChanged = false
         for accuser in others where add(accuser) { isChanged = true }
         return isChanged
     }
 
-    /// A refused dial weighs more than silence: with the list full it takes the place of one who was not refused.
+    /// A refused dial is stronger evidence than silence, so in a full list it replaces an accuser that was not refused.
     private mutating func add(_ accuser: Accuser) -> Bool {
         if let index = accusers.firstIndex(where: { $0.id == accuser.id }) {
             guard accuser.wasRefused, !accusers[index].wasRefused else { return false }

@@ -1,6 +1,6 @@
-/// What is heard, and what is said by others.
+/// Handles incoming messages and the claims that they carry.
 extension Membership {
-    /// A message of the membership came from this process.
+    /// Handles a membership message from `peer`.
     package mutating func received(
         _ message: MembershipMessage, from peer: PeerIdentity, at moment: Moment
     ) -> [MembershipDirective] {
@@ -20,7 +20,7 @@ extension Membership {
         return take()
     }
 
-    /// Any other frame came from this process: it lives.
+    /// Counts any other frame from `peer` as a sign of life.
     package mutating func heard(_ peer: PeerIdentity, at moment: Moment) {
         advance(to: moment)
         guard let index = places[peer.id], records[index].identity == peer else { return }
@@ -42,10 +42,10 @@ extension Membership {
         }
     }
 
-    // MARK: Who may speak
+    // MARK: Admission
 
-    /// The record that a process speaks for. Nil: it is no member, an earlier process than the one that is known, or
-    /// another node under the id of one that is still heard.
+    /// The index of the peer's record. Nil if the peer is not a member, is older than the known process, or uses the id
+    /// of another node that is still heard.
     mutating func admit(_ peer: PeerIdentity) -> Int? {
         guard let index = places[peer.id] else { return nil }
         guard let known = records[index].identity, known != peer else { return index }
@@ -64,36 +64,35 @@ extension Membership {
         return record.state == .alive && now < heardAt + settings.suspectAfter
     }
 
-    /// Whether this node hears the member just now, by itself or over relays, which it asks after `suspectAfter / 2`.
-    /// Then it knows better than who accuses it.
+    /// Whether this node has just heard the member, directly or through relays (asked after `suspectAfter / 2`). If so,
+    /// it knows better than any accuser.
     private func isFresh(_ index: Int) -> Bool {
         guard isAllPairs || records[index].state == .alive else { return false }
         if let directAt = records[index].directAt, now < directAt + settings.suspectAfter / 2 { return true }
         return records[index].answeredAt.map { now < $0 + settings.suspectAfter } ?? false
     }
 
-    /// Whether a member may have missed for long what others heard. After a split it accuses all who were on the other
-    /// side, at the very incarnations that they still have; until they have had the time to refute that, it is not
-    /// believed.
+    /// Whether a member's view may be stale. After a split it accuses everyone on the other side, at the incarnations
+    /// that they still have. It is not believed until they have had time to refute that.
     private func mayBeBehind(_ index: Int) -> Bool {
         records[index].linkedAt.map { now < $0 + settings.unreachableMax } ?? true
     }
 
-    /// Whether this node has evidence of its own, or holds the member gone.
+    /// Whether this node has evidence of its own, or already considers the member gone.
     private func isAccusedAlready(_ index: Int) -> Bool {
         !records[index].isPresent || records[index].refusedAt != nil
     }
 
     // MARK: Claims
 
-    /// What `teller` says of another.
+    /// Handles a claim gossiped by `teller`.
     private mutating func learn(_ claim: MemberClaim, from teller: Int) {
         guard claim.id == own.id || claim.state == .alive || claim.incarnation < .highest else { return }
         guard claim.id != own.id, claim.state == .suspect || claim.state == .unreachable,
             let index = places[claim.id], let held = records[index].claim, claim.identity == held.identity,
             claim.supersedes(held), isFresh(index) || (mayBeBehind(teller) && !isAccusedAlready(index))
         else { return learn(claim, cause: .rumour) }
-        // It is asked instead, and told what it has to refute. If it is gone, its silence will show that.
+        // Instead of accepting the claim, ask the member to refute it. If it is gone, its silence will show that.
         if claim.incarnation > held.incarnation { records[index].incarnation = claim.incarnation }
         expectSign(of: index)
         tell(index, held: .init(state: claim.state, incarnation: claim.incarnation))
@@ -113,14 +112,13 @@ extension Membership {
         apply(claim, to: index, cause: cause)
     }
 
-    /// At the highest incarnation a member cannot raise it to refute. What others say against it is not heard then, and
-    /// what it says itself stands above what this node found. Only a node that claims what it did not hear drives one
-    /// there.
+    /// A member at the highest incarnation cannot raise it to refute a claim. So gossip against it is ignored, and its
+    /// own claim overrides this node's findings. Only a node that fabricates claims can push a member that far.
     private func isLastWord(_ claim: MemberClaim, over held: MemberClaim) -> Bool {
         claim.incarnation == .highest && claim.identity == held.identity && claim.state != held.state
     }
 
-    /// Others suspect it too. What it takes to be unreachable is looked at again.
+    /// Adds more accusers to a suspect, and checks again whether it is unreachable.
     private mutating func confirm(_ claim: MemberClaim, of index: Int) {
         guard records[index].state == .suspect, records[index].merge(claim.accusers) else { return }
         spread(claim.id)
@@ -128,7 +126,7 @@ extension Membership {
         nextDeadline = now
     }
 
-    /// Takes over a newer claim.
+    /// Adopts a newer claim.
     mutating func apply(_ claim: MemberClaim, to index: Int, cause: MemberEvent.Cause) {
         let before = records[index]
         records[index].identity = claim.identity
@@ -150,7 +148,7 @@ extension Membership {
         nextDeadline = now
     }
 
-    /// When signs of life are due of a member whose claim has changed. A refutation is one itself.
+    /// Updates the silence timer of a member whose claim has changed. A refutation counts as a sign of life.
     private mutating func timeSilence(of index: Int, since before: MemberRecord) {
         records[index].relayedAt = nil
         guard records[index].isPresent else {
@@ -179,7 +177,7 @@ extension Membership {
         refute(above: claim.incarnation)
     }
 
-    /// True: this node had to refute how it is held.
+    /// Handles a peer's view of this node. Returns true if this node had to refute it.
     @discardableResult
     mutating func learnHeld(_ held: MembershipMessage.HeldView) -> Bool {
         let isAccused = held.incarnation == incarnation && held.state.rawValue > ownClaim.state.rawValue
@@ -188,7 +186,7 @@ extension Membership {
         return true
     }
 
-    /// Only this node raises its incarnation, and it says so to everybody soon.
+    /// Raises this node's incarnation, which no other node may do, and announces it in an early round.
     mutating func refute(above other: Incarnation) {
         incarnation = max(incarnation, other).next
         spread(own.id)

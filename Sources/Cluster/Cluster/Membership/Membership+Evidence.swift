@@ -1,10 +1,10 @@
-/// What links show without waiting.
+/// Detects failures from link events, without waiting for a timeout.
 ///
-/// A process that ends has its sockets closed by the kernel, and nobody listens on its port: whoever had a link to it
-/// knows at once, and a refused dial confirms it. One observer is not enough, for a firewall in between looks the same:
-/// two members must have been refused, each by itself. Without a third member two refusals of this node must do.
+/// When a process ends, the kernel closes its sockets and nothing listens on its port. Linked nodes notice at once, and
+/// a refused dial confirms it. One observer is not enough, because a firewall looks the same: two members must be
+/// refused independently. If no third member is alive, two refused dials by this node are enough.
 extension Membership {
-    /// A control link is up, to this process.
+    /// A control link to `peer` has come up.
     package mutating func linkUp(_ peer: PeerIdentity, at moment: Moment) -> [MembershipDirective] {
         advance(to: moment)
         guard let index = admit(peer) else { return take() }
@@ -13,13 +13,13 @@ extension Membership {
         records[index].directAt = nil
         records[index].forgetRefusals()
         if records[index].identity == peer { heardDirectly(index) }
-        // How it is held is said first, so that a node that returns refutes at once what was said in its absence.
+        // Send our view of the peer first, so that a returning node can at once refute claims made in its absence.
         sendHeartbeat(to: index, wantsAnswer: true)
         if own.id < peer.id { exchangeSoon(with: peer.id) }
         return take()
     }
 
-    /// Whether it is known that the control link is up to this process.
+    /// Whether membership knows of a control link to `peer`.
     package func isLinked(to peer: PeerIdentity) -> Bool { places[peer.id].map { records[$0].linked == peer } ?? false }
 
     /// The control link broke: a reset, or an end without GOODBYE.
@@ -41,7 +41,7 @@ extension Membership {
         return take()
     }
 
-    /// The peer said that it goes.
+    /// The peer said that it is leaving.
     package mutating func saidGoodbye(_ peer: PeerIdentity, at moment: Moment) -> [MembershipDirective] {
         advance(to: moment)
         if let index = unlink(peer), records[index].identity == peer, records[index].state != .left {
@@ -51,7 +51,7 @@ extension Membership {
         return take()
     }
 
-    /// Nobody listens at the member's address.
+    /// Nothing listens at the member's address.
     package mutating func dialRefused(_ id: NodeID, at moment: Moment) -> [MembershipDirective] {
         advance(to: moment)
         guard let index = places[id], records[index].isPresent, records[index].linked == nil else { return take() }
@@ -96,7 +96,7 @@ extension Membership {
 
     // MARK: Verdicts of this node
 
-    /// This node suspects a member, or confirms that it does.
+    /// Marks a member as suspect, or adds this node to its accusers.
     mutating func accuse(_ index: Int, wasRefused: Bool, cause: MemberEvent.Cause) {
         guard let identity = records[index].identity else { return }
         let accuser = MemberClaim.Accuser(id: own.id, wasRefused: wasRefused)

@@ -1,7 +1,7 @@
 /// Heartbeats, probes and exchanges of the whole state.
 extension Membership {
-    /// Members that are probed in a round of a large cluster. Each answers, so such a round has as many messages as one
-    /// of `allPairsMax` nodes, and the cost of a node is flat above them.
+    /// The number of members probed per round in a large cluster. Each answers, so a round has as many messages as with
+    /// `allPairsMax` nodes, and the cost per node stays flat beyond that size.
     private var probesPerRound: Int { max(settings.allPairsMax / 2, 1) }
 
     mutating func beginRound(using random: inout some RandomNumberGenerator) {
@@ -18,13 +18,13 @@ extension Membership {
         if !exchangesDue.isEmpty { sendExchange(to: exchangesDue.removeFirst()) }
     }
 
-    /// Brings the next round forward, for news that others wait for; at most five rounds in the time of one.
+    /// Brings the next round forward to spread urgent news. Rounds run at most five times as often as usual.
     mutating func hurry() {
         nextRoundAt = min(nextRoundAt, max(now, lastRoundAt + settings.heartbeat / 5))
         nextDeadline = min(nextDeadline, max(now, nextRoundAt))
     }
 
-    /// From another member in each round, so that no one is always told last.
+    /// Sends a heartbeat to every member, starting at a random one so that none is always last.
     private mutating func beatAll(using random: inout some RandomNumberGenerator) {
         guard !records.isEmpty else { return }
         let start = Int.random(in: 0..<records.count, using: &random)
@@ -47,7 +47,7 @@ extension Membership {
         }
     }
 
-    /// Asks for a sign of life by the member's own link. False: there is none.
+    /// Probes a member directly. Returns false if there is no link to it.
     @discardableResult
     mutating func probe(_ index: Int) -> Bool {
         expectSign(of: index)
@@ -56,19 +56,19 @@ extension Membership {
         return true
     }
 
-    /// From now on, unless it was before, a sign of life is due.
+    /// Starts the member's silence timer, unless it is already running.
     mutating func expectSign(of index: Int) {
         guard records[index].isPresent, records[index].silentSince == nil else { return }
         records[index].silentSince = now
         nextDeadline = min(nextDeadline, now + settings.suspectAfter / 2)
     }
 
-    /// Nothing is sent without a link. `held`: how it is held by somebody else, if that is what it must know.
+    /// Does nothing without a link. Pass `held` to tell the member another node's view of it instead of this node's.
     mutating func sendHeartbeat(
         to index: Int, wantsAnswer: Bool = false, held: MembershipMessage.HeldView? = nil
     ) {
         guard records[index].linked != nil else { return }
-        // Moved out meanwhile: what is told is read from the rest of this core.
+        // Move the rumours out for exclusive access, because the closure reads the rest of this core.
         var told = Rumours()
         swap(&told, &rumours)
         let claims = told.take(bytesMax: Self.rumourBytesMax) { claim(about: $0) }
@@ -79,7 +79,7 @@ extension Membership {
         outbox.append(.send(.heartbeat(heartbeat), to: records[index].id))
     }
 
-    /// A heartbeat out of turn, at most twice in the time of a round.
+    /// Sends an extra heartbeat, at most twice per heartbeat interval.
     mutating func tell(_ index: Int, held: MembershipMessage.HeldView? = nil) {
         if let toldAt = records[index].toldAt, now < toldAt + settings.heartbeat / 2 { return }
         records[index].toldAt = now
@@ -88,7 +88,7 @@ extension Membership {
 
     // MARK: The whole state
 
-    /// With a random member now and then, so that what rumours missed is repaired.
+    /// Periodically exchanges state with a random member, to repair anything that gossip missed.
     mutating func beginExchange(using random: inout some RandomNumberGenerator) {
         nextExchangeAt = now + settings.exchangeInterval
         guard isMember, !isLeaving else { return }
@@ -96,7 +96,8 @@ extension Membership {
         if let partner = linked.randomElement(using: &random) { sendExchange(to: partner.id) }
     }
 
-    /// At once in a small cluster; in a large one, where a thousand links may come up together, one in each round.
+    /// Exchanges state at once in a small cluster. A large one, where a thousand links may come up together, does one
+    /// exchange per round.
     mutating func exchangeSoon(with id: NodeID) {
         if isAllPairs {
             sendExchange(to: id)
@@ -121,7 +122,7 @@ extension Membership {
         }
     }
 
-    /// The same for nodes that hold the same of everybody; who accuses a suspect does not enter.
+    /// Equal on nodes that hold the same claims about all members, ignoring accusers.
     package var viewHash: UInt64 {
         var hash = ownClaim.viewHash
         for record in records {

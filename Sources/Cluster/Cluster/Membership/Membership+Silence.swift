@@ -3,8 +3,8 @@
 ///     0            suspectAfter / 2      suspectAfter               unreachableMin … unreachableMax
 ///     heard last   asked over relays     suspect, others are told   unreachable
 ///
-/// The last step takes longer the fewer confirm the suspicion by themselves (Lifeguard §IV-B). All times count from the
-/// last sign of life that this node had, and are multiplied while it is itself slow.
+/// The fewer nodes independently confirm the suspicion, the longer the last step takes (Lifeguard §IV-B). All times
+/// count from the last sign of life that this node saw, and are multiplied while this node itself lags.
 extension Membership {
     mutating func judgeSilence(using random: inout some RandomNumberGenerator) {
         guard isMember, !isLeaving else { return }
@@ -24,11 +24,11 @@ extension Membership {
         }
     }
 
-    /// The earliest time at which a silence, a refusal, a round or an exchange needs a look.
+    /// Sets `nextDeadline` to the earliest time at which a silence, a refusal, a round or an exchange is due.
     mutating func planDeadline() {
         var deadline = min(nextRoundAt, nextExchangeAt)
         defer { nextDeadline = max(deadline, now + 1) }
-        // Nobody is judged.
+        // A removed or leaving node judges no members.
         guard isMember, !isLeaving else { return }
         for index in records.indices where records[index].isPresent {
             if let refusedAt = records[index].refusedAt, !records[index].isRedialled {
@@ -44,8 +44,8 @@ extension Membership {
 
     private var relayWait: UInt64 { settings.suspectAfter / 2 * health.multiplier }
 
-    /// What a member has to be heard by its own link again once it answers over relays, before that link is closed and
-    /// dialled anew: three heartbeats. Until then whatever was written on it waits in vain.
+    /// How long a member may answer only through relays before its link is closed and redialled: three heartbeats.
+    /// Until then, frames written to that link are stuck.
     private var muteWait: UInt64 { 3 * settings.heartbeat * health.multiplier }
 
     private var suspectWait: UInt64 { settings.suspectAfter * health.multiplier }
@@ -53,14 +53,15 @@ extension Membership {
     private func nextRelay(of index: Int) -> UInt64 { records[index].relayedAt.map { $0 + settings.heartbeat } ?? 0 }
 
     private func unreachableWait(of index: Int) -> UInt64 {
-        // Those who could confirm: of them two more than the first is half the way, three all of it.
+        // Only live members can confirm. With three or more, one confirmation gives half the reduction and three give
+        // all of it.
         let confirmersMax = min(MemberClaim.accusersMax - 1, othersAlive(than: index))
         let confirmers = min(max(records[index].accusers.count - 1, 0), confirmersMax)
         return Self.unreachableWait(confirmers: confirmers, of: confirmersMax, settings) * health.multiplier
     }
 
-    /// How long silence lasts before it makes a suspect unreachable, when `confirmers` of `confirmersMax` who could
-    /// have confirmed the first accusation: `max - (max - min) · log(confirmers + 1) / log(confirmersMax + 1)`.
+    /// The silence after which a suspect becomes unreachable, when `confirmers` out of a possible `confirmersMax` have
+    /// confirmed the first accusation: `max - (max - min) · log(confirmers + 1) / log(confirmersMax + 1)`.
     ///
     /// One heartbeat is added, up to `unreachableMax`: the member may have lived almost as long after its last one.
     package static func unreachableWait(
@@ -71,7 +72,7 @@ extension Membership {
         return min(longest - saved + settings.heartbeat, longest)
     }
 
-    /// `1000 · log(confirmers + 1) / log(confirmersMax + 1)` as a table, so that every machine has the same.
+    /// `1000 · log(confirmers + 1) / log(confirmersMax + 1)` as a table, so that every machine gets the same result.
     private static func perMille(_ confirmers: Int, of confirmersMax: Int) -> UInt64 {
         switch (confirmers, confirmersMax) {
         case (0, _), (_, 0): 0
@@ -82,7 +83,7 @@ extension Membership {
         }
     }
 
-    /// Members besides this node and that one which are alive.
+    /// The number of live members other than this node and the one at `index`.
     func othersAlive(than index: Int) -> Int {
         records.indices.count { $0 != index && records[$0].state == .alive }
     }
@@ -131,7 +132,7 @@ extension Membership {
 
     // MARK: Signs of life
 
-    /// A frame came by the member's own link.
+    /// Records a frame that arrived on the member's own link.
     mutating func heardDirectly(_ index: Int) {
         records[index].directAt = now
         records[index].muteSince = nil
@@ -140,7 +141,7 @@ extension Membership {
         if records[index].isPresent { records[index].silentSince = isAllPairs ? now : nil }
     }
 
-    /// It lived when it was asked, which is when that counts: the answer may have waited in a relay that stood still.
+    /// Dates the sign of life to when the probe was sent, because the answer may have waited in a stalled relay.
     private mutating func heardOverRelay(_ identity: PeerIdentity, at askedAt: UInt64) {
         guard let index = places[identity.id], records[index].identity == identity, askedAt <= now else { return }
         records[index].heardAt = max(records[index].heardAt ?? 0, askedAt)

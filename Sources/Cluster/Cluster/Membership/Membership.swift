@@ -1,40 +1,40 @@
-/// Who is there: SWIM (Das, Gupta and Motivala, 2002) with Lifeguard (Dadgar, Phillips and Currey, 2018), over links
-/// that exist anyway. A pure core: it is told what arrives and what time it is, and returns what is to be done.
+/// Failure detection: SWIM (Das, Gupta and Motivala, 2002) with Lifeguard (Dadgar, Phillips and Currey, 2018), over the
+/// existing links. A pure core: it takes messages and the time, and returns directives.
 ///
-/// Every node of the roster is a member, no other is. Each says that it lives to each other in rounds; of more than
-/// `allPairsMax` nodes it asks some at a time instead, so that a round costs the same however many there are. A member
-/// that is silent is asked for over relays, then suspected, then unreachable (`+Silence`). A broken link and refused
-/// dials are evidence, and end it sooner (`+Evidence`). What one node finds out travels in heartbeats (`+Claims`).
+/// The members are exactly the roster nodes. In each round, every member sends a heartbeat to every other. Above
+/// `allPairsMax` nodes it probes only some, so that the cost of a round stays constant. A silent member is probed
+/// through relays, then suspected, then declared unreachable (`+Silence`). A broken link and refused dials are evidence
+/// that speeds this up (`+Evidence`). Findings spread in heartbeats (`+Claims`).
 ///
-/// Four rules keep the living in:
-/// 1. Only a member refutes what is said of it, by a higher incarnation. Whoever hears that it is accused, and hears it
-///    itself, tells it so instead of passing the accusation on.
-/// 2. A node mistrusts itself first: after a stall it has heard nobody, and accuses nobody for that.
-/// 3. One cut link is no death: the relays are heard.
-/// 4. Who was cut off has missed that others live: accusations over a new link are questions.
+/// Four rules protect live members from being declared unreachable:
+/// 1. Only the member itself can refute a claim, with a higher incarnation. A node that still hears an accused member
+///    tells it about the accusation instead of passing it on.
+/// 2. A node suspects itself first: it accuses no member of being silent during its own stall.
+/// 3. One broken link does not mean a dead member: answers through relays count.
+/// 4. A node that was cut off has a stale view, so accusations over a new link are checked before they are believed.
 ///
-/// Not the published order of states: a claim is ordered by incarnation alone, and incarnations start at the boot id,
-/// so a restart needs no state of its own to be seen.
+/// The ordering differs from the paper's: claims are ordered by incarnation before state, and incarnations start at the
+/// boot id, so a restart is noticed without a special state.
 package struct Membership: Sendable {
     package let own: PeerIdentity
     package internal(set) var roster: Roster
     package var settings: MembershipSettings
-    /// What the next heartbeats carry for others.
+    /// Data that the next heartbeats carry for other cores.
     package var cargo: HeartbeatCargo
 
-    /// Of this node; it only rises.
+    /// This node's incarnation. It only increases.
     package internal(set) var incarnation: Incarnation
     package internal(set) var isLeaving = false
     package internal(set) var health = LocalHealth()
     /// The other nodes of the roster in ascending order of their ids.
     var records: [MemberRecord] = []
-    /// Where they stand.
+    /// Each node's index in `records`.
     var places: [NodeID: Int] = [:]
     var rumours = Rumours()
 
-    /// Monotonic milliseconds of the input at hand.
+    /// The time of the current input, in monotonic milliseconds.
     var now: UInt64
-    /// When `tick` is wanted at the latest. An input that comes long after it shows a stall.
+    /// The latest time for the next `tick`. An input that arrives long after it reveals a stall.
     package internal(set) var nextDeadline: UInt64
     var sequence: UInt64 = 0
     var lastRoundAt: UInt64
@@ -42,16 +42,16 @@ package struct Membership: Sendable {
     var nextExchangeAt: UInt64
     /// Members to exchange the whole state with as soon as a round has room for it.
     var exchangesDue: [NodeID] = []
-    /// In a large cluster: the members in the order in which they are probed, and who is next.
+    /// The probe order in a large cluster, and the position of the next member to probe.
     var probeOrder: [NodeID] = []
     var nextProbe = 0
-    /// After a stall: until then a closed link says that others gave this node up, not that they are gone.
+    /// Set after a stall. Until this time, a broken link means that the peer gave up on this node, not that it is gone.
     var mistrustsLinksUntil: UInt64 = 0
     var outbox: [MembershipDirective] = []
 
-    /// Of claims in a heartbeat, together.
+    /// The size limit for all claims in one heartbeat.
     package static let rumourBytesMax = 1_024
-    /// Between two refused dials that count as evidence without a third member.
+    /// Minimum milliseconds between the two refused dials that suffice as evidence without a third member.
     package static let refusalGap: UInt64 = 50
 
     package init(
@@ -67,16 +67,16 @@ package struct Membership: Sendable {
         lastRoundAt = now
         nextRoundAt = now
         nextDeadline = now
-        // Nodes that start together do not exchange together for ever.
+        // Jitter keeps nodes that start together from exchanging in lockstep.
         nextExchangeAt =
             now + UInt64.random(in: settings.exchangeInterval / 2...settings.exchangeInterval, using: &random)
         records = roster.nodes.filter { $0.id != own.id }.map { MemberRecord(id: $0.id) }
         indexRecords()
     }
 
-    // MARK: What is held
+    // MARK: State
 
-    /// All nodes of the roster in ascending order of their ids, this one among them.
+    /// All roster nodes, including this one, sorted by id.
     package var members: [Member] {
         var members = records.map { record in
             Member(
@@ -93,16 +93,16 @@ package struct Membership: Sendable {
         return members
     }
 
-    /// Whether the roster in force has this node.
+    /// Whether this node is in the current roster.
     package var isMember: Bool { roster.index(of: own.id) != nil }
 
-    /// How a node is held; nil: it is none of the roster.
+    /// A node's state as seen from here, or nil if it is not in the roster.
     package func state(of id: NodeID) -> MemberState? {
         if id == own.id { return isMember ? (isLeaving ? .left : .alive) : nil }
         return places[id].map { records[$0].state }
     }
 
-    /// Whether all pairs send heartbeats, so that each member's silence tells.
+    /// Whether all pairs exchange heartbeats, so that any member's silence is meaningful.
     var isAllPairs: Bool { roster.nodes.count <= settings.allPairsMax }
 
     var ownClaim: MemberClaim {
@@ -115,7 +115,7 @@ package struct Membership: Sendable {
 
     // MARK: Time
 
-    /// This node begins to speak: what was waited for before is no stall.
+    /// Starts the rounds. The time spent waiting before this call does not count as a stall.
     package mutating func started(at moment: Moment) -> [MembershipDirective] {
         now = max(now, moment.monotonic)
         nextRoundAt = now
@@ -123,7 +123,7 @@ package struct Membership: Sendable {
         return take()
     }
 
-    /// The time of `nextDeadline` has come, or any other.
+    /// Does the work that is due. Call at `nextDeadline`; extra calls are harmless.
     package mutating func tick(
         at moment: Moment, using random: inout some RandomNumberGenerator
     ) -> [MembershipDirective] {
@@ -143,8 +143,8 @@ package struct Membership: Sendable {
         return take()
     }
 
-    /// Every entry point begins here. An input that comes much later than this core asked for shows that the loop stood
-    /// still, whatever the input is: what was waited for in the meantime may lie unread in its sockets.
+    /// Every entry point starts here. Any input that arrives long after `nextDeadline` means that the loop stalled, and
+    /// the expected messages may still be unread in the sockets.
     mutating func advance(to moment: Moment) {
         now = max(now, moment.monotonic)
         let late = now - min(nextDeadline, now)
@@ -156,7 +156,7 @@ package struct Membership: Sendable {
         }
     }
 
-    /// All that is heard from now on was not there to be heard before.
+    /// Restarts the silence timers, because this node could hear nothing during the stall.
     private mutating func recoverFromStall() {
         mistrustsLinksUntil = now + settings.suspectAfter
         restartSilence()
@@ -207,7 +207,7 @@ package struct Membership: Sendable {
         return take()
     }
 
-    /// This node goes: every linked member is told.
+    /// Tells every linked member that this node is leaving.
     package mutating func leave(at moment: Moment) -> [MembershipDirective] {
         advance(to: moment)
         guard !isLeaving else { return take() }

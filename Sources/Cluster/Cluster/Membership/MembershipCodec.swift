@@ -1,9 +1,9 @@
 import Reactor
 
-/// Messages of the membership as bytes: the payload of a frame of the type `membership`.
+/// Encodes and decodes membership messages, each the payload of a `membership` frame.
 ///
 ///     heartbeat  0 | sequence 8 | incarnation 8 | state 1 | lag 4 | clock 8 | generation 4 | roster hash 8 | epoch 8
-///                  | held: state 1, incarnation 8 | wants answer 1 | count 2 | claims
+///                  | wall 8 | count 1 | ahead: ids | held: state 1, incarnation 8 | wants answer 1 | count 2 | claims
 ///     relay      1 | step 1 | origin | target | asked at 8 | held 9 | has claim 1 | claim
 ///     exchange   2 | view hash 8
 ///     state      3 | wants return 1 | count 2 | claims
@@ -14,11 +14,11 @@ import Reactor
 ///     claim      id | uid 16 | boot 8 | incarnation 8 | state 1 | count 1 | accusers: id, was refused 1
 ///     id         length 1 | letters
 ///
-/// Numbers are little-endian. There is one form of each message, so what is read and written again is the same.
+/// Numbers are little-endian. Each message has exactly one encoding, so decoding and encoding gives the same bytes.
 package enum MembershipCodec {
-    /// Of one message; it fits a frame of the control link.
+    /// The size limit of one message, which fits in a control frame.
     package static let bytesMax = 64 << 10
-    /// Of one heartbeat: the claims of `Membership.rumourBytesMax` are shorter.
+    /// The most claims in one heartbeat. Fewer than this fit in `Membership.rumourBytesMax`.
     static let heartbeatClaimsMax = 64
 
     private enum Kind: UInt8 {
@@ -238,12 +238,12 @@ package enum MembershipCodec {
 }
 
 extension MemberClaim {
-    /// Bytes of this claim in a message.
+    /// The encoded size of this claim, in bytes.
     var encodedLength: Int {
         accusers.reduce(35 + id.text.utf8.count) { $0 + 2 + $1.id.text.utf8.count }
     }
 
-    /// Of all but the accusers.
+    /// A hash of every field except the accusers.
     var viewHash: UInt64 {
         var writer = WireWriter(capacity: 64)
         MembershipCodec.writeHead(of: self, to: &writer)

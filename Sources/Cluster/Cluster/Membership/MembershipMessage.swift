@@ -1,24 +1,24 @@
-/// What members tell each other about membership, in frames of the type `membership` on the control link.
+/// A message of the membership protocol, sent in a `membership` frame on the control link.
 package enum MembershipMessage: Hashable, Sendable {
     case heartbeat(Heartbeat)
     case relay(RelayedProbe)
-    /// "This is the hash of all that I hold; if yours is another, send me what you hold."
+    /// The hash of the sender's view. A receiver with a different hash replies with its state.
     case exchange(viewHash: UInt64)
     case state(MembershipState)
     case roster(RosterMessage)
     case departing(Departure)
 
-    /// Said by a node about itself, one-way, to all peers (or to some, in a large cluster) in each round.
+    /// A node's one-way report on itself, sent each round to all peers (or to some, in a large cluster).
     package struct Heartbeat: Hashable, Sendable {
         /// Number of the round, since the sender started.
         package var sequence: UInt64
         package var incarnation: Incarnation
-        /// `left` from a node that goes, else `alive`.
+        /// `left` if the sender is leaving, otherwise `alive`.
         package var state: MemberState
-        /// Of the sender's loop, milliseconds.
+        /// The sender's loop lag, in milliseconds.
         package var lag: UInt64
         package var cargo: HeartbeatCargo
-        /// How the receiver is held, by the sender or by somebody that the sender knows: what it may have to refute.
+        /// The sender's or a third node's view of the receiver, which the receiver may have to refute.
         package var held: HeldView
         /// The receiver sends a heartbeat back at once.
         package var wantsAnswer: Bool
@@ -39,7 +39,7 @@ package enum MembershipMessage: Hashable, Sendable {
         }
     }
 
-    /// `state` at `incarnation`; of a member that was never heard of, `unreachable` at `.none`.
+    /// A view of a member: `state` at `incarnation`. A member that was never heard of is `unreachable` at `.none`.
     package struct HeldView: Hashable, Sendable {
         package var state: MemberState
         package var incarnation: Incarnation
@@ -56,11 +56,12 @@ package enum MembershipMessage: Hashable, Sendable {
         package var step: Step
         package var origin: NodeID
         package var target: NodeID
-        /// The origin's monotonic time when it asked; others only hand it back. The target lived then, at least.
+        /// The origin's monotonic time when it asked, which the others just echo. An answer proves that the target was
+        /// alive at that time.
         package var askedAt: UInt64
-        /// How the origin holds the target, so that the target can refute it.
+        /// The origin's view of the target, so that the target can refute it.
         package var held: HeldView
-        /// The target about itself; only in `answer` and `result`.
+        /// The target's claim about itself. Set only in `answer` and `result`.
         package var claim: MemberClaim?
 
         package enum Step: UInt8, CaseIterable, Sendable {
@@ -82,13 +83,13 @@ package enum MembershipMessage: Hashable, Sendable {
         }
     }
 
-    /// All that a node holds, or a part of it.
+    /// All or some of the claims that a node holds.
     package struct MembershipState: Hashable, Sendable {
         package var claims: [MemberClaim]
-        /// The receiver sends what it holds in return.
+        /// Asks the receiver to reply with its own state.
         package var wantsReturn: Bool
 
-        /// Of a message; more members go in several.
+        /// The most claims in one message. A larger state is split.
         package static let claimsMax = 250
 
         package init(claims: [MemberClaim], wantsReturn: Bool) {
@@ -97,14 +98,14 @@ package enum MembershipMessage: Hashable, Sendable {
         }
     }
 
-    /// "The roster has this node no longer, and it is still here." For whoever never had the roster that it was in.
+    /// Announces a node that was removed from the roster but is still present, for peers that never had the old roster.
     package struct Departure: Hashable, Sendable {
         package let node: RosterNode
-        /// Milliseconds that it has at most.
+        /// The most milliseconds that the node may stay.
         package let timeLeft: UInt64
         package let claim: MemberClaim
 
-        /// `claim`: about this node.
+        /// `claim` must be about `node`.
         package init(node: RosterNode, timeLeft: UInt64, claim: MemberClaim) {
             self.node = node
             self.timeLeft = timeLeft
@@ -112,25 +113,25 @@ package enum MembershipMessage: Hashable, Sendable {
         }
     }
 
-    /// A roster goes in parts, each asked for by itself.
+    /// A roster is sent in parts, each requested separately.
     package enum RosterMessage: Hashable, Sendable {
         case want(RosterMark, part: Int)
         case part(RosterMark, part: Int, of: Int, text: [UInt8])
 
-        /// Of all parts but the last. A roster of `RosterText.bytesMax` has 32.
+        /// The size of every part but the last. A roster of `RosterText.bytesMax` has 32 parts.
         package static let partBytes = 32 << 10
         package static let partsMax = RosterText.bytesMax / partBytes
     }
 }
 
-/// What heartbeats carry for others than the membership.
+/// Data that heartbeats carry for other cores.
 package struct HeartbeatCargo: Hashable, Sendable {
     /// The sender's hybrid clock: milliseconds in the upper 48 bits, as `Version.time`.
     package var clock: UInt64
     package var roster: RosterMark
     /// The sender's placement epoch.
     package var epoch: UInt64
-    /// The sender's own clock, milliseconds since 1970: the hybrid one also has what it has learnt from others.
+    /// The sender's wall clock, in milliseconds since 1970. Unlike `clock`, it is not affected by other nodes.
     package var wall: UInt64
     /// Members whose clocks are ahead of the sender's by more than `HybridClock.aheadMax`.
     package var ahead: [NodeID]
@@ -143,17 +144,17 @@ package struct HeartbeatCargo: Hashable, Sendable {
         self.ahead = ahead
     }
 
-    /// With more of them than this something else is wrong.
+    /// The most entries in `ahead`. More would point to a different problem.
     package static let aheadMax = 32
 }
 
-/// What the membership wants done.
+/// Work that `Membership` gives its caller.
 package enum MembershipDirective: Hashable, Sendable {
     case send(MembershipMessage, to: NodeID)
-    /// Dial without waiting for the back-off: whether it is refused is evidence.
+    /// Dial without waiting for the backoff, because a refusal is evidence.
     case dialNow(NodeID)
     case closeLinks(NodeID)
     case event(MemberEvent)
-    /// Somebody uses the id of a member that is still heard.
+    /// This peer uses the id of a member that is still heard.
     case conflict(PeerIdentity)
 }

@@ -1,4 +1,5 @@
-/// `membership`: how soon silence is noticed. The timings follow from the interval of heartbeats unless they are given.
+/// The `membership` settings, which decide how soon silence is noticed. Timeouts default to multiples of the heartbeat
+/// interval.
 package struct MembershipSettings: Equatable, Sendable {
     package var profile = Profile.lan
     private var given = Given()
@@ -7,7 +8,7 @@ package struct MembershipSettings: Equatable, Sendable {
         self.profile = profile
     }
 
-    /// Where the nodes are.
+    /// The kind of network between the nodes.
     package enum Profile: String, CaseIterable, Sendable {
         case lan
         /// On one machine.
@@ -21,7 +22,7 @@ package struct MembershipSettings: Equatable, Sendable {
         }
     }
 
-    /// What was set by its own key. Milliseconds.
+    /// The values that were set explicitly, in milliseconds.
     private struct Given: Equatable, Sendable {
         var heartbeat: UInt64?
         var suspectAfter: UInt64?
@@ -30,11 +31,11 @@ package struct MembershipSettings: Equatable, Sendable {
         var stallMax: UInt64?
     }
 
-    /// Heartbeats of all pairs up to so many nodes, random probing above.
+    /// Up to this many nodes, all pairs exchange heartbeats. Larger clusters use random probing.
     package var allPairsMax = 64
-    /// Peers that are asked to probe somebody who does not answer.
+    /// The number of peers asked to probe a silent member.
     package var indirectProbes = 3
-    /// Between two exchanges of the whole state.
+    /// Milliseconds between full state exchanges.
     package var exchangeInterval: UInt64 = 10_000
 
     package var heartbeat: UInt64 {
@@ -42,13 +43,14 @@ package struct MembershipSettings: Equatable, Sendable {
         set { given.heartbeat = newValue }
     }
 
-    /// Silence of so long makes a member suspect: 4 heartbeats.
+    /// The silence after which a member becomes suspect. Default: 4 heartbeats.
     package var suspectAfter: UInt64 {
         get { given.suspectAfter ?? 4 * heartbeat }
         set { given.suspectAfter = newValue }
     }
 
-    /// And of so long, depending on how many confirm it, unreachable: 10 to 16 heartbeats.
+    /// The silence after which a member becomes unreachable, depending on the number of confirmations. Default: 10 to
+    /// 16 heartbeats.
     package var unreachableMin: UInt64 {
         get { given.unreachableMin ?? 10 * heartbeat }
         set { given.unreachableMin = newValue }
@@ -59,7 +61,7 @@ package struct MembershipSettings: Equatable, Sendable {
         set { given.unreachableMax = newValue }
     }
 
-    /// A node whose own loop stalled for longer accuses nobody: 2 heartbeats.
+    /// A node whose own loop stalled for longer than this accuses no member. Default: 2 heartbeats.
     package var stallMax: UInt64 {
         get { given.stallMax ?? 2 * heartbeat }
         set { given.stallMax = newValue }

@@ -1,18 +1,17 @@
-/// Whose claims are to be told, and how often still.
+/// The gossip queue: the members whose claims are being spread, and how many more times to send each.
 ///
-/// It holds names alone: what is told is what is held of that member when the message leaves, so a rumour is never
-/// older than its teller. Each is told `3 · log2(n + 1)` times (SWIM §4.1), those that were told least first. The bound
-/// is the number of members.
+/// It stores only ids. The claim is looked up when a message is sent, so a rumour is never older than the sender's
+/// view. Each is sent `3 · log2(n + 1)` times (SWIM §4.1), least-sent first. The number of members bounds the queue.
 struct Rumours: Sendable {
     private var queue: [NodeID] = []
     private var tellingsLeft: [NodeID: Int] = [:]
 
-    /// How often one node of `nodes` tells a rumour: three times the bits of the number.
+    /// How often each node sends a rumour in a cluster of `nodes`: three times the bit length of that number.
     static func tellings(nodes: Int) -> Int { 3 * (Int.bitWidth - nodes.leadingZeroBitCount) }
 
     var isEmpty: Bool { queue.isEmpty }
 
-    /// Tells of `id` anew, before what was told already.
+    /// Starts or restarts the rumour about `id`, at the front of the queue.
     mutating func add(_ id: NodeID, tellings: Int) {
         if tellingsLeft.updateValue(tellings, forKey: id) != nil { queue.removeAll { $0 == id } }
         queue.insert(id, at: 0)
@@ -22,7 +21,7 @@ struct Rumours: Sendable {
         if tellingsLeft.removeValue(forKey: id) != nil { queue.removeAll { $0 == id } }
     }
 
-    /// The claims for one message, at most `bytesMax` of them together. `claim`: what is held of a member now.
+    /// Takes the claims for one message, up to `bytesMax` in total. `claim` looks up a member's current claim.
     mutating func take(bytesMax: Int, claim: (NodeID) -> MemberClaim?) -> [MemberClaim] {
         var claims: [MemberClaim] = []
         var (taken, bytes) = (0, 0)

@@ -1,11 +1,11 @@
-/// Decides what a starting node makes of the roster in its data directory.
+/// Decides whether a starting node may use the roster in its data directory.
 ///
 /// A data directory may be a copy, started at other addresses for a drill. With the kept roster it would dial the
 /// cluster that it came from, and take its twin's place there.
 package enum KeptRoster: Hashable, Sendable {
-    /// The node is where it was: the kept roster counts, unless the file has a higher generation.
+    /// The node has not moved, so the kept roster applies unless the file has a higher generation.
     case valid
-    /// The node has moved or is a copy: it goes by the file alone.
+    /// The node has moved or is a copy, so only the file applies.
     case void
     /// The file moves this node but not all others, without a higher generation. The node must not start.
     case ambiguous(formerAddress: String)

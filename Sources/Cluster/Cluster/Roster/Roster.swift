@@ -1,16 +1,16 @@
 import Reactor
 
-/// Who belongs to the cluster, as the operators' files say it, and in how many copies an entry is kept.
+/// The cluster's nodes and the number of copies per entry, as set in the operator's file.
 ///
-/// The same on every node that has adopted it, byte for byte: nodes stand in ascending order of their ids, and `hash`
-/// is taken over a text of one form (`text`), which is also what nodes send each other and keep on disk.
+/// A roster is identical, byte for byte, on every node that has adopted it. Nodes are sorted by id, and `hash` covers a
+/// canonical text (`text`), which nodes also send to each other and save to disk.
 package struct Roster: Hashable, Sendable {
     package let cluster: String
     /// Raised by the operator with every change.
     package let generation: Int
-    /// In ascending order of their ids, which are unique. Not empty.
+    /// Sorted by id. The ids are unique, and the list is never empty.
     package let nodes: [RosterNode]
-    /// Copies of an entry in all, the primary included.
+    /// The total number of copies of an entry, including the primary.
     package let replicas: Int
     /// XXH3 of `text`.
     package let hash: UInt64
@@ -22,7 +22,7 @@ package struct Roster: Hashable, Sendable {
     package static let fullyReplicatedCount = 3
     package static let clusterLengthMax = 64
 
-    /// `nodes` in any order, their ids unique.
+    /// `nodes` may be in any order, but their ids must be unique.
     package init(cluster: String, generation: Int, nodes: [RosterNode], replicas: Int) {
         precondition((1...Self.nodesMax).contains(nodes.count), "a roster of \(nodes.count) nodes")
         precondition((0...Self.generationMax).contains(generation), "generation \(generation)")
@@ -42,10 +42,10 @@ package struct Roster: Hashable, Sendable {
 
     package var mark: RosterMark { RosterMark(generation: generation, hash: hash) }
 
-    /// The one form in which this roster is sent and kept (`RosterText`).
+    /// The canonical form in which this roster is sent and saved (`RosterText`).
     package var text: [UInt8] { RosterText.write(cluster, generation, nodes, replicas) }
 
-    /// Where `id` stands in `nodes`.
+    /// The index of `id` in `nodes`.
     package func index(of id: NodeID) -> Int? {
         var (low, high) = (0, nodes.count)
         while low < high {
@@ -58,7 +58,7 @@ package struct Roster: Hashable, Sendable {
     package subscript(_ id: NodeID) -> RosterNode? { index(of: id).map { nodes[$0] } }
 }
 
-/// A roster named in 12 bytes: what heartbeats and HELLO carry of it.
+/// Identifies a roster in 12 bytes, for heartbeats and HELLO.
 package struct RosterMark: Hashable, Sendable {
     package let generation: Int
     package let hash: UInt64
@@ -68,8 +68,8 @@ package struct RosterMark: Hashable, Sendable {
         self.hash = hash
     }
 
-    /// Whether the roster of this mark takes the place of the other's: of two generations the higher, of two rosters of
-    /// one generation that with the lower hash. So all nodes end with the same one, whatever they hear first.
+    /// Whether this roster replaces the other: the higher generation wins, then the lower hash. So all nodes converge
+    /// on the same roster, whichever they hear of first.
     package func supersedes(_ other: RosterMark) -> Bool {
         generation == other.generation ? hash < other.hash : generation > other.generation
     }

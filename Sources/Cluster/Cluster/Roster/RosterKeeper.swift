@@ -1,45 +1,45 @@
-/// Which roster is in force on this node.
+/// Decides which roster is in force on this node.
 ///
-/// Rosters come from three sides: the operator's file, the data directory, and peers. Of two the one whose mark
-/// supersedes the other's is used. A roster counts from the moment it is kept: until then nothing shows that it is
-/// known, so that a node which starts again is never behind what it has said.
+/// Rosters come from three sources: the operator's file, the data directory, and peers. The one whose mark supersedes
+/// the others wins. A roster takes effect only once it is saved, and is not announced before, so a restarted node is
+/// never behind what it has announced.
 ///
-/// It is fetched rather than pushed: heartbeats carry marks, and who sees a better one asks its sender, one part after
-/// the other. So a large roster crosses to each node once, and whoever sends it remembers nothing.
+/// Rosters are pulled, not pushed. Heartbeats carry marks, and a node that sees a better mark fetches that roster from
+/// the sender, part by part. So a large roster reaches each node once, and the sender keeps no state.
 ///
-/// A mark is only somebody's word. Who names a roster and does not deliver it is in doubt until it delivers one: it is
-/// not asked for a while, and what others name no longer waits for it. And a number that was only named counts as used
-/// up to `generationLeap` above the roster in force.
+/// A mark is only a claim. A peer that announces a roster and fails to deliver it is doubted until it delivers one: it
+/// is not asked for a while, and fetches from other peers take priority. A generation that was only announced counts as
+/// used if it is at most `generationLeap` above the current one.
 package struct RosterKeeper: Sendable {
-    /// In force, and kept once the node has started.
+    /// The roster in force. It is on disk once the node has started.
     package private(set) var current: Roster
-    /// Being kept; it is in force when that is done.
+    /// The roster being saved. It takes effect when the write finishes.
     package private(set) var pending: Roster?
-    /// `persist` was directed and is not done. One at a time: a later roster follows when it is.
+    /// A `persist` is in progress. Only one runs at a time, so a newer roster waits for it.
     private var isKeeping = false
     /// Whether `current` is on the disk. Until it is the node does not start.
     private var isKept: Bool
     /// The operator's file as it was last accepted or found at the start.
     private var file: RosterMark
-    /// The highest generation that was in force here, or that anybody has named within `generationLeap`.
+    /// The highest generation that was in force here, or that a peer has announced within `generationLeap`.
     private var generationSeen: Int
-    /// The best roster that a peer has named within `generationLeap`.
+    /// The best roster that a peer has announced within `generationLeap`.
     private var named: RosterMark?
     private var fetch: Fetch?
-    /// Nodes that named a roster and did not deliver it, and until when they are not asked.
+    /// Nodes that announced a roster and did not deliver it, each with the time when it may be asked again.
     private var doubted: [NodeID: UInt64] = [:]
-    /// The parts of `current` as they are sent.
+    /// The text of `current`, which is sent in parts.
     private var text: [UInt8]
     private var outbox: [Directive] = []
 
-    /// A part that has not come after so long, milliseconds, is given up: whoever next names a better roster is asked.
+    /// The timeout for one part, in milliseconds. After it, the next peer to announce a better roster is asked.
     package static let partTimeout: UInt64 = 1_000
-    /// And all parts together after so long.
+    /// The timeout for a whole fetch, in milliseconds.
     package static let fetchTimeout: UInt64 = 5_000
-    /// For so long a node that did not deliver is not asked.
+    /// Milliseconds before a node that failed to deliver is asked again.
     package static let doubtTime: UInt64 = 2_000
-    /// How far above the roster in force a generation counts that is only named. Without a bound one word would use up
-    /// all numbers, and no roster could be written any more.
+    /// How far above the current roster an announced generation still counts. Without a bound, one false announcement
+    /// could use up all generations and block every future roster.
     package static let generationLeap = 1_000
 
     private struct Fetch: Sendable {
@@ -56,29 +56,29 @@ package struct RosterKeeper: Sendable {
     }
 
     package enum Directive: Hashable, Sendable {
-        /// Keep it, and say so with `kept`.
+        /// Save the roster, then call `kept`.
         case persist(Roster)
-        /// It is in force.
+        /// The roster is now in force.
         case adopted(Roster)
         case send(MembershipMessage.RosterMessage, to: NodeID)
-        /// Nil: it has ended.
+        /// Raise a condition, or clear it if `text` is nil.
         case condition(ClusterCondition, text: String?)
     }
 
-    /// What came of the operator's file.
+    /// The outcome of reading the operator's file.
     package enum Ruling: Hashable, Sendable {
-        /// It says what is in force, or what it said before.
+        /// The file matches the newest roster, or has not changed.
         case unchanged
         case accepted
-        /// Its contents have changed and its generation is not above all others: the number to write.
+        /// The file has changed, but its generation is not the highest. `write` is the generation to use.
         case refused(write: Int)
     }
 
-    /// `kept`: what the data directory has. Of one cluster with `file`.
+    /// `kept` is the roster in the data directory. It must belong to the same cluster as `file`.
     package init(file: Roster, kept: Roster?) {
         precondition(kept.map { $0.cluster == file.cluster } ?? true, "a roster of another cluster was kept")
-        // Equal generations are no conflict between operators here but a file that was edited while the node was down:
-        // what the cluster has agreed on stays.
+        // Here, equal generations mean that the file was edited while the node was down, not that operators conflict.
+        // The roster that the cluster agreed on wins.
         current = kept.flatMap { $0.generation >= file.generation ? $0 : nil } ?? file
         self.file = file.mark
         generationSeen = current.generation
@@ -89,7 +89,7 @@ package struct RosterKeeper: Sendable {
 
     // MARK: Entry points
 
-    /// The node starts. With a `pending` roster nothing may be sent before it is kept.
+    /// Called at startup. If a roster is `pending`, the node must send nothing until it is saved.
     package mutating func start() -> [Directive] {
         keepPending()
         if file.conflicts(with: current.mark) { warnOfStaleFile() }
@@ -116,7 +116,7 @@ package struct RosterKeeper: Sendable {
         return (ruling, take())
     }
 
-    /// What would come of the operator's file if it were read now.
+    /// The ruling that `read` would give for this roster now.
     package func rule(_ roster: Roster) -> Ruling {
         if roster.mark == file || roster.mark == newest.mark { return .unchanged }
         // The same file was put on all nodes, and a peer has read its copy first.
@@ -144,8 +144,8 @@ package struct RosterKeeper: Sendable {
         return take()
     }
 
-    /// `persist` has failed. What was to be kept is dropped, for peers name it again with each heartbeat; but for the
-    /// first roster, which is to be tried again by `retry`.
+    /// `persist` has failed. The pending roster is dropped, because peers announce it again with each heartbeat. The
+    /// first roster is the exception: it stays pending for `retry`.
     package mutating func notKept(_ mark: RosterMark, reason: String) -> [Directive] {
         isKeeping = false
         guard let pending, pending.mark == mark else {
@@ -153,7 +153,7 @@ package struct RosterKeeper: Sendable {
             return take()
         }
         self.pending = isKept ? nil : current
-        // The operator may have the same file read again.
+        // Let the operator reload the same file.
         if file == mark { file = current.mark }
         outbox.append(
             .condition(.rosterNotKept, text: "generation \(mark.generation) is not in force: \(reason)"))
@@ -165,7 +165,7 @@ package struct RosterKeeper: Sendable {
         return take()
     }
 
-    /// A peer named the roster that it has.
+    /// Handles a peer's announcement of its roster.
     package mutating func heard(_ mark: RosterMark, from peer: NodeID, at now: UInt64) -> [Directive] {
         if mark.generation <= newest.generation + Self.generationLeap {
             generationSeen = max(generationSeen, mark.generation)
@@ -200,8 +200,7 @@ package struct RosterKeeper: Sendable {
 
     // MARK: Parts
 
-    /// All parts, unasked: for a node that the roster in force no longer has, before its link is closed. It would not
-    /// hear of it otherwise.
+    /// Pushes all parts to a removed node before its link is closed. It would not learn of the new roster otherwise.
     package mutating func offer(to peer: NodeID) -> [Directive] {
         for part in 0..<partCount { send(current.mark, part: part, to: peer) }
         return take()
@@ -221,7 +220,7 @@ package struct RosterKeeper: Sendable {
     private mutating func collect(
         _ bytes: [UInt8], of mark: RosterMark, part: Int, of count: Int, from peer: NodeID, at now: UInt64
     ) {
-        // Unasked, because this node is none of that roster: its sender is about to close the link.
+        // A roster arrives unrequested when it removes this node, just before the sender closes the link.
         if part == 0, fetch?.from != peer || fetch?.mark != mark { _ = beginFetch(of: mark, from: peer, at: now) }
         guard var fetch, fetch.mark == mark, fetch.from == peer, fetch.part == part, part < count else { return }
         fetch.text += bytes
@@ -241,9 +240,9 @@ package struct RosterKeeper: Sendable {
         }
     }
 
-    // MARK: Whom to ask
+    // MARK: Choosing a peer to fetch from
 
-    /// False: that roster is not better, or the fetch under way goes on.
+    /// Returns false if that roster is no better, or the current fetch takes priority.
     private mutating func beginFetch(of mark: RosterMark, from peer: NodeID, at now: UInt64) -> Bool {
         if let fetch, fetch.isLate(at: now) {
             giveUp(fetch, at: now)
@@ -252,13 +251,13 @@ package struct RosterKeeper: Sendable {
         guard mark.supersedes(newest.mark), fetch.map({ isOvertaken($0, by: mark, of: peer) }) ?? true else {
             return false
         }
-        // Who names one roster after the other has no longer for all of them than for one.
+        // A peer cannot extend its timeouts by announcing one roster after another.
         let before = fetch.flatMap { $0.from == peer ? $0 : nil }
         fetch = Fetch(mark: mark, from: peer, beganAt: before?.beganAt ?? now, askedAt: before?.askedAt ?? now)
         return true
     }
 
-    /// Whether the fetch under way is to be ended for that roster.
+    /// Whether to abandon the current fetch in favour of that roster.
     private func isOvertaken(_ fetch: Fetch, by mark: RosterMark, of peer: NodeID) -> Bool {
         switch (doubted[fetch.from] != nil, doubted[peer] != nil) {
         case (true, false): true
@@ -274,7 +273,7 @@ package struct RosterKeeper: Sendable {
 
     // MARK: Adoption
 
-    /// What is in force or will be.
+    /// The roster that is in force or about to be.
     private var newest: Roster { pending ?? current }
 
     private mutating func adopt(_ roster: Roster) {
@@ -288,7 +287,7 @@ package struct RosterKeeper: Sendable {
         outbox.append(.persist(pending))
     }
 
-    /// Above all that anybody has named, within bounds; behind the last that there is, one that cannot be written.
+    /// One above every generation seen, within `generationLeap`. After `Roster.generationMax`, it is too large to use.
     private var generationToWrite: Int { max(generationSeen, newest.generation) + 1 }
 
     private mutating func warnOfStaleFile() {

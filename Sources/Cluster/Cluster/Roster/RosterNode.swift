@@ -3,15 +3,15 @@ import Reactor
 /// One node of the cluster, as `nodes` of the settings file lists it.
 package struct RosterNode: Hashable, Sendable {
     package let id: NodeID
-    /// Both bound and announced: an IP address, or a name that resolves to one.
+    /// The address to bind and to announce: an IP address, or a name that resolves to one.
     package let host: String
-    /// Ports: of the other nodes, of HTTP, of the Redis protocol.
+    /// The ports for peers, HTTP and the Redis protocol.
     package let peer: Int
     package let http: Int
     package let resp: Int
     /// Copies of an entry are spread over zones.
     package let zone: String?
-    /// The share of keys beside that of other nodes.
+    /// The node's share of keys, relative to other nodes.
     package let weight: Double
 
     package static let hostLengthMax = 253
@@ -31,7 +31,7 @@ package struct RosterNode: Hashable, Sendable {
         self.weight = weight
     }
 
-    /// Of names only `localhost`, which is never looked up: `127.example.com` is anywhere.
+    /// The only name that counts is `localhost`, which is never looked up. `127.example.com` could be anywhere.
     package var isLoopback: Bool { (try? SocketAddress(parsing: peerAddress))?.isLoopback ?? false }
 
     /// `host` and one of the ports, as `SocketAddress` reads it.

@@ -1,11 +1,11 @@
 import Reactor
 
-/// The one text of a roster: JSON with members in a fixed order, without blanks, and what is absent left out.
+/// The canonical text of a roster: JSON with members in a fixed order, no whitespace, and absent values omitted.
 ///
 ///     {"cluster":"local","generation":2,"replicas":2,"nodes":[{"id":"n1","host":"127.0.0.1","peer":7400,"http":8080,
 ///     "resp":6380,"zone":"a","weight":2.5}]}
 ///
-/// A text that says the same in another form is refused: the hash of a roster is that of its text.
+/// Any other spelling of the same roster is rejected, because a roster's hash is the hash of its text.
 package enum RosterText {
     package enum Fault: Error, Equatable {
         case tooLong
@@ -14,7 +14,7 @@ package enum RosterText {
         case notCanonical
     }
 
-    /// A thousand nodes with every name as long as allowed, each byte of the zones escaped.
+    /// Enough for a thousand nodes with names of the maximum length and every byte of their zones escaped.
     package static let bytesMax = 1 << 20
 
     static func write(_ cluster: String, _ generation: Int, _ nodes: [RosterNode], _ replicas: Int) -> [UInt8] {
@@ -32,7 +32,7 @@ package enum RosterText {
         return writer.bytes
     }
 
-    /// One node by itself, as it stands in a roster.
+    /// The text of a single node, as it appears in a roster.
     static func write(_ node: RosterNode) -> [UInt8] {
         var writer = JSONWriter()
         writer.object { write(node, to: &$0) }
@@ -52,7 +52,7 @@ package enum RosterText {
         }
     }
 
-    /// Reads what another node sent, or what was kept on disk.
+    /// Parses a roster from another node or from disk.
     package static func read(_ text: [UInt8]) throws(Fault) -> Roster {
         guard text.count <= bytesMax else { throw .tooLong }
         let limits = JSONLimits(depthMax: 4, nodesMax: 32 * Roster.nodesMax, bytesMax: bytesMax)
@@ -67,7 +67,7 @@ package enum RosterText {
         return roster
     }
 
-    /// Nil: it is none, or not as `write` has it.
+    /// Returns nil unless `text` is a node in canonical form.
     static func node(_ text: [UInt8]) -> RosterNode? {
         guard let document = try? JSONDocument(text), let node = node(document.root), write(node) == text else {
             return nil

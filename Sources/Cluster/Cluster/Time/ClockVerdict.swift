@@ -1,12 +1,13 @@
-/// Whose clock is too far off to stamp anything (Cache rule 15).
+/// Decides which nodes' clocks are too far off to stamp writes (Cache rule 15).
 ///
-/// Only who is behind can tell: a message that is late makes a clock look slow, never fast. So everybody says whom it
-/// finds ahead by more than `HybridClock.aheadMax`, and all come to the same verdict. A node is astray if half of the
-/// members find it ahead, or if it finds more than half of them ahead: of two, the faster one.
+/// Only a node that is behind can be sure: a delayed message makes a clock look slow, never fast. So each node reports
+/// the members that are ahead of it by more than `HybridClock.aheadMax`, and all reach the same verdict. A node is
+/// astray if at least half of the members find it ahead, or if it finds more than half of them ahead. With two nodes,
+/// the faster one is astray.
 package enum ClockVerdict {
     /// - Parameters:
     ///   - present: the members, by id.
-    ///   - ahead: by who says so, those whom it finds ahead.
+    ///   - ahead: for each member, the members that it finds ahead.
     package static func astray(among present: [NodeID], ahead: [NodeID: [NodeID]]) -> [NodeID] {
         guard !ahead.isEmpty else { return [] }
         return present.filter { id in
@@ -16,7 +17,7 @@ package enum ClockVerdict {
         }
     }
 
-    /// - Parameter count: of the members, this one among them.
+    /// - Parameter count: the number of members, including the one being judged.
     package static func isAstray(findingItAhead accusers: Int, foundAhead accused: Int, of count: Int) -> Bool {
         count > 1 && (2 * accusers >= count || 2 * accused > count)
     }

@@ -1,4 +1,4 @@
-/// When a write happened, and on which node: what orders all writes to one key.
+/// The time and node of a write. Versions order all writes to a key.
 ///
 /// `time` is a hybrid logical clock (Kulkarni et al., 2014, "Logical Physical Clocks"): milliseconds since 1970 in the
 /// upper 48 bits, a counter in the lower 16. Ties between nodes go to the higher `node`.
@@ -27,17 +27,18 @@ package struct Version: Hashable, Comparable, Sendable {
     }
 }
 
-/// Stamps that never go back: after a clock step, and after every stamp seen from another node, the next is larger.
+/// Issues stamps that always increase, even when the wall clock steps back, and exceed every stamp merged from a peer.
 ///
-/// The 65,537th stamp of one millisecond carries into the milliseconds: its time runs ahead of the clock by one. That
-/// is as the paper has it (its bound on drift counts events, not time), orders rightly, and ends once the clock has
-/// caught up. To reach `aheadMax` this way a node would have to stamp 65 million events a second for a second.
+/// The 65,537th stamp in one millisecond carries into the milliseconds, so its time is one ahead of the wall clock.
+/// This follows the paper (whose bound on drift counts events, not time), keeps the order correct, and ends when the
+/// wall clock catches up. To reach `aheadMax` this way, a node would have to stamp 65 million events a second for a
+/// second.
 package struct HybridClock: Sendable {
     /// A stamp from a clock further ahead of ours than this is refused (Cache rule 15).
     package static let aheadMax: UInt64 = 500
 
     package let node: UInt16
-    /// The highest time given or merged so far: what heartbeats carry.
+    /// The highest time issued or merged so far. Heartbeats carry it.
     package private(set) var latest: UInt64 = 0
 
     package init(node: UInt16) {
@@ -51,12 +52,12 @@ package struct HybridClock: Sendable {
         return Version(time: latest, node: node)
     }
 
-    /// What others are told of this clock: no stamp that it gave is above it.
+    /// The time to report to other nodes. No stamp issued so far exceeds it.
     package func reading(now: UInt64) -> UInt64 { max(latest, now << 16) }
 
-    /// Learns a stamp from elsewhere. False: its clock is more than `aheadMax` ahead, and nothing was learnt.
+    /// Merges a stamp from another clock. Ignores it and returns false if it is more than `aheadMax` ahead.
     ///
-    /// It is held against `now`, not against `latest`: else two nodes that run ahead would drag each other on for ever.
+    /// The check uses `now`, not `latest`, or two fast nodes could keep pulling each other further ahead.
     package mutating func merge(_ other: Version, now: UInt64) -> Bool {
         guard other.milliseconds <= now + Self.aheadMax else { return false }
         latest = max(latest, other.time)

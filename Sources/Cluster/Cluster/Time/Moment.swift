@@ -1,6 +1,6 @@
-/// When an input is handled, as its shell read the clocks. Cores know no other time.
+/// The clock readings that a shell passes with an input. Cores have no other source of time.
 package struct Moment: Hashable, Sendable {
-    /// Milliseconds on a clock of this process that never steps. It stands still for nobody but a stopped process.
+    /// Milliseconds on this process's monotonic clock, which never jumps.
     package var monotonic: UInt64
     /// Milliseconds since 1970 by this machine's clock, which may step.
     package var wall: UInt64

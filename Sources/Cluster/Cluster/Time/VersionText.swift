@@ -2,8 +2,8 @@ import Reactor
 
 /// A version as an entity tag: `"v` + 16 hexadecimal digits of time + 4 of node + `"`.
 ///
-/// The tag is strong: a version names one value, byte for byte. Digits are lower-case and all there, so that each
-/// version has one tag, and tags compare as text just as versions do as numbers.
+/// The tag is strong: a version names one value, byte for byte. Digits are lower-case and zero-padded, so each version
+/// has one tag, and tags sort in the same order as versions.
 extension Version {
     package static let entityTagLength = 23
 
@@ -23,7 +23,7 @@ extension Version {
         return tag
     }
 
-    /// The version that `text` is the tag of, quotes included; nil: it is none of ours.
+    /// Parses a tag, including its quotes. Returns nil if it is not in Tribe's format.
     package init?(entityTag text: Span<UInt8>) {
         guard text.count == Self.entityTagLength, text[0] == UInt8(ascii: "\""), text[1] == UInt8(ascii: "v"),
             text[22] == UInt8(ascii: "\""), let time = Hex.parse(text.extracting(2..<18)),
@@ -33,14 +33,14 @@ extension Version {
     }
 }
 
-/// What `If-Match` or `If-None-Match` names (RFC 9110 §13.1): any version, or some.
+/// The value of `If-Match` or `If-None-Match` (RFC 9110 §13.1): any version, or a list of versions.
 package enum EntityTags: Hashable, Sendable {
     case any
     case one(Version)
     /// None, or more than one. Tags that are not ours, such as `"abc"`, are left out: they match no version.
     case several([Version])
 
-    /// How many tags of ours a list may hold.
+    /// The most versions that a list may hold.
     package static let countMax = 64
 
     /// Which tags a condition takes into account.
@@ -55,7 +55,7 @@ package enum EntityTags: Hashable, Sendable {
         case malformed
         case tooMany
 
-        /// What was expected, for the caller's error body.
+        /// Describes the expected input, for the caller's error body.
         package var detail: String {
             switch self {
             case .malformed: #"expected "*", or entity tags in double quotes with commas between (RFC 9110 §8.8.3)"#
@@ -82,7 +82,7 @@ package enum EntityTags: Hashable, Sendable {
         guard tags > 0 else { throw .malformed }
     }
 
-    /// Whether one of the tags is that of the stored version; nil: nothing is stored, and nothing matches.
+    /// Whether a tag matches the stored version. False if nothing is stored.
     package func matches(_ stored: Version?) -> Bool {
         guard let stored else { return false }
         switch self {
@@ -112,7 +112,7 @@ extension EntityTags {
     private struct Reader: ~Escapable {
         let text: Span<UInt8>
         var place = 0
-        /// Whether a tag stands before `place`, so that a comma must come before the next.
+        /// Whether a tag was just read, so that a comma must come before the next.
         var needsComma = false
 
         @_lifetime(copy text)
@@ -169,7 +169,7 @@ extension EntityTags {
             place += 1
         }
 
-        /// `etagc`: visible characters but the double quote, and bytes above ASCII.
+        /// `etagc`: visible characters except the double quote, and bytes above ASCII.
         private static func isTagCharacter(_ byte: UInt8) -> Bool {
             byte > 0x20 && byte != UInt8(ascii: "\"") && byte != 0x7f
         }
