@@ -3,7 +3,8 @@ package import Reactor
 /// Stores the changes of durable groups on a majority of disks, and shuts out earlier primaries. The job plane
 /// provides it, and sees only bytes.
 package protocol GroupLog: Sendable {
-    /// Calls `completion` once, later, on `loop`. Nil: refused, or no answer in `GroupRequest.time`.
+    /// Calls `completion` once, asynchronously, on `loop`. The answer is nil if the request was refused or took longer
+    /// than `GroupRequest.time`.
     func call(
         _ group: DatabaseID, _ request: GroupRequest, on loop: EventLoop,
         completion: @escaping @Sendable (GroupAnswer?) -> Void)
@@ -13,16 +14,16 @@ package protocol GroupLog: Sendable {
 package enum GroupRequest: Hashable, Sendable {
     /// Begins a new epoch.
     case claim
-    /// Must have the number after the last one. A repeat of the last one is answered as done.
+    /// Its number must follow that of the last append. A repeat of the last append is reported as successful.
     case append(GroupAppend)
     /// Succeeds if the log is still as the primary knows it. `last` differs after a restore.
     case check(epoch: UInt64, last: UInt64)
-    /// Chunks from this number on. None: the lane ends here.
+    /// Reads chunks from this number on. An empty answer means the end of the lane.
     case page(epoch: UInt64, lane: GroupLane, from: UInt64)
     /// Reads the state, for any node.
     case figures
 
-    /// Milliseconds.
+    /// The request timeout, in milliseconds.
     package static let time: UInt64 = 5_000
 
     package var isChange: Bool {
@@ -32,13 +33,13 @@ package enum GroupRequest: Hashable, Sendable {
         }
     }
 
-    /// Bytes of records that it stores.
+    /// The number of record bytes that the request stores.
     package var byteCount: Int {
         if case .append(let append) = self { append.base.count + append.tail.count } else { 0 }
     }
 }
 
-/// A stream of records. Chunks cut it anywhere.
+/// A stream of records. A chunk may end in the middle of a record.
 package enum GroupLane: UInt8, CaseIterable, Sendable {
     /// A copy of all keys.
     case base = 0
@@ -51,7 +52,7 @@ package struct GroupAppend: Hashable, Sendable {
     package var number: UInt64
     package var base: [UInt8] = []
     package var tail: [UInt8] = []
-    /// The base that began at this number is whole, so earlier chunks can go.
+    /// The base that began at this number is complete, so earlier chunks can be deleted.
     package var seals: UInt64?
     package var size = GroupSize()
 
@@ -72,7 +73,7 @@ package struct GroupState: Hashable, Sendable {
     /// The number of the last append.
     package var last: UInt64 = 0
     package var start: UInt64 = 0
-    /// Zero: the group has not moved in yet.
+    /// Zero if the group has not been moved into the log yet.
     package var sealed: UInt64 = 0
     package var size = GroupSize()
     /// Chunks before `start` are left. Each append deletes some.
@@ -96,9 +97,9 @@ package struct GroupChunk: Hashable, Sendable {
 package struct GroupAnswer: Hashable, Sendable {
     package var state: GroupState
     package var chunks: [GroupChunk]
-    /// The leader's disk is too short for the groups to grow.
+    /// The leader's disk has too little free space for the groups to grow.
     package var isDiskShort = false
-    /// Disks that have an append.
+    /// The number of disks that hold an append.
     package var copies = 1
 
     package static let chunksMax = 4_096

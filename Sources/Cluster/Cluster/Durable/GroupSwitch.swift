@@ -15,11 +15,11 @@ package enum GroupMode: UInt8, CaseIterable, Comparable, Sendable {
 package struct GroupSwitch: Sendable {
     /// The setting.
     package var isWanted: Bool
-    /// As they have last reported. A node that is missing counts as off.
+    /// Each peer's last reported mode. A missing node counts as off.
     package var peers: [NodeID: GroupMode] = [:]
-    /// The mode on the disk, where `willing` stands for a node that was so from its first start.
+    /// The mode on disk. Here `willing` means that the node has been willing since its first start.
     package var saved: GroupMode
-    /// Until then a request for an old group may be under way.
+    /// Until this time, a request for an old group may still be in flight.
     package var quietAt: UInt64 = 0
     /// The mode that ought to be on the disk.
     package private(set) var goal: GroupMode
@@ -32,7 +32,7 @@ package struct GroupSwitch: Sendable {
     /// Whether clients' databases 8 to 15 are the durable ones.
     package var meansDurable: Bool { goal != .off }
 
-    /// Peers count on it, so it never runs ahead of the disk.
+    /// The mode to report to peers. They rely on it, so it never runs ahead of the disk.
     package func reported(at now: UInt64) -> GroupMode {
         if saved == .complete || saved == .switched && now >= quietAt { return saved }
         return isWanted || goal >= .switched ? .willing : .off
@@ -40,7 +40,7 @@ package struct GroupSwitch: Sendable {
 
     /// - Parameters:
     ///   - others: all other nodes that may have clients.
-    ///   - hasAnySwitched: known otherwise than by `peers`.
+    ///   - hasAnySwitched: a source other than `peers` shows that some node has switched.
     package mutating func review(others: [NodeID], hasAnySwitched: Bool, at now: UInt64) {
         let modes = others.map { peers[$0] ?? .off } + [reported(at: now)]
         if modes.contains(.complete) || modes.allSatisfy({ $0 == .switched }) {

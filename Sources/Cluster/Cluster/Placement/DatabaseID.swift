@@ -14,7 +14,7 @@ package import Reactor
 /// `groups.durable` their 8 to 15 mean the twins (docs/durable-databases.md).
 package struct DatabaseID: Hashable, Sendable {
     package static let count = 16
-    /// With the durable ones.
+    /// The number of databases, including the durable ones.
     package static let storedCount = 24
     package static var zero: DatabaseID { DatabaseID(number: 0) }
     package static var all: [DatabaseID] { (0..<UInt8(count)).map(DatabaseID.init(number:)) }
@@ -35,7 +35,7 @@ package struct DatabaseID: Hashable, Sendable {
         self.number = UInt8(number)
     }
 
-    /// From the number that another node has sent.
+    /// Validates a number that another node has sent.
     package init?(stored number: UInt8) {
         guard number < Self.storedCount else { return nil }
         self.number = number
@@ -59,7 +59,7 @@ package struct DatabaseID: Hashable, Sendable {
 
     package var isDurable: Bool { number >= Self.count }
 
-    /// The twin of a group. Other databases are their own.
+    /// The durable twin of a group. For any other database, the database itself.
     package var durable: DatabaseID { isGroup && !isDurable ? DatabaseID(number: number + Self.firstGroup) : self }
 
     /// The database as clients number it.

@@ -1,11 +1,11 @@
 extension HomeOwners {
-    /// Puts the primary of each partition first: the owner with the strongest claim, unless it then had more primaries,
-    /// or another more copies, than the caps say. Roles are then passed between owners of the same partition, along the
-    /// shortest chain that ends at a node which can take or spare one. No data moves for that.
+    /// Puts the primary of each partition first. That is the owner with the strongest claim, unless this puts it over
+    /// its cap on primaries or another owner over its cap on copies. In that case, roles are passed between owners of
+    /// the same partition, along the shortest chain to a node that can take or spare one. This moves no data.
     mutating func assignRoles() {
         let primariesMax = caps.primaries
         var primaries = Array(repeating: 0, count: nodes.count)
-        // A node with more partitions than it may have copies of must be primary of the others.
+        // A node that owns more partitions than its cap on copies must be primary for the excess.
         var primariesMin = caps.copies.map { -$0 }
         for owners in table {
             primaries[Int(owners[0])] += 1
@@ -34,7 +34,7 @@ extension HomeOwners {
         let partition: Int
     }
 
-    /// `node` gives one role away, that of its weakest claim if it can. Returns who has one more at the end.
+    /// Gives away one of `node`'s primary roles, preferably its weakest claim. Returns the node that gains a role.
     private mutating func pass(from node: UInt16, until canTake: (Int) -> Bool) -> Int? {
         let chain = chain(from: node, until: canTake) { giver in
             table.indices.filter { table[$0][0] == giver }
@@ -48,7 +48,7 @@ extension HomeOwners {
         return chain.last.map { Int($0.to) }
     }
 
-    /// `node` gets one role more, that of its strongest claim if it can. Returns who has one less at the end.
+    /// Gets `node` one more primary role, preferably its strongest claim. Returns the node that loses a role.
     private mutating func fetch(to node: UInt16, until canSpare: (Int) -> Bool) -> Int? {
         let chain = chain(from: node, until: canSpare) { asker in
             table.indices.filter { table[$0][0] != asker && table[$0].contains(asker) }
@@ -59,7 +59,7 @@ extension HomeOwners {
         return chain.last.map { Int($0.to) }
     }
 
-    /// The shortest chain from `node` to one that `isEnd`, breadth first; empty: there is none.
+    /// The shortest chain from `node` to a node that satisfies `isEnd`, found breadth first. Empty if there is none.
     private func chain(from node: UInt16, until isEnd: (Int) -> Bool, by hops: (UInt16) -> [Hop]) -> [Hop] {
         var reached: [Hop?] = Array(repeating: nil, count: nodes.count)
         var queue = [node]

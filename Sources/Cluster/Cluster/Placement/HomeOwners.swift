@@ -1,35 +1,35 @@
 import HeapModule
 
-/// Chooses the home owners of each partition: who holds it, within the caps, over the zones. `HomeOwners+Roles.swift`
-/// then says which of them is primary.
+/// Chooses the home owners of each partition, within the caps and spread over zones. `HomeOwners+Roles.swift` then
+/// picks the primary among them.
 ///
-/// **Owners first, roles later.** A node has room for as many partitions as its two caps add up to. To cap primaries
-/// and copies each on their own turns nodes away that have room for the other role: with 50 nodes that moved a third
-/// more data when one was added.
+/// **Owners first, roles later.** A node has room for as many partitions as its two caps add up to. Capping primaries
+/// and copies separately would turn away nodes that have room for the other role. With 50 nodes, that moves a third
+/// more data when a node is added.
 ///
 /// **The strongest claim goes first.** Of all pairs of a partition and a node the one with the lowest score is settled
 /// first, then the next (a stable matching, as both sides rank by the same score; Gale and Shapley, 1962). A full node
 /// thus gives up its weakest claims, the ones that the next node to come would most likely beat, and little moves then.
 /// Partitions in a fixed order would give up strong claims for weak ones.
 ///
-/// **What gives way**, when not all can be had: first the zones, last the caps. A node beyond its cap evicts entries
-/// every day; two copies in one zone matter on the day that the zone is lost.
+/// **When constraints conflict**, zones give way first and caps last. A node over its cap evicts entries every day,
+/// while two copies in one zone matter only on the day that the zone is lost.
 struct HomeOwners {
     let nodes: [PlacementNode]
-    /// Owners of each partition.
+    /// The number of owners per partition.
     let owners: Int
     let caps: PlacementCaps
-    /// By place of the node, then by partition.
+    /// Indexed by node place, then by partition.
     let scores: [[Double]]
     /// For each partition the places of all nodes, strongest claim first.
     let claims: [[UInt16]]
-    /// Each node's zone as a number; of one partition at most `zoneMax` owners are in one zone while possible.
+    /// Each node's zone number. Where possible, at most `zoneMax` owners of a partition share a zone.
     private let zones: [Int]
     private let zoneMax: Int
 
     /// Owners of each partition, strongest claim first.
     var table: [[UInt16]]
-    /// The partitions that each node owns.
+    /// The number of partitions that each node owns.
     private var held: [Int]
 
     init(nodes: [PlacementNode], owners: Int, scores: [[Double]], claims: [[UInt16]]) {
@@ -48,7 +48,7 @@ struct HomeOwners {
         sortByClaim(from: 0)
     }
 
-    /// Each partition's owners from this index on, the strongest claim first.
+    /// Sorts each partition's owners from index `start` on, strongest claim first.
     mutating func sortByClaim(from start: Int) {
         for partition in table.indices {
             let sorted = table[partition][start...].sorted {
@@ -87,7 +87,7 @@ struct HomeOwners {
     private struct Claim: Comparable {
         let score: Double
         let partition: Int
-        /// In the partition's claims.
+        /// The index in the partition's `claims`.
         let place: Int
 
         static func < (left: Claim, right: Claim) -> Bool {
@@ -95,7 +95,7 @@ struct HomeOwners {
         }
     }
 
-    /// Each partition goes down its claims; the heap says whose turn it is.
+    /// Each partition works down its list of claims. The heap picks the strongest claim overall to settle next.
     private mutating func giveByClaim() {
         func claim(_ place: Int, on partition: Int) -> Claim {
             Claim(score: scores[Int(claims[partition][place])][partition], partition: partition, place: place)
@@ -110,10 +110,10 @@ struct HomeOwners {
         }
     }
 
-    // MARK: What is left
+    // MARK: Remaining partitions
 
-    /// Partitions that still lack an owner, because the nodes that fit are full: others make room; then zones give way,
-    /// then caps.
+    /// Fills partitions that still lack an owner because all suitable nodes are full. First moves other partitions to
+    /// make room, then relaxes the zones, then the caps.
     private mutating func fill() {
         for keepingZones in [true, false] {
             var closed = Array(repeating: false, count: nodes.count)
@@ -130,17 +130,18 @@ struct HomeOwners {
         }
     }
 
-    /// How a search came by a node: who would hand it which partition; nobody, if it gets the one that lacks an owner.
+    /// How the search reached a node: `from` would hand it `partition`. `from` is nil for the partition that lacks an
+    /// owner.
     private struct Step {
         let from: UInt16?
         let partition: Int
     }
 
-    /// Gives `partition` one owner more: a node that has room, or one that hands a partition on to a third, and so
-    /// forth; the shortest such chain (an augmenting path, breadth first). Of a node's partitions those with its
-    /// weakest claim go first. False: there is none.
+    /// Gives `partition` one more owner: a node with room, or one that hands another partition to a third node, and so
+    /// on. Uses the shortest such chain (an augmenting path, found breadth first), trying each node's weakest claims
+    /// first. Returns false if there is no chain.
     ///
-    /// - Parameter closed: nodes that a search without success has been through: nothing is behind them.
+    /// - Parameter closed: nodes that a failed search has visited, which are known dead ends.
     private mutating func makeRoom(for partition: Int, keepingZones: Bool, closed: inout [Bool]) -> Bool {
         var steps: [Step?] = Array(repeating: nil, count: nodes.count)
         var queue: [UInt16] = []

@@ -19,7 +19,7 @@ package struct JobPartitionID: Hashable, Comparable, Sendable {
         (0..<UInt16(count)).map(JobPartitionID.init(rawValue:))
     }
 
-    /// Where the jobs of a queue are, in a cluster of `count` partitions.
+    /// The partition that holds a queue's jobs, in a cluster of `count` partitions.
     package init(of queue: String, count: Int) {
         self.init(rawValue: UInt16(XXH3.hash(queue.utf8.span, seed: 0) % UInt64(count)))
     }
@@ -27,9 +27,9 @@ package struct JobPartitionID: Hashable, Comparable, Sendable {
     package static func < (left: JobPartitionID, right: JobPartitionID) -> Bool { left.rawValue < right.rawValue }
 }
 
-/// Which nodes of the roster a job partition's replicas belong on: rendezvous hashing like that of the cache, without
-/// caps, as so few partitions have no mean worth holding, and over zones while there are enough. It proposes members;
-/// who votes is what the group's own log says.
+/// Chooses the roster nodes for each job partition's replicas. Like the cache, it uses rendezvous hashing and spreads
+/// replicas over zones where possible. It has no caps, because there are too few partitions to balance. It only
+/// proposes members: the Raft group's own log decides which nodes vote.
 package struct JobPlacement: Equatable, Sendable {
     /// For each partition, the node with the strongest claim first.
     private let table: [[NodeID]]
@@ -38,7 +38,7 @@ package struct JobPlacement: Equatable, Sendable {
     ///   - nodes: 1 to 1,000, in any order, each id once.
     ///   - replicas: at least 1.
     ///   - partitions: 1 to 256.
-    ///   - seed: of the cluster. Jobs are placed under another, `XXH3("jobs", seed)`, so that they lie elsewhere.
+    ///   - seed: the cluster's seed. Jobs use `XXH3("jobs", seed)`, so that they are placed independently of the cache.
     package init(nodes: [PlacementNode], replicas: Int, partitions: Int = 16, seed: PlacementSeed) {
         precondition(!nodes.isEmpty && replicas >= 1, "\(replicas) replicas on \(nodes.count) nodes")
         let sorted = nodes.sorted { $0.id < $1.id }

@@ -1,8 +1,8 @@
 import Reactor
 
-/// What the placement of keys is salted with, fixed by the name of the cluster for its life.
+/// The salt for key placement. It derives from the cluster's name and never changes.
 ///
-/// It is no secret: any node, and any client that wants to send its request to the right node at once, can work it out.
+/// It is not secret: any node can compute it, as can a client that wants to send requests straight to the right node.
 package struct PlacementSeed: Hashable, Sendable {
     package let rawValue: UInt64
 
@@ -20,7 +20,7 @@ package struct PlacementSeed: Hashable, Sendable {
 @usableFromInline  // Lets dictionaries in other targets hash and compare it without dynamic dispatch.
 package struct PartitionID: Hashable, Comparable, Sendable {
     package static let count = 1024
-    /// The numbers of eight more, for durable groups. They have no replicas, deletion marks or snapshots.
+    /// The numbers of eight extra partitions for durable groups. They have no replicas, tombstones or snapshots.
     package static var durable: Range<Int> { count + 8..<count + 16 }
 
     package let rawValue: UInt16
@@ -39,8 +39,8 @@ package struct PartitionID: Hashable, Comparable, Sendable {
 
     package static var all: some Sequence<PartitionID> { (0..<UInt16(count)).lazy.map(PartitionID.init(rawValue:)) }
 
-    /// The partition of `key`: `XXH3(key, seed) % 1024`, where a non-empty `{tag}` in the key stands for the whole of
-    /// it, so that keys which share a tag live together. In databases other than 0 the name counts, or the group.
+    /// The partition of `key`: `XXH3(key, seed) % 1024`. If the key has a non-empty `{tag}`, only the tag is hashed, so
+    /// keys with the same tag stay together. The database prefix is not hashed, and a group has a fixed partition.
     package init(of key: Span<UInt8>, seed: PlacementSeed) {
         if let group = DatabaseID(of: key).partition {
             self = group
@@ -54,8 +54,8 @@ package struct PartitionID: Hashable, Comparable, Sendable {
         rawValue = UInt16(truncatingIfNeeded: placementHash % UInt64(Self.count))
     }
 
-    /// Redis Cluster's hash tag: what stands between the first `{` and the first `}` after it, if it is not empty;
-    /// else the whole key. Later braces do not count.
+    /// Redis Cluster's hash tag: the bytes between the first `{` and the next `}`, or the whole key if there are none.
+    /// Later braces are ignored.
     @_lifetime(copy key)
     package static func hashTag(of key: Span<UInt8>) -> Span<UInt8> {
         guard let open = key.firstIndex(of: UInt8(ascii: "{")),

@@ -1,19 +1,19 @@
 import Reactor
 
-/// Who holds which partition now: the order of the roster, without the nodes that are not there.
+/// The current owners of each partition: the roster's placement order without the absent nodes.
 ///
-/// Every node that holds the same roster and misses the same members has the same table, and the same epoch.
+/// Nodes with the same roster and the same absent members compute the same table and epoch.
 package struct Placement: Sendable {
     package let order: PlacementOrder
-    /// Identifies the table: two of the same epoch are equal (but for one chance in 2^53). Below 2^53, so that it is an
-    /// exact number in JSON, and never 0.
+    /// Identifies the table: tables with the same epoch are equal (except for one chance in 2^53). Never 0, and below
+    /// 2^53 so that JSON represents it exactly.
     package let epoch: UInt64
-    /// Owners of each partition: the home owners, or all that are there if those are fewer.
+    /// The number of owners per partition: the number of home owners, or of present nodes if that is lower.
     package let ownerCount: Int
     /// `ownerCount` places for each partition, the primary first.
     private let owners: [UInt16]
 
-    /// - Parameter absent: nodes that hold nothing at present. Those that are not of the roster mean nothing.
+    /// - Parameter absent: nodes that own nothing for now. Ids outside the roster are ignored.
     package init(order: PlacementOrder, skipping absent: Set<NodeID> = []) {
         self.order = order
         let isAbsent = order.nodes.map { absent.contains($0.id) }
@@ -28,9 +28,9 @@ package struct Placement: Sendable {
         epoch = Self.epoch(order: order, ownerCount: ownerCount, owners: owners)
     }
 
-    /// The low 53 bits of XXH3, seed 0, over: the ids, sorted, each with a zero byte behind it; the count of home
-    /// owners and of owners, a byte each; and for each partition the places of its home owners, then of its owners, two
-    /// bytes each, little-endian. 1 instead of 0.
+    /// The low 53 bits of XXH3 with seed 0, or 1 if they are all zero. The input is the sorted ids, each followed by a
+    /// zero byte; the counts of home owners and of owners, one byte each; and for each partition the places of its home
+    /// owners, then of its owners, two bytes each, little-endian.
     private static func epoch(order: PlacementOrder, ownerCount: Int, owners: [UInt16]) -> UInt64 {
         var bytes: [UInt8] = []
         for node in order.nodes {
@@ -56,12 +56,12 @@ package struct Placement: Sendable {
         return owners[start..<start + ownerCount]
     }
 
-    /// Nil: no node is there.
+    /// Nil if no node is present.
     package func primary(of partition: PartitionID) -> NodeID? {
         places(of: partition).first.map { order.nodes[Int($0)].id }
     }
 
-    /// The primary first.
+    /// The partition's owners, primary first.
     package func owners(of partition: PartitionID) -> [NodeID] {
         places(of: partition).map { order.nodes[Int($0)].id }
     }

@@ -1,12 +1,11 @@
-/// For each partition an order of all nodes of a roster: its home owners, primary first, then those who stand in for
-/// them. Decided by the roster and the name of the cluster alone, the same on every machine; who is there plays no
-/// part.
+/// Ranks all roster nodes for each partition: its home owners, primary first, then their stand-ins. The order depends
+/// only on the roster and the cluster's name, not on which nodes are present, so it is the same on every machine.
 ///
-/// Made once per roster: it takes far longer than a table (`Placement`), of which every change of membership makes one.
+/// It is computed once per roster, because it costs far more than the `Placement` that each membership change needs.
 package struct PlacementOrder: Equatable, Sendable {
-    /// Sorted by id. Places of nodes are indices of this.
+    /// Sorted by id. A node's *place* is its index in this array.
     package let nodes: [PlacementNode]
-    /// Home owners of each partition: the replicas asked for, or all nodes if there are fewer.
+    /// The number of home owners per partition: `replicas`, or the number of nodes if that is lower.
     package let homeCount: Int
     /// `nodes.count` places for each partition, one after the other.
     private let places: [UInt16]
@@ -15,7 +14,7 @@ package struct PlacementOrder: Equatable, Sendable {
 
     /// - Parameters:
     ///   - nodes: 1 to 1,000, in any order, each id once.
-    ///   - replicas: copies in all, the primary included; at least 1.
+    ///   - replicas: the total number of copies, including the primary; at least 1.
     package init(nodes: [PlacementNode], replicas: Int, seed: PlacementSeed) {
         let sorted = nodes.sorted { $0.id < $1.id }
         precondition((1...Self.nodesMax).contains(sorted.count), "\(sorted.count) nodes")
@@ -36,7 +35,7 @@ package struct PlacementOrder: Equatable, Sendable {
         self.places = places
     }
 
-    /// Places of all nodes, the home owners first and of those the primary.
+    /// The places of all nodes: the primary, then the other home owners, then the rest.
     package func places(of partition: PartitionID) -> ArraySlice<UInt16> {
         let start = Int(partition.rawValue) * nodes.count
         return places[start..<start + nodes.count]
@@ -44,7 +43,7 @@ package struct PlacementOrder: Equatable, Sendable {
 
     package func homePlaces(of partition: PartitionID) -> ArraySlice<UInt16> { places(of: partition).prefix(homeCount) }
 
-    /// Who holds `partition` while all nodes are there; the primary first.
+    /// The owners of `partition` when all nodes are present, primary first.
     package func homeOwners(of partition: PartitionID) -> [NodeID] {
         homePlaces(of: partition).map { nodes[Int($0)].id }
     }

@@ -1,6 +1,6 @@
-/// The zones of nodes as numbers. A node without a zone is one of its own.
+/// Numbers the nodes' zones. A node without a zone gets one of its own.
 struct PlacementZones {
-    /// By place of the node.
+    /// Indexed by node place.
     let numbers: [Int]
     let count: Int
 

@@ -1,19 +1,19 @@
 import Reactor
 
 /// How strongly a node claims each partition: weighted rendezvous hashing (Thaler and Ravishankar, 1998; weights after
-/// Schindelhauer and Schomaker, 2005). Of all nodes those with the lowest scores `-log2(u) / weight` own a partition,
-/// where u is a number in (0, 1) that only the partition, the node and the seed decide. So a node that comes or goes
-/// changes nothing between two others.
+/// Schindelhauer and Schomaker, 2005). The nodes with the lowest scores `-log2(u) / weight` own a partition, where u in
+/// (0, 1) depends only on the partition, the node and the seed. So adding or removing a node does not change the order
+/// of the others.
 ///
 /// **u is stratified.** Each node ranks all partitions by their hash, and u is (rank + a random part) / count. A node's
-/// numbers then cover (0, 1) evenly instead of by chance, which halves the variance of what it wins: fewer nodes meet
-/// their caps, and less moves when the roster changes (figures: docs/internals/cluster.md). One node's numbers still
-/// say nothing of another's.
+/// numbers then cover (0, 1) evenly, which halves the variance of its share: fewer nodes reach their caps, and less
+/// data moves when the roster changes (figures: docs/internals/cluster.md). The numbers of different nodes are still
+/// independent.
 ///
 /// **Every machine gets the same bits.** The logarithm is a fixed-point one made of integer multiplications, because
 /// the last digit of libm's differs between machines; the one division is IEEE 754's, which rounds in one way only.
 enum RendezvousScores {
-    /// Binary digits behind the point of the logarithm. With 6 before it they fit a Double's 53 exactly.
+    /// The fraction bits of the logarithm. Together with 6 integer bits, they fit in a Double's 53 without rounding.
     static let fractionBits = 46
 
     /// The scores of `node` for the partitions 0 to `count` - 1, lower is stronger; `count` is a power of two.
@@ -25,7 +25,7 @@ enum RendezvousScores {
         let weight = Double(node.weight)
         var scores = [Double](repeating: 0, count: count)
         for (rank, partition) in ranked.enumerated() {
-            // The lowest bit is set lest u be zero.
+            // Set the lowest bit so that u is never zero.
             let u = UInt64(rank) << freeBits | hashes[partition] & (UInt64.max >> (64 - freeBits)) | 1
             scores[partition] = Double(negatedLog2(u)) / weight
         }
@@ -57,7 +57,7 @@ enum RendezvousScores {
         return 64 << fractionBits - log
     }
 
-    /// For each partition the places of all nodes, the lowest score first; of equal ones the lower place.
+    /// For each partition, the places of all nodes, lowest score first. Ties go to the lower place.
     static func claims(by scores: [[Double]]) -> [[UInt16]] {
         guard let first = scores.first else { return [] }
         var pairs: [(score: Double, node: UInt16)] = []

@@ -1,8 +1,8 @@
-/// Who changed what: the latest changes that this node has made or learnt of.
+/// The audit log: the latest changes that this node has made or learnt of, with their authors.
 ///
 /// Keys under `state/` are notes that nodes write to each other; they are not logged.
 package struct ChangeLog: Sendable {
-    /// Sorted by their places, the oldest first.
+    /// Sorted by `place`, oldest first.
     package private(set) var records: [RegistryRecord] = []
 
     package static let countMax = 10_000
@@ -10,7 +10,7 @@ package struct ChangeLog: Sendable {
     package static let valueBytesMax = 256
     package static let statePrefix = "state/"
 
-    /// Orders the changes of all nodes, and tells two of the same moment apart.
+    /// Orders the changes of all nodes, and distinguishes changes made at the same time.
     package struct Place: Hashable, Comparable, Sendable {
         package let version: RegistryVersion
         package let key: String
@@ -31,7 +31,7 @@ package struct ChangeLog: Sendable {
     package mutating func append(_ changes: [RegistryRecord]) {
         for var record in changes where !record.key.utf8.starts(with: Self.statePrefix.utf8) {
             if let value = record.value, value.count > Self.valueBytesMax { record.value = [] }
-            // New ones belong at the end, or close to it.
+            // Search from the end, where new records usually belong.
             let before = records.lastIndex { $0.place <= record.place }
             if let before, records[before].place == record.place { continue }
             records.insert(record, at: before.map { $0 + 1 } ?? 0)
@@ -43,17 +43,17 @@ package struct ChangeLog: Sendable {
     package mutating func note(_ key: String, _ value: [UInt8]?, by author: String, at node: NodeID, now: UInt64) {
         var key = key
         while key.utf8.count > RegistryLimits.keyBytes { key.unicodeScalars.removeLast() }
-        // Changes of one millisecond keep their order.
+        // Changes within one millisecond keep their order.
         let time = records.last { $0.version.milliseconds == now }.map { $0.version.time + 1 } ?? now << 16
         append([
             RegistryRecord(key: key, value: value, version: RegistryVersion(time: time, node: node), author: author)
         ])
     }
 
-    /// Changes of one node, the newest first.
+    /// A page of one node's log, newest first.
     package struct Page: Hashable, Sendable {
         package var records: [RegistryRecord]
-        /// There are older ones.
+        /// Whether older changes exist.
         package var isCut: Bool
 
         package init(records: [RegistryRecord], isCut: Bool) {
@@ -62,7 +62,8 @@ package struct ChangeLog: Sendable {
         }
     }
 
-    /// The newest changes before `place` (nil: of all), at most `limit` of them and no more than a message holds.
+    /// The newest changes before `place`, or overall if it is nil. Returns at most `limit`, and no more than fit in a
+    /// message.
     package func page(before place: Place?, limit: Int) -> Page {
         let end = place.map { place in records.lastIndex { $0.place < place }.map { $0 + 1 } ?? 0 } ?? records.count
         var (chosen, bytes): ([RegistryRecord], Int) = ([], 0)
@@ -76,8 +77,8 @@ package struct ChangeLog: Sendable {
         return Page(records: chosen, isCut: false)
     }
 
-    /// What several nodes know, each change once. A page that was cut says nothing of what is older than its last
-    /// record, so nothing older is in the result.
+    /// Merges pages from several nodes, dropping duplicates. A truncated page may omit changes older than its last
+    /// record, so the result stops there.
     package static func merge(_ pages: [Page], limit: Int) -> Page {
         let floor = pages.filter(\.isCut).compactMap { $0.records.last?.place }.max()
         var merged: [RegistryRecord] = []

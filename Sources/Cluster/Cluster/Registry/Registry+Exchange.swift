@@ -1,9 +1,9 @@
 import Reactor
 
-/// How two registries become alike: each node pulls what it lacks from the other, a range of keys at a time. It sends
-/// the versions it has in the range and gets the records that are newer.
+/// Anti-entropy between two registries. Each node pulls from the other, one key range at a time: it sends its versions
+/// for the range and gets back the newer records.
 extension Registry {
-    /// Equal for registries with the same changes, marks included.
+    /// Equal for registries with the same changes, including tombstones.
     package var digest: UInt64 {
         all.reduce(0) { digest, record in
             var writer = WireWriter()
@@ -14,7 +14,7 @@ extension Registry {
         }
     }
 
-    /// What this registry has behind the key `after` (nil: from the first), as much as a message holds.
+    /// The versions of the keys that follow `after` (all keys if nil), as many as fit in a message.
     package func range(after: String?) -> RegistryRange {
         var (versions, bytes): ([RegistryRange.Item], Int) = ([], 0)
         for record in records(after: after) {
@@ -27,7 +27,7 @@ extension Registry {
         return RegistryRange(after: after, through: nil, items: versions)
     }
 
-    /// The records of this registry that whoever sent `range` lacks.
+    /// The records that the sender of `range` lacks.
     package func news(for range: RegistryRange) -> RegistryNews {
         var known: [String: RegistryVersion] = [:]
         for item in range.items { known[item.key] = item.version }
@@ -51,7 +51,7 @@ extension Registry {
     }
 }
 
-/// The versions that a node has of the keys behind `after` up to `through`; nil: from the first, to the last.
+/// A node's versions of the keys above `after`, up to and including `through`. A nil bound leaves that end open.
 package struct RegistryRange: Hashable, Sendable {
     package let after: String?
     package let through: String?
@@ -61,14 +61,14 @@ package struct RegistryRange: Hashable, Sendable {
         package let key: String
         package let version: RegistryVersion
 
-        /// Bytes of a message besides those of the key.
+        /// The most bytes that an item takes in a message, excluding its key.
         static let sizeMax = 2 + 8 + 1 + NodeID.lengthMax
     }
 }
 
 package struct RegistryNews: Hashable, Sendable {
     package let records: [RegistryRecord]
-    /// More may follow behind this key; nil: that was all.
+    /// The key to continue after, or nil if the exchange is complete.
     package let next: String?
 
     package init(records: [RegistryRecord], next: String? = nil) {

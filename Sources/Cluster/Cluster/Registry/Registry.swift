@@ -1,13 +1,14 @@
-/// What operators change at run time: a small map that is the same on every node, without a leader or a quorum.
+/// The configuration that operators change at run time: a small map replicated to every node, without a leader or a
+/// quorum.
 ///
-/// Each change carries a version above the one that it replaces, and the highest version of a key wins wherever two
-/// meet. So both sides of a split can be operated, and agree when it heals. A plain clock would not do: a node that
-/// restarts with an earlier time could change nothing until the clock has caught up.
+/// Each change gets a higher version than the one that it replaces, and the highest version of a key wins. So both
+/// sides of a split accept changes, and converge when it heals. A plain clock would not work: a node that restarts with
+/// an earlier time could change nothing until its clock caught up.
 ///
-/// Limits hold for changes only. Whatever other nodes have is taken: nodes that refused each other's values would never
-/// agree.
+/// Limits apply only to local changes. Records from other nodes are always accepted, because nodes that refused each
+/// other's values would never converge.
 package struct Registry: Sendable {
-    /// Marks included, sorted by the bytes of their keys.
+    /// All records, including tombstones, sorted by key bytes.
     private var records: [RegistryRecord] = []
     private var bytes = 0
     private var values = 0
@@ -18,15 +19,15 @@ package struct Registry: Sendable {
     package enum Refusal: Error, Hashable, Sendable {
         case keyLength(max: Int)
         case valueLength(max: Int)
-        /// Of the author's name or the reason.
+        /// The author's name or the reason is too long.
         case textLength(max: Int)
-        /// The end lies in the past.
+        /// The expiry time has already passed.
         case ended
         /// There is no room for another key or for a longer value.
         case full
     }
 
-    /// Sets or deletes (`value` nil) a key on behalf of `author`. `now`: milliseconds since 1970.
+    /// Sets a key on behalf of `author`, or deletes it if `value` is nil. `now` is in milliseconds since 1970.
     package mutating func change(
         _ key: String, to value: [UInt8]?, by author: String, reason: String = "", until: UInt64? = nil,
         at node: NodeID,
@@ -58,7 +59,7 @@ package struct Registry: Sendable {
         else { throw .full }
     }
 
-    /// Takes what another node, or the disk, has. Returns the records that were news.
+    /// Merges records from another node or from disk. Returns those that were new.
     package mutating func merge(_ others: [RegistryRecord], now: UInt64) -> [RegistryRecord] {
         var news: [RegistryRecord] = []
         for var record in others {
@@ -74,7 +75,7 @@ package struct Registry: Sendable {
         return news
     }
 
-    /// Takes the values whose time is over, and drops marks that are old enough. True: a value has gone.
+    /// Removes expired values and drops old tombstones. Returns true if a value was removed.
     package mutating func tidy(now: UInt64) -> Bool {
         let before = values
         for place in records.indices where records[place].value != nil && records[place].hasEnded(at: now) {
@@ -117,9 +118,9 @@ package struct Registry: Sendable {
 
     package var view: RegistryView { RegistryView(records.filter { $0.value != nil }) }
 
-    /// Marks included, sorted by key.
+    /// All records, including tombstones, sorted by key.
     package var all: [RegistryRecord] { records }
 
-    /// When the next value ends; nil: none does.
+    /// When the next value expires, or nil if none does.
     package var nextEnd: UInt64? { records.lazy.filter { $0.value != nil }.compactMap(\.until).min() }
 }

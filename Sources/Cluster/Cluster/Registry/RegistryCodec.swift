@@ -1,7 +1,7 @@
 import Reactor
 
-/// Records as bytes, between nodes and on disk: key | time 8 | node | author | reason | what follows 1 | until 8? |
-/// value?. Texts and values have their length before them in two bytes.
+/// The encoding of a record, between nodes and on disk: key | time 8 | node | author | reason | presence flags 1 |
+/// until 8? | value?. Texts and values have a two-byte length prefix.
 extension WireWriter {
     package mutating func append(_ record: RegistryRecord) {
         append(counted: Array(record.key.utf8))

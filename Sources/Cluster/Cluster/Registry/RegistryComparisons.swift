@@ -11,13 +11,13 @@ package struct RegistryComparisons {
 
     package mutating func finish(with peer: NodeID, over link: UInt64) { finished[peer] = link }
 
-    /// - Parameter links: the number of today's link to each other member that has one.
+    /// - Parameter links: the number of the current link to each other member that has one.
     package func isCaughtUp(members: Int, links: [NodeID: UInt64]) -> Bool {
         switch members {
         case ...1: true
         // The survivor of two must still be able to revoke a token.
         case 2: hasAny
-        // Changes may have been missed while a link was down, so only today's links count.
+        // Changes may have been missed while a link was down, so only the current links count.
         default: (links.count { finished[$0.key] == $0.value } + 1) * 2 > members
         }
     }

@@ -1,16 +1,16 @@
-/// What nodes ask each other about the registry. Answers are never empty: an empty one comes from a node that does not
-/// know the question.
+/// A registry request between nodes. A valid answer is never empty: an empty one means that the node does not know the
+/// request.
 package enum RegistryMessage: Hashable, Sendable {
-    /// "These have changed." Answered with `RegistryNews`: what the other node has that is newer.
+    /// Pushes changed records. Answered with `RegistryNews` that holds any newer records of the receiver.
     case take([RegistryRecord])
-    /// "What is your digest?" Answered with `encode(digest:)`.
+    /// Asks for the receiver's digest. Answered with `encode(digest:)`.
     case digest
-    /// "What do I lack of these keys?" Answered with `RegistryNews`.
+    /// Asks for the records in this range that the sender lacks. Answered with `RegistryNews`.
     case compare(RegistryRange)
-    /// "What was changed before this?" Answered with `ChangeLog.Page`.
+    /// Asks for the changes before a place. Answered with `ChangeLog.Page`.
     case changes(before: ChangeLog.Place?, limit: Int)
 
-    /// Bytes of all records in a message, which leaves room for the rest of it.
+    /// The size limit for all records in a message. It leaves room for the other fields.
     package static let recordBytesMax = 56 << 10
 
     private enum Kind: UInt8 {

@@ -1,14 +1,14 @@
 /// A key of the registry with the newest change made to it.
 package struct RegistryRecord: Hashable, Sendable {
     package let key: String
-    /// JSON. Nil: the key was deleted, or its time is over. The record stays as a mark, so that a node that missed the
-    /// change does not bring the old value back.
+    /// JSON, or nil if the key was deleted or has expired. The record then stays as a tombstone, so that a node that
+    /// missed the change does not bring the old value back.
     package var value: [UInt8]?
     package let version: RegistryVersion
     /// The name of the token that made the change.
     package let author: String
     package let reason: String
-    /// Milliseconds since 1970 when the value ends by itself; nil: never.
+    /// When the value expires, in milliseconds since 1970. Nil if it never does.
     package let until: UInt64?
 
     package init(
@@ -31,7 +31,7 @@ package struct RegistryRecord: Hashable, Sendable {
     /// Bytes that count against `RegistryLimits.bytes`.
     package var size: Int { key.utf8.count + (value?.count ?? 0) + author.utf8.count + reason.utf8.count }
 
-    /// Bytes that it takes in a message, at most.
+    /// An upper bound on the record's encoded size, in bytes.
     var wireSize: Int { size + 2 + 8 + 1 + NodeID.lengthMax + 2 + 2 + 1 + 8 + 2 }
 }
 
@@ -53,16 +53,16 @@ package struct RegistryVersion: Hashable, Comparable, Sendable {
 }
 
 package enum RegistryLimits {
-    /// Milliseconds since 1970. A later time is refused: the next version and the age of a mark must fit 64 bits.
+    /// Milliseconds since 1970. A later time is refused: the next version and a tombstone's expiry must fit in 64 bits.
     package static let timeMax: UInt64 = 1 << 47
-    /// Keys that have a value.
+    /// The most keys that have a value.
     package static let keys = 10_000
-    /// Of all records.
+    /// The total size of all records.
     package static let bytes = 8 << 20
     package static let keyBytes = 512
     package static let valueBytes = 16 << 10
-    /// Of the author's name and of the reason, each.
+    /// The limit for the author's name, and separately for the reason.
     package static let textBytes = 1_024
-    /// Milliseconds for which a deleted key leaves a mark. A node that was away for longer may bring the value back.
+    /// How long a tombstone is kept, in milliseconds. A node that was away for longer may bring the value back.
     package static let markAge: UInt64 = 30 * 24 * 3_600_000
 }

@@ -1,6 +1,6 @@
-/// The values of the registry at one moment, for reading on any thread. Never changed: the next view replaces it.
+/// The registry's values at one moment, readable on any thread. Immutable: the next view replaces it.
 package struct RegistryView: Sendable {
-    /// Those with a value, sorted by the bytes of their keys.
+    /// The records that have a value, sorted by key bytes.
     package let records: [RegistryRecord]
 
     package init(_ records: [RegistryRecord] = []) {
@@ -12,7 +12,7 @@ package struct RegistryView: Sendable {
         return place < records.count && records[place].key == key ? records[place] : nil
     }
 
-    /// All whose keys begin with `prefix`, sorted by key.
+    /// The records whose keys begin with `prefix`, sorted by key.
     package func entries(prefix: String) -> ArraySlice<RegistryRecord> {
         let rest = records[records.registryPlace(of: prefix)...]
         return rest.prefix { $0.key.utf8.starts(with: prefix.utf8) }
@@ -20,7 +20,7 @@ package struct RegistryView: Sendable {
 }
 
 extension [RegistryRecord] {
-    /// Where the first record stands whose key is not below `key`.
+    /// The index of the first record whose key is not below `key`.
     func registryPlace(of key: String) -> Int {
         var (low, high) = (0, count)
         while low < high {
