@@ -1,26 +1,26 @@
-/// Memory for the records of one table: blocks of some fifty sizes in pages of 64 KiB, in one reservation of addresses.
+/// Memory for one table's records: blocks of about fifty sizes in 64 KiB pages, within one reserved address range.
 ///
-/// A ref is a 32-bit number of 16-byte units from the start, so an address is one addition away and 64 GiB can be
-/// named. Page 0 is never handed out, so no ref is zero. Pages are taken lowest first and given back to the kernel when
-/// empty.
+/// A ref is a 32-bit offset in 16-byte units, so resolving it takes one addition and refs can address 64 GiB. Page 0 is
+/// never handed out, so no ref is zero. Pages are taken lowest first and returned to the kernel when empty.
 ///
-/// A page belongs to one size class until it is empty. Pages of a class that have room are in eight lists by fullness;
-/// blocks are taken from the fullest, so that the emptiest drain. What does not drain is evacuated by the table, which
-/// alone can move a record (`CacheTable+Evacuation`); the arena says from where (`roomiestClass`) and keeps new blocks
-/// out of the page (`beginEvacuation`). So memory never stays with a size that is no longer in use, as in memcached's
-/// slabs it does.
+/// A page belongs to one size class until it is empty. A class keeps its pages with free blocks in eight lists by
+/// fullness, and allocates from the fullest so that the emptiest drain. Pages that do not drain are evacuated by the
+/// table, because only it can move a record (`CacheTable+Evacuation`). The arena picks the class (`roomiestClass`) and
+/// keeps new blocks out of the page (`beginEvacuation`). So, unlike in memcached's slabs, memory never stays tied to a
+/// size that is no longer used.
 ///
-/// A block in use has the `live` bit in its flags (`RecordFlags`), a free one does not and holds the next free one.
+/// A block in use has the `live` bit in its flags (`RecordFlags`). A free block lacks it and links to the next free
+/// one.
 @safe
 struct CacheArena: ~Copyable {
     static let pageBytes = 64 << 10
     static let unitBytes = 16
     static let pageUnits = pageBytes / unitBytes
-    /// The most that refs can name.
+    /// The most bytes that refs can address.
     static let reservationMax = 64 << 30
     static let noPage: UInt32 = 0
 
-    /// The pages, and behind the last one the page table.
+    /// The start of the pages. The page table follows the last page.
     private let base: UnsafeMutableRawPointer
     private let reservedBytes: Int
     let pageLimit: Int
@@ -29,14 +29,14 @@ struct CacheArena: ~Copyable {
     let pages: PageTable
     /// By size class.
     private var shelves: [PageShelf]
-    /// One bit per class that has a page's worth of room: it could do with a page less.
+    /// One bit per class that has a page's worth of free blocks, and so could give up a page.
     private var roomyClasses: UInt64 = 0
-    /// One bit per page: taken.
+    /// One bit per page, set while the page is in use.
     private var taken: ZeroedWords
     /// No word of `taken` below this one has a zero bit.
     private var lowestRoom = 0
     private(set) var pageCount = 0
-    /// The page whose records are being moved away; zero: none.
+    /// The page being evacuated, or zero for none.
     private(set) var evacuating: UInt32 = Self.noPage
 
     /// Reserves addresses, not memory. `bytes` is rounded down to pages.
@@ -63,7 +63,7 @@ struct CacheArena: ~Copyable {
         unsafe PageMapping.unmap(base, reservedBytes)
     }
 
-    /// What a page costs with its entry in the page table.
+    /// The size of a page plus its entry in the page table.
     static let pageCost = pageBytes + PageTable.entryBytes
 
     @inline(__always)
@@ -86,7 +86,7 @@ struct CacheArena: ~Copyable {
         shelves[sizeClass].filledLevels == 0
     }
 
-    /// How many new pages so many further blocks of the class would take.
+    /// The number of new pages needed for `count` more blocks of the class.
     func pagesNeeded(for count: Int, _ sizeClass: Int) -> Int {
         let missing = max(0, count - shelves[sizeClass].freeBlocks)
         let perPage = shelves[sizeClass].blocksPerPage
@@ -101,7 +101,7 @@ struct CacheArena: ~Copyable {
         return sum
     }
 
-    /// A block of the class, not yet live. Nil: the reservation is used up.
+    /// Returns a block of the class, not yet marked live, or nil if the address range is used up.
     mutating func allocate(_ sizeClass: Int) -> UInt32? {
         if needsPage(sizeClass) {
             guard takePage(sizeClass) else { return nil }
@@ -129,7 +129,7 @@ struct CacheArena: ~Copyable {
         record(number * UInt32(Self.pageUnits) + UInt32(unit))
     }
 
-    /// Gives a block back, and its page with it if that was the last one.
+    /// Frees a block, and its page too if that becomes empty.
     mutating func free(_ ref: UInt32) {
         let number = ref / UInt32(Self.pageUnits)
         let sizeClass = sizeClass(of: ref)
@@ -143,7 +143,7 @@ struct CacheArena: ~Copyable {
         }
         addRoom(1, sizeClass)
         shelve(number, sizeClass)
-        // One empty page is kept for the class that has no other room: it may be wanted again at once.
+        // A class with no other free blocks keeps one empty page, which it may need again soon.
         if pages[number].used == 0, shelves[sizeClass].pageCount > 1 {
             retire(number, sizeClass)
             releasePage(number, sizeClass)
@@ -166,7 +166,7 @@ struct CacheArena: ~Copyable {
         shelves[sizeClass].link(number, level, pages)
     }
 
-    /// Takes a page off its class's shelf with the room it has.
+    /// Takes a page off its class's shelf, and stops counting its free blocks.
     private mutating func retire(_ number: UInt32, _ sizeClass: Int) {
         shelves[sizeClass].unlink(number, pages)
         addRoom(Int(pages[number].used) - shelves[sizeClass].blocksPerPage, sizeClass)
@@ -201,8 +201,8 @@ struct CacheArena: ~Copyable {
 }
 
 extension CacheArena {
-    /// The class with the most bytes of room among those that would still have enough without one of their pages.
-    /// `slack`: how much of a class may stay free, in 64ths of its pages that have room.
+    /// The class with the most free bytes among those that can spare a page. `slack` is the free space that a class may
+    /// keep, in 64ths of its non-full pages.
     func roomiestClass(slack: Int) -> Int? {
         var best: Int?
         var bestBytes = 0
@@ -220,8 +220,8 @@ extension CacheArena {
         return best
     }
 
-    /// Takes the emptiest page of a class out of use. Its records stay where they are until they are moved or freed;
-    /// the last one to go frees the page. False: it was empty, and is released.
+    /// Stops allocating from a class's emptiest page. Its records stay until they are moved or freed, and the last one
+    /// releases the page. Returns false if the page was already empty and has been released.
     mutating func beginEvacuation(of sizeClass: Int) -> Bool {
         precondition(evacuating == Self.noPage)
         let number = shelves[sizeClass].emptiest
@@ -245,7 +245,7 @@ extension CacheArena {
 
     var evacuatingClass: Int { Int(pages[evacuating].sizeClass) }
 
-    /// The first live block at or behind place `from` of the page being evacuated, and its place.
+    /// The first live block at or after index `from` in the page being evacuated, and its index.
     func nextLive(from: Int) -> (ref: UInt32, place: Int)? {
         let page = pages[evacuating]
         let units = classes.bytes(Int(page.sizeClass)) / Self.unitBytes

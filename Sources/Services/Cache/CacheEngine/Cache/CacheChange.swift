@@ -8,23 +8,23 @@ package struct CacheChange: Equatable, Sendable {
         case deleted
         case expired
         case evicted
-        /// One of its tags was.
+        /// One of the entry's tags was invalidated.
         case invalidated
-        /// All of the partition up to its version, entries and marks.
+        /// All of the partition's entries and tombstones up to `version` were removed.
         case cleared
     }
 
-    /// XXH3 of the key under the cluster's seed; of a `cleared` partition zero.
+    /// XXH3 of the key under the cluster's seed. Zero for `cleared`.
     package let keyHash: UInt64
-    /// Of the write or the deletion; of the entry that went if nobody asked for it to go.
+    /// The version of the write or delete. For an entry that the table removed on its own, that entry's version.
     package let version: Version
     package let partition: PartitionID
     package let kind: Kind
-    /// Its version is remembered here, so that an older one does not come back (Cache rule 19).
+    /// Whether a tombstone keeps the version, so that an older one cannot come back (Cache rule 19).
     package let leavesMark: Bool
 }
 
-/// Changes in their order, until they are read. Its memory serves the next ones: there is one for every write.
+/// Holds changes in order until they are read. It reuses its storage, because every write adds a change.
 package struct ChangeLog: RandomAccessCollection, Sendable {
     private var storage: [CacheChange] = []
     package private(set) var count = 0

@@ -1,6 +1,6 @@
 package import Cluster
 
-/// What must hold of the present entry for a change to happen.
+/// A condition that the current entry must meet for a change to happen.
 package enum CacheCondition: Sendable {
     case always
     case ifAbsent
@@ -9,10 +9,10 @@ package enum CacheCondition: Sendable {
     case ifVersion([Version])
     /// `If-None-Match`: absent, or with none of these versions.
     case ifNotVersion([Version])
-    /// Absent, or older than the change: how copies apply what a primary stamped (Cache rule 13).
+    /// Absent, or older than the change. Followers use this to apply the primary's writes (Cache rule 13).
     case ifOlder(Version)
 
-    /// `current`: of the fresh entry; `stored`: of that, or of the one kept past its `expiresAt`.
+    /// `current` is the entry's version if it is fresh. `stored` is its version even if it is past `expiresAt`.
     func holds(for current: Version?, stored: Version?) -> Bool {
         switch self {
         case .always: true
@@ -27,14 +27,14 @@ package enum CacheCondition: Sendable {
 
 package enum ConditionOutcome: Equatable, Sendable {
     case holds
-    /// For the entry with this version, or for its absence.
+    /// `current` is the entry's version, or nil if it is absent.
     case fails(current: Version?)
 }
 
 package enum PutOutcome: Equatable, Sendable {
     case created
     case replaced
-    /// The condition did not hold for the entry with this version, or for its absence.
+    /// The condition failed. `current` is the entry's version, or nil if it is absent.
     case failed(current: Version?)
 }
 
@@ -45,9 +45,9 @@ package enum RemoveOutcome: Equatable, Sendable {
     case failed(current: Version?)
 }
 
-/// Why the table did not do what it was asked. Nothing is changed then.
+/// The reason why the table refused an operation. A refused operation changes nothing.
 package enum CacheFault: Error, Equatable, Sendable {
-    /// The kernel gives no addresses for the arena, as `ulimit -v` or `vm.overcommit_memory` = 2 may have it.
+    /// The kernel refused address space for the arena, perhaps because of `ulimit -v` or `vm.overcommit_memory` = 2.
     case noAddressSpace(bytes: Int)
     /// The entry alone is larger than the budget.
     case tooLarge

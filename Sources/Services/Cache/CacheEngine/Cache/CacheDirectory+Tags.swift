@@ -12,7 +12,7 @@ extension CacheDirectory: TagBook {
         self.first.assumeIsolated { $0.tags.excerpt(besides: other, from: first) }
     }
 
-    /// Times of a clock that is too far ahead are left out: they would void what is written until then (rule 15).
+    /// Ignores stamps from a clock that is too far ahead, which would invalidate all writes until that time (rule 15).
     package func learnTags(_ excerpt: TagExcerpt) {
         let excerpt = excerpt.upTo(milliseconds: first.loop.now + HybridClock.aheadMax)
         for shard in shards {

@@ -7,11 +7,10 @@ package struct CacheDirectory: Sendable {
     package let account: MemoryAccount
     /// Seeds the placement of keys; the same on every node of a cluster.
     package let seed: PlacementSeed
-    /// The largest budget that there are addresses for.
+    /// The largest budget that the reserved address space can hold.
     package let memoryMax: Int
 
-    /// Makes one shard for each loop, all under one budget of `memory` bytes. Throws when the system gives no
-    /// addresses.
+    /// Creates one shard per loop, all sharing a budget of `memory` bytes. Throws if address space cannot be reserved.
     package init(
         group: LoopGroup, memory: Int, seed: PlacementSeed, node: UInt16, policy: CacheTable.Policy = .evict,
         valueMax: Int = 64 << 20
@@ -37,14 +36,14 @@ package struct CacheDirectory: Sendable {
         }
     }
 
-    /// What a full cache does from now on, each shard as soon as it hears of it. From any thread.
+    /// Changes the policy for a full cache. Each shard applies it asynchronously. Safe to call from any thread.
     package func adopt(_ policy: CacheTable.Policy) {
         for shard in shards {
             shard.tellLater { $0.adopt(policy) }
         }
     }
 
-    /// Addresses for each shard: room for the whole budget and what it may overshoot, since keys may all fall to one.
+    /// The address space for each shard: the whole budget plus the overdraft, since all keys may land in one shard.
     private static func reservation(memory: Int) -> Int {
         min(64 << 30, max(1 << 30, memory * 2))
     }

@@ -2,13 +2,13 @@ package import Cluster
 package import Reactor
 package import Structures
 
-/// An entry as it stands in the table, to be looked at before the table changes again.
+/// A view of an entry in the table, valid only until the table changes.
 package struct CacheEntry: ~Escapable {
     private let record: CacheRecord
-    /// It is past its `expiresAt` and kept for those who take stale values.
+    /// The entry is past its `expiresAt`, and is kept for readers that accept stale values.
     package let isStale: Bool
 
-    /// Whoever hands it out says whose lifetime is its own.
+    /// The function that returns the entry must declare its real lifetime.
     @_lifetime(immortal)
     init(_ record: CacheRecord, isStale: Bool) {
         self.record = record
@@ -25,7 +25,7 @@ package struct CacheEntry: ~Escapable {
 
     package var deadlines: Deadlines { record.deadlines }
 
-    /// Empty: none was stored.
+    /// Empty if none was stored.
     package var contentType: Span<UInt8> {
         @_lifetime(copy self)
         get { unsafe _overrideLifetime(record.contentType, copying: self) }
@@ -56,13 +56,13 @@ package struct CacheEntry: ~Escapable {
     /// The entry, if it is a structure that is too long to be saved in one piece.
     package var inParts: TreeEntry? { hasTree && valueLength > TreeEntry.partBytes ? TreeEntry(record) : nil }
 
-    /// The value, in the record or out of it.
+    /// The value, whether inline or in a blob.
     package var value: Span<UInt8> {
         @_lifetime(copy self)
         get { unsafe _overrideLifetime(record.value, copying: self) }
     }
 
-    /// The value if it is out of line, to be sent without copying, however long that takes.
+    /// The value's blob, if it has one. It can be sent without copying, however long that takes.
     package var blob: Blob? {
         guard record.flags.hasBlob else { return nil }
         let blob = unsafe record.blob.takeUnretainedValue()
@@ -70,13 +70,13 @@ package struct CacheEntry: ~Escapable {
         return blob
     }
 
-    /// How often it was asked for of late: 0 to 3.
+    /// The recent access count, from 0 to 3.
     package var frequency: Int { Int(record.flags.frequency) }
 
-    /// All of it but its version, as `EntryCodec` writes it.
+    /// The entry without its version, as `EntryCodec` writes it.
     package var encoded: [UInt8] { EntryCodec.encode(record) }
 
-    /// What is known of it without its value.
+    /// The entry's properties, without its value.
     package var facts: EntryFacts {
         let bytes = hasTree ? record.tree.elements.footprint : record.valueLength
         return EntryFacts(
@@ -84,9 +84,9 @@ package struct CacheEntry: ~Escapable {
             footprint: Self.footprint(prefixBytes: record.keyOffset + record.keyLength, valueLength: bytes))
     }
 
-    /// `prefixBytes`: of the record up to its value.
+    /// `prefixBytes` is the size of the record up to its value.
     static func footprint(prefixBytes: Int, valueLength: Int) -> Int { prefixBytes + valueLength + indexShare }
 
-    /// A slot of an index that is four fifths full.
+    /// The bytes per entry in an index that is four fifths full.
     private static let indexShare = 10
 }

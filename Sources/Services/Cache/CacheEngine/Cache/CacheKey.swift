@@ -1,9 +1,9 @@
 package import Cluster
 package import Reactor
 
-/// A key with what the table needs of it, made once per request.
+/// A key with its partition and hashes, computed once per request.
 package struct CacheKey: ~Escapable {
-    /// Of a name. The prefix of its database comes on top.
+    /// The longest name, excluding the database prefix.
     package static let lengthMax = 32 << 10
     package static var storedLengthMax: Int { lengthMax + DatabaseID.prefixBytes }
 
@@ -15,14 +15,14 @@ package struct CacheKey: ~Escapable {
     package let bytes: Span<UInt8>
     package let partition: PartitionID
     let database: DatabaseID
-    /// Under the secret of the table: nobody outside can make two keys share it.
+    /// Keyed with the table's secret, so that clients cannot craft collisions.
     let hash: UInt64
     /// XXH3 of the hash tag, or of the whole key if it has none, under `seed`.
     private let placementHash: UInt64
     private let hasTag: Bool
     private let seed: UInt64
 
-    /// `bytes`: a key that `fits`, which the gateway has checked. `seed`: the cluster's, for placement.
+    /// The gateway must have checked that `bytes` `fits`. `seed` is the cluster's placement seed.
     @_lifetime(copy bytes)
     package init(_ bytes: Span<UInt8>, seed: UInt64, secret: HashSecret) {
         precondition(bytes.count <= Self.storedLengthMax, "a key of \(bytes.count) bytes")
@@ -44,7 +44,7 @@ package struct CacheKey: ~Escapable {
     @inline(__always)
     static func unreserved(_ hash: UInt64) -> UInt64 { hash < DatabaseID.flushHashEnd ? 1 : hash }
 
-    /// What the partition's index sorts by.
+    /// The hash that the partition's index sorts by.
     @inline(__always)
     var indexHash: UInt32 { UInt32(truncatingIfNeeded: hash >> 32) }
 }

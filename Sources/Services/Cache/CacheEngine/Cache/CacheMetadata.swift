@@ -1,12 +1,12 @@
-/// When an entry stops being fresh and when it goes, in milliseconds since 1970.
+/// When an entry stops being fresh and when it is removed, in milliseconds since 1970.
 package struct Deadlines: Equatable, Sendable {
-    /// The latest that fits: 48 bits, the year 10889.
+    /// The latest deadline that fits in 48 bits, in the year 10889.
     package static let latest: UInt64 = 1 << 48 - 1
     package static let none = Deadlines()
 
-    /// A plain get misses from then on; 0: never.
+    /// A plain get misses from this time on. 0 means never.
     package let expiresAt: UInt64
-    /// It is kept until then for those who take stale values; 0: not kept past `expiresAt`.
+    /// Until this time the entry is kept for readers that accept stale values. With 0, it ends at `expiresAt`.
     package let staleUntil: UInt64
 
     package init(expiresAt: UInt64 = 0, staleUntil: UInt64 = 0) {
@@ -17,7 +17,7 @@ package struct Deadlines: Equatable, Sendable {
     }
 }
 
-/// What is stored beside key and value.
+/// The data stored with an entry besides its key and value.
 package struct CacheMetadata: ~Escapable {
     package static let tagsMax = 32
     package static let contentTypeMax = 255
@@ -25,7 +25,7 @@ package struct CacheMetadata: ~Escapable {
 
     package let kind: ValueKind
     package let deadlines: Deadlines
-    /// Any bytes; empty: none.
+    /// Arbitrary bytes. Empty if there is none.
     package let contentType: Span<UInt8>
     package let contentEncoding: Span<UInt8>
     /// Ids of tags, as `TagLookup` knows them.
@@ -45,7 +45,7 @@ package struct CacheMetadata: ~Escapable {
         self.tags = tags
     }
 
-    /// The same with other deadlines.
+    /// A copy with other deadlines.
     @_lifetime(copy self)
     func with(_ deadlines: Deadlines) -> CacheMetadata {
         CacheMetadata(

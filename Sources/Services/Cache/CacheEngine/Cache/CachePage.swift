@@ -1,17 +1,17 @@
-/// What the arena knows of one page.
+/// The arena's bookkeeping for one page.
 struct CachePage: BitwiseCopyable {
     static let noBlock = UInt16.max
 
     let sizeClass: UInt8
-    /// The list it is in (`PageShelf`); `PageShelf.offShelf`: none, because it is full or being evacuated.
+    /// The page's list in its `PageShelf`, or `PageShelf.offShelf` if the page is full or being evacuated.
     var level = PageShelf.offShelf
     /// Blocks in use.
     var used: UInt16 = 0
     /// Blocks below this one were handed out at least once; those above are untouched memory.
     var fresh: UInt16 = 0
-    /// The first free block handed out before, in units from the start of the page.
+    /// The head of the list of freed blocks, in units from the start of the page.
     var freeHead = Self.noBlock
-    /// Neighbours in its list; zero: none.
+    /// The neighbouring pages in its list, or zero for none.
     var previous: UInt32 = 0
     var next: UInt32 = 0
 
@@ -58,7 +58,7 @@ struct PageShelf {
     private var heads: InlineArray<8, UInt32> = .init(repeating: CacheArena.noPage)
     /// A bit per level that has pages.
     private(set) var filledLevels: UInt8 = 0
-    /// Blocks without a record in all pages of the class but one being evacuated.
+    /// The free blocks in all pages of the class, except a page being evacuated.
     var freeBlocks = 0
     /// Pages with room.
     private(set) var pageCount = 0

@@ -1,16 +1,16 @@
 import Cluster
 
-/// What a table keeps per partition. Nothing of it is allocated before the first entry, or after the last.
+/// A table's state for one partition. It allocates no memory while the partition is empty.
 struct CachePartition: ~Copyable {
     var index = PartitionIndex()
     var digest = PartitionDigest()
-    /// Entries that expire.
+    /// The number of entries with a deadline.
     var deadlines = 0
-    /// None of them goes before.
+    /// A lower bound on their expiry times.
     var earliestExpiry = UInt64.max
-    /// The latest version, as its time, of all entries that are gone.
+    /// The highest version time of any removed entry.
     var latestGone: UInt64 = 0
-    /// Marks of entries that ended, which are in the digest too: only a replicated table has any.
+    /// The number of tombstones, which the digest also covers. Only a replicated table has any.
     var marks = 0
     /// Entries that are never evicted.
     var kept = 0
@@ -31,7 +31,7 @@ struct CachePartition: ~Copyable {
         tallies[0] += Int32(change)
     }
 
-    /// An entry that expires at `new` takes the place of one that did at `old`; 0: never, or none.
+    /// Records that an entry's expiry changed from `old` to `new`. 0 means no expiry, or no entry.
     @inline(__always)
     mutating func noteDeadline(_ new: UInt64, instead old: UInt64) {
         deadlines += (new != 0 ? 1 : 0) - (old != 0 ? 1 : 0)
@@ -41,14 +41,14 @@ struct CachePartition: ~Copyable {
     var isVacant: Bool { index.count == 0 && marks == 0 && !index.isMoving }
 }
 
-/// The partitions of one table: those whose number leaves `loop` when divided by `loopCount`. Behind them are
-/// places for all durable partitions, which stay empty unless their home is here.
+/// The partitions of one table: those whose number modulo `loopCount` is `loop`. They are followed by places for all
+/// durable partitions, which stay empty unless their home is here.
 @safe
 struct PartitionSet: ~Copyable {
     let loop: Int
     let loopCount: Int
     let count: Int
-    /// Without the durable ones.
+    /// The number of partitions, excluding the durable ones.
     let cacheCount: Int
     private let base: UnsafeMutablePointer<CachePartition>
 
@@ -71,7 +71,7 @@ struct PartitionSet: ~Copyable {
 
     var bytes: Int { count * MemoryLayout<CachePartition>.stride }
 
-    /// Where a partition stands here.
+    /// The index of a partition in this set.
     @inline(__always)
     func place(of partition: PartitionID) -> Int {
         let (place, rest) = UInt32(partition.home.rawValue).quotientAndRemainder(dividingBy: UInt32(loopCount))
@@ -106,7 +106,7 @@ struct PartitionSet: ~Copyable {
         }
     }
 
-    /// The one way to change a partition in place. (To change a part of one through the subscript makes the compiler
+    /// The only safe way to change a partition in place. (Changing a field through the subscript makes the compiler
     /// emit invalid code for ThreadSanitizer.)
     @inline(__always)
     func change(_ place: Int, _ body: (inout CachePartition) -> Void) {

@@ -17,7 +17,7 @@ import Structures
 ///     .. key
 ///     .. value, or the reference to its blob or tree (8 bytes, unaligned)
 ///
-/// This type is an address, good until the block is freed or moved; only CacheTable and CacheArena make and keep one.
+/// This type is a pointer, valid until the block is freed or moved. Only CacheTable and CacheArena create or keep one.
 @safe
 struct CacheRecord {
     static let headerBytes = 32
@@ -90,7 +90,7 @@ struct CacheRecord {
         store(next, 0)
     }
 
-    /// The whole block, to a place of the same size.
+    /// Copies the whole block to another of the same size.
     func copy(to other: CacheRecord, bytes: Int) {
         unsafe other.base.copyMemory(from: base, byteCount: bytes)
     }
@@ -106,7 +106,7 @@ struct CacheRecord {
         return Self.extrasBytesMin + tagCount * 8 + contentTypeLength + contentEncodingLength
     }
 
-    /// Only a record with extras can have one; else zero.
+    /// Zero for a record without extras.
     var staleUntil: UInt64 {
         get { flags.hasExtras ? load(32, as: UInt64.self) : 0 }
         nonmutating set { store(newValue, 32) }
@@ -180,7 +180,7 @@ struct CacheRecord {
         write(key, at: keyOffset)
     }
 
-    /// The value, wherever it is. Empty for a tree.
+    /// The value, whether inline or in a blob. Empty for a tree.
     var value: Span<UInt8> {
         @_lifetime(borrow self)
         get {
@@ -194,7 +194,7 @@ struct CacheRecord {
         write(bytes, at: keyOffset + keyLength)
     }
 
-    /// The value as it is put again in another record.
+    /// The value in the form needed to store it in another record.
     var storedValue: CacheValue {
         @_lifetime(borrow self)
         get {
@@ -214,7 +214,7 @@ struct CacheRecord {
 
     var tree: StoredTree { unsafe Unmanaged<StoredTree>.fromOpaque(reference).takeUnretainedValue() }
 
-    /// Takes a reference to the tree; `releaseTree` lets it go.
+    /// Retains the tree until `releaseTree`.
     func writeTree(_ tree: StoredTree) {
         valueLength = 0
         store(unsafe Int(bitPattern: Unmanaged.passRetained(tree).toOpaque()), keyOffset + keyLength)
@@ -222,7 +222,7 @@ struct CacheRecord {
 
     func releaseTree() { unsafe Unmanaged<StoredTree>.fromOpaque(reference).release() }
 
-    /// Takes a reference to the blob; `releaseBlob` lets it go.
+    /// Retains the blob until `releaseBlob`.
     func writeBlob(_ blob: Blob) {
         valueLength = blob.count
         store(unsafe Int(bitPattern: Unmanaged.passRetained(blob).toOpaque()), keyOffset + keyLength)
@@ -234,13 +234,13 @@ struct CacheRecord {
 
     // MARK: Changing a part
 
-    /// Whether a value of this length fits where the present one is, and nobody else has read it there.
+    /// Whether a value of this length can be written in place: it must fit, and the blob must not have been shared.
     func canHold(_ length: Int, blockBytes: Int) -> Bool {
         guard flags.hasBlob else { return keyOffset + keyLength + length <= blockBytes }
         return unsafe blob._withUnsafeGuaranteedRef { $0.isPrivate && length <= $0.capacity }
     }
 
-    /// Writes `bytes` over the value, with zeros between its end and `offset`. There is room (`canHold`).
+    /// Writes `bytes` at `offset`, padding any gap after the value with zeros. The caller must check `canHold` first.
     func overwrite(from offset: Int, with bytes: Span<UInt8>) {
         let end = valueLength
         valueLength = max(end, offset + bytes.count)
@@ -273,7 +273,7 @@ struct CacheRecord {
 // MARK: - State
 
 extension CacheRecord {
-    /// What the blob is charged.
+    /// The bytes charged for the blob.
     var blobBytes: Int {
         unsafe blob._withUnsafeGuaranteedRef { $0.capacity } + Blob.overhead
     }
@@ -296,7 +296,7 @@ extension CacheRecord {
         }
     }
 
-    /// A use, for eviction. A record in great demand is not written to.
+    /// Counts an access for eviction. The counter saturates, so reads of a hot record do not write to it.
     @inline(__always)
     func countAccess() {
         var flags = flags

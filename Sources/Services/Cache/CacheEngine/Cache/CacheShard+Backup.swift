@@ -4,10 +4,10 @@ import Structures
 
 /// Long structures on their way into or out of a backup, a part at a time.
 struct BackupTrees {
-    /// Held still for a reader, by its ticket.
+    /// Frozen copies for readers, by ticket.
     var outgoing: [UInt64: TreeEntry] = [:]
     var incoming: [PartitionID: TreeEntry] = [:]
-    /// Monotonic milliseconds.
+    /// When a part was last transferred, in monotonic milliseconds.
     var usedAt: UInt64 = 0
 
     static let outgoingMax = 16
@@ -21,7 +21,7 @@ extension CacheShard {
         case part([UInt8], next: Int?)
         /// The key has no entry any more.
         case absent
-        /// The structure is no longer held still: the reader has to start over.
+        /// The frozen copy was dropped, so the reader has to start over.
         case lost
     }
 
@@ -49,13 +49,13 @@ extension CacheShard {
         package let partition: PartitionID
         package let hasTags: Bool
         package let isLaterPart: Bool
-        /// It is never evicted, and has not expired.
+        /// The entry is exempt from eviction and has not expired.
         package let isKept: Bool
         package let database: DatabaseID
         package let hasFieldDeadlines: Bool
     }
 
-    /// The entry's place in this cluster at `time`, in milliseconds since 1970. Nil if the bytes are no entry.
+    /// The entry's place in this cluster at `time`, in milliseconds since 1970. Nil if the bytes are not a valid entry.
     package nonisolated func place(ofEntry entry: [UInt8], at time: UInt64) -> EntryPlace? {
         guard let parts = try? EntryCodec.Parts(entry.span) else { return nil }
         let expiresAt = parts.deadlines.expiresAt
@@ -68,8 +68,8 @@ extension CacheShard {
     /// See `EntryCodec.madeDurable`.
     package static func madeDurable(_ entry: [UInt8]) -> [UInt8] { EntryCodec.madeDurable(entry) }
 
-    /// Stores it unless its key has a value, which would be newer. False: it has expired, there is no room for it, or
-    /// more parts are to come.
+    /// Stores the entry unless its key already has a value, which would be newer. Returns false if the entry is
+    /// invalid, has expired, does not fit, or has more parts to come.
     package func load(_ entry: [UInt8], into partition: PartitionID) -> Bool {
         guard let parts = try? EntryCodec.Parts(entry.span), self.partition(of: parts.key) == partition,
             parts.value.count <= valueMax || parts.kind != .bytes

@@ -1,16 +1,16 @@
 package import Cluster
 import Reactor
 
-/// Work over all entries of a shard: in steps, so that requests get their turn between them.
+/// Operations on all entries of a shard. They run in steps, so that requests get a turn in between.
 extension CacheShard {
-    /// The partitions of this shard are so far apart.
+    /// The gap between this shard's partition numbers.
     private var partitionStride: Int { box.contents.table.settings.loopCount }
     /// Entries that one step looks at, unless a single partition has more. An empty partition counts as two.
     private static let stepEntries = 512
 
-    /// Removes every entry that is there now and calls `completion`, on this loop, when their memory is free. From this
-    /// call on nobody sees them, nor can bring them back by changing one. Entries written meanwhile stay.
-    /// It is not whole if this node stopped being the primary of a partition, as it does for a moment after a stall.
+    /// Removes all current entries, and calls `completion` on this loop once their memory is free. They become
+    /// invisible at once, and modifying one cannot bring it back. Entries written meanwhile stay. `isWhole` is false if
+    /// this node stopped being the primary of a partition, as it briefly does after a stall.
     ///
     /// - Parameter database: nil for all of them.
     package func removeAll(of database: DatabaseID? = nil, completion: @escaping @Sendable (_ isWhole: Bool) -> Void) {
@@ -21,8 +21,8 @@ extension CacheShard {
         clear(database, before: version, from: loop.index, completion: completion)
     }
 
-    /// Removes all that a partition holds, which no copy may bring back, and says how many entries that were. Its
-    /// caller sees to it that others are told. With `database` the others stay, but still count.
+    /// Clears a partition so that no copy can bring its entries back, and returns how many it had. The caller must
+    /// replicate the change. With `database`, entries of other databases stay but are still counted.
     package func clear(_ partition: PartitionID, of database: DatabaseID? = nil) -> Int {
         if database ?? .zero == .zero { voidLeases(of: partition) }
         let count = box.contents.table.entries(in: partition)
@@ -30,7 +30,7 @@ extension CacheShard {
         return count
     }
 
-    /// Goes on with a removal, partition by partition.
+    /// Continues a removal, partition by partition.
     private func clear(
         _ database: DatabaseID?, before version: Version, from first: Int,
         completion: @escaping @Sendable (_ isWhole: Bool) -> Void

@@ -1,23 +1,23 @@
 import Cluster
 import Reactor
 
-/// What a caller who asked for a refresh lease is told.
+/// The answer to a request for a refresh lease.
 package enum RefreshOutcome: Sendable {
-    /// It is the one who loads. A stale value may be there to go on with.
+    /// This caller should load the value. A stale value may be available meanwhile.
     case granted(LeaseToken)
-    /// Another caller loads; the stale value is there.
+    /// Another caller is loading, and a stale value is available.
     case stale
-    /// Another caller has loaded: the value is there, unless it went again.
+    /// Another caller has stored the value, though it may have been removed since.
     case fresh
-    /// Another caller loads, and the time to wait for it is over.
+    /// Another caller is loading, and the wait has timed out.
     case miss
-    /// There is no memory for a lease, or for one more who waits.
+    /// There is no memory for another lease or waiter.
     case overloaded
-    /// Another node has the key now, and its leases.
+    /// The key and its leases have moved to another node.
     case moved
 }
 
-/// Somebody who asked for a lease, and may have to wait for another caller's load.
+/// A caller that asked for a lease and may have to wait for another caller's load.
 package protocol RefreshWaiter: Sendable {
     /// Whether its client is gone, or about to go, so that a lease would be wasted on it.
     var isLeaving: Bool { get }
@@ -25,28 +25,27 @@ package protocol RefreshWaiter: Sendable {
     /// Bytes that it holds for as long as it waits.
     var footprint: Int { get }
 
-    /// Has `run` called, on any loop and not within this call, when the client is seen to leave before the answer. On
-    /// the shard's loop.
+    /// Registers `run` to be called if the client leaves before the answer. Called on the shard's loop. `run` may be
+    /// called on any loop, but never from within this call.
     func whenLeaving(_ run: @escaping @Sendable () -> Void)
 
-    /// On the shard's loop, once.
+    /// Called once, on the shard's loop.
     func answer(_ outcome: RefreshOutcome, on shard: isolated CacheShard)
 }
 
 struct ParkedWaiter: Sendable {
     let key: [UInt8]
     let waiter: any RefreshWaiter
-    /// What it is charged: the request, this, and what the leases know of it.
+    /// The bytes charged for the request, this struct, and the waiter's state in `RefreshLeases`.
     let charge: Int
 
-    /// Beside the request and the key: places in tables that double as they grow, and what is to be done when its
-    /// client leaves.
+    /// Bytes beyond the request and the key: slots in tables that grow by doubling, and the disconnect callback.
     static let overhead = 512
 }
 
-/// Stampede control: performs what `RefreshLeases` directs.
+/// Stampede control: performs the directives of `RefreshLeases`.
 extension CacheShard {
-    /// The leases of a shard and those who wait for them may take so small a part of its share of the budget.
+    /// A shard's leases and waiters may use its share of the budget divided by this number.
     static let leasesFraction = 16
 
     /// Asks for a lease on `key`, which has no fresh value. `waiter` is answered now or later, once. Times in
@@ -78,14 +77,15 @@ extension CacheShard {
         settleLeases()
     }
 
-    /// Whether a caller loads the key, and there is no stale value for the others.
+    /// Whether a caller is loading the key, and there is no stale value for the others.
     package func isAwaited(_ key: Span<UInt8>) -> Bool {
         leases.flight(of: key) != nil && !withEntry(key, allowStale: true, isCounted: false) { _ in }
     }
 
     private var leaseBytesMax: Int { account.budget / account.shards / Self.leasesFraction }
 
-    /// A request that waits is charged as one that is still arriving: it is under way, and others wait for its room.
+    /// A waiting request is charged like one that is still arriving: it is in flight, and holds memory that others
+    /// need.
     private func park(_ waiter: any RefreshWaiter, _ key: Span<UInt8>) {
         let number = latestWaiter
         let charge = waiter.footprint + key.count + ParkedWaiter.overhead
@@ -97,7 +97,7 @@ extension CacheShard {
         waiter.whenLeaving { [self] in tellLater { $0.cancelWaiter(number) } }
     }
 
-    /// One that waits no longer, which is to be answered; nil: it has been.
+    /// Removes a waiter, which the caller must answer. Returns nil if it has been answered already.
     private func unpark(_ number: UInt64) -> ParkedWaiter? {
         guard let parked = waiters.removeValue(forKey: number) else { return nil }
         account.noteArrived(parked.charge)
@@ -105,7 +105,7 @@ extension CacheShard {
         return parked
     }
 
-    /// Its client has left: it gives its place to others at once. One that waits no longer is left alone.
+    /// Frees the place of a waiter whose client has left. Does nothing if it is no longer waiting.
     private func cancelWaiter(_ number: UInt64) {
         guard let parked = unpark(number) else { return }
         leases.cancelWaiter(RefreshLeases.WaiterID(number))
@@ -113,9 +113,9 @@ extension CacheShard {
         settleLeases()
     }
 
-    /// Stores a value that was loaded under a lease, if the lease is in force and neither the key nor one of its tags,
-    /// the value's or those of the stale value before it, was invalidated since it was granted: here, or on another
-    /// node that reigned over the key at the time.
+    /// Stores a value loaded under a lease. The lease must still be valid, and neither the key nor a tag (of the new
+    /// value or the stale one) may have been invalidated since the grant, here or on another node that was the key's
+    /// primary at the time.
     package func settle(
         _ token: LeaseToken, _ key: Span<UInt8>, _ value: CacheValue, _ metadata: CacheMetadata,
         condition: CacheCondition
@@ -131,7 +131,7 @@ extension CacheShard {
         return try put(key, value, metadata, condition: condition)
     }
 
-    /// Whoever has this lease will not store: it passes to the next. False: it is not in force.
+    /// Gives up a lease without storing, and passes it to the next waiter. Returns false if the lease is not valid.
     package func giveUp(_ token: LeaseToken, _ key: Span<UInt8>) -> Bool {
         let moment = moment()
         var random = SystemRandom()
@@ -146,15 +146,16 @@ extension CacheShard {
         if giveUp(token, key) { perform(leases.dismissWaiters(of: key)) }
     }
 
-    /// A value was stored under `key`.
+    /// Ends the lease on `key`, because a value was stored.
     ///
-    /// - Parameter answersLater: those who wait are told in another call: what they ask next is in use in this one.
+    /// - Parameter answersLater: answer the waiters in a later call, because their next requests need state that this
+    ///   call is using.
     func endLease(of key: Span<UInt8>, answersLater: Bool = false) {
         guard leases.leaseCount > 0 else { return }
         perform(leases.stored(key), answersLater: answersLater)
     }
 
-    /// `key` was deleted: what is being loaded for it may not be stored.
+    /// Voids the lease on a deleted key, so that the value being loaded cannot be stored.
     func voidLease(of key: Span<UInt8>) {
         guard leases.leaseCount > 0 else { return }
         let moment = moment()
@@ -162,7 +163,7 @@ extension CacheShard {
         perform(leases.invalidated(key, at: moment, using: &random))
     }
 
-    /// Every key with this prefix was deleted.
+    /// Voids the leases on all keys with this prefix, which were deleted.
     func voidLeases(prefix: [UInt8]) {
         guard leases.leaseCount > 0 else { return }
         let moment = moment()
@@ -170,7 +171,8 @@ extension CacheShard {
         perform(leases.invalidated(prefix: prefix.span, at: moment, using: &random))
     }
 
-    /// Every key of this partition with this prefix was deleted. `answersLater`: see `endLease`.
+    /// Voids the leases on the partition's keys with this prefix, which were deleted. For `answersLater`, see
+    /// `endLease`.
     func voidLeases(of partition: PartitionID, prefix: [UInt8] = [], answersLater: Bool = false) {
         guard leases.leaseCount > 0 else { return }
         let moment = moment()
@@ -192,8 +194,8 @@ extension CacheShard {
         RefreshLeases.Moment(now: loop.monotonicNow, stamp: stamp())
     }
 
-    /// A lease that comes back makes further directives, which join the end of the list: a key's waiters may all have
-    /// left, and the stack must not grow with them.
+    /// A returned lease produces more directives, which are appended to the list. Recursion could overflow the stack if
+    /// all of a key's waiters have left.
     private func perform(_ directives: [RefreshLeases.Directive], answersLater: Bool = false) {
         var directives = directives
         var done = 0
@@ -216,7 +218,7 @@ extension CacheShard {
         tellLater { $0.answerNow(parked, outcome) }
     }
 
-    /// Its client may have left since it was looked at.
+    /// Checks again whether the client has left, because the answer was deferred.
     private func answerNow(_ parked: ParkedWaiter, _ outcome: RefreshOutcome) {
         guard case .granted(let token) = outcome, parked.waiter.isLeaving else {
             return parked.waiter.answer(outcome, on: self)
@@ -225,8 +227,8 @@ extension CacheShard {
         _ = giveUp(token, parked.key.span)
     }
 
-    /// A lease passes to one who waits. If that client is leaving, it is given up, and the result says to whom it
-    /// passes then.
+    /// Passes a lease to a waiter. If that client is leaving, gives the lease up and returns the directives that pass
+    /// it on.
     private func pass(
         _ token: LeaseToken, to id: RefreshLeases.WaiterID, _ answersLater: Bool
     ) -> [RefreshLeases.Directive] {

@@ -4,8 +4,8 @@ package import Replication
 
 /// The cache of one event loop: the shell around its table, its clock, its tag stamps and its refresh leases.
 ///
-/// Pinned to its loop, so a request that is on the right loop already enters it without a hop. It decides nothing: what
-/// may be stored, evicted or leased is the business of its cores.
+/// It is pinned to its loop, so a request already on that loop enters without a hop. It makes no decisions: its cores
+/// decide what is stored, evicted or leased.
 package actor CacheShard: LoopActor {
     package nonisolated let loop: EventLoop
 
@@ -14,33 +14,33 @@ package actor CacheShard: LoopActor {
     var leases: RefreshLeases
     nonisolated let seed: PlacementSeed
     nonisolated let account: MemoryAccount
-    /// Bytes of the largest value that commands may make.
+    /// The size limit of a value that commands create, in bytes.
     nonisolated package var valueMax: Int { account.valueMax }
-    /// What the tag stamps and leases have been charged at.
+    /// The bytes currently charged for tag stamps and leases.
     private var bytesCharged = 0
 
     private var upkeepTimer: LoopTimer?
     var leaseTimer: LoopTimer?
-    /// Those who wait for another caller's load, by the number that the leases know them by.
+    /// The callers waiting for another caller's load, by waiter id.
     var waiters: [UInt64: ParkedWaiter] = [:]
     var latestWaiter: UInt64 = 0
-    /// What waits for reserved partitions, by ticket.
+    /// The work waiting for reserved partitions, by ticket.
     var parked: [PartitionReservations.Ticket: @Sendable (isolated CacheShard) -> Void] = [:]
-    /// Whose turn it is.
+    /// The tickets that are ready to run.
     var granted: [PartitionReservations.Ticket] = []
     var isGranting = false
     var backupTrees = BackupTrees()
     var latestTicket: PartitionReservations.Ticket = 0
 
-    /// Every so many milliseconds a shard expires, sheds and tidies a bounded piece; soon again when there was much to
-    /// do.
+    /// Milliseconds between bounded steps of upkeep (expiry, eviction and compaction). The shorter interval follows a
+    /// busy step.
     private static let upkeepInterval: UInt64 = 100
     private static let upkeepSoonInterval: UInt64 = 2
-    /// Entries looked at for expiry in one piece: well under a millisecond.
+    /// Entries checked for expiry in one step, which takes well under a millisecond.
     private static let expiryVisits = 2_000
-    /// Tag stamps folded in one piece.
+    /// Tag stamps folded in one step.
     private static let tagFolds = 1_000
-    /// More than one in so many of those expired: more are likely to follow.
+    /// A step is busy if more than one in this many visits found an expired entry, since more are likely to follow.
     private static let busyFraction = 10
 
     package init(
@@ -57,7 +57,7 @@ package actor CacheShard: LoopActor {
         leases = RefreshLeases(secret: secret)
     }
 
-    /// What a full cache does from now on.
+    /// Changes the policy for a full cache.
     func adopt(_ policy: CacheTable.Policy) { box.contents.table.policy = policy }
 
     /// Milliseconds since 1970.
@@ -70,7 +70,7 @@ package actor CacheShard: LoopActor {
         return statistics
     }
 
-    /// Entries of all its partitions, those that have expired and are not removed yet among them.
+    /// The number of entries in the shard, including expired ones that have not been removed yet.
     package var entryCount: Int { box.contents.table.entries }
 
     /// The version of a change that happens now.
@@ -80,7 +80,7 @@ package actor CacheShard: LoopActor {
 // MARK: - Reading
 
 extension CacheShard {
-    /// Shows the entry under `key` to `body`, fresh, or stale if that is allowed. False: there is none.
+    /// Passes the entry under `key` to `body` if it is fresh, or stale with `allowStale`. Returns false otherwise.
     package func withEntry(
         _ key: Span<UInt8>, allowStale: Bool = false, isCounted: Bool = true, _ body: (borrowing CacheEntry) -> Void
     ) -> Bool {
@@ -95,8 +95,8 @@ extension CacheShard {
         box.contents.scan(from: cursor, of: database, limits: limits, now: loop.now, show)
     }
 
-    /// A name drawn at random, without a trace; see `CacheTable.sample`. Nil: none was found, which may be bad luck if
-    /// most entries have expired.
+    /// Picks a random name without counting an access; see `CacheTable.sample`. Returns nil if none was found, which
+    /// can happen by chance if most entries have expired.
     package func randomKey(in database: DatabaseID = .zero, using generator: inout some RandomNumberGenerator)
         -> [UInt8]?
     {
@@ -120,7 +120,7 @@ extension CacheShard {
 
 // MARK: - Writing
 
-/// What a put came to.
+/// The outcome of a put.
 package enum ShardPutOutcome: Sendable {
     case stored(Version, isNew: Bool)
     case failed(current: Version?)
@@ -131,7 +131,7 @@ package enum ShardPutOutcome: Sendable {
 extension CacheShard {
     package func tagID(of tag: Span<UInt8>) -> UInt64 { TagStamps.id(of: tag, seed: seed) }
 
-    /// Stores a value. Whoever loads one under a lease for this key has come too late.
+    /// Stores a value, and ends any refresh lease on the key.
     package func put(
         _ key: Span<UInt8>, _ value: CacheValue, _ metadata: CacheMetadata, condition: CacheCondition
     ) throws(CacheFault) -> ShardPutOutcome {
@@ -152,8 +152,8 @@ extension CacheShard {
         }
     }
 
-    /// Whether `condition` holds for the fresh entry under `key`, or for its absence: for changes that check no
-    /// condition themselves, in the same call.
+    /// Checks `condition` against the fresh entry under `key`, or its absence. Use it synchronously before a change
+    /// that takes no condition.
     package func check(_ condition: CacheCondition, _ key: Span<UInt8>) -> ConditionOutcome {
         if case .always = condition { return .holds }
         let current = box.contents.facts(of: key, now: loop.now)?.version
@@ -173,7 +173,7 @@ extension CacheShard {
         return value
     }
 
-    /// Removes an entry. A load under way for this key may not be stored any more.
+    /// Removes an entry, and voids any refresh lease on the key.
     package func remove(_ key: Span<UInt8>, condition: CacheCondition = .always) -> RemoveOutcome {
         let outcome = box.contents.remove(key, condition: condition, now: loop.now)
         switch outcome {
@@ -183,8 +183,8 @@ extension CacheShard {
         return outcome
     }
 
-    /// Voids every entry with one of these tags, whatever their number, at once, and learns what else `excerpt` says.
-    /// What is written from now on is later.
+    /// Merges `excerpt`, which at once invalidates all older entries with its tags, however many there are. Also
+    /// advances the clock, so that later writes are newer than its stamps.
     package func learn(_ excerpt: TagExcerpt) {
         limitTags()
         box.contents.tags.merge(excerpt)
@@ -195,12 +195,12 @@ extension CacheShard {
 
     package var tags: TagStamps { box.contents.tags }
 
-    /// The budget may have changed.
+    /// Recomputes the limit on tag stamps, because the budget may have changed.
     private func limitTags() {
         box.contents.tags.setLimit(TagStamps.countMax(budget: account.budget, shards: account.shards))
     }
 
-    /// Charges what tag stamps and leases have grown by.
+    /// Charges the account for the growth of tag stamps and leases.
     func settleCharge() {
         let growth = box.contents.tags.byteCount + leases.byteCount - bytesCharged
         guard growth != 0 else { return }
@@ -212,14 +212,14 @@ extension CacheShard {
 // MARK: - Upkeep
 
 extension CacheShard {
-    /// Begins to expire, shed and tidy by a timer.
+    /// Starts the timer for expiry, eviction and compaction.
     func startUpkeep() {
         let timer = LoopTimer(loop: loop) { [unowned self] in keepUp() }
         timer.start(after: Self.upkeepInterval)
         upkeepTimer = timer
     }
 
-    /// A step of upkeep is over.
+    /// Notifies the watcher if a step of upkeep has changed entries.
     func settleUpkeep() {
         if !box.contents.table.changes.isEmpty { box.upkeepWatcher?() }
     }

@@ -23,7 +23,7 @@ extension CacheTable {
     /// Entries that eviction may visit in the partition at `place`.
     func evictableEntries(at place: Int) -> Int { partitions[place].index.count - partitions[place].kept }
 
-    /// How much more is kept if the entry at `ref` (zero: none) is replaced by one of this shape.
+    /// The growth in kept bytes if an entry of this shape replaces the one at `ref` (zero for none).
     func keptGrowth(_ shape: RecordShape, valueLength: Int, over ref: UInt32) -> Int {
         let isInline = !shape.hasBlob && shape.bytes == shape.prefixBytes + valueLength
         let old = ref != 0 && arena.record(ref).flags.isKept ? footprint(ref) : 0
@@ -46,7 +46,7 @@ extension CacheTable {
         throw .diskShort
     }
 
-    /// Reports to the account how much is kept here.
+    /// Reports this table's kept bytes to the account.
     @inline(__always)
     mutating func settleKept() {
         guard queues.kept.bytes != keptReported else { return }
@@ -67,8 +67,8 @@ extension CacheTable {
 
     // MARK: Flushing with replicas
 
-    /// Removes the entries of `database` from a replicated partition and leaves one mark for all of them. The mark has
-    /// a key hash that no key can have, and is replicated, saved and forgotten like that of a delete (Cache rule 19).
+    /// Removes the entries of `database` from a replicated partition and leaves one tombstone for all of them. It has a
+    /// key hash that no key can have, and is replicated, saved and forgotten like any other tombstone (Cache rule 19).
     mutating func flush(_ database: DatabaseID, in partition: PartitionID, version: Version) {
         let (place, keyHash) = (partitions.place(of: partition), database.flushHash)
         guard isOwn(place) else { return }
@@ -92,7 +92,7 @@ extension CacheTable {
     }
 }
 
-/// What one table knows about a database.
+/// One table's state for a database.
 struct DatabaseState {
     var entries = 0
     /// Entries with a deadline.
@@ -119,7 +119,7 @@ extension DatabaseID {
     private static let flushHashMin: UInt64 = 2
     static var flushHashEnd: UInt64 { flushHashMin + UInt64(count) }
 
-    /// The key hash of the mark that a flush leaves.
+    /// The key hash of the tombstone that a flush leaves.
     var flushHash: UInt64 { Self.flushHashMin + UInt64(number) }
 
     init?(flushHash: UInt64) { self.init(exactly: Int64(truncatingIfNeeded: flushHash &- Self.flushHashMin)) }

@@ -18,7 +18,7 @@ extension CacheTable {
         while spent < units, arena.evacuating != CacheArena.noPage {
             spent += 1
             guard !arena.needsPage(sizeClass) else {
-                // Puts have used up the room meanwhile: the page is wanted as it is.
+                // Puts have since filled the other pages, so this page is needed after all.
                 arena.abandonEvacuation()
                 return spent
             }

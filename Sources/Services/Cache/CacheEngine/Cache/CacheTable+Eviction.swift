@@ -1,20 +1,20 @@
 import Cluster
 
 extension CacheTable {
-    /// Work that one put may do for its room: an entry looked at for eviction, or a record moved, is one unit of about
-    /// 0.3 µs.
+    /// The work that one put may do to make room. One unit, about 0.3 µs, is an eviction candidate checked or a record
+    /// moved.
     static let roomUnits = 512
-    /// The same for room that somebody else was refused.
+    /// The work that a put may do to make room for another request that was refused.
     static let wantedUnits = 32
-    /// Entries sent round again before one has to go whatever its merits. Without it, the first eviction after a long
-    /// time of hits would walk the main queue three times.
+    /// The most entries requeued before one is evicted regardless of its frequency. Without this limit, the first
+    /// eviction after a long run of hits would walk the main queue three times.
     private static let visitsMax = 64
 
-    /// Makes room for a block of `sizeClass` (nil: none) and for `blobBytes`, or throws and lets the put be refused.
-    /// True: entries went or moved, so refs are void.
+    /// Makes room for `blobBytes` and a block of `sizeClass`, if given, or throws to refuse the put. Returns true if
+    /// entries may have been evicted or moved, which invalidates refs.
     ///
-    /// What cannot be done in `roomUnits` stays as an overdraft of the budget, up to the account's limit, for the next
-    /// calls to work off.
+    /// Any shortfall after `roomUnits` of work becomes an overdraft, up to the account's limit, for later calls to work
+    /// off.
     @inline(__always)
     mutating func makeRoom(for sizeClass: Int?, blobBytes: Int, now: UInt64) throws(CacheFault) -> Bool {
         guard account.isShort(of: blobBytes + pageCost(for: sizeClass)) else { return false }
@@ -47,16 +47,16 @@ extension CacheTable {
         return CacheArena.pageCost
     }
 
-    /// One step towards less memory: some records moved off a page that is not needed, or one entry evicted. Returns
-    /// the units it took; 0: there is nothing to give.
+    /// Takes one step to free memory: moves some records off a surplus page, or evicts one entry. Returns the units of
+    /// work done, or 0 if nothing can be freed.
     mutating func shed(units: Int, now: UInt64) -> Int {
         if arena.evacuating != CacheArena.noPage { return evacuate(units: units) }
         if let sizeClass = arena.roomiestClass(slack: 0) { return beginEvacuation(of: sizeClass, units: units) }
         return policy == .evict ? evict(units: units, now: now) : 0
     }
 
-    /// Evicts one entry. Returns how many it looked at. Those of other nodes' partitions go round without end: after
-    /// `units` of them it gives up.
+    /// Evicts one entry and returns how many it checked. Entries of other primaries are always requeued, so it gives up
+    /// after `units` of them.
     private mutating func evict(units: Int, now: UInt64) -> Int {
         guard queues.evictableCount > foreignCount else { return 0 }
         var (kept, foreign) = (0, 0)
@@ -70,9 +70,9 @@ extension CacheTable {
         return kept + foreign
     }
 
-    /// Evicts up to `count` entries of partitions that this node reigns over and that are among `wanted`, whether there
-    /// is room or not: a copy elsewhere is short of it (Cache rule 22). It looks at so many each. Returns how many
-    /// went.
+    /// Evicts up to `count` entries from the `wanted` partitions that this node is primary of, even if it has room,
+    /// because a follower is short of memory (Cache rule 22). Checks at most `count * visitsMax` entries. Returns the
+    /// number evicted.
     mutating func evict(upTo count: Int, of wanted: Set<PartitionID>, now: UInt64) -> Int {
         guard queues.evictableCount > foreignCount, policy == .evict else { return 0 }
         var gone = 0
@@ -87,11 +87,11 @@ extension CacheTable {
     private enum Verdict {
         case gone
         case kept
-        /// Not for this node to evict.
+        /// The entry's partition has another primary, or is not wanted.
         case foreign
     }
 
-    /// Looks at the next entry in line. `wanted`: only of these partitions; nil: of all that are the node's own.
+    /// Checks the next eviction candidate. Evicts only from this node's own partitions, limited to `wanted` if given.
     private mutating func evictNext(now: UInt64, mustGo: Bool, of wanted: Set<PartitionID>? = nil) -> Verdict {
         let isSmall = queues.isSmallNext || foreignCount >= queues.main.count && queues.small.count > 0
         let ref = isSmall ? queues.small.oldest : queues.main.oldest
@@ -99,7 +99,7 @@ extension CacheTable {
         let key = key(record.key)
         let isOwn = isOwn(partitions.place(of: key.partition))
         guard isOwn, wanted?.contains(key.partition) ?? true else {
-            // What is not our own comes round in the main queue: the small one is for those whose use is counted here.
+            // Other primaries' entries go to the main queue. The small one is for entries whose accesses count here.
             requeue(ref, isMain: !isSmall || !isOwn)
             return .foreign
         }
@@ -135,7 +135,7 @@ extension CacheTable {
         settleGhosts()
     }
 
-    /// Charges what the ghosts have grown by.
+    /// Charges the account for the growth of the ghost table.
     mutating func settleGhosts() {
         let growth = ghosts.bytes - use.ghosts
         guard growth != 0 else { return }

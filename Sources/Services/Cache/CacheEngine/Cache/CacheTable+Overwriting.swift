@@ -1,14 +1,14 @@
 package import Cluster
 import Reactor
 
-/// Changing a part of a value: in place where its block or blob has room, so that one bit of a large bitmap costs no
-/// more than one of a small one. A blob that was handed out to readers is copied once, into one that nobody has.
+/// Changes part of a value, in place if its block or blob has room, so that setting a bit costs the same in a large
+/// bitmap as in a small one. A blob that was shared with readers is first copied into a private one.
 extension CacheTable {
-    /// A blob that grows gets room for more: a quarter of itself, at most this.
+    /// A growing blob gets spare capacity of a quarter of its length, up to this many bytes.
     static let blobSlackMax = 1 << 20
 
-    /// Writes `bytes` over the value from `offset` on, with zeros between its end and `offset`, and returns its length
-    /// then. Absent counts as empty; a present entry keeps all but its value.
+    /// Writes `bytes` at `offset`, padding any gap after the value with zeros, and returns the new length. An absent
+    /// entry counts as empty, and an existing one keeps its metadata.
     package mutating func overwrite<Tags: TagLookup & ~Copyable>(
         _ key: borrowing CacheKey, from offset: Int, with bytes: Span<UInt8>,
         now: UInt64, version: Version, tags: borrowing Tags
@@ -29,7 +29,7 @@ extension CacheTable {
         } else {
             let slack = length > record.valueLength ? min(length / 4, Self.blobSlackMax) : 0
             var entry = StoredEntry(factsOnly: CacheEntry(record, isStale: false))
-            // Only held, not handed out: if there is no room, all stays as it is.
+            // Retain the value without marking it shared, so that nothing changes if there is no room.
             switch record.storedValue {
             case .bytes(let bytes): entry.value = .bytes([UInt8](span: bytes))
             case .blob(let blob): entry.value = .blob(blob)
@@ -40,8 +40,8 @@ extension CacheTable {
         return length
     }
 
-    /// Stores `entry` with the change made to a copy of its value, in place of what is under `key`. The entry holds its
-    /// value: making room for the copy may evict the one in the table.
+    /// Applies the change to a copy of `entry`'s value and stores the result under `key`. `entry` retains its value,
+    /// because making room for the copy may evict the original.
     private mutating func write(
         _ key: borrowing CacheKey, _ entry: StoredEntry, from offset: Int, with bytes: Span<UInt8>, slack: Int,
         now: UInt64, version: Version
@@ -62,7 +62,7 @@ extension CacheTable {
         }
     }
 
-    /// A blob with its charge, for which room is made first.
+    /// Makes room for a blob, then allocates it and charges the account.
     private mutating func blob(capacity: Int, now: UInt64) throws(CacheFault) -> Blob {
         let bytes = capacity + Blob.overhead
         _ = try makeRoom(for: nil, blobBytes: bytes, now: now)

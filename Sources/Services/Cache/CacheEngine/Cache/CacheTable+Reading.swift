@@ -33,7 +33,7 @@ extension CacheTable {
         counts.misses &+= UInt64(misses)
     }
 
-    /// `get` that leaves no trace: for listings, inspection and the commands that count as no use.
+    /// A `get` that does not count as an access, for listings, inspection and commands that must not affect eviction.
     @_lifetime(borrow self)
     package func peek<Tags: TagLookup & ~Copyable>(
         _ key: borrowing CacheKey, allowStale: Bool = false, now: UInt64, tags: borrowing Tags
@@ -45,11 +45,11 @@ extension CacheTable {
         return CacheEntry(record, isStale: record.isExpired(now))
     }
 
-    /// Whether an entry under `key`, which was absent at the time `moment` of a version, has come and gone since. Also
-    /// true if that happened to another entry of its partition: who went is not known.
+    /// Whether an entry under `key`, which was absent at version time `moment`, has come and gone since. Removals are
+    /// tracked per partition, so another key's removal can cause a false positive.
     func mayHaveGone(_ key: borrowing CacheKey, since moment: UInt64) -> Bool {
         if partitions[partitions.place(of: key.partition)].latestGone > moment { return true }
-        // It may have expired, and not be removed yet.
+        // The entry may have expired without being removed yet.
         let ref = locate(key)
         return ref != 0 && arena.record(ref).version.time > moment
     }
@@ -61,9 +61,9 @@ extension CacheTable {
         return !record.isInvalid(tags) && !isVoid(record)
     }
 
-    /// Shows entries from `cursor` on, in the order of their partitions and hashes, and says where to go on; nil: that
-    /// was all. An entry that is there from the first step of a scan to its last is shown exactly once, whatever else
-    /// happens in between. Keys of one hash are shown together, so a step may exceed its limits by a few.
+    /// Shows entries from `cursor` on, ordered by partition and hash. Returns the next cursor, or nil at the end. An
+    /// entry that exists throughout a scan is shown exactly once, whatever else changes. Keys with the same hash are
+    /// shown together, so a step may slightly exceed its limits.
     package mutating func scan<Tags: TagLookup & ~Copyable>(
         from cursor: ScanCursor, _ scope: ScanScope = .all, of database: DatabaseID = .zero, limits: ScanLimits,
         allowStale: Bool = false, now: UInt64, tags: borrowing Tags, _ show: (borrowing CacheEntry) -> Void
@@ -87,8 +87,8 @@ extension CacheTable {
         }
     }
 
-    /// Collects refs from the first partition of the scope, at or behind the cursor, that has any. An empty partition
-    /// is a visit. Partitions without entries of `database` are skipped.
+    /// Collects refs from the first non-empty partition in scope, at or after the cursor. An empty partition counts as
+    /// a visit. Partitions without entries of `database` are skipped.
     mutating func step(
         from cursor: ScanCursor, _ scope: ScanScope, of database: DatabaseID? = nil, entriesMax: Int, visits: inout Int
     ) -> ScanCursor? {

@@ -1,11 +1,11 @@
 import Cluster
 package import Reactor
 
-/// What entries may cost that are yet to be stored, at most: added up before the first is.
+/// An upper bound on the memory that several entries need, computed before any is stored.
 struct RoomNeed {
-    /// Of the blocks of all records.
+    /// The total size of the records' blocks.
     private var blockBytes = 0
-    /// A bit for each class of blocks that occurs.
+    /// One bit for each size class in use.
     private var classes: UInt64 = 0
     private var blobBytes = 0
 
@@ -18,26 +18,26 @@ struct RoomNeed {
         blobBytes += Self.blobBytes(shape, value)
     }
 
-    /// Each class that occurs may begin a page in each of so many tables, and leave another begun.
+    /// In each of `tables`, each size class may start one page and leave another partly filled.
     func bytes(tables: Int) -> Int {
         let pages = blockBytes / CacheArena.pageBytes + 2 * classes.nonzeroBitCount * tables
         return pages * CacheArena.pageCost + blobBytes
     }
 
-    /// Of a blob that has to be made; one that arrived as such is charged already.
+    /// The size of a blob that must be allocated. A value that arrived as a blob is charged already.
     static func blobBytes(_ shape: RecordShape, _ value: CacheValue) -> Int {
         guard shape.hasBlob, case .bytes(let bytes) = value else { return value.isTree ? value.count : 0 }
         return bytes.count + Blob.overhead
     }
 }
 
-/// Room for several entries before the first of them is written, so that all are stored or none.
+/// Reserves room for several entries before writing any, so that either all or none are stored.
 ///
-/// It is charged to the account in one step, which no other shard can come between. While it is, nothing that is stored
-/// makes room of its own.
+/// The room is charged to the account atomically with respect to other shards. While it is reserved, writes do not make
+/// room themselves.
 extension CacheTable {
-    /// Charges what storing the pairs of keys and values behind the name in `words` may cost, and returns it. Throws if
-    /// there is no room for all of them.
+    /// Reserves room for the key-value pairs that follow the command name in `words`, and returns the bytes charged.
+    /// Throws if they do not all fit.
     mutating func reserveRoom(forPairsOf words: Arguments, now: UInt64) throws(CacheFault) -> Int {
         let need = try roomNeed(forPairsOf: words)
         try checkRoomToKeep(keptGrowth(forPairsOf: words), in: words.count > 1 ? DatabaseID(of: words[1]) : .zero)
@@ -66,8 +66,8 @@ extension CacheTable {
         return need.bytes(tables: 1)
     }
 
-    /// What it costs as things are: entries that are there keep their block if it is of the right size, and blocks that
-    /// are free are used.
+    /// The bytes needed given the table's current state: existing entries keep their blocks if the size class matches,
+    /// and free blocks are reused.
     private func exactNeed(forPairsOf words: Arguments) -> Int {
         var blocks = [Int](repeating: 0, count: arena.classes.count)
         var bytes = 0
@@ -93,7 +93,7 @@ extension CacheTable {
             guard spent > 0 else { break }
             units -= spent
         }
-        // What was shed may have been one of these, or have taken free blocks.
+        // Shedding may have evicted one of these keys or used up free blocks.
         need = exactNeed(forPairsOf: words)
         guard need == 0 || account.reserveRoom(need, most: settings.policy == .evict ? account.limit : account.budget)
         else {

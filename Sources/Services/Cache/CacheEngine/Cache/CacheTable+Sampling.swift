@@ -1,21 +1,21 @@
 package import Cluster
 
 extension CacheTable {
-    /// Of so many neighbours one is drawn. The gaps between hashes differ, and where a draw begins falls into a large
-    /// gap more often than into a small one; over so many neighbours that evens out.
+    /// The number of neighbouring entries to pick from. A random start favours entries that follow a large gap between
+    /// hashes, and this many neighbours even out the bias.
     private static let sampleMax = 64
     /// Slots looked at for one sample. An index is at least a third full, so this is more than enough for 64 entries.
     private static let sampleVisits = 2_048
-    /// Samples that may consist of entries which are there no longer.
+    /// The most samples to take when they hold only dead entries.
     private static let samplesMax = 16
 
-    /// Shows an entry drawn at random. False: only entries that are there no longer were met, or none at all.
+    /// Shows a random entry. Returns false if the samples held no live entry.
     ///
-    /// A partition is drawn, each as likely as it has entries; of its entries all if there are at most 64, else 64
-    /// neighbours from a random hash on; and of these one. So in tables of up to some 30,000 entries (30 a partition)
-    /// all are as likely as each other, and in larger ones an entry's chance differs from the mean by about an eighth.
+    /// It picks a partition, weighted by its number of entries. It then picks one of 64 neighbours from a random hash
+    /// on, or one of all entries if there are at most 64. So the choice is uniform in tables of up to about 30,000
+    /// entries (30 per partition). In larger ones, an entry's chance differs from the mean by about an eighth.
     ///
-    /// - Parameter partition: to be drawn from; nil: any.
+    /// - Parameter partition: the partition to pick from, or nil for any.
     package mutating func sample<Tags: TagLookup & ~Copyable>(
         of partition: PartitionID? = nil, in database: DatabaseID = .zero, now: UInt64, tags: borrowing Tags,
         using generator: inout some RandomNumberGenerator,
@@ -35,7 +35,7 @@ extension CacheTable {
         return false
     }
 
-    /// How long (ms) entries that expire have left, on average of some hundred; 0: there are none.
+    /// The mean time to live in milliseconds, over a sample of a few hundred expiring entries. 0 if there are none.
     package mutating func meanTimeLeft(
         of database: DatabaseID, now: UInt64, using generator: inout some RandomNumberGenerator
     ) -> UInt64 {
@@ -71,7 +71,7 @@ extension CacheTable {
         let isWhole = partitions[place].index.count <= Self.sampleMax
         let start = isWhole ? 0 : UInt64(UInt32.random(in: .min ... .max, using: &generator))
         collectNeighbours(at: place, from: start)
-        // Behind the last hash comes the first.
+        // Wrap around to the lowest hash.
         if collected.isEmpty || !isWhole && collected.count < Self.sampleMax { collectNeighbours(at: place, from: 0) }
     }
 

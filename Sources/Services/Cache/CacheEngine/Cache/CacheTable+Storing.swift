@@ -42,8 +42,8 @@ extension CacheTable {
         }
     }
 
-    /// Gives a record with neither blob nor extras another value, if its block is of the size for it. False: nothing
-    /// was done.
+    /// Replaces the value of a record without blob or extras, if the size class stays the same. Otherwise does nothing
+    /// and returns false.
     @inline(__always)
     mutating func rewrite(_ key: borrowing CacheKey, _ ref: UInt32, _ value: CacheValue, version: Version) -> Bool {
         let record = arena.record(ref)
@@ -63,13 +63,13 @@ extension CacheTable {
         return true
     }
 
-    /// Whether an entry of that shape can be had at all.
+    /// Whether an entry of that shape could ever fit in the budget.
     func fits(_ shape: RecordShape, _ value: CacheValue) -> Bool {
         (value.count <= UInt32.max || value.isTree) && shape.bytes + value.count <= account.budget
     }
 
-    /// Stores an entry with the metadata that it has, in a new block. It makes no room first, which might evict the
-    /// entry or move it: the overdraft is for this.
+    /// Rewrites an entry into a new block, keeping its metadata. It relies on the overdraft instead of making room,
+    /// which might evict or move the entry.
     mutating func rebuild(
         _ key: borrowing CacheKey, _ ref: UInt32, _ value: CacheValue, _ deadlines: Deadlines, version: Version
     ) throws(CacheFault) {
@@ -106,7 +106,7 @@ extension CacheTable {
         log(put: keyHash, version, key.partition)
     }
 
-    /// Over the old entry, whose block is of the right size.
+    /// Overwrites the old entry in place. Its block must have the right size.
     private mutating func overwrite(
         _ key: borrowing CacheKey, _ ref: UInt32, _ value: CacheValue, _ metadata: CacheMetadata,
         _ shape: RecordShape, _ version: Version
@@ -121,7 +121,7 @@ extension CacheTable {
         settleKept()
     }
 
-    /// Into a new block, which takes the old one's place everywhere.
+    /// Writes the entry to a new block, which replaces the old one in the indexes and queues.
     private mutating func exchange(
         _ key: borrowing CacheKey, _ ref: UInt32, _ value: CacheValue, _ metadata: CacheMetadata,
         _ shape: RecordShape, _ sizeClass: Int, _ version: Version
@@ -136,7 +136,7 @@ extension CacheTable {
         discard(ref)
     }
 
-    /// The entry at `ref` is at `new` from now on, as far as indexes go.
+    /// Points the indexes at `new` instead of `ref`.
     mutating func relocate(_ ref: UInt32, to new: UInt32, _ key: borrowing CacheKey) {
         let hash = key.indexHash
         let place = partitions.place(of: key.partition)
@@ -145,7 +145,7 @@ extension CacheTable {
         copies.change(place) { $0.byKeyHash.replace(PartitionCopy.indexHash(keyHash), ref, with: new) }
     }
 
-    /// Writes all of a record. `flags`: of the entry it replaces, for what eviction knows of that, or just `live`.
+    /// Writes a whole record. Pass the replaced entry's `flags` to keep its eviction state, or `live` for a new entry.
     private mutating func fill(
         _ ref: UInt32, _ key: borrowing CacheKey, _ value: CacheValue, _ metadata: CacheMetadata,
         _ shape: RecordShape, _ version: Version, flags old: RecordFlags
@@ -186,7 +186,7 @@ extension CacheTable {
         return blob
     }
 
-    /// Notes the new version and deadlines of an entry, in its record and wherever else they count.
+    /// Records an entry's new version and deadlines in its record, the digest, the counters and the change log.
     mutating func book(_ key: borrowing CacheKey, _ ref: UInt32, _ version: Version, _ deadlines: Deadlines) {
         let record = arena.record(ref)
         let keyHash = key.sharedHash
@@ -209,7 +209,7 @@ extension CacheTable {
             CacheChange(keyHash: keyHash, version: version, partition: partition, kind: .put, leavesMark: false))
     }
 
-    /// The same on every node, for digests and changes.
+    /// The key's hash for digests and changes, which is the same on every node.
     func keyHash(of key: Span<UInt8>) -> UInt64 { CacheKey.unreserved(XXH3.hash(key, seed: settings.seed)) }
 
     func keyHash(_ record: CacheRecord) -> UInt64 { keyHash(of: record.key) }

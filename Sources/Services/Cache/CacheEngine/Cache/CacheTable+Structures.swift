@@ -2,13 +2,13 @@ package import Cluster
 import Reactor
 package import Structures
 
-/// The box of a structure that is too long to lie in its record. Exactly one record refers to it.
+/// Boxes a structure that is too large for its record. Exactly one record refers to it.
 package final class StoredTree {
     /// A structure of up to this many bytes is its record's value, and is saved and replicated like a string.
     static let flatMax = 1 << 10
 
     var elements: Elements
-    /// A copy of those in the header of a hash, which every lookup needs.
+    /// A copy of the times in a hash's header, which every lookup needs.
     var fieldTimes = FieldTimes()
 
     init(_ elements: Elements) { self.elements = elements }
@@ -101,7 +101,7 @@ extension CacheTable {
         try write(key, .bytes(flat.span), metadata, over: ref, now: now, version: version)
     }
 
-    /// A tree enters a record. Without a journal that says where it came from, it has to travel whole.
+    /// Attaches a tree to a record. Unless its journal names a base version, it must be replicated in full.
     mutating func adopt(_ tree: StoredTree, into record: CacheRecord) {
         let hasJournal = keepsJournals || record.database.isDurable
         tree.elements.journal = hasJournal ? tree.elements.journal ?? Journal(base: nil) : nil

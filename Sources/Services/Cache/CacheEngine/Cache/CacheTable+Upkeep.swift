@@ -6,13 +6,13 @@ extension CacheTable {
     private static let upkeepMoves = 512
     private static let upkeepUnits = 2048
     private static let upkeepEvacuations = 256
-    /// Room that pages may have before upkeep closes them up, in parts of all pages: an eighth.
+    /// Upkeep compacts pages when more than an eighth of their space is free.
     private static let slackFraction = 8
-    /// The room that a class keeps then, in 64ths.
+    /// The free space that a class keeps after compaction, in 64ths.
     private static let slackKept = 4
 
-    /// Removes entries past all their deadlines, among those it looks at in up to `visits` visits of slots and
-    /// partitions, going on from where it was. Returns how many: of many, more are likely to follow soon.
+    /// Removes entries past all their deadlines, resuming where the last call stopped and visiting at most `visits`
+    /// slots and partitions. Returns the number removed; a high number suggests that more will follow soon.
     package mutating func expireSome(now: UInt64, visits: Int) -> Int {
         var left = visits
         var removed = 0
@@ -76,8 +76,9 @@ extension CacheTable {
         if partition.isDurable { dropAll(at: place) } else { _ = clear(through: version, at: place) }
     }
 
-    /// What no request has occasion for: carries growing indexes on, sheds what is over the budget, closes up pages,
-    /// and gives memory back. To be called every few milliseconds when there is time. True: there is more to do.
+    /// Does the background work that no request triggers: continues resizing indexes, sheds memory over the budget,
+    /// compacts pages, and returns memory. Call it every few milliseconds when there is time. Returns true if work
+    /// remains.
     package mutating func maintain(now: UInt64) -> Bool {
         for _ in 0..<min(Self.upkeepPartitions, partitions.count) {
             if partitions[upkeepPlace].index.isMoving {
@@ -99,7 +100,7 @@ extension CacheTable {
         return closeUp() || units <= 0
     }
 
-    /// Moves records together when a good part of the pages is room. True: there is more to do.
+    /// Compacts pages when much of their space is free. Returns true if work remains.
     private mutating func closeUp() -> Bool {
         if arena.evacuating != CacheArena.noPage {
             _ = evacuate(units: Self.upkeepEvacuations)

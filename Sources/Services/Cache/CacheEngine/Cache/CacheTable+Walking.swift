@@ -1,13 +1,13 @@
 package import Cluster
 import Reactor
 
-/// One partition at a time, for walks over the keys of all nodes.
+/// Walks one partition at a time, for scans over the keys of all nodes.
 extension CacheTable {
-    /// Shows entries of a partition from `hash` on with their hashes, until `show` says that it has enough, and returns
-    /// where to go on; nil: that was all. An entry that is there from the first step to the last is shown exactly once.
-    /// Keys of one hash are shown together.
+    /// Shows a partition's entries with their hashes, from `hash` on, until `show` returns false. Returns the hash to
+    /// resume at, or nil at the end. An entry that exists throughout the walk is shown exactly once. Keys with the same
+    /// hash are shown together.
     ///
-    /// The order is that of the hashes that all nodes share, so any copy can go on.
+    /// Entries are ordered by the hash that all nodes share, so any copy can continue the walk.
     ///
     /// - Parameter allowStale: also show values that are kept as stale. A walk that deletes or saves needs those.
     package mutating func walk<Tags: TagLookup & ~Copyable>(
@@ -32,11 +32,11 @@ extension CacheTable {
     }
 }
 
-/// A part of a partition that was looked through.
+/// The result of one step of a walk over a partition.
 package struct WalkedPart: Sendable {
-    /// Entries that were looked at, or removed.
+    /// The number of entries visited or removed.
     package let count: Int
-    /// Where to go on; nil: that was all.
+    /// The hash to resume at, or nil at the end.
     package let next: UInt32?
 
     package init(count: Int, next: UInt32?) {

@@ -3,7 +3,7 @@ package import Cluster
 extension CacheTable {
     /// Stores a value if the condition holds. An entry past its `expiresAt` counts as absent.
     ///
-    /// `keepsDeadlines`: a fresh entry's deadlines stay, and the metadata's are for a new one.
+    /// With `keepsDeadlines`, a fresh entry keeps its deadlines, and those in `metadata` apply only to a new entry.
     package mutating func put<Tags: TagLookup & ~Copyable>(
         _ key: borrowing CacheKey, _ value: CacheValue, _ metadata: CacheMetadata,
         condition: CacheCondition = .always, keepsDeadlines: Bool = false,
@@ -21,7 +21,7 @@ extension CacheTable {
         return isFresh ? .replaced : .created
     }
 
-    /// `put` of a value that has no more to it than its bytes, whatever is there: the most frequent write.
+    /// The fast path for the most frequent write: an unconditional `put` without metadata.
     package mutating func putPlain<Tags: TagLookup & ~Copyable>(
         _ key: borrowing CacheKey, _ value: CacheValue, now: UInt64, version: Version, tags: borrowing Tags
     ) throws(CacheFault) {
@@ -30,7 +30,7 @@ extension CacheTable {
         try write(key, value, CacheMetadata(), over: ref, now: now, version: version)
     }
 
-    /// Gives a fresh entry new deadlines, and with them a new version. False: there is none.
+    /// Gives a fresh entry new deadlines and a new version. Returns false if there is no fresh entry.
     package mutating func touch<Tags: TagLookup & ~Copyable>(
         _ key: borrowing CacheKey, _ deadlines: Deadlines, now: UInt64, version: Version, tags: borrowing Tags
     ) throws(CacheFault) -> Bool {
@@ -74,8 +74,8 @@ extension CacheTable {
         return isFresh ? .removed : .absent
     }
 
-    /// Adds to the integer whose decimal text the value is, and returns the sum. An absent entry counts as zero and is
-    /// created with `deadlines`; a present one keeps all but its value.
+    /// Adds `amount` to a value that holds a decimal integer, and returns the sum. An absent entry counts as zero and
+    /// is created with `deadlines`; an existing one keeps its metadata.
     package mutating func increment<Tags: TagLookup & ~Copyable>(
         _ key: borrowing CacheKey, by amount: Int64, deadlines: Deadlines = .none,
         now: UInt64, version: Version, tags: borrowing Tags

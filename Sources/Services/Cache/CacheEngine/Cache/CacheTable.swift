@@ -9,9 +9,9 @@ import Structures
 /// the two queues of S3-FIFO (`EvictionQueues`). Nothing else points to a record, so it can be moved: see
 /// `CacheTable+Evacuation`.
 ///
-/// The table is a pure core. Time (`now`, in milliseconds since 1970) and versions are handed in. What changed is in
-/// `changes` until the shell has read it. No call does more than a bounded piece of work; what remains is done by the
-/// calls that follow and by `maintain`.
+/// The table is a pure core. The caller supplies versions and the time (`now`, in milliseconds since 1970). Changes
+/// collect in `changes` until the shell has read them. Each call does a bounded amount of work and leaves the rest to
+/// later calls and `maintain`.
 ///
 ///     CacheTable+Reading      get, peek, scan
 ///     CacheTable+Walking      the entries of one partition, for walks over several nodes
@@ -27,13 +27,13 @@ import Structures
 ///     CacheTable+Copies       tombstones and the index that all nodes share
 package struct CacheTable: ~Copyable {
     package struct Settings: Sendable {
-        /// This table has the partitions that leave `loop` when divided by `loopCount`.
+        /// This table holds the partitions whose number modulo `loopCount` is `loop`.
         package let loop: Int
         package let loopCount: Int
-        /// The cluster's, for placement and digests.
+        /// The cluster's seed, for placement and digests.
         package let seed: UInt64
         package let secret: HashSecret
-        /// Addresses for the arena, at most 64 GiB; what is not used costs nothing.
+        /// The arena's address space in bytes, at most 64 GiB. Unused space costs nothing.
         package let reservation: Int
         package let policy: Policy
 
@@ -50,45 +50,45 @@ package struct CacheTable: ~Copyable {
         }
     }
 
-    /// What happens to a put when the budget is used up.
+    /// Decides what happens to a put when the budget is used up.
     package enum Policy: CaseIterable, Sendable {
         case evict
         case refuse
     }
 
     let settings: Settings
-    /// What happens to a put when the budget is used up. May change.
+    /// The current policy, which can change at run time.
     var policy: Policy
     let account: MemoryAccount
     var arena: CacheArena
     let partitions: PartitionSet
     /// Each partition's state for replication.
     let copies: PartitionCopies
-    /// Evictable entries of partitions that another node reigns over: not for this one to evict or expire.
+    /// The number of evictable entries in partitions with another primary. This node must not evict or expire them.
     var foreignCount = 0
-    /// Places of partitions that could not take in what a copy has to.
+    /// The places of partitions that had no room for a replicated entry.
     var overfull: Set<Int> = []
     var queues = EvictionQueues()
     var ghosts = GhostQueue()
-    /// What this table has charged to the account.
+    /// The memory that this table has charged to the account.
     var use = MemoryUse()
     var counts = CacheStatistics()
     var hotKeys = HotKeys()
-    /// Room for what is stored now was made before; see `CacheTable+Reserving`.
+    /// Room for the current writes is already reserved; see `CacheTable+Reserving`.
     var hasReservedRoom = false
     var batch = WriteBatch()
     /// A command has edited, stored, replaced or removed a structure since this was last reset.
     var hasTouchedStructure = false
-    /// Other nodes are told of changes, so trees record theirs.
+    /// Whether trees journal their changes, which replication needs.
     var keepsJournals = true
     /// The most that `use.trees` has been since memory was last given back.
     var treeBytesPeak = 0
     package internal(set) var changes = ChangeLog()
-    /// Nil while nobody wants to know.
+    /// Nil while there is no listener.
     var departures: Departures?
-    /// Refs collected from an index, before something is done to each.
+    /// A scratch buffer for refs collected from an index.
     var collected: [UInt32] = []
-    /// Where in the page being evacuated the next record to move is looked for.
+    /// The block index at which the current evacuation resumes.
     var evacuationPlace = 0
     /// By database number.
     var databases = [DatabaseState](repeating: DatabaseState(), count: DatabaseID.storedCount)
@@ -99,9 +99,9 @@ package struct CacheTable: ~Copyable {
     var unloggedReported = 0
     /// A hash with deadlines for its fields has been here, so `expireSome` has to look at every partition.
     var hasFieldDeadlines = false
-    /// Keys of the hashes in which it has found expired fields.
+    /// Keys of the hashes in which `expireSome` has found expired fields.
     var dueHashes: Set<[UInt8]> = []
-    /// Where `expireSome` goes on.
+    /// Where `expireSome` resumes.
     var expiryCursor = ScanCursor.start
     /// The place of the partition that `maintain` looks at next.
     var upkeepPlace = 0
@@ -157,7 +157,7 @@ package struct CacheTable: ~Copyable {
         partitions[partitions.place(of: partition)].index.count
     }
 
-    /// Whether another replica of the partition can be equal: all its buckets in one word.
+    /// All of the partition's digest buckets in one word. Replicas with different roots differ.
     package func digestRoot(of partition: PartitionID) -> UInt64 {
         partitions[partitions.place(of: partition)].digest.root
     }
@@ -166,19 +166,19 @@ package struct CacheTable: ~Copyable {
         partitions[partitions.place(of: partition)].digest[bucket]
     }
 
-    /// The shell has read `changes`.
+    /// Call after reading `changes`.
     package mutating func clearChanges() {
         changes.clear()
     }
 
-    // MARK: Shared by the parts
+    // MARK: Shared helpers
 
     @_lifetime(copy bytes)
     package func key(_ bytes: Span<UInt8>) -> CacheKey {
         CacheKey(bytes, seed: settings.seed, secret: settings.secret)
     }
 
-    /// The ref of the record with this key, whatever its state; zero: none.
+    /// The ref of the record with this key, whatever its state, or zero if there is none.
     @inline(__always)
     func locate(_ key: borrowing CacheKey) -> UInt32 {
         let place = partitions.place(of: key.partition)
@@ -189,9 +189,9 @@ package struct CacheTable: ~Copyable {
         }
     }
 
-    /// The ref of the entry with this key, or zero. One that is there no longer, by time or by tag, is dropped first.
+    /// The ref of the entry with this key, or zero. An expired, invalidated or flushed entry is dropped first.
     ///
-    /// `isRead`: it stays if another node reigns over the partition, who alone says that it has ended.
+    /// With `isRead`, a follower only hides such an entry, because only the primary may remove it.
     @inline(__always)
     mutating func find<Tags: TagLookup & ~Copyable>(
         _ key: borrowing CacheKey, isRead: Bool = false, now: UInt64, tags: borrowing Tags
@@ -214,7 +214,7 @@ package struct CacheTable: ~Copyable {
         return ref
     }
 
-    /// `drop` of what was found to be there no longer.
+    /// Drops an entry that a lookup found to be dead.
     private mutating func end(
         _ ref: UInt32, _ key: borrowing CacheKey, _ cause: CacheChange.Kind, _ version: Version, isRead: Bool
     ) {
@@ -222,7 +222,7 @@ package struct CacheTable: ~Copyable {
         drop(ref, key, cause, version)
     }
 
-    /// Takes an entry out of everything.
+    /// Removes an entry and logs the change.
     mutating func drop(_ ref: UInt32, _ key: borrowing CacheKey, _ cause: CacheChange.Kind, _ version: Version) {
         let place = partitions.place(of: key.partition)
         let keyHash = key.sharedHash
@@ -240,7 +240,7 @@ package struct CacheTable: ~Copyable {
         if leavesMark { _ = leaveMark(keyHash, version, at: place) }
     }
 
-    /// `drop` without a word about it.
+    /// Removes an entry without logging a change.
     mutating func takeOut(_ ref: UInt32, _ hash: UInt32, _ keyHash: UInt64, _ place: Int) {
         let record = arena.record(ref)
         tally(record, -1, at: place)
@@ -255,7 +255,7 @@ package struct CacheTable: ~Copyable {
         discard(ref)
     }
 
-    /// Gives the memory of a record back that nothing refers to any more.
+    /// Frees a record that nothing refers to any more.
     mutating func discard(_ ref: UInt32) {
         releaseValue(of: arena.record(ref))
         arena.free(ref)
@@ -274,7 +274,7 @@ package struct CacheTable: ~Copyable {
         }
     }
 
-    /// Changes a partition, and charges what its tables have grown by.
+    /// Changes a partition, and charges the account for the growth of its index and digest.
     @inline(__always)
     mutating func changePartition(_ place: Int, _ change: (inout CachePartition) -> Void) {
         let (indexBytes, digestBytes) = (partitions[place].index.bytes, partitions[place].digest.bytes)
@@ -301,13 +301,13 @@ package struct CacheTable: ~Copyable {
         account.charge(growth)
     }
 
-    /// Blobs come into the table or leave it. Their charge is their own.
+    /// Counts blob bytes that enter or leave the table. Each blob carries its own charge.
     mutating func holdBlobs(_ bytes: Int) {
         use.blobs += bytes
         account.hold(bytes)
     }
 
-    /// What a record occupies, with its blob or tree.
+    /// The bytes that a record occupies, including its blob or tree.
     @inline(__always)
     func footprint(_ ref: UInt32) -> Int {
         let record = arena.record(ref)

@@ -5,8 +5,8 @@ import Structures
 package enum CacheValue: ~Escapable {
     /// Copied.
     case bytes(Span<UInt8>)
-    /// Kept by reference if it is too large to stand in a record, else copied. Nobody appends to it any more, and it is
-    /// charged to the table's account.
+    /// Kept by reference if it is too large for a record, otherwise copied. The blob must be complete and charged to
+    /// the table's account.
     case blob(Blob)
     /// A long structure. No record has this box yet.
     case tree(StoredTree)

@@ -1,4 +1,4 @@
-/// The content types that cost an entry nothing: a number of four bits stands for each. Others are stored as they are.
+/// Common content types, stored as a four-bit code that takes no extra space. Other types are stored in full.
 enum ContentTypeCode {
     /// By code; 0 is "none". The numbers live in memory only and may change with a release.
     private static let names: [StaticString] = [
@@ -9,7 +9,7 @@ enum ContentTypeCode {
     /// The type is in the extras.
     static let stored: UInt8 = 15
 
-    /// The code of exactly these bytes.
+    /// The code of the type that matches these bytes exactly, or `stored`.
     static func code(of type: Span<UInt8>) -> UInt8 {
         guard type.count > 0 else { return 0 }
         for code in 1..<names.count where names[code].utf8CodeUnitCount == type.count {

@@ -26,8 +26,7 @@ package struct DecimalText {
         get { digits.span.extracting(start..<Self.lengthMax) }
     }
 
-    /// The number that `text` is the one spelling of: no plus, no leading zero, no space, no `-0`; as Redis's
-    /// string2ll.
+    /// Parses a number in canonical form, like Redis's string2ll: no plus, no leading zero, no space, no `-0`.
     package static func parse(_ text: Span<UInt8>) -> Int64? {
         guard text.count > 0, text.count <= lengthMax else { return nil }
         let isNegative = text[0] == UInt8(ascii: "-")
@@ -39,7 +38,7 @@ package struct DecimalText {
             guard text[index] >= UInt8(ascii: "0"), text[index] <= UInt8(ascii: "9") else { return nil }
             let digit = Int64(text[index] - UInt8(ascii: "0"))
             let (tenfold, isTooLarge) = number.multipliedReportingOverflow(by: 10)
-            // Downwards for negative numbers: their range is larger by one.
+            // Accumulate negative numbers downwards, because their range is larger by one.
             let (sum, isOverflow) =
                 isNegative ? tenfold.subtractingReportingOverflow(digit) : tenfold.addingReportingOverflow(digit)
             guard !isTooLarge, !isOverflow else { return nil }

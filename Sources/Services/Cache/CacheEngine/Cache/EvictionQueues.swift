@@ -2,11 +2,11 @@ import Cluster
 
 /// A first-in-first-out list of records, linked through their headers by refs.
 struct RecordQueue {
-    /// Zero: empty.
+    /// Zero if the queue is empty.
     private(set) var newest: UInt32 = 0
     private(set) var oldest: UInt32 = 0
     private(set) var count = 0
-    /// Blocks and blobs of its records.
+    /// The total size of the records' blocks and blobs.
     var bytes = 0
 
     mutating func append(_ ref: UInt32, _ arena: borrowing CacheArena) {
@@ -28,7 +28,7 @@ struct RecordQueue {
         count -= 1
     }
 
-    /// `new` stands where `ref` stood; the neighbours that `ref` names are told.
+    /// Puts `new` in the position of `ref`, and relinks its neighbours.
     mutating func replace(_ ref: UInt32, with new: UInt32, _ arena: borrowing CacheArena) {
         let (previous, next) = (arena.record(ref).previous, arena.record(ref).next)
         arena.record(new).previous = previous
@@ -37,7 +37,7 @@ struct RecordQueue {
         join(new, next, arena)
     }
 
-    /// Makes two neighbours of each other; zero stands for an end of the queue.
+    /// Links two records as neighbours. Zero stands for an end of the queue.
     private mutating func join(_ newer: UInt32, _ older: UInt32, _ arena: borrowing CacheArena) {
         if newer == 0 {
             newest = older
@@ -54,16 +54,16 @@ struct RecordQueue {
 
 /// The queues of S3-FIFO (Yang et al., SOSP 2023, "FIFO queues are all you need for cache eviction").
 ///
-/// New entries come into the small queue, a tenth of the bytes. Who was asked for at least twice by the time it reaches
-/// the end moves to the main queue; the others go, and leave a ghost. Who comes back while its ghost lasts goes to the
-/// main queue at once. There an entry that was asked for goes round again, once per access up to three.
+/// New entries join the small queue, which holds a tenth of the bytes. An entry accessed at least twice before it
+/// reaches the end moves to the main queue; the others are evicted and leave a ghost. A key that returns while its
+/// ghost lasts goes straight to the main queue. There an entry is requeued once per access, up to three times.
 ///
-/// So the many keys that are asked for once (a scan, the tail of a Zipf) pass through a tenth of the memory. A hit sets
-/// two bits in the record and moves nothing, which exact LRU cannot do.
+/// So the many keys that are read only once (a scan, the tail of a Zipf distribution) pass through a tenth of the
+/// memory. Unlike in exact LRU, a hit only sets two bits in the record and moves nothing.
 struct EvictionQueues {
     static let frequencyMax: UInt8 = 3
-    /// Accesses that keep an entry in memory when it leaves the small queue: the paper's two. One does as well under
-    /// Zipf and worse in loops.
+    /// The accesses needed for promotion to the main queue: two, as in the paper. A threshold of one does as well under
+    /// Zipf, but worse with looping access patterns.
     static let promotionFrequency: UInt8 = 2
     /// The small queue's part of all bytes, as a divisor.
     static let smallFraction = 10
@@ -79,15 +79,15 @@ struct EvictionQueues {
 
     var count: Int { evictableCount + kept.count }
     var evictableCount: Int { small.count + main.count }
-    /// Of the entries that can be evicted.
+    /// The total size of the evictable entries.
     var bytes: Int { small.bytes + main.bytes }
 
-    /// Whether the next to go is the oldest of the small queue.
+    /// Whether the next eviction candidate comes from the small queue.
     var isSmallNext: Bool {
         main.count == 0 || small.count > 0 && small.bytes * Self.smallFraction > bytes
     }
 
-    /// `bytes`: what the record and its blob occupy.
+    /// `bytes` is the size of the record and its blob.
     mutating func append(_ ref: UInt32, isMain: Bool, bytes: Int, _ arena: borrowing CacheArena) {
         let record = arena.record(ref)
         record.flags.isMain = isMain
@@ -116,7 +116,7 @@ struct EvictionQueues {
         }
     }
 
-    /// `new` is the same entry in another block, and `growth` bytes larger. Its flags are set.
+    /// `new` is the same entry in another block, and `growth` bytes larger. Its flags must already be set.
     mutating func replace(_ ref: UInt32, with new: UInt32, growth: Int, _ arena: borrowing CacheArena) {
         if arena.record(new).flags.isKept {
             kept.replace(ref, with: new, arena)

@@ -4,12 +4,12 @@ import Structures
 /// The table's whole knowledge of a hash whose fields have deadlines: two times at the end of its header, in
 /// milliseconds since 1970. `FieldDeadlines` has the rest of the layout.
 package struct FieldTimes: Equatable, Sendable {
-    /// The earliest deadline. Zero: no field has one, and the header is short.
+    /// The earliest deadline. Zero if no field has one, in which case the header is short.
     package var first: UInt64 = 0
-    /// The latest deadline if every field has one, else zero. The key ends with it.
+    /// The latest deadline if every field has one, otherwise zero. The key expires at this time.
     package var end: UInt64 = 0
 
-    /// Where the times begin, behind the layout and the salt.
+    /// The offset of the times, after the layout and the salt.
     private static let offset = 10
     private static let headerBytes = offset + 16
 
@@ -22,7 +22,7 @@ package struct FieldTimes: Equatable, Sendable {
         if header.count == Self.headerBytes { read(header) }
     }
 
-    /// From a hash as one `ElementRun`, in which a short element follows one byte of length.
+    /// Reads a hash stored as one `ElementRun`, in which a short element has a one-byte length prefix.
     @inline(__always)
     init(flat run: Span<UInt8>) {
         if run.count > Self.headerBytes, run[0] == Self.headerBytes { read(run.extracting(1..<Self.headerBytes + 1)) }

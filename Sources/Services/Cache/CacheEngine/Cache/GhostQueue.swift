@@ -1,33 +1,33 @@
-/// The keys that lately left the small queue without having been asked for twice.
+/// The keys recently evicted from the small queue for having fewer than two accesses.
 ///
-/// A table of fingerprints, as in the authors' own cache: a bucket has eight slots of 32 bits, 16 of the hash and 16 of
-/// the time it came, counted in ghosts. A slot whose time is past the window is empty; a full bucket loses its oldest.
-/// At 5.3 bytes per entry it is wrong about one new key in ten thousand, which costs that key's place in the small
-/// queue and nothing else. It is made at the first eviction, and made anew, empty, when the cache has doubled or
-/// quartered.
+/// A table of fingerprints, as in the S3-FIFO authors' own cache. A bucket has eight 32-bit slots: 16 bits of hash and
+/// 16 of insertion time, counted in ghosts. A slot older than the window counts as empty, and a full bucket drops its
+/// oldest. At 5.3 bytes per entry, one new key in ten thousand is a false positive, which only makes that key skip the
+/// small queue. The table is created at the first eviction, and recreated empty when the cache has doubled or shrunk to
+/// a quarter.
 struct GhostQueue: ~Copyable {
     private static let bucketSlots = 8
     private static let bucketWords = 4
-    /// Entries per bucket: three quarters of the slots are for them, the others against unevenness.
+    /// Entries per bucket: three quarters of the slots. The rest absorb uneven hashing.
     private static let bucketEntries = 6
-    /// The main queue's part of all entries, and so the ghosts', in percent.
+    /// The main queue's share of all entries, in percent. The window holds the same number of ghosts.
     private static let windowPercent = 90
-    /// The times of one window.
+    /// The ticks in one window.
     private static let windowTicks = 1024
     private static let entriesMin = 64
     private static let releaseWords = 128 << 10
 
-    /// How many entries of the cache it was made for.
+    /// The number of cache entries that the table was sized for.
     private var entries = 0
     private var words = ZeroedWords(count: 0)
-    /// The table before this one, on its way back to the kernel.
+    /// The previous table, which is gradually returned to the kernel.
     private var retired = ZeroedWords(count: 0)
     private var releasedWords = 0
     private var inserted: UInt64 = 0
 
     var bytes: Int { words.bytes + retired.bytes }
 
-    /// Makes the table for a cache of `entries` if the present one does not suit it.
+    /// Recreates the table if its size no longer suits a cache of `entries`.
     mutating func fit(_ entries: Int) {
         let entries = max(entries, Self.entriesMin)
         guard entries > self.entries * 2 || entries * 4 < self.entries else { return }
@@ -37,7 +37,7 @@ struct GhostQueue: ~Copyable {
         words = ZeroedWords(count: (entries / Self.bucketEntries + 1) * Self.bucketWords)
     }
 
-    /// Gives a megabyte of the table before this one back.
+    /// Returns a megabyte of the previous table to the kernel.
     mutating func release() {
         guard retired.count > 0 else { return }
         releasedWords += Self.releaseWords
@@ -63,7 +63,7 @@ struct GhostQueue: ~Copyable {
         inserted += 1
     }
 
-    /// Whether the key is remembered; it is not afterwards.
+    /// Removes the key's ghost, and returns whether it had one.
     mutating func take(_ hash: UInt64) -> Bool {
         guard words.count > 0 else { return false }
         let bucket = bucket(of: hash)
@@ -76,7 +76,7 @@ struct GhostQueue: ~Copyable {
         return false
     }
 
-    /// The time: it advances by `windowTicks` while as many ghosts come as the main queue has entries.
+    /// The current tick. It advances by `windowTicks` for as many insertions as the main queue has entries.
     private var now: UInt16 {
         let tick = max(entries * Self.windowPercent / 100 / Self.windowTicks, 1)
         return UInt16(truncatingIfNeeded: inserted / UInt64(tick))
@@ -87,7 +87,7 @@ struct GhostQueue: ~Copyable {
         return Int(((hash & 0xFFFF_FFFF) * buckets) >> 32)
     }
 
-    /// Never zero, so that an empty slot has none.
+    /// Never zero, which marks an empty slot.
     private static func fingerprint(_ hash: UInt64) -> UInt16 {
         max(UInt16(truncatingIfNeeded: hash >> 32), 1)
     }

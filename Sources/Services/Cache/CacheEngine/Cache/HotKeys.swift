@@ -29,7 +29,7 @@ package struct HotKeys: Sendable {
     package static let listMax = 100
     private static let setCount = 32
     private static let setSize = 8
-    /// The longest gap grows by one for every so many reads in a minute.
+    /// The longest gap grows by one for every `exactReads` reads in a minute.
     private static let exactReads: UInt32 = 1_024
     private static let gapMax: UInt32 = 256
 

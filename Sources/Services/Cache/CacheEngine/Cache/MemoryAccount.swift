@@ -1,26 +1,26 @@
 import Reactor
 import Synchronization
 
-/// The one byte budget of a node's cache, shared by its shards and by the bodies of requests under way.
+/// The byte budget of a node's cache, shared by its shards and by the bodies of requests in flight.
 ///
-/// Everything that grows with use is charged: pages, index tables, ghosts, digests, and each blob from its birth to its
-/// death, so that a value which a slow client still reads counts after the table has let it go.
+/// Everything that grows with use is charged: pages, index tables, ghosts, digests and blobs. A blob is charged for its
+/// whole lifetime, so a value that a slow client is still reading counts after the table has dropped it.
 package final class MemoryAccount: MemoryBudget {
-    /// Above `budget x 21/20` a shard sheds even when it holds no more than its share, and nothing more is to be had.
+    /// Above `budget x 21/20`, a shard sheds even if it is within its share, and further reservations are refused.
     private static let overdraftFraction = 20
     /// The overdraft of a small budget, so that a few pages can be in flight.
     private static let overdraftMin = 4 * CacheArena.pageBytes
-    /// How long room is kept for who was refused it, in milliseconds: twice the `Retry-After` that he is told.
+    /// How long room is held for a refused request, in milliseconds: twice the `Retry-After` that the client gets.
     private static let wantedFor: UInt64 = 2_000
 
-    /// What clients are still sending pushes entries out only up to this part of the budget.
+    /// Incoming bodies may displace entries from at most a quarter of the budget.
     static let arrivingFraction = 4
     /// Groups and structures may keep this much of the budget, so that the rest can still work as a cache.
     private static let keptPercentMax = 75
     /// While a snapshot loads, never-evicted entries may raise the use to this much of the budget.
     private static let loadingPercentMax = 125
-    /// An arrival that was refused is made room for up to this multiple of what it has: the rest of what it expects is
-    /// a claim, and no entry goes for that.
+    /// Room is made for a refused body only up to this multiple of its bytes so far. The rest of its announced size is
+    /// just a claim, which must not evict entries.
     private static let wantedFactor = 8
 
     package let shards: Int
@@ -36,7 +36,7 @@ package final class MemoryAccount: MemoryBudget {
     private let elsewhereBytes = Atomic<Int>(0)
     /// The part of `usedBytes` that clients are still sending.
     private let arrivingBytes = Atomic<Int>(0)
-    /// The most that was refused of late; shards make room for it, so that a retry finds it.
+    /// The largest recently refused request. Shards make room for it, so that a retry succeeds.
     private let wantedBytes = Atomic<Int>(0)
     private let wantedUntil = Atomic<UInt64>(0)
     private let valueBytesMax: Atomic<Int>
@@ -50,13 +50,13 @@ package final class MemoryAccount: MemoryBudget {
         valueBytesMax = Atomic(valueMax)
     }
 
-    /// May change at any time; shards shed by and by until they fit.
+    /// May change at any time. Shards then shed gradually until they fit.
     package var budget: Int {
         get { budgetBytes.load(ordering: .relaxed) }
         set { budgetBytes.store(newValue, ordering: .relaxed) }
     }
 
-    /// Bytes of the largest value that commands may make out of smaller ones. May change at any time.
+    /// The size limit of a value that commands build from smaller ones, in bytes. May change at any time.
     package var valueMax: Int {
         get { valueBytesMax.load(ordering: .relaxed) }
         set { valueBytesMax.store(newValue, ordering: .relaxed) }
@@ -77,13 +77,13 @@ package final class MemoryAccount: MemoryBudget {
 
     package var used: Int { usedBytes.load(ordering: .relaxed) }
 
-    /// The most that requests may raise the use to.
+    /// The budget plus the overdraft. Requests may not push memory use above it.
     package var limit: Int {
         let budget = budget
         return budget + max(budget / Self.overdraftFraction, Self.overdraftMin)
     }
 
-    /// For bodies. Shards need no leave: they make room before they charge.
+    /// Reserves memory for a body. Shards do not ask first: they make room and then call `charge`.
     package func reserve(_ bytes: Int) -> Bool {
         let (_, used) = usedBytes.wrappingAdd(bytes, ordering: .relaxed)
         if used <= limit { return true }
@@ -92,8 +92,8 @@ package final class MemoryAccount: MemoryBudget {
         return false
     }
 
-    /// For tables that are to take several entries or none. `most`: what use may come to; nil: the budget, without the
-    /// room that is kept for somebody. False: it would exceed that, and nothing was charged.
+    /// Reserves room for an all-or-nothing write of several entries. Returns false and charges nothing if total use
+    /// would exceed `most`, which defaults to the budget minus the room held for a refused request.
     package func reserveRoom(_ bytes: Int, most: Int? = nil) -> Bool {
         let used = usedBytes.wrappingAdd(bytes, ordering: .relaxed).newValue
         if most.map({ used <= $0 }) ?? !isShort(of: 0) { return true }
@@ -109,8 +109,9 @@ package final class MemoryAccount: MemoryBudget {
 
     package var arriving: Int { arrivingBytes.load(ordering: .relaxed) }
 
-    /// All arrivals together have their part of the budget, or one may have more if it is the only one: else a small
-    /// full cache would never take a large value. Beyond that they get what is free, and kept for nobody.
+    /// Reserves memory for an incoming body. All such bodies share a part of the budget, but a lone one may exceed it,
+    /// or a small full cache could never take a large value. Beyond that they get only free memory that is not held for
+    /// a refused request.
     package func reserveArriving(_ bytes: Int, held: Int, expected: Int) -> Bool {
         let arriving = arrivingBytes.wrappingAdd(bytes, ordering: .relaxed).newValue
         let used = usedBytes.wrappingAdd(bytes, ordering: .relaxed).newValue
@@ -135,25 +136,25 @@ package final class MemoryAccount: MemoryBudget {
         arrivingBytes.wrappingSubtract(bytes, ordering: .relaxed)
     }
 
-    /// Bytes were refused that the budget allows: room is to be made for them.
+    /// Asks the shards to make room for a refused request, if it fits the budget at all.
     func want(_ bytes: Int) {
         guard bytes <= budget else { return }
         wantedBytes.max(bytes, ordering: .relaxed)
     }
 
-    /// Room that was kept is taken, by whom it was kept for or by another who is as welcome to it: so much less is to
-    /// be made, or both would be at the expense of entries.
+    /// Reduces the held room when the retry, or an equally eligible request, takes it. Otherwise entries would be
+    /// evicted twice for the same bytes.
     private func takeWanted(_ bytes: Int) {
         let wanted = wantedBytes.load(ordering: .relaxed)
         guard wanted > 0 else { return }
-        // If somebody wants more at the same time, that stands.
+        // A concurrent update wins.
         _ = wantedBytes.compareExchange(expected: wanted, desired: max(0, wanted - bytes), ordering: .relaxed)
     }
 
-    /// Forgets what was wanted once its time has passed.
+    /// Releases the held room after `wantedFor`.
     func forgetWanted(now: UInt64) {
         guard wantedBytes.load(ordering: .relaxed) > 0 else {
-            // It was taken: whoever wants room next has all the time for it.
+            // No room is held, so the next refused request gets the full time.
             return wantedUntil.store(0, ordering: .relaxed)
         }
         let until = wantedUntil.load(ordering: .relaxed)
@@ -165,18 +166,18 @@ package final class MemoryAccount: MemoryBudget {
         }
     }
 
-    /// A table takes so much more, or less.
+    /// Charges bytes to a table, or credits them if negative.
     func charge(_ bytes: Int) {
         usedBytes.wrappingAdd(bytes, ordering: .relaxed)
         heldBytes.wrappingAdd(bytes, ordering: .relaxed)
     }
 
-    /// A table takes in so much of what is charged already, or lets it go.
+    /// Moves already charged bytes into a table, or out of it if negative.
     func hold(_ bytes: Int) {
         heldBytes.wrappingAdd(bytes, ordering: .relaxed)
     }
 
-    /// Groups keep so much more, or less.
+    /// Adjusts the bytes of never-evicted entries.
     func keep(_ bytes: Int, unlogged: Int) {
         unloggedBytes.wrappingAdd(unlogged, ordering: .relaxed)
         keptBytes.wrappingAdd(bytes, ordering: .relaxed)
@@ -199,7 +200,7 @@ package final class MemoryAccount: MemoryBudget {
         isKept ? used + bytes <= budget / 100 * Self.loadingPercentMax : !isShort(of: bytes)
     }
 
-    /// Whether `extra` more would exceed the budget, or take room that is kept for somebody.
+    /// Whether `extra` more bytes would exceed the budget, or take room that is held for a refused request.
     @inline(__always)
     func isShort(of extra: Int) -> Bool {
         used + extra + wantedBytes.load(ordering: .relaxed) > budget
@@ -217,20 +218,20 @@ package final class MemoryAccount: MemoryBudget {
     }
 }
 
-/// What a table holds, in bytes, by kind of use.
+/// A table's memory in bytes, by kind of use.
 package struct MemoryUse: Equatable, Sendable {
-    /// Pages of the arena, whole.
+    /// The arena's pages, including their free blocks.
     package internal(set) var pages = 0
     package internal(set) var indexes = 0
     package internal(set) var digests = 0
     package internal(set) var ghosts = 0
-    /// Marks of entries that ended, in a replicated table.
+    /// Tombstones, in a replicated table.
     package internal(set) var marks = 0
     /// Values out of line.
     package internal(set) var blobs = 0
     /// Long structures.
     package internal(set) var trees = 0
-    /// What a table costs when it is empty.
+    /// The size of an empty table.
     package internal(set) var fixed = 0
 
     package var total: Int { pages + indexes + digests + ghosts + marks + blobs + trees + fixed }

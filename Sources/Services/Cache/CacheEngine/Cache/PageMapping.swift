@@ -3,10 +3,10 @@ import Glibc
 /// Anonymous memory straight from the kernel: zero until written, resident page by page, and given back the same way.
 @safe
 enum PageMapping {
-    /// What `release` works in: a multiple of every page size Linux has on the machines we run on.
+    /// The granularity of `release`: a multiple of every Linux page size on the supported machines.
     static let granuleBytes = 64 << 10
 
-    /// Nil: the kernel refuses, because of an address space limit (`ulimit -v`) or strict overcommit.
+    /// Returns nil if the kernel refuses, because of an address space limit (`ulimit -v`) or strict overcommit.
     static func reserve(_ bytes: Int) -> UnsafeMutableRawPointer? {
         let flags = MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE
         let start = unsafe mmap(nil, bytes, PROT_READ | PROT_WRITE, flags, -1, 0)

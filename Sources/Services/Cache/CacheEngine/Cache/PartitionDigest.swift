@@ -1,27 +1,27 @@
 import Cluster
 
-/// What a partition holds, in 256 words and one: copies of a partition that have equal digests hold the same versions
-/// of the same keys, and remember the same ends (Cache rule 20).
+/// A checksum of a partition, in 256 buckets and a root. Copies with equal digests hold the same versions of the same
+/// keys, and the same tombstones (Cache rule 20).
 ///
-/// Each bucket is the XOR of one word per entry and per mark of one that ended, so each goes out as it came in, and
+/// Each bucket is the XOR of one word per entry and per tombstone, so adding and removing are the same operation, and
 /// order does not matter.
 struct PartitionDigest: ~Copyable {
     static let bucketCount = 256
 
-    /// All buckets in one.
+    /// The XOR of all buckets.
     private(set) var root: UInt64 = 0
     private var buckets = ZeroedWords(count: 0)
 
     var bytes: Int { buckets.bytes }
 
-    /// The upper bits: the lower ones chose the partition.
+    /// Uses the upper bits, because the lower ones chose the partition.
     static func bucket(of keyHash: UInt64) -> Int { Int(keyHash >> 56) }
 
     subscript(bucket: Int) -> UInt64 {
         buckets.count == 0 ? 0 : buckets[bucket]
     }
 
-    /// An entry comes, or goes; or a mark.
+    /// Adds or removes an entry or a tombstone.
     mutating func toggle(_ keyHash: UInt64, _ version: Version, isMark: Bool = false) {
         if buckets.count == 0 {
             buckets = ZeroedWords(count: Self.bucketCount)
@@ -31,7 +31,7 @@ struct PartitionDigest: ~Copyable {
         root ^= word
     }
 
-    /// An entry gets another version.
+    /// Changes an entry's version.
     @inline(__always)
     mutating func replace(_ keyHash: UInt64, _ old: Version, with new: Version) {
         let word = Self.word(keyHash, old) ^ Self.word(keyHash, new)
@@ -39,13 +39,14 @@ struct PartitionDigest: ~Copyable {
         root ^= word
     }
 
-    /// The same on every node. Finalisers of MurmurHash3 (Appleby), so that versions that differ by one bit differ in
-    /// half of the word's.
+    /// An entry's word, the same on every node. Uses the MurmurHash3 finaliser (Appleby), so that flipping one bit of
+    /// the version flips half of the word's bits.
     static func word(_ keyHash: UInt64, _ version: Version) -> UInt64 {
         mix(keyHash ^ mix(version.time &+ UInt64(version.node) &* 0x9E37_79B9_7F4A_7C15))
     }
 
-    /// Mixed once more: a complement would cancel out where two marks stand in one bucket.
+    /// A tombstone's word. It is mixed again, because a plain complement would cancel out for two tombstones in one
+    /// bucket.
     static func markWord(_ keyHash: UInt64, _ version: Version) -> UInt64 {
         mix(word(keyHash, version) ^ 0x9E37_79B9_7F4A_7C15)
     }

@@ -1,22 +1,22 @@
-/// The index of one partition: which refs have which hash.
+/// The index of one partition, from hash to refs.
 ///
-/// It grows and shrinks without a pause. While it does there are two tables: hashes below `front` are in `table`, the
-/// others in `old`. Each change moves `moveVisits` slots from the front of `old` to the end of what `table` holds, a
-/// sequential copy because both are sorted; the memory behind the front goes back at once. Growth is by 10/7 · 7/8 =
-/// 1.25 and leaves a load of 0.7, so an entry costs 9.1 to 11.4 bytes here, where doubling would cost up to 18.
+/// It resizes incrementally, with two tables: hashes below `front` are in `table`, the others in `old`. Each change
+/// moves `moveVisits` slots from the front of `old` to the end of `table`'s contents, which is a sequential copy
+/// because both are sorted. The vacated memory is released at once. The index grows by 10/7 · 7/8 = 1.25 to a load of
+/// 0.7, so an entry costs 9.1 to 11.4 bytes, where doubling would cost up to 18.
 struct PartitionIndex: ~Copyable {
     /// Slots looked at in `old` per change.
     static let moveVisits = 32
     /// One past every hash.
     static let hashEnd: UInt64 = 1 << 32
     private static let capacityMin = 8
-    /// So many slots are shifted in about a microsecond.
+    /// Shifting this many slots takes about a microsecond.
     private static let harmlessRun = 1_024
 
     private(set) var count = 0
     private(set) var table = SlotTable(capacity: 0)
     private(set) var old = SlotTable(capacity: 0)
-    /// Hashes from this one on are in `old`; `hashEnd`, and only then, when there is no `old`.
+    /// Hashes from this one on are in `old`. Equals `hashEnd` if and only if there is no `old`.
     private(set) var front = Self.hashEnd
     /// The slot of `old` to be moved next.
     private var oldStart = 0
@@ -88,7 +88,7 @@ struct PartitionIndex: ~Copyable {
         if homes * 5 < table.capacity * 3 { resize(homesMin: homes) }
     }
 
-    /// The entry at `ref` is at `newRef` now.
+    /// Records that the entry at `ref` has moved to `newRef`.
     mutating func replace(_ hash: UInt32, _ ref: UInt32, with newRef: UInt32) {
         if UInt64(hash) >= front {
             old.setRef(newRef, at: expect(old.index(of: hash, ref, from: oldStart), hash, ref))
@@ -102,7 +102,7 @@ struct PartitionIndex: ~Copyable {
         return index
     }
 
-    /// Makes room for so many refs. Hashes that arrive in order crowd one end of a table that is sized by its count.
+    /// Makes room for `total` refs. Hashes that arrive in order crowd one end of a table that is sized by its count.
     mutating func reserve(_ total: Int) {
         move(visits: .max)
         guard count > 0, total * 8 > table.capacity * 7 else { return }
@@ -118,7 +118,7 @@ struct PartitionIndex: ~Copyable {
         oldStart = 0
     }
 
-    /// Carries the move on by `visits` slots of `old`, or a few more so that equal hashes stay together.
+    /// Continues a resize by `visits` slots of `old`, or a few more so that equal hashes stay together.
     mutating func move(visits: Int) {
         guard isMoving, visits > 0 else { return }
         var left = visits
@@ -147,8 +147,8 @@ struct PartitionIndex: ~Copyable {
         oldStart = 0
     }
 
-    /// A tail overflowed: everything moves at once, to a table with a longer one. Chance does this to small tables
-    /// only.
+    /// Moves everything at once to a table with a longer tail, after a tail overflowed. With random hashes this happens
+    /// only to small tables.
     private mutating func rebuild(adding extra: UInt64?) {
         var slots = extra.map { [$0] } ?? []
         slots.reserveCapacity(count)
@@ -172,8 +172,8 @@ struct PartitionIndex: ~Copyable {
         finishMove()
     }
 
-    /// Appends the refs of hashes from `start` on to `refs`, in the order of their hashes and all of one hash together,
-    /// until there are `entriesMax` or `visits` slots were looked at. Returns the first hash that it did not reach.
+    /// Appends the refs of hashes from `start` on to `refs`, in hash order, never splitting a hash. Stops at
+    /// `entriesMax` refs or after `visits` slots. Returns the first hash that it did not reach.
     func collect(from start: UInt64, into refs: inout [UInt32], entriesMax: Int, visits: inout Int) -> UInt64 {
         if start < front, table.capacity > 0 {
             let last = isMoving ? table.home(of: UInt32(front - 1)) : table.capacity - 1
@@ -189,8 +189,8 @@ struct PartitionIndex: ~Copyable {
 }
 
 extension SlotTable {
-    /// `PartitionIndex.collect` for one table, as far as the slot `last` and the run that crosses it. 2^32: all done.
-    /// It looks at one slot at least, so that a scan in the smallest steps arrives.
+    /// `PartitionIndex.collect` for one table, up to slot `last` and the end of its run. Returns 2^32 when done. Visits
+    /// at least one slot, so that a scan always makes progress.
     fileprivate func collect(
         from start: UInt64, notBefore first: Int = 0, to last: Int,
         into refs: inout [UInt32], entriesMax: Int, visits: inout Int

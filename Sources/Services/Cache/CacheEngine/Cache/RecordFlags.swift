@@ -14,14 +14,14 @@ struct RecordFlags: BitwiseCopyable {
         set { rawValue = rawValue & ~0xF0 | UInt16(newValue & 0xF) << 4 }
     }
 
-    /// Accesses since it came into its queue, at most `EvictionQueues.frequencyMax`: bits 8 and 9.
+    /// Accesses since the record joined its queue, at most `EvictionQueues.frequencyMax`: bits 8 and 9.
     var frequency: UInt8 {
         @inline(__always)
         get { UInt8(truncatingIfNeeded: rawValue >> 8 & 3) }
         set { rawValue = rawValue & ~0x300 | UInt16(newValue & 3) << 8 }
     }
 
-    /// In the main queue; else in the small one.
+    /// Whether the record is in the main queue rather than the small one.
     var isMain: Bool {
         get { rawValue & 1 << 10 != 0 }
         set { set(1 << 10, newValue) }
@@ -33,13 +33,13 @@ struct RecordFlags: BitwiseCopyable {
         set { set(1 << 11, newValue) }
     }
 
-    /// Extras stand between header and key.
+    /// The record has extras between its header and key.
     var hasExtras: Bool {
         get { rawValue & 1 << 12 != 0 }
         set { set(1 << 12, newValue) }
     }
 
-    /// It is in the queue that eviction never visits: see `CacheTable.isKept`.
+    /// The record is in the queue that eviction never visits: see `CacheTable.isKept`.
     var isKept: Bool {
         get { rawValue & 1 << 13 != 0 }
         set { set(1 << 13, newValue) }
@@ -51,11 +51,11 @@ struct RecordFlags: BitwiseCopyable {
         set { set(1 << 14, newValue) }
     }
 
-    /// There is more to it than header, key and a string.
+    /// The record has extras, a blob or a structure.
     @inline(__always)
     var isSpecial: Bool { rawValue & (0xF | 1 << 11 | 1 << 12) != 0 }
 
-    /// The block holds a record. Memory that no record was in yet reads as zero.
+    /// The block holds a record. Memory that was never used reads as zero, so it is not live.
     var isLive: Bool { rawValue & 1 << 15 != 0 }
 
     static let free = RecordFlags(rawValue: 0)

@@ -1,15 +1,15 @@
-/// What a record will look like: decided before there is a block for it.
+/// The layout of a record, computed before its block is allocated.
 struct RecordShape {
-    /// A record with its value is at most a quarter of a page: larger ones would leave a fifth to a third of the page
-    /// unused, where a blob is as large as its value.
+    /// A record with an inline value takes at most a quarter of a page. Larger ones would waste a fifth to a third of
+    /// the page, whereas a blob is sized to its value.
     static let inlineMax = CacheArena.pageBytes / 4
 
     let typeCode: UInt8
     let hasExtras: Bool
     let hasBlob: Bool
-    /// Of all before the value.
+    /// The size of everything before the value.
     let prefixBytes: Int
-    /// Of the block that is needed.
+    /// The block size needed.
     let bytes: Int
 
     init(keyLength: Int, valueLength: Int, isTree: Bool = false, metadata: CacheMetadata) {

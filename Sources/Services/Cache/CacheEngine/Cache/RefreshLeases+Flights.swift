@@ -6,20 +6,20 @@ extension RefreshLeases {
     struct Flight: Sendable {
         let key: [UInt8]
         let hash: UInt64
-        /// How many began before it.
+        /// The number of flights that began before this one.
         let number: UInt64
-        /// Of the stale value that the load is to replace.
+        /// The tags of the stale value that the load will replace.
         let tags: [UInt64]
         var token: LeaseToken
         var grantedAt: Version
         var expiresAt: UInt64
         var loadName: UInt64?
-        /// The ends of the list of those who wait, first come first.
+        /// The ends of the waiter list, which is in arrival order.
         var firstWaiter: Int?
         var lastWaiter: Int?
         var waiterCount = 0
 
-        /// Of the key and the tags.
+        /// The size of the key and the tags.
         var partBytes: Int { key.capacity + tags.count * MemoryLayout<UInt64>.stride }
 
         func isOf(_ other: Span<UInt8>) -> Bool {
@@ -37,7 +37,7 @@ extension RefreshLeases {
 
     struct Waiter: Sendable {
         let id: WaiterID
-        /// How long it may load if the lease passes to it.
+        /// The duration of the lease if it passes to this waiter.
         let lease: Duration
         let flight: Int
         let loadName: UInt64?
@@ -45,7 +45,7 @@ extension RefreshLeases {
         var next: Int?
     }
 
-    /// Bytes held, for the node's budget: what the tables have room for, and the keys.
+    /// The bytes charged to the node's budget: the capacity of the tables, plus the keys.
     package var byteCount: Int {
         // A dictionary fills at most three quarters of its buckets.
         let flightSlot = MemoryLayout<UInt64>.stride + MemoryLayout<Int>.stride
@@ -55,27 +55,27 @@ extension RefreshLeases {
         return maps + lists + partBytes + flights.count * Self.arrayHeaders
     }
 
-    /// Of those the ones that are in use: what is bounded, because tables do not shrink.
+    /// The part of `byteCount` that is in use. The limit applies to this, because the tables never shrink.
     package var heldBytes: Int {
         let flight = MemoryLayout<Flight?>.stride + Self.arrayHeaders
         return partBytes + flights.count * flight + waiters.count * MemoryLayout<Waiter?>.stride
     }
 
-    /// What a lease on `key` would add to them.
+    /// The bytes that a lease on `key` would add to `heldBytes`.
     package func cost(of key: Span<UInt8>, tags: [UInt64]) -> Int {
         key.count + tags.count * MemoryLayout<UInt64>.stride + MemoryLayout<Flight?>.stride + Self.arrayHeaders
     }
 
-    /// Of the arrays of the key and the tags.
+    /// The header bytes of a flight's key and tag arrays.
     private static let arrayHeaders = 64
 
     func flight(of key: Span<UInt8>) -> Int? {
-        // Each PUT and DELETE comes this way: without a lease anywhere it costs one comparison.
+        // Every PUT and DELETE calls this. With no leases, it costs one comparison.
         guard flights.count > 0, let flight = flightOfKey[secret.hash(key)] else { return nil }
         return flights[flight].isOf(key) ? flight : nil
     }
 
-    /// The flight whose lease bears `token` and has not expired, whether or not a tick has come since.
+    /// The flight whose lease has this `token` and has not expired. Does not rely on `tick` having run.
     func flight(_ token: LeaseToken, _ key: Span<UInt8>, _ now: UInt64) throws(StaleLease) -> Int {
         guard let flight = flight(of: key), flights[flight].token == token, flights[flight].expiresAt > now else {
             throw StaleLease()
@@ -119,7 +119,7 @@ extension RefreshLeases {
         return moment.now + UInt64(lease.milliseconds)
     }
 
-    /// The lease of `flight` is over, and nothing was stored: the first who waits gets one of its own.
+    /// Passes a lease that ended without a value to the first waiter, or ends the flight if there is none.
     mutating func passOn<Generator: RandomNumberGenerator>(
         _ flight: Int, at moment: Moment, using generator: inout Generator, _ directives: inout [Directive]
     ) {

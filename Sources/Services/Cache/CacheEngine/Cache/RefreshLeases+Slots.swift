@@ -1,11 +1,11 @@
-/// Elements that keep their number while they live; the numbers of removed ones are used again.
+/// A list whose elements have stable indices. The indices of removed elements are reused.
 struct SlotList<Element: Sendable>: Sendable {
     private var slots: [Element?] = []
     private var free: [Int] = []
 
     var count: Int { slots.count - free.count }
 
-    /// Of the elements there are, ascending.
+    /// The occupied indices, in ascending order.
     var indices: [Int] { slots.indices.filter { slots[$0] != nil } }
 
     var byteCount: Int {
@@ -39,8 +39,7 @@ struct SlotList<Element: Sendable>: Sendable {
     }
 }
 
-/// The deadlines of numbered items, soonest first, and the earlier scheduled of two that are equal. An item has at
-/// most one.
+/// A min-heap of deadlines, at most one per numbered item. Equal deadlines keep the order in which they were scheduled.
 struct DeadlineHeap: Sendable {
     struct Entry: Sendable {
         /// In milliseconds of the loop's clock.
@@ -54,7 +53,7 @@ struct DeadlineHeap: Sendable {
     }
 
     private var heap: [Entry] = []
-    /// Where each item is in the heap; -1: it has no deadline.
+    /// Each item's position in the heap, or -1 if it has no deadline.
     private var places: [Int] = []
     private var sequence: UInt64 = 0
 

@@ -1,6 +1,6 @@
 import Reactor
 
-/// What proves a lease: 128 random bits, as 32 lower-case hexadecimal digits.
+/// The proof of a lease: 128 random bits, as 32 lower-case hexadecimal digits.
 package struct LeaseToken: Hashable, Sendable {
     package static let length = 32
 
@@ -12,7 +12,7 @@ package struct LeaseToken: Hashable, Sendable {
         low = generator.next()
     }
 
-    /// Nil: `text` was never a token.
+    /// Returns nil if `text` is malformed.
     package init?(text: Span<UInt8>) {
         guard text.count == Self.length, let high = Hex.parse(text.extracting(0..<16)),
             let low = Hex.parse(text.extracting(16..<32))
@@ -34,7 +34,7 @@ package struct LeaseToken: Hashable, Sendable {
     }
 }
 
-/// The lease has expired, passed on, or become void; or there never was one: 409.
+/// The lease has expired, passed to another caller, been voided, or never existed. Answered with 409.
 package struct StaleLease: Error, Equatable {
     package init() {}
 }

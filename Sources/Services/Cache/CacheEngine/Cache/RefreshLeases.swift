@@ -4,27 +4,26 @@ package import Reactor
 /// Stampede control of one shard (Cache rule 23): of all callers that miss a key, one gets a lease and loads; the
 /// others get the stale value, wait for the fresh one, or are told that there is none.
 ///
-/// A *flight* is a key with a lease in force, and those who wait for it, first come first served. How a flight goes on:
+/// A *flight* is a key with a lease in force, plus its waiters, first come first served. Three things can happen to it:
 ///
-/// - the value is stored, by whomever: all who wait get it, the lease is void (`stored`);
-/// - the lease expires or is given up: it passes to the first who waits, else the flight ends (`tick`, `giveUp`);
-/// - the key is deleted: the load under way may have read what was there before, so its lease is void at once. Those
-///   who wait go on waiting, and the first of them gets a lease of its own, whose load starts after the delete
-///   (`invalidated`). So a key that is deleted all the time is loaded once per delete at most, and never stale.
+/// - Any caller stores the value. All waiters get it, and the lease is void (`stored`).
+/// - The lease expires or is given up. It passes to the first waiter, or the flight ends (`tick`, `giveUp`).
+/// - The key is deleted. The running load may have read old data, so its lease is void at once. The first waiter gets a
+///   new lease, whose load starts after the delete, and the others keep waiting (`invalidated`). So a key that is
+///   deleted all the time is loaded at most once per delete, and is never stale.
 ///
-/// A tag has no list of its keys: nobody can void the leases of a tag. So a lease keeps the stamp at which it was
-/// granted, and a PUT that settles it goes:
+/// A tag has no list of its keys, so its leases cannot be voided directly. Instead a lease remembers the stamp at which
+/// it was granted, and a PUT settles it in four steps:
 ///
-/// 1. `grant`, which refuses a void lease;
-/// 2. the caller holds that stamp against those of the partition and of the tags, the new value's as well as those of
-///    the entry that it replaces; if one voids it: `giveUp` and 409;
-/// 3. it stores the value;
-/// 4. `stored`.
+/// 1. Call `grant`, which refuses a void lease.
+/// 2. Compare that stamp with those of the partition and of the tags, both the new value's and the replaced entry's. If
+///    one voids the lease, call `giveUp` and answer 409.
+/// 3. Store the value.
+/// 4. Call `stored`.
 ///
-/// Leases and waiters are bounded in number, and past a bound the answer is a miss at once: a caller then loads without
-/// a lease, as if nobody had asked for stampede control. What they take of the memory is bounded by the shard. Nothing
-/// here costs more for a key that many wait for: they stand in a linked list, and their deadlines in a heap over all
-/// keys.
+/// The numbers of leases and waiters are limited. Past a limit the answer is an immediate miss, and the caller loads
+/// without stampede control. The shard limits their memory. No operation costs more for a key with many waiters: they
+/// are in a linked list, and their deadlines are in one heap for all keys.
 package struct RefreshLeases: Sendable {
     package struct Limits: Sendable {
         /// Keys that are being loaded, per shard.
@@ -32,13 +31,13 @@ package struct RefreshLeases: Sendable {
         package var waitersPerKeyMax = 10_000
         /// Waiters of all keys, per shard.
         package var waitersMax = 65_536
-        /// Deadlines that one `tick` sees to; it is due again at once if there are more.
+        /// The most deadlines that one `tick` handles. If more remain, the next tick is due at once.
         package var dueMax = 1_024
 
         package init() {}
     }
 
-    /// A parked request, by a number that its connection gave it. No two that wait share one.
+    /// Identifies a parked request. The shard assigns the number, which is unique among waiters.
     package struct WaiterID: Hashable, Sendable {
         package let rawValue: UInt64
 
@@ -47,16 +46,17 @@ package struct RefreshLeases: Sendable {
         }
     }
 
-    /// What a caller with `refresh=` asks, after the table had nothing fresh for it.
+    /// A request with `refresh=` that found no fresh value.
     package struct Request: Sendable {
         package let waiter: WaiterID
-        /// How long it may load if it gets the lease; above zero.
+        /// How long the caller may load if it gets the lease. Must be above zero.
         package let lease: Duration
-        /// Until when it would wait, in milliseconds of the loop's clock. Not in the future: it does not wait.
+        /// When to stop waiting, in milliseconds of the loop's clock. Unless it is in the future, the caller does not
+        /// wait.
         package let waitUntil: UInt64
-        /// Whether the table has a stale value for it.
+        /// Whether the table has a stale value for the key.
         package let hasStale: Bool
-        /// The tags of that value: to invalidate one of them is to invalidate the key.
+        /// The stale value's tags. Invalidating any of them invalidates the key.
         package let tags: [UInt64]
         /// The hash of the name that the caller gave this load, by which a repeated request is recognised.
         package var loadName: UInt64?
@@ -70,11 +70,11 @@ package struct RefreshLeases: Sendable {
         }
     }
 
-    /// When an input comes.
+    /// The time of an input.
     package struct Moment: Sendable {
         /// In milliseconds of the loop's clock, which never goes back.
         package let now: UInt64
-        /// A fresh stamp of the shard's hybrid clock: what a lease granted now is held against.
+        /// A fresh stamp of the shard's hybrid clock. For a lease granted now, invalidations are compared with it.
         package let stamp: Version
 
         package init(now: UInt64, stamp: Version) {
@@ -88,18 +88,18 @@ package struct RefreshLeases: Sendable {
         case granted(LeaseToken)
         case stale
         case miss
-        /// A directive will name it, unless it is cancelled before.
+        /// The request is parked. A directive will answer it, unless it is cancelled first.
         case waiting
     }
 
     package enum Directive: Hashable, Sendable {
-        /// It no longer waits: it loads.
+        /// The waiter now holds the lease and should load.
         case grant(WaiterID, LeaseToken)
         /// Read the table again and answer with what is there.
         case answerFresh(WaiterID)
-        /// Its time is up.
+        /// The waiter gets a miss, because it timed out or was dismissed.
         case answerMiss(WaiterID)
-        /// The leases of its key are given elsewhere now.
+        /// Another node now grants the leases for the key.
         case answerMoved(WaiterID)
     }
 
@@ -112,11 +112,11 @@ package struct RefreshLeases: Sendable {
     var expiries = DeadlineHeap()
     var waiters = SlotList<Waiter>()
     var waiterOfID: [WaiterID: Int] = [:]
-    /// Until when waiters wait, by waiter.
+    /// When waits time out, by waiter.
     var deadlines = DeadlineHeap()
-    /// Of the keys and tags of all flights.
+    /// The total size of all flights' keys and tags.
     var partBytes = 0
-    /// How many flights there ever were.
+    /// The number of flights begun so far.
     var begun: UInt64 = 0
 
     package init(limits: Limits = Limits(), secret: HashSecret) {
@@ -127,7 +127,7 @@ package struct RefreshLeases: Sendable {
     package var leaseCount: Int { flights.count }
     package var waiterCount: Int { waiters.count }
 
-    /// When `tick` has something to do; nil: never.
+    /// When the next `tick` is due, or nil if nothing is scheduled.
     package var wakeAt: UInt64? {
         guard let expiry = expiries.first?.deadline else { return deadlines.first?.deadline }
         return min(expiry, deadlines.first?.deadline ?? expiry)
@@ -137,7 +137,7 @@ package struct RefreshLeases: Sendable {
 // MARK: - Inputs
 
 extension RefreshLeases {
-    /// A caller that the table had nothing fresh for.
+    /// Handles a caller that found no fresh value.
     package mutating func request<Generator: RandomNumberGenerator>(
         _ key: Span<UInt8>, _ request: Request, at moment: Moment, using generator: inout Generator
     ) -> Answer {
@@ -147,7 +147,7 @@ extension RefreshLeases {
             guard flights.count < limits.leasesMax else { return otherwise }
             return .granted(begin(key, hash, request, at: moment, using: &generator))
         }
-        // Two keys with one hash, once in 2^64 pairs: the second is not controlled.
+        // On a hash collision, once in 2^64 pairs, the second key gets no stampede control.
         guard flights[flight].isOf(key) else { return otherwise }
         // The answer with the lease was lost. A new token keeps a late return of the old one from ending this load.
         let isRepeat = request.loadName != nil && request.loadName == flights[flight].loadName
@@ -162,8 +162,8 @@ extension RefreshLeases {
         return .waiting
     }
 
-    /// The lease that is in force on `key` and bears `token`: the stamp at which it was granted, and the tags of the
-    /// stale value that it is to replace.
+    /// Validates the lease on `key` against `token`. Returns the stamp at which it was granted, and the tags of the
+    /// stale value that it will replace.
     package func grant(
         _ token: LeaseToken, on key: Span<UInt8>, now: UInt64
     ) throws(StaleLease) -> (stamp: Version, tags: [UInt64]) {
@@ -202,7 +202,7 @@ extension RefreshLeases {
         invalidated(at: moment, using: &generator) { $0.hasPrefix(prefix) }
     }
 
-    /// All keys of which `isVoid` is true were deleted.
+    /// Voids the leases of all flights that match `isVoid`, because their keys were deleted.
     mutating func invalidated<Generator: RandomNumberGenerator>(
         at moment: Moment, using generator: inout Generator, where isVoid: (Flight) -> Bool
     ) -> [Directive] {
@@ -214,8 +214,7 @@ extension RefreshLeases {
         return directives
     }
 
-    /// These keys are another node's from now on, and so are their leases: those given here are void, and whoever waits
-    /// has to ask there. The oldest flight comes first.
+    /// Voids the leases of keys that have moved to another node, oldest flight first. Their waiters must ask that node.
     package mutating func moved(where isMoved: ([UInt8]) -> Bool) -> [Directive] {
         var directives: [Directive] = []
         let ended = flights.indices.filter { isMoved(flights[$0].key) }
@@ -226,7 +225,7 @@ extension RefreshLeases {
         return directives
     }
 
-    /// Whoever has this lease will not store a value.
+    /// Gives up a lease without storing a value.
     package mutating func giveUp<Generator: RandomNumberGenerator>(
         _ token: LeaseToken, on key: Span<UInt8>, at moment: Moment, using generator: inout Generator
     ) throws(StaleLease) -> [Directive] {
@@ -235,7 +234,7 @@ extension RefreshLeases {
         return directives
     }
 
-    /// Answers all that wait for `key` with a miss. Its lease stays in force.
+    /// Answers all waiters for `key` with a miss. The lease stays in force.
     package mutating func dismissWaiters(of key: Span<UInt8>) -> [Directive] {
         guard let flight = flight(of: key) else { return [] }
         var directives: [Directive] = []
@@ -243,13 +242,13 @@ extension RefreshLeases {
         return directives
     }
 
-    /// The client of this request is gone. One that no longer waits is left alone.
+    /// Removes a waiter whose client is gone. Does nothing if it is no longer waiting.
     package mutating func cancelWaiter(_ id: WaiterID) {
         guard let waiter = waiterOfID[id] else { return }
         _ = dequeue(waiter)
     }
 
-    /// Sees to deadlines in their order; at the same instant leases first, so that a waiter loads rather than misses.
+    /// Handles due deadlines in order. On a tie, leases expire first, so that a waiter loads rather than misses.
     package mutating func tick<Generator: RandomNumberGenerator>(
         at moment: Moment, using generator: inout Generator
     ) -> [Directive] {

@@ -1,6 +1,6 @@
 package import Cluster
 
-/// Where a scan goes on: the next hash of a partition. It stays valid whatever the table does.
+/// The position of a scan: a partition and the next hash in it. It stays valid however the table changes.
 package struct ScanCursor: Hashable, Sendable {
     package static let start = ScanCursor(partition: 0, hash: 0)
 
@@ -20,7 +20,7 @@ package struct ScanCursor: Hashable, Sendable {
     }
 }
 
-/// What a scan is to show.
+/// The entries that a scan covers.
 package enum ScanScope: Sendable {
     case all
     case partitions(first: PartitionID, last: PartitionID)
@@ -51,10 +51,10 @@ package enum ScanScope: Sendable {
     }
 }
 
-/// What one step may cost.
+/// The limits for one step of a scan.
 package struct ScanLimits: Sendable {
     package let entries: Int
-    /// Slots of indexes looked at, full or empty, and partitions.
+    /// The most index slots (full or empty) and partitions to visit.
     package let visits: Int
 
     package init(entries: Int, visits: Int) {

@@ -4,15 +4,15 @@ import Structures
 /// The state that a `CacheShard` shares with its `ShardKeyspace`.
 final class ShardBox {
     var contents: ShardContents
-    /// Commands over several loops that have partitions of this one.
+    /// The partitions of this loop that multi-loop commands have reserved.
     var reservations = PartitionReservations()
-    /// Whether there are any: asked before each access.
+    /// Whether any partition is reserved. Checked before each access.
     var hasReservations = false
-    /// Loads are under way: who changes a key has to tell the leases.
+    /// Whether any refresh lease exists. If so, code that changes a key must notify the leases.
     var hasLeases = false
     /// Partitions that other nodes have taken over in this turn, while loads were under way.
     var reignsLost: Set<PartitionID> = []
-    /// Who is told that upkeep has changed something, in a replicated shard.
+    /// Called when upkeep has changed entries of a replicated shard.
     var upkeepWatcher: (() -> Void)?
 
     init(_ contents: consuming ShardContents) {
@@ -20,8 +20,8 @@ final class ShardBox {
     }
 }
 
-/// The entries of a shard, the stamps that void some of them and the clock that dates changes, in one value: an access
-/// needs all of them, and a property is checked for exclusive use at each.
+/// A shard's entries, tag stamps and clock. They form one value because each access needs all three, and separate
+/// properties would each cost an exclusivity check.
 struct ShardContents: ~Copyable {
     var table: CacheTable
     var tags: TagStamps
@@ -29,7 +29,7 @@ struct ShardContents: ~Copyable {
     /// Set only while clients wait for keys of this shard.
     var waitingRoom: WaitingRoom?
 
-    /// Shows the entry under `key` to `body`. False: there is none. `body` must not come back here.
+    /// Passes the entry under `key` to `body`, or returns false if there is none. `body` must not re-enter the shard.
     mutating func show(
         _ key: Span<UInt8>, allowStale: Bool, isCounted: Bool = true, countsMiss: Bool = true, now: UInt64,
         _ body: (borrowing CacheEntry) -> Void
@@ -119,7 +119,7 @@ struct ShardContents: ~Copyable {
             body(&$0)
             hasGrown = $0.count > count
         }
-        // A pop wakes nobody. Any edit of a stream may have moved or removed a consumer group.
+        // A pop wakes no waiter. Any edit of a stream may have moved or removed a consumer group.
         if isChanged, hasGrown || kind == .stream { waitingRoom?.noteChange(of: key) }
         if isChanged { table.batch.noteChange() }
         return isChanged

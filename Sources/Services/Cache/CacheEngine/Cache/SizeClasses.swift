@@ -6,7 +6,7 @@ struct SizeClasses {
     static let stepMax = 256
 
     let count: Int
-    /// By class: bytes of a block.
+    /// The block size of each class.
     private let blockBytes: [Int]
     /// By number of 16-byte units: the smallest class that holds them.
     private let classOfUnits: [UInt8]

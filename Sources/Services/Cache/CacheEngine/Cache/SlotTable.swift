@@ -1,27 +1,27 @@
 /// One open-addressed table of (hash, ref) slots, kept in the order of their hashes.
 ///
-/// A slot is a word: 32 bits of hash above, 32 bits of ref below; zero is empty. The home of a hash is in proportion to
-/// it (`hash x capacity / 2^32`), so homes ascend with hashes, for any capacity. Linear probing that also keeps each
-/// run of neighbours sorted then makes the whole table one ascending sequence with gaps. From that follows the rest:
+/// A slot is one word: the hash in the upper 32 bits and the ref in the lower 32. Zero means empty. A hash's home slot
+/// is proportional to it (`hash x capacity / 2^32`), so homes ascend with hashes at any capacity. Linear probing keeps
+/// each run sorted too, which makes the whole table one ascending sequence with gaps. As a result:
 ///
 /// - a search ends at the first larger hash, so a miss costs no more than a hit, even at a load of 0.875;
 /// - a scan is a walk, its cursor is a hash, and equal hashes are neighbours;
 /// - growing is a sequential copy: the moved part is everything below one hash.
 ///
-/// There is no wrap-around: a tail behind the last home takes what overflows, and the word behind the tail is always
-/// empty and ends every walk. Displacement in such a table falls off like e^(-0.27 d) at a load of 0.875 (the queue of
-/// an M/D/1 server), so the 128 slots of tail of a large table overflow about once in 10^15 tables, the 10 of a small
-/// one now and then; `insert` says so, and the caller rebuilds.
+/// There is no wrap-around. A tail after the last home takes the overflow, and the word after the tail is always empty,
+/// which ends every walk. At a load of 0.875, displacement falls off like e^(-0.27 d) (the queue of an M/D/1 server).
+/// So the 128-slot tail of a large table overflows about once in 10^15 tables, and the 10-slot tail of a small one now
+/// and then. `insert` reports the overflow, and the caller rebuilds.
 struct SlotTable: ~Copyable {
     private static let tailMax = 128
     private static let tailMin = 8
-    /// Capacity per further slot of tail.
+    /// The tail gets one extra slot for every `tailFraction` slots of capacity.
     private static let tailFraction = 16
-    /// Slots of a sample, and of a search before it bisects.
+    /// The slots in a sample, and the most that a search scans before it bisects.
     static let window = 256
     private static let samples = 16
 
-    /// How many homes there are; zero: there is no table.
+    /// The number of home slots. Zero if no table is allocated.
     let capacity: Int
     /// Capacity, tail and the empty word at the end.
     private(set) var words: ZeroedWords
@@ -33,12 +33,12 @@ struct SlotTable: ~Copyable {
         words = ZeroedWords(count: capacity == 0 ? 0 : capacity + tail + 1)
     }
 
-    /// Slots behind the last home.
+    /// The number of slots after the last home.
     var tail: Int { end - capacity }
 
     var bytes: Int { words.bytes }
 
-    /// The first index that holds nothing for ever.
+    /// The index of the final word, which is always empty.
     var end: Int { max(words.count - 1, 0) }
 
     @inline(__always)
@@ -46,7 +46,7 @@ struct SlotTable: ~Copyable {
         Int(truncatingIfNeeded: (UInt64(hash) &* UInt64(truncatingIfNeeded: capacity)) >> 32)
     }
 
-    /// The smallest hash whose home is at `index` or behind it; 2^32 if there is none.
+    /// The smallest hash whose home is at or after `index`, or 2^32 if there is none.
     func firstHash(at index: Int) -> UInt64 {
         guard index < capacity else { return 1 << 32 }
         return ((UInt64(index) << 32) + UInt64(capacity) - 1) / UInt64(capacity)
@@ -64,7 +64,7 @@ struct SlotTable: ~Copyable {
         return index
     }
 
-    /// `lowerBound` in a long run. Hashes that arrive in their order, as from another table, form a single one.
+    /// `lowerBound` for a long run, which forms when hashes arrive in order, as they do from another table.
     @inline(never)
     private func bisect(for hash: UInt32, from start: Int) -> Int {
         func isBelow(_ index: Int) -> Bool { words[index] != 0 && words[index].slotHash < hash }
@@ -77,7 +77,7 @@ struct SlotTable: ~Copyable {
         return low
     }
 
-    /// The entries that it would hold if all of it were as full as the fullest of some samples, both ends included.
+    /// Estimates the count if the whole table were as full as its fullest sample. The samples include both ends.
     func countAtPeakLoad() -> Int {
         var peak = 0
         for sample in 0..<Self.samples {
@@ -87,7 +87,7 @@ struct SlotTable: ~Copyable {
         return capacity * peak / Self.window
     }
 
-    /// Puts a slot in its place. False: the tail is full, and nothing changed.
+    /// Inserts a slot in order. Returns false and changes nothing if the tail is full.
     mutating func insert(_ hash: UInt32, _ ref: UInt32, from start: Int = 0) -> Bool {
         let place = lowerBound(hash, from: start)
         var gap = place
@@ -100,7 +100,7 @@ struct SlotTable: ~Copyable {
         return true
     }
 
-    /// Puts a slot whose hash is not below any other's at or behind `start`. Nil: the tail is full.
+    /// Adds a slot with the highest hash so far, at or after `start`. Returns its index, or nil if the tail is full.
     mutating func append(_ word: UInt64, from start: Int) -> Int? {
         var place = lowerBound(word.slotHash, from: start)
         while words[place] != 0 {
@@ -111,7 +111,7 @@ struct SlotTable: ~Copyable {
         return place
     }
 
-    /// Puts ascending slots into an empty table. False: they do not fit.
+    /// Fills an empty table with ascending slots. Returns false if they do not fit.
     mutating func fill(_ slots: [UInt64]) -> Bool {
         var start = 0
         for slot in slots {
@@ -121,7 +121,7 @@ struct SlotTable: ~Copyable {
         return true
     }
 
-    /// Where the slot of `hash` and `ref` is.
+    /// The index of the slot with this `hash` and `ref`.
     func index(of hash: UInt32, _ ref: UInt32, from start: Int = 0) -> Int? {
         var index = lowerBound(hash, from: start)
         let word = UInt64(slotHash: hash, ref: ref)
@@ -136,7 +136,7 @@ struct SlotTable: ~Copyable {
         words[index] = UInt64(slotHash: words[index].slotHash, ref: ref)
     }
 
-    /// Empties a slot; those behind it that are away from home move up (Knuth, volume 3, 6.4, algorithm R).
+    /// Empties a slot and shifts the displaced slots after it back (Knuth, volume 3, 6.4, algorithm R).
     mutating func remove(at index: Int) {
         var gap = index
         while words[gap + 1] != 0, home(of: words[gap + 1].slotHash) <= gap {
@@ -146,7 +146,7 @@ struct SlotTable: ~Copyable {
         words[gap] = 0
     }
 
-    /// Gives the memory below `index` back to the kernel. Nothing looks there any more.
+    /// Returns the memory below `index` to the kernel. It must not be read again.
     mutating func release(below index: Int) {
         words.release(below: index)
     }

@@ -1,7 +1,7 @@
 import Replication
 
-/// Where a tag goes: a keyed multiply-and-fold. Tag ids are no secret, and whoever may invalidate tags could else
-/// pick a million that start in one place.
+/// Hashes a tag id with a keyed multiply-and-fold. Tag ids are not secret, so without the key a client that may
+/// invalidate tags could pick a million that collide.
 struct TagScatter: Sendable {
     let key: UInt64
     /// Odd.
@@ -9,19 +9,19 @@ struct TagScatter: Sendable {
 
     func callAsFunction(_ tag: UInt64) -> UInt64 {
         let product = (tag ^ key).multipliedFullWidth(by: factor)
-        // The fold mixes what the lower bits say, which name the slot; the multiplication the upper ones, for the
+        // The fold mixes the lower bits, which pick the slot. The multiplication mixes the upper ones, which pick the
         // segment.
         return (product.high ^ product.low) &* 0x9e37_79b9_7f4a_7c15
     }
 }
 
-/// An entry of the index: a place in the heap, and twelve bits of the tag's scatter, so that a look for a tag that is
-/// not there seldom touches the heap.
+/// An index entry: a place in the heap, plus twelve bits of the tag's hash, so that a lookup of an absent tag rarely
+/// touches the heap.
 struct TagSlot: Sendable {
     static let placeMax = 0xf_fffe
     static let free = TagSlot(bits: 0)
 
-    /// 12 bits of mark over 20 bits of place plus one. 0 is free.
+    /// The upper 12 bits are the fingerprint, and the lower 20 the place plus one. 0 means free.
     private var bits: UInt32
 
     private init(bits: UInt32) {
@@ -47,7 +47,7 @@ struct TagSlot: Sendable {
 struct TagSegment: Sendable {
     private let scatter: TagScatter
     private var heap: [TagStamp] = []
-    /// Linear probing. A power of two, at most three quarters taken.
+    /// Uses linear probing. The count is a power of two, and the load is at most three quarters.
     private var slots: [TagSlot] = []
 
     init(scatter: TagScatter) {
@@ -66,14 +66,14 @@ struct TagSegment: Sendable {
         return heap[slots[slot].place].time
     }
 
-    /// In no useful order.
+    /// All stamps, in no particular order.
     var stamps: [TagStamp] { heap }
 
-    /// What came of a stamp.
+    /// The outcome of `raise`.
     enum Raise {
         case new
         case raised(from: UInt64)
-        /// It was not above the tag's last.
+        /// The stamp was not later than the tag's current one.
         case unchanged
     }
 

@@ -2,17 +2,18 @@ package import Cluster
 import Reactor
 package import Replication
 
-/// When tags were invalidated (Cache rule 24): the stamp of the last time, for each tag that ever was.
+/// The stamp of each tag's latest invalidation (Cache rule 24).
 ///
-/// An entry is void when its version is not later than the stamp of one of its tags. Not later, and by time alone:
-/// the stamp is taken above the highest clock of all members, so whatever was acknowledged before lies below it, and
-/// whoever knows the stamp has merged it and stamps above it. A write at the very time of the stamp comes from a node
-/// that did not know: it raced with the invalidation, and a miss is the safe side, on every node alike. Hence a lease
-/// must be granted at a fresh stamp, not at the clock's latest one: that may be the invalidation's own.
+/// An entry is void if its version is not later than the stamp of one of its tags. Only times are compared, and a tie
+/// voids the entry. The stamp is taken above the highest clock of all members, so every write acknowledged earlier is
+/// below it, and a node that knows the stamp has merged it and stamps above it. A write at exactly the stamp's time
+/// therefore raced with the invalidation, and a miss is the safe answer on every node. For the same reason a lease must
+/// be granted at a fresh stamp, because the clock's latest one may be the invalidation's own.
 ///
-/// Past the limit, a part of the node's budget, the lowest stamp is forgotten and becomes the floor: every entry that
-/// has a tag and is not later is void. The lowest of all, whatever the order of arrival, because a healed node learns
-/// many old stamps late; dropped first come, first gone, they would lift the floor over entries that are fine.
+/// The number of tags is limited to a share of the node's budget. Past the limit, the lowest stamp is *folded*: it is
+/// forgotten and becomes the floor, which voids every tagged entry that is not later. Stamps are dropped lowest first,
+/// not in arrival order, because a node learns many old stamps late after a split. Arrival order would lift the floor
+/// over valid entries.
 ///
 /// The tags are spread over 64 segments, so that growth copies a 64th at a time (a fraction of a millisecond at a
 /// million tags). A segment is a heap by stamp with an open-addressed index; a tag costs 16 bytes and 5 to 11 of
@@ -20,13 +21,13 @@ package import Replication
 package struct TagStamps: TagLookup, Sendable {
     package static let countMax = 1_000_000
     private static let segmentCount = 64
-    /// One part in so many of a node's budget is for tags.
+    /// Tags may use the node's budget divided by this number.
     private static let budgetFraction = 16
-    /// Even the smallest node remembers so many.
+    /// Even the smallest node remembers this many tags.
     private static let countMin = 64
     /// Bytes that a tag costs at worst.
     private static let tagBytesMax = 54
-    /// Tags that an invalidation folds at most, when the limit was lowered before.
+    /// The most tags that one invalidation folds, after the limit was lowered.
     private static let foldsMax = 64
 
     /// How many tags have a stamp of their own.
@@ -36,13 +37,13 @@ package struct TagStamps: TagLookup, Sendable {
     private var limit: Int
     private let scatter: TagScatter
     private var segments: [TagSegment]
-    /// The lowest stamp of each segment; the highest number for none.
+    /// The lowest stamp of each segment, or `UInt64.max` if it is empty.
     private var lowest: [UInt64]
-    /// Every entry that has a tag and a time not above is void. Stamps that are not above it are on their way out.
+    /// Every tagged entry at or below this time is void. Stamps at or below it are removed lazily.
     private var floor: UInt64 = 0
-    /// The highest stamp of all: an entry later than this needs no look at its tags.
+    /// The highest stamp of all. A later entry needs no tag check.
     private var newest: UInt64 = 0
-    /// Of the tags whose ids begin with the same eight bits: the XOR of a word for each, and how many there are.
+    /// For each group of tags whose ids share their top eight bits: the XOR of one word per tag, and the tag count.
     private var groups = Array(repeating: Group(), count: TagDigest.groupCount)
 
     private struct Group {
@@ -54,7 +55,7 @@ package struct TagStamps: TagLookup, Sendable {
         }
     }
 
-    /// `generator`: makes the places of tags unpredictable; no answer depends on it.
+    /// `generator` makes the positions of tags unpredictable. It affects no result.
     package init<Generator: RandomNumberGenerator>(countMax: Int = Self.countMax, using generator: inout Generator) {
         precondition(countMax > 0 && countMax <= TagSlot.placeMax, "a table of \(countMax) tags")
         limit = min(countMax, Self.countMax)
@@ -70,13 +71,13 @@ package struct TagStamps: TagLookup, Sendable {
         min(countMax, max(countMin, budget / budgetFraction / shards / tagBytesMax))
     }
 
-    /// From now on `countMax` are kept; those above it are folded by and by.
+    /// Changes the limit. Excess tags are folded gradually.
     package mutating func setLimit(_ countMax: Int) {
         precondition(countMax > 0, "a table of \(countMax) tags")
         limit = min(countMax, Self.countMax)
     }
 
-    /// Forgets at most `most` of the tags above the limit, and of those that the floor covers. False: there were none.
+    /// Forgets up to `most` tags that exceed the limit or are covered by the floor. Returns false if there were none.
     package mutating func foldSome(_ most: Int) -> Bool {
         for folded in 0..<most {
             let segment = lowestSegment
@@ -86,14 +87,14 @@ package struct TagStamps: TagLookup, Sendable {
         return true
     }
 
-    /// What the table stores for a tag, the same on every node. Two tags with one id, once in 2^64 pairs, are
+    /// The id that the table stores for a tag, the same on every node. Tags that collide, once in 2^64 pairs, are
     /// invalidated together.
     package static func id(of tag: Span<UInt8>, seed: PlacementSeed) -> UInt64 {
         XXH3.hash(tag, seed: seed.rawValue)
     }
 
-    /// Voids every entry with `tag` that is not later than `stamp`. A stamp that is not above the tag's last changes
-    /// nothing: in whatever order stamps come, the highest stands.
+    /// Voids every entry with `tag` that is not later than `stamp`. A tag's highest stamp wins, whatever the order of
+    /// arrival.
     package mutating func invalidate(_ tag: UInt64, at stamp: Version) {
         newest = max(newest, stamp.time)
         guard stamp.time > floor else { return }
@@ -113,7 +114,7 @@ package struct TagStamps: TagLookup, Sendable {
         if count > limit { _ = foldSome(Self.foldsMax) }
     }
 
-    /// Whether an entry of these tags and this version is void.
+    /// Whether an entry with these tags and this version is void.
     package func isInvalid(_ tags: Span<UInt64>, _ version: Version) -> Bool {
         guard version.time <= newest else { return false }
         for index in tags.indices where invalidBefore(tags[index]) > version.time {
@@ -122,7 +123,7 @@ package struct TagStamps: TagLookup, Sendable {
         return false
     }
 
-    /// The hybrid time below which entries with this tag are void: one above its stamp. 0: none is.
+    /// The hybrid time below which entries with this tag are void: one above its stamp, or 0 if it has none.
     package func invalidBefore(_ tag: UInt64) -> UInt64 {
         let stamp = max(floor, segments[Int(scatter(tag) >> 58)].time(of: tag) ?? 0)
         return stamp == 0 ? 0 : stamp + 1
@@ -149,10 +150,11 @@ package struct TagStamps: TagLookup, Sendable {
 // MARK: - Between nodes
 
 extension TagStamps {
-    /// Equal digests: equal stamps.
+    /// Nodes with equal digests have equal stamps.
     package var digest: TagDigest { TagDigest(floor: floor, words: groups.map(\.word)) }
 
-    /// What a node with this digest may lack of the groups from `first` on: as many as fit, one at least.
+    /// The stamps that a node with this digest may lack, from group `first` on. Includes as many groups as fit, and at
+    /// least one.
     package func excerpt(besides other: TagDigest, from first: Int, countMax: Int = TagExcerpt.countMax) -> TagExcerpt {
         var isChosen = Array(repeating: false, count: TagDigest.groupCount)
         var (next, chosen) = (first, 0)
@@ -175,7 +177,7 @@ extension TagStamps {
         return TagExcerpt(next: next, floor: floor, stamps: stamps)
     }
 
-    /// Learns what another node knows. A higher floor is taken over: that node has forgotten what was below.
+    /// Merges another node's stamps. Adopts a higher floor too, because that node has forgotten the stamps below it.
     package mutating func merge(_ excerpt: TagExcerpt) {
         floor = max(floor, excerpt.floor)
         newest = max(newest, floor)

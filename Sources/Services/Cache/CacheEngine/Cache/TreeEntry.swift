@@ -3,10 +3,10 @@ import Reactor
 import Replication
 import Structures
 
-/// A long structure outside of any table, as it travels in parts: to a peer, a snapshot or a backup. Sent as one
-/// piece it would stall both loops and end at the size of a message.
+/// A long structure outside any table, sent in parts to a peer, a snapshot or a backup. Sent whole, it would stall both
+/// loops and be limited to the size of a message.
 ///
-/// The sender's value is held still, since `Elements` is copied on write. The receiver adds the parts in order.
+/// The sender's value is frozen, since `Elements` is copied on write. The receiver adds the parts in order.
 package struct TreeEntry: ReplicaTree {
     private(set) var key: [UInt8] = []
     private(set) var kind = ValueKind.bytes

@@ -1,17 +1,17 @@
-/// A fixed number of 64-bit words that begin as zero, off the heap when they are many.
+/// A fixed number of 64-bit words, initially zero. Large arrays are mapped from the kernel instead of the heap.
 ///
 /// Index tables of ten million slots come and go while requests are served. Clearing or freeing one in a single call
 /// would take milliseconds; the kernel hands out zero pages as they are touched, and a table that is being emptied from
 /// the front goes back to it piece by piece (`release(below:)`).
 @safe
 struct ZeroedWords: ~Copyable {
-    /// From this many words on (256 KiB) they are mapped pages.
+    /// Arrays of at least this many words (256 KiB) use mapped pages.
     static let mappedMin = 32 << 10
-    /// What malloc adds to a block.
+    /// The bytes that malloc adds to a block.
     private static let heapOverhead = 16
 
     let count: Int
-    /// Nil when there are none.
+    /// Nil if `count` is zero.
     private let base: UnsafeMutablePointer<UInt64>?
     /// How much of the front has been given back.
     private var releasedBytes = 0
@@ -42,7 +42,7 @@ struct ZeroedWords: ~Copyable {
         }
     }
 
-    /// What they cost now.
+    /// The current memory cost.
     var bytes: Int {
         if count >= Self.mappedMin { return count * 8 - releasedBytes }
         return count == 0 ? 0 : count * 8 + Self.heapOverhead
@@ -69,11 +69,11 @@ struct ZeroedWords: ~Copyable {
         unsafe (start + 1).update(from: start, count: range.count)
     }
 
-    /// Gives the words below `index` back, so far as they fill whole granules. They must not be used again.
+    /// Releases the whole granules below `index`. Those words must not be used again.
     mutating func release(below index: Int) {
         guard count >= Self.mappedMin else { return }
         let target = min(index, count) * 8 / PageMapping.granuleBytes * PageMapping.granuleBytes
-        // At most one granule less than everything, so that there is a rest for `deinit` to unmap.
+        // Never release everything, so that `deinit` has something left to unmap.
         guard target > releasedBytes, target < count * 8 else { return }
         let start = unsafe UnsafeMutableRawPointer(base.unsafelyUnwrapped) + releasedBytes
         unsafe PageMapping.unmap(start, target - releasedBytes)
