@@ -1,6 +1,6 @@
 package import Cluster
 
-/// Reservations of partitions by commands over several loops.
+/// Partition reservations for commands that span several loops.
 extension CacheShard {
     /// Reserves `partitions` of this loop, each named once, and calls `granted` with a ticket for `release`, now or
     /// later.
@@ -21,7 +21,8 @@ extension CacheShard {
     package func release(_ ticket: PartitionReservations.Ticket) {
         granted += box.reservations.release(ticket)
         box.hasReservations = !box.reservations.isEmpty
-        // Most release within their call: one after the other, or the stack would grow with those who wait.
+        // Most holders release from within their callback. Run them in a loop, or the stack would grow with each
+        // waiter.
         guard !isGranting else { return }
         isGranting = true
         while !granted.isEmpty {
@@ -37,7 +38,7 @@ extension CacheShard {
         isGranting = false
     }
 
-    /// Runs `body`, which needs `partitions` for as long as it takes: now, or once they are free.
+    /// Runs `body` as soon as `partitions` are free, and holds them until it returns.
     package func whenFree(_ partitions: [PartitionID], _ body: @escaping @Sendable (isolated CacheShard) -> Void) {
         guard partitions.contains(where: { !box.reservations.isFree($0) }) else { return body(self) }
         reserve(partitions) { shard, ticket in
@@ -50,7 +51,7 @@ extension CacheShard {
 }
 
 extension ShardKeyspace {
-    /// Whether any partition of this loop is reserved. Almost never: what is asked before each access by a key.
+    /// Whether any partition of this loop is reserved. Checked before each key access, and almost always false.
     package var hasReservations: Bool { box.hasReservations }
 
     package func isReserved(_ key: Span<UInt8>) -> Bool {

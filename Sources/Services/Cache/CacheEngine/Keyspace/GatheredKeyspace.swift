@@ -2,13 +2,13 @@ import Cluster
 package import Reactor
 package import Structures
 
-/// Copies of the entries of a few keys that live on several loops, and what commands did to them. The keys' partitions
-/// are reserved meanwhile, so nothing else changes them; what was changed goes back to the loops at the end.
+/// Copies of a few entries from several loops, plus the changes that commands made to them. The keys' partitions are
+/// reserved meanwhile, so nothing else changes them. The changes are written back to the loops at the end.
 ///
-/// The dumb twin of `ShardKeyspace`: what it answers defines what that has to answer. Its values are arrays, charged to
-/// the cache's account for as long as it lives.
+/// It is also the naive twin of `ShardKeyspace`, which must give the same answers. Its values are arrays, charged to
+/// the cache's account for its lifetime.
 package final class GatheredKeyspace: Keyspace {
-    /// What has to be done to a key on its loop.
+    /// The change to apply to a key on its loop.
     package enum Change: Sendable {
         case none
         case store(StoredEntry)
@@ -28,14 +28,14 @@ package final class GatheredKeyspace: Keyspace {
     private var slots: [[UInt8]: Slot] = [:]
     private var charged = 0
     private var keptBytesAtStart = 0
-    /// Keys are copied from here when they are first used. Nil: all were gathered before.
+    /// Keys are copied from here on first use. Nil if all were gathered in advance.
     private var source: ShardKeyspace?
     package private(set) var hasTouchedStructure = false
-    /// What was looked up so far.
+    /// Counts of the lookups so far.
     package private(set) var hits = 0
     package private(set) var misses = 0
 
-    /// `entries`: those that `cache` has under the keys; nil: none.
+    /// `entries` pairs each key with its entry in `cache`, or with nil if it has none.
     package init(now: UInt64, in cache: CacheDirectory, entries: [(key: [UInt8], entry: StoredEntry?)]) {
         self.now = now
         valueMax = cache.account.valueMax
@@ -55,12 +55,12 @@ package final class GatheredKeyspace: Keyspace {
         account.release(charged)
     }
 
-    /// What is to be done to `key`.
+    /// The pending change to `key`.
     package func change(of key: [UInt8]) -> Change { slots[key]?.change ?? .none }
 
     fileprivate var changes: [(key: [UInt8], change: Change)] { slots.map { ($0.key, $0.value.change) } }
 
-    /// What storing all that was changed in so many tables may cost.
+    /// An upper bound on the memory needed to store all changes, when they are spread over `tables` tables.
     package func roomNeed(tables: Int) -> Int {
         var need = RoomNeed()
         for (key, slot) in slots {
@@ -87,7 +87,7 @@ package final class GatheredKeyspace: Keyspace {
         return bytes
     }
 
-    /// Nothing is to be done to any key.
+    /// Discards all pending changes.
     package func forgetChanges() {
         for key in slots.keys { slots[key]?.change = .none }
     }
@@ -103,7 +103,7 @@ package final class GatheredKeyspace: Keyspace {
         return entry
     }
 
-    /// An entry that is past its time is gone at once.
+    /// Stores an entry, or removes the key if the entry has already expired.
     private func set(_ key: Span<UInt8>, _ entry: StoredEntry) {
         if entry.kind != .bytes || self.entry(key)?.kind ?? .bytes != .bytes { hasTouchedStructure = true }
         let isPast = entry.deadlines.expiresAt != 0 && entry.deadlines.expiresAt <= now
@@ -222,7 +222,7 @@ extension GatheredKeyspace {
         let length = entry.length
         let isArray = if case .bytes = entry.value { true } else { false }
         try charge(max(0, offset + bytes.count - length) + (isArray ? 0 : length))
-        // Whoever else holds the array would make the change below copy it.
+        // Drop the slot's reference to the array, or the change below would copy it.
         slots[[UInt8](span: key)] = Slot()
         var value = entry.takeBytes()
         if value.count < offset + bytes.count {
@@ -255,7 +255,7 @@ extension GatheredKeyspace {
         set(key, StoredEntry(elements, kind, deadlines: old?.deadlines ?? .none))
     }
 
-    // Its limit applies to the sum of its changes.
+    // Checks only the disk. The limit on kept entries is checked later, for the sum of the changes.
     package func checkDisk(for key: Span<UInt8>) throws(CacheFault) { try source?.checkDisk(for: key) }
 
     package func beginBatch() {}
@@ -284,7 +284,7 @@ extension ShardKeyspace {
 }
 
 extension StoredEntry {
-    /// The value as an array that nobody else holds if nobody did before; none is left here.
+    /// Moves the value out as an array, without adding a reference to it, and leaves an empty value.
     fileprivate mutating func takeBytes() -> [UInt8] {
         let old = value
         value = .bytes([])
@@ -295,7 +295,7 @@ extension StoredEntry {
         }
     }
 
-    /// Whether it is never evicted.
+    /// Whether the entry is exempt from eviction.
     package func isKept(under key: Span<UInt8>) -> Bool {
         CacheTable.isKept(kind.rawValue, expiresAt: deadlines.expiresAt, in: DatabaseID(of: key))
     }

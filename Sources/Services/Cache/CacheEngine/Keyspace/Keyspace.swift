@@ -6,15 +6,15 @@ package import Structures
 /// that live on several loops (`GatheredKeyspace`). A command is written once against this and does not know which it
 /// has.
 ///
-/// Statistics have a hit or a miss for each key that a command looks up, as those of Redis do: not for keys that it is
-/// only about to change, nor for a second look. `isCounted` says which it is.
+/// As in Redis, statistics count a hit or a miss for each key that a command looks up, but not for keys that it is only
+/// about to change, nor for a repeated lookup. `isCounted` says whether to count.
 ///
-/// Only fresh entries are seen. Keys have 0 to `CacheKey.lengthMax` bytes. `body` must not come back to the keyspace.
+/// Only fresh entries are visible. Keys have 0 to `CacheKey.lengthMax` bytes. `body` must not re-enter the keyspace.
 package protocol Keyspace: AnyObject {
-    /// Milliseconds since 1970, the same for all of a command.
+    /// Milliseconds since 1970, constant throughout a command.
     var now: UInt64 { get }
 
-    /// Bytes of the largest value that commands may make.
+    /// The size limit of a value that commands create, in bytes.
     var valueMax: Int { get }
 
     /// False while a node of 0.2.0 may be in the cluster, which would show the deadlines of hash fields as fields.
@@ -23,27 +23,28 @@ package protocol Keyspace: AnyObject {
     /// Bytes that the whole cache may use.
     var budget: Int { get }
 
-    /// Shows the value under `key`, which counts as a use. Nil: there is none, and `body` was not called.
+    /// Passes the value under `key` to `body`, which counts as a use. If there is none, returns nil without calling
+    /// `body`.
     @discardableResult
     func read(_ key: Span<UInt8>, isCounted: Bool, _ body: (Span<UInt8>) -> Void) -> EntryFacts?
 
-    /// The value under `key`, to be kept, which counts as a use. Large values are not copied.
+    /// Returns the value under `key` for the caller to keep. Counts as a use. Large values are not copied.
     func value(of key: Span<UInt8>, isCounted: Bool) -> (kind: ValueKind, value: StoredEntry.Value)?
 
-    /// What is known of the entry under `key`, which does not count as a use.
+    /// The properties of the entry under `key`. Does not count as a use.
     func facts(of key: Span<UInt8>, isCounted: Bool) -> EntryFacts?
 
-    /// Shows the value under `key` without a trace, if there is one.
+    /// Passes the value under `key`, if any, to `body`. Affects neither statistics nor eviction.
     func look(at key: Span<UInt8>, _ body: (Span<UInt8>) -> Void)
 
-    /// Counts a use of the entry under `key`. False: there is none.
+    /// Counts a use of the entry under `key`. Returns false if there is none.
     func use(_ key: Span<UInt8>) -> Bool
 
     /// The entry under `key` as a whole, which counts as a use. Large values are not copied.
     func copy(of key: Span<UInt8>, isCounted: Bool) -> StoredEntry?
 
-    /// Stores a plain value, without tags or a content type, if the condition holds. `keepsDeadlines`: those of an
-    /// entry that is there stay. Deadlines are not past.
+    /// Stores a plain value, without tags or a content type, if the condition holds. With `keepsDeadlines`, an existing
+    /// entry keeps its deadlines. `deadlines` must not be in the past.
     func put(
         _ key: Span<UInt8>, _ value: CacheValue, _ deadlines: Deadlines, keepsDeadlines: Bool, condition: CacheCondition
     ) throws(CacheFault) -> PutOutcome
@@ -51,44 +52,44 @@ package protocol Keyspace: AnyObject {
     /// Stores a plain value that never expires.
     func put(_ key: Span<UInt8>, _ value: CacheValue) throws(CacheFault)
 
-    /// Stores the pairs of keys and plain values behind the name in `words`: all of them, or none if there is no room.
+    /// Stores the key-value pairs that follow the command name in `words`: all of them, or none if there is no room.
     func putPairs(of words: Arguments) throws(CacheFault)
 
     /// Undoes a change: stores what `key` held a moment ago, even if memory is short. Nil removes the key.
     func restore(_ key: Span<UInt8>, _ entry: StoredEntry?)
 
-    /// Stores an entry with all that it has.
+    /// Stores an entry with all its metadata.
     func store(_ key: Span<UInt8>, _ entry: StoredEntry) throws(CacheFault)
 
-    /// False: there is none.
+    /// Returns false if there was no entry.
     @discardableResult
     func remove(_ key: Span<UInt8>) -> Bool
 
-    /// Gives an entry new deadlines; past ones remove it. False: there is none.
+    /// Gives an entry new deadlines, or removes it if they have passed. Returns false if there is no entry.
     func setDeadlines(_ key: Span<UInt8>, _ deadlines: Deadlines) throws(CacheFault) -> Bool
 
-    /// Adds to the integer whose decimal text the value is, and returns the sum. Absent counts as zero; what is there
-    /// keeps its deadlines.
+    /// Adds `amount` to a value that holds a decimal integer, and returns the sum. An absent entry counts as zero, and
+    /// an existing one keeps its deadlines.
     func increment(_ key: Span<UInt8>, by amount: Int64) throws(CacheFault) -> Int64
 
-    /// Writes `bytes` over the value from `offset` on, past its end with zeros in between, and returns the length that
-    /// it has then. Absent counts as empty; what is there keeps its deadlines. The caller sees to it that the length is
-    /// no more than `valueMax` allows.
+    /// Writes `bytes` at `offset`, padding any gap after the value with zeros, and returns the new length. An absent
+    /// entry counts as empty, and an existing one keeps its deadlines. The caller must keep the length within
+    /// `valueMax`.
     func overwrite(_ key: Span<UInt8>, from offset: Int, with bytes: Span<UInt8>) throws(CacheFault) -> Int
 
     /// The structure under `key`, which counts as a use. Holding on to it makes the next edit copy a path of its tree.
     func structure(_ key: Span<UInt8>, _ kind: ValueKind, isCounted: Bool) throws(CacheFault) -> Elements?
 
-    /// Has `body` change the structure under `key`. Absent counts as empty, an empty result removes the key, and
-    /// deadlines stay. Changes are not rolled back, so `body` validates first.
+    /// Lets `body` change the structure under `key`. An absent entry counts as empty, an empty result removes the key,
+    /// and deadlines stay. Changes are not rolled back, so `body` must validate first.
     ///
-    /// - Parameter growth: about the bytes that `body` may add. With zero it runs even if memory is full.
+    /// - Parameter growth: an estimate of the bytes that `body` may add. With zero, it runs even if memory is full.
     func edit(_ key: Span<UInt8>, _ kind: ValueKind, growth: Int, _ body: (inout Elements) -> Void) throws(CacheFault)
 
     /// Throws if `key` is in a durable database whose disk is short, unless the running batch has already written.
     func checkDisk(for key: Span<UInt8>) throws(CacheFault)
 
-    /// Whether it reaches every key of its loop, rather than a few that were gathered.
+    /// Whether the keyspace reaches every key of its loop, rather than a few that were gathered.
     var isInPlace: Bool { get }
 
     /// This is a trial run that has touched a structure, so none of its changes will be stored.
@@ -113,7 +114,7 @@ extension Keyspace {
 
     package func copy(of key: Span<UInt8>) -> StoredEntry? { copy(of: key, isCounted: true) }
 
-    /// Without a trace.
+    /// Affects neither statistics nor eviction.
     package func facts(of key: Span<UInt8>) -> EntryFacts? { facts(of: key, isCounted: false) }
 
     package func put(_ key: Span<UInt8>, _ value: CacheValue) throws(CacheFault) {
@@ -121,15 +122,15 @@ extension Keyspace {
     }
 }
 
-/// What is known of an entry without its value.
+/// The properties of an entry, without its value.
 package struct EntryFacts: Sendable {
     package let kind: ValueKind
     package let length: Int
     package let deadlines: Deadlines
     package let version: Version
-    /// How often it was used of late: 0 to 3.
+    /// The recent access count, from 0 to 3.
     package let frequency: Int
-    /// Bytes that it occupies, its share of the index included.
+    /// The bytes that the entry occupies, including its share of the index.
     package let footprint: Int
 }
 
@@ -161,7 +162,7 @@ package struct StoredEntry: Sendable {
             }
         }
 
-        /// A tree shows no bytes.
+        /// Passes an empty span for a tree.
         package func withBytes(_ body: (Span<UInt8>) -> Void) {
             switch self {
             case .tree: body(Span())
@@ -185,7 +186,7 @@ package struct StoredEntry: Sendable {
         value = Value(entry)
     }
 
-    /// All but the value, which is empty.
+    /// Copies everything except the value, which is left empty.
     init(factsOnly entry: borrowing CacheEntry) {
         value = .bytes([])
         kind = entry.kind
@@ -254,7 +255,7 @@ package struct StoredEntry: Sendable {
 
     package func withBytes(_ body: (Span<UInt8>) -> Void) { value.withBytes(body) }
 
-    /// Shows the parts that a table stores.
+    /// Passes the value and metadata to `body`, in the form that a table stores.
     func withParts<Failure: Error>(
         _ body: (CacheValue, borrowing CacheMetadata) throws(Failure) -> Void
     ) throws(Failure) {
@@ -268,7 +269,7 @@ package struct StoredEntry: Sendable {
         }
     }
 
-    /// `keyLength`: of the key that it stands under.
+    /// `keyLength` is the length of the entry's key.
     func facts(keyLength: Int) -> EntryFacts {
         var footprint = 0
         withParts { value, metadata in

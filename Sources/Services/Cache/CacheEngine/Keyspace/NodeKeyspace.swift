@@ -6,7 +6,7 @@ package final class NodeKeyspace: ForwardingKeyspace {
     private let cache: CacheDirectory
     /// By loop.
     package let parts: [ShardKeyspace]
-    /// The latest of the loops' clocks, so that no loop takes a new deadline for past.
+    /// The latest of the loops' clocks, so that no loop sees a new deadline as already past.
     package let now: UInt64
     /// While a batch runs, all tables share one `WriteBatch`.
     private var batchDepth = 0

@@ -1,24 +1,24 @@
 package import Cluster
 import DequeModule
 
-/// Who may use the partitions of one loop while commands over several loops are under way.
+/// Controls access to one loop's partitions while multi-loop commands run.
 ///
-/// Such a command asks for all its partitions of a loop at once, and goes from loop to loop in ascending order, holding
-/// what it has. On one loop two requests meet in the same order in every queue, since each enters all of its queues in
-/// one step; between loops nobody waits for a lower one: so there is no circle of waiting (Havender, 1968). What needs
-/// one partition for a moment waits in the same queues while it is reserved.
+/// Such a command requests all its partitions on a loop at once, and visits the loops in ascending order, keeping its
+/// reservations. On one loop, two requests have the same order in every queue, since each joins all its queues in one
+/// step. Across loops, no command waits for a lower loop. So there is no deadlock (Havender, 1968). A request that
+/// briefly needs one reserved partition waits in the same queues.
 ///
-/// A pure core: it names tickets, and the shell runs what belongs to them.
+/// A pure core: it returns tickets, and the shell runs their work.
 package struct PartitionReservations: Sendable {
     package typealias Ticket = UInt64
 
     private struct Request {
         let partitions: [PartitionID]
-        /// Queues in which it is not the first yet.
+        /// The number of queues in which the request is not first yet.
         var behind: Int
     }
 
-    /// Those who have or want a partition, the holder first.
+    /// The tickets that hold or wait for each partition, holder first.
     private var queues: [PartitionID: Deque<Ticket>] = [:]
     private var requests: [Ticket: Request] = [:]
 
@@ -28,10 +28,10 @@ package struct PartitionReservations: Sendable {
 
     package func isFree(_ partition: PartitionID) -> Bool { queues[partition] == nil }
 
-    /// Requests that are not granted yet, and those that are.
+    /// The number of requests, both waiting and granted.
     package var count: Int { requests.count }
 
-    /// Asks for `partitions`, each named once. True: they are granted at once.
+    /// Requests `partitions`, which must be distinct. Returns true if they are granted at once.
     package mutating func request(_ partitions: [PartitionID], _ ticket: Ticket) -> Bool {
         precondition(requests[ticket] == nil && !partitions.isEmpty, "ticket \(ticket) is used twice, or for nothing")
         var behind = 0
@@ -43,7 +43,8 @@ package struct PartitionReservations: Sendable {
         return behind == 0
     }
 
-    /// Ends a request that was granted. Returns those that are granted now, in the order of their asking.
+    /// Ends a granted request. Returns the tickets that are granted as a result, in the order of the released
+    /// partitions.
     package mutating func release(_ ticket: Ticket) -> [Ticket] {
         guard let request = requests.removeValue(forKey: ticket), request.behind == 0 else {
             preconditionFailure("ticket \(ticket) holds nothing")

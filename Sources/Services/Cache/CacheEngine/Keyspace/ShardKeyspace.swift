@@ -35,7 +35,7 @@ package final class ShardKeyspace: Keyspace {
         return facts
     }
 
-    /// `read` for the command that is asked most: the entry itself, and no facts.
+    /// A faster `read` for GET: it passes the entry itself and builds no facts.
     @inline(__always)
     package func show(_ key: Span<UInt8>, countsMiss: Bool = true, _ body: (borrowing CacheEntry) -> Void) -> Bool {
         box.contents.show(key, allowStale: false, countsMiss: countsMiss, now: loop.now, body)
@@ -63,7 +63,7 @@ package final class ShardKeyspace: Keyspace {
         box.contents.table.mayHaveGone(box.contents.table.key(key), since: moment)
     }
 
-    /// Counts what was looked up in copies of entries.
+    /// Counts lookups that were made in copies of entries.
     package func count(hits: Int, misses: Int) { box.contents.table.count(hits: hits, misses: misses) }
 
     package func look(at key: Span<UInt8>, _ body: (Span<UInt8>) -> Void) {
@@ -86,7 +86,7 @@ package final class ShardKeyspace: Keyspace {
         return copy
     }
 
-    /// For a command that does not look at values: all else that the entry has.
+    /// Copies only the entry's metadata, for a command that ignores values.
     package func copyWithoutValue(of key: Span<UInt8>) -> StoredEntry? {
         var copy: StoredEntry?
         _ = box.contents.show(key, allowStale: false, isCounted: false, now: loop.now) {
@@ -118,7 +118,7 @@ package final class ShardKeyspace: Keyspace {
         }
     }
 
-    /// Runs `body`, for what it stores room being charged to the account already.
+    /// Runs `body`, whose writes use room that is already charged to the account.
     package func withReservedRoom<Failure: Error>(_ body: () throws(Failure) -> Void) throws(Failure) {
         box.contents.table.hasReservedRoom = true
         defer { box.contents.table.hasReservedRoom = false }

@@ -5,7 +5,7 @@ final class WriteBatch {
     /// Scripts nest in transactions. Zero: no batch is running.
     private var depth = 0
     private(set) var hasChanged = false
-    /// Also true after a change of deadlines, which frees no memory. A short disk stops no batch halfway.
+    /// Also true after a change of deadlines, which frees no memory. Low disk space never stops a batch halfway.
     private(set) var hasWritten = false
 
     func begin() { depth += 1 }

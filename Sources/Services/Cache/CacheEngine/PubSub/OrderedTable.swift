@@ -1,5 +1,5 @@
-/// Values by key, in the order in which the keys came. Adding, finding and removing cost the same however many there
-/// are: a removed entry leaves a gap, and the table closes its gaps when they are more than half of it.
+/// A dictionary that keeps insertion order. Adding, finding and removing take amortised constant time: a removed entry
+/// leaves a gap, and the table compacts itself when more than half of it is gaps.
 struct OrderedTable<Key: Hashable & Sendable, Value: Sendable>: Sendable {
     private struct Entry {
         let key: Key
@@ -20,14 +20,14 @@ struct OrderedTable<Key: Hashable & Sendable, Value: Sendable>: Sendable {
 
     subscript(key: Key) -> Value? { places[key].flatMap { entries[$0]?.value } }
 
-    /// Shows every entry in order.
+    /// Visits every entry in order.
     func visit<Failure: Error>(_ body: (Key, Value) throws(Failure) -> Void) throws(Failure) {
         for entry in entries {
             if let entry { try body(entry.key, entry.value) }
         }
     }
 
-    /// Changes the value of `key` where it lies, which is `initial` if there was none.
+    /// Changes the value of `key` in place, starting from `initial` if the key is new.
     mutating func update<Result>(
         _ key: Key, or initial: @autoclosure () -> Value, _ body: (inout Value) -> Result
     ) -> Result {
@@ -42,13 +42,13 @@ struct OrderedTable<Key: Hashable & Sendable, Value: Sendable>: Sendable {
         return body(&entries[place]!.value)
     }
 
-    /// Changes the value of `key` where it lies. Nil: there is none.
+    /// Changes the value of `key` in place. Returns nil if the key is absent.
     mutating func update<Result>(_ key: Key, _ body: (inout Value) -> Result) -> Result? {
         guard let place = places[key] else { return nil }
         return body(&entries[place]!.value)
     }
 
-    /// False: there was none.
+    /// Returns false if the key was absent.
     @discardableResult
     mutating func remove(_ key: Key) -> Bool {
         guard let place = places.removeValue(forKey: key) else { return false }
@@ -64,7 +64,7 @@ struct OrderedTable<Key: Hashable & Sendable, Value: Sendable>: Sendable {
 }
 
 extension OrderedTable where Value == Void {
-    /// False: it is there already, and keeps its place.
+    /// Returns false if the key is already present, in which case it keeps its position.
     mutating func insert(_ key: Key) -> Bool {
         let before = count
         update(key, or: ()) { _ in }

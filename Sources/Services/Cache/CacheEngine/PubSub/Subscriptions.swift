@@ -1,6 +1,6 @@
 import Reactor
 
-/// Somebody who subscribes; the number is never used again.
+/// Identifies a subscriber. Numbers are never reused.
 package struct SubscriberID: Hashable, Sendable {
     package let rawValue: UInt64
 
@@ -9,20 +9,20 @@ package struct SubscriberID: Hashable, Sendable {
     }
 }
 
-/// Who on one loop listens to which channels and patterns.
+/// The channel and pattern subscriptions of one loop.
 ///
-/// A core: it says who gets a message, and others deliver it. Every answer is in a fixed order, that of subscribing:
-/// channels before patterns, patterns in the order in which each was first subscribed, subscribers in theirs.
+/// A core: it finds the recipients of a message, and the caller delivers it. Results are in subscription order:
+/// channels before patterns, patterns by their first subscription, and subscribers by when they subscribed.
 ///
-/// Every number in it has a limit, and comparing a channel with the patterns is limited as work: one comparison may
-/// cost the length of the channel times that of the pattern.
+/// Every size has a limit, and so does the work of matching a channel against the patterns, because one match can cost
+/// the channel's length times the pattern's.
 package struct Subscriptions: Sendable {
     package struct Limits: Sendable {
-        /// Bytes of the name of a channel.
+        /// The longest channel name, in bytes.
         package var channelLengthMax = 32 << 10
-        /// Bytes of a pattern.
+        /// The longest pattern, in bytes.
         package var patternLengthMax = 1 << 10
-        /// Bytes of all patterns together, each counted once: a message is compared with all.
+        /// The total bytes of all distinct patterns. Each message is matched against all of them.
         package var patternBytesMax = 1 << 20
         /// Subscriptions of all subscribers together, to channels and to patterns.
         package var subscriptionsMax = 1 << 20
@@ -40,13 +40,13 @@ package struct Subscriptions: Sendable {
 
     package enum Fault: Error, Equatable, Sendable {
         case nameTooLong
-        /// There are as many subscriptions, or bytes of patterns, as there may be.
+        /// The limit on subscriptions or on pattern bytes is reached.
         case full
-        /// To compare the channel with the patterns would take too long.
+        /// Matching the channel against the patterns would take too long.
         case tooMuchWork
     }
 
-    /// Those who get a message for the same reason: they subscribed its channel, or `pattern`.
+    /// The subscribers that get a message for the same reason: they subscribed to its channel, or to `pattern`.
     package struct Audience: Equatable, Sendable {
         package let pattern: [UInt8]?
         package let subscribers: [SubscriberID]
@@ -80,14 +80,14 @@ package struct Subscriptions: Sendable {
         self.limits = limits
     }
 
-    /// What a subscription to `name` is charged, in bytes: its places in four tables, and its name.
+    /// The bytes charged for a subscription to `name`: its slots in four tables, plus the name.
     package static func cost(of name: [UInt8]) -> Int { 384 + name.count }
 }
 
 // MARK: - Subscribing
 
 extension Subscriptions {
-    /// False: it is subscribed already.
+    /// Returns false if `id` is already subscribed.
     package mutating func subscribe(
         _ id: SubscriberID, to name: [UInt8], as kind: Kind
     ) throws(Fault) -> Bool {
@@ -127,7 +127,7 @@ extension Subscriptions {
         }
     }
 
-    /// False: it was not subscribed.
+    /// Returns false if `id` was not subscribed.
     package mutating func unsubscribe(_ id: SubscriberID, from name: [UInt8], as kind: Kind) -> Bool {
         guard contains(id, name, kind) else { return false }
         switch kind {
@@ -172,10 +172,10 @@ extension Subscriptions {
     }
 }
 
-// MARK: - Questions
+// MARK: - Queries
 
 extension Subscriptions {
-    /// What `id` has subscribed, in order.
+    /// The names that `id` has subscribed to, in order.
     package func names(of id: SubscriberID, _ kind: Kind) -> [[UInt8]] {
         switch kind {
         case .channel: holdings[id]?.channels.keys ?? []
@@ -184,7 +184,7 @@ extension Subscriptions {
         }
     }
 
-    /// How much `id` has subscribed.
+    /// The number of subscriptions of this kind that `id` has.
     package func count(of id: SubscriberID, _ kind: Kind) -> Int {
         switch kind {
         case .channel: holdings[id]?.channels.count ?? 0
@@ -193,7 +193,7 @@ extension Subscriptions {
         }
     }
 
-    /// Who gets a message to `channel`. Whoever subscribed it in several ways gets it as often.
+    /// The recipients of a message to `channel`. A subscriber gets it once per matching subscription.
     package func audiences(of channel: [UInt8], isSharded: Bool = false) throws(Fault) -> [Audience] {
         if isSharded { return shardChannels[channel].map { [Audience(pattern: nil, subscribers: $0.keys)] } ?? [] }
         var found: [Audience] = []
@@ -213,12 +213,12 @@ extension Subscriptions {
     package var patternNames: [[UInt8]] { patterns.keys }
     package var patternCount: Int { patterns.count }
 
-    /// Channels that somebody subscribed by name.
+    /// The channels that have a direct subscriber.
     package var channelNames: [[UInt8]] { channels.keys }
     package var shardChannelNames: [[UInt8]] { shardChannels.keys }
     package var shardChannelCount: Int { shardChannels.count }
 
-    /// How many subscribed `channel` by name.
+    /// The number of direct subscribers to `channel`.
     package func subscriberCount(of channel: [UInt8], isSharded: Bool = false) -> Int {
         (isSharded ? shardChannels : channels)[channel]?.count ?? 0
     }

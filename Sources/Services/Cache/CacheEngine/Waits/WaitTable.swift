@@ -151,7 +151,7 @@ struct WaitTable {
         return wakes
     }
 
-    /// Ends the waits that have a key of this kind, oldest first.
+    /// Ends the waits that have a key matching `isIncluded`, oldest first.
     mutating func expire(where isIncluded: (Span<UInt8>) -> Bool) -> [Wake] {
         let ended = waits.values.filter { $0.targets.contains { isIncluded($0.key.span) } }.map(\.ticket)
         for ticket in ended { remove(ticket.id) }

@@ -3,8 +3,9 @@ import Reactor
 
 /// The shell around a shard's `WaitTable`: its timer, and the answers to waits. Used on the shard's loop.
 ///
-/// The shard knows the room only while it has waits, so other writes pay for one comparison. Changes are looked at when
-/// the turn ends. By then a script or transaction is over, and an element that it took back wakes nobody.
+/// The shard refers to the room only while it has waits, so other writes pay for one comparison. Changes are checked at
+/// the end of the turn. By then a script or transaction is over, so an element that it added and removed again wakes no
+/// client.
 package final class WaitingRoom {
     /// Gets the position of a target that is ready, or nil if the wait ended without one.
     package typealias Answer = (_ target: Int?) -> Void
@@ -48,12 +49,13 @@ package final class WaitingRoom {
         perform([WaitTable.Wake(id: id, target: nil)])
     }
 
-    /// Has the waits for `key` checked at the end of the turn. Never touches the shard, which may be mid-change.
+    /// Schedules a check of the waits for `key` at the end of the turn. Never touches the shard, which may be
+    /// mid-change.
     package func noteChange(of key: Span<UInt8>) {
         if table.noteChange(of: key) { wakeAtEndOfTurn() }
     }
 
-    /// Changes reach a copy without waking anybody, so its waits have to move to the new primary.
+    /// Replicated changes wake no waiter on a follower, so the partition's waits have to move to the new primary.
     func noteReignLost(_ partition: PartitionID) {
         reignsLost.insert(partition)
         wakeAtEndOfTurn()
