@@ -26,7 +26,7 @@ extension CacheTable {
         return partitions[place].index.count > 0
     }
 
-    /// On a node that has no other to tell, only durable groups have a use for changes.
+    /// Takes only the changes of durable groups. A node without followers has no use for the others.
     package mutating func takeDurableChanges() -> ShardChanges {
         defer { keepsJournals = false }
         changes.keepDurable()

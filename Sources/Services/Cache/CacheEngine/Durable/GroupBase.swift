@@ -5,15 +5,15 @@ import Replication
 struct GroupBase {
     /// The durable database, or the one that moves into it.
     private let source: DatabaseID
-    /// Nil: the index has been walked.
+    /// Nil once the whole index has been walked.
     private var cursor: UInt64? = 0
-    /// Found and not written yet. By hash, because records move.
+    /// Keys found but not yet written. They are held by hash, because records move.
     private var keyHashes: [UInt64] = []
-    /// A long structure, held still until its last part is written.
+    /// A long structure, frozen until its last part is written.
     private var tree: (entry: TreeEntry, version: Version, position: Int)?
     private var lane = GroupRecordWriter()
 
-    /// Keys that one step looks at, and one look into the index.
+    /// The most keys per step, and per read of the index.
     private static let stepKeysMax = 8_192
     private static let lookKeys = 256
 
@@ -63,7 +63,7 @@ struct GroupBase {
 }
 
 extension EntryCodec {
-    /// An entry of a group, under its key in the durable database. Other bytes stay as they are.
+    /// Rewrites a group's entry to use its key in the durable database. The other bytes stay the same.
     static func madeDurable(_ entry: [UInt8]) -> [UInt8] {
         guard let parts = try? Parts(entry.span) else { return entry }
         let key = DatabaseID(of: parts.key).durable.key(for: parts.key)

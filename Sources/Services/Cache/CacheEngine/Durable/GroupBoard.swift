@@ -28,7 +28,7 @@ package struct GroupReport: Equatable, Sendable {
     package internal(set) var trouble: Trouble? = .noLog
     /// The log has said that there are no keys, and none are waiting to move in.
     package internal(set) var isKnownEmpty = false
-    /// Since the node started.
+    /// Counts since the node started.
     package internal(set) var loads = 0
     package internal(set) var appends = 0
     /// The part of `size.bytes` that this node's table does not hold.

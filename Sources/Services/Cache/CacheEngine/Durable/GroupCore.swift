@@ -23,9 +23,9 @@ package struct GroupCore<Waiter> {
         /// The loaded keys replace a log of another cluster name.
         case rewriting
         case serving
-        /// It keeps reading the log of another primary, and answers nothing.
+        /// The node keeps reading another primary's log, and serves no requests.
         case following
-        /// Its keys go a part at a time, between calls to the log.
+        /// The keys are being dropped in batches, between calls to the log.
         case dropping
     }
 
@@ -49,22 +49,22 @@ package struct GroupCore<Waiter> {
 
     private var load: GroupLoad?
     private var writer: GroupWriter?
-    /// In the order in which their requests ran. `end`: of the tail at that time.
+    /// The held replies, in the order in which their requests ran. `end` is the end of the tail at that time.
     private var waiting: Deque<(waiter: Waiter, end: Int, bytes: Int)> = []
     private var heldBytes = 0
     private var ended: [(waiter: Waiter, copies: Int?)] = []
-    /// The call that is under way, and how many waited when it was sent.
+    /// The call in flight, and the number of replies that were held when it was sent.
     private var call: (ticket: UInt64, waiters: Int)?
     private var latestTicket: UInt64 = 0
     private var restsUntil: UInt64 = 0
     private var calledAt: UInt64?
-    /// Since when the group is needed here and makes no progress.
+    /// When the group, although needed here, stopped making progress.
     private var stuckSince: UInt64?
-    /// Since when the home has been here, and the log has answered every call.
+    /// The start of the period in which the home has been here and the log has answered every call.
     private var answeredSince: UInt64?
     /// The last page was refused, most likely because the epoch has changed.
     private var needsEpoch = false
-    /// Since when this node should have a standby that has caught up, and has none.
+    /// When this node began to lack a caught-up standby that it should have.
     private var coldSince: UInt64?
     /// A call has been answered or has failed.
     private var hasAsked = false
@@ -86,14 +86,15 @@ package struct GroupCore<Waiter> {
         if let mark { recent.insert(mark, now: now) }
     }
 
-    /// Holds a reply of so many bytes until all that its request has seen or done is stored.
+    /// Holds a reply of size `bytes` until everything that its request read or wrote is stored.
     package mutating func hold(_ waiter: Waiter, bytes: Int = 0) {
         guard phase == .serving, let end = writer?.tail.end else { return ended.append((waiter, nil)) }
         waiting.append((waiter, end, bytes))
         heldBytes += bytes
     }
 
-    /// `copies`: disks that have the change. Nil: the request has to be tried again, and may have taken effect.
+    /// Takes the finished replies. `copies` is the number of disks that have the change. If it is nil, the request must
+    /// be retried, and may have taken effect.
     package mutating func takeEnded() -> [(waiter: Waiter, copies: Int?)] {
         defer { ended = [] }
         return ended
@@ -276,7 +277,7 @@ package struct GroupCore<Waiter> {
         }
     }
 
-    /// After a failed call, or without the home. Keys that came from the log alone are kept, as those of a standby.
+    /// Called after a failed call or the loss of the home. Keys that came only from the log are kept as a standby.
     private mutating func stepBack(_ table: inout CacheTable, now: UInt64) {
         guard load != nil else { return giveUp(&table, now: now) }
         (phase, call, needsEpoch, restsUntil) = (.following, nil, true, now + limits.restTime)

@@ -7,7 +7,7 @@ import Replication
 final class GroupHost {
     enum Waiter {
         case request(WriteToken)
-        /// Such as a keyspace event. It is dropped if its cause is not stored.
+        /// A side effect, such as a keyspace event. It is dropped if its cause is not stored.
         case effect(() -> Void)
     }
 
@@ -43,7 +43,7 @@ final class GroupHost {
 
     // MARK: Requests
 
-    /// No copy may answer, so reads go the way of the home's writes (Group rule 1).
+    /// No copy may answer, so reads are routed like the home's writes (Group rule 1).
     func route(hops: Int) -> ReplicaRoute {
         let route = replicas.route(partition.home, isRead: false, hops: hops)
         guard route == .execute else { return route }

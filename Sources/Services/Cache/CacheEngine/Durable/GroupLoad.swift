@@ -6,33 +6,33 @@ import Structures
 /// Rebuilds a durable group in a table from the pages of its log, and keeps a standby up to date (Group rules 5, 9).
 package struct GroupLoad {
     package enum Fault: Error {
-        /// The table has no addresses left.
+        /// The table has run out of address space.
         case tooLarge
         case unreadable
         /// The log no longer continues what was read: it was compacted past it, or replaced.
         case outdated
     }
 
-    /// As of the last page.
+    /// The log's state as of the last page.
     private var state: GroupState
     private let place: Int
     private var lane = GroupLane.base
     /// The number of the next chunk that is needed.
     private var from: UInt64
-    /// The last chunk that was read of this lane.
+    /// The last chunk read from this lane.
     private var anchor: Anchor?
     /// The next page has to show that the log is still the one that was read.
     private var isUnchecked = false
     private var reader = GroupRecordReader()
     /// The structure of the base whose parts are arriving.
     private var tree = TreeEntry()
-    /// Key hashes are seeded by the cluster's name. This maps those of another name to today's.
+    /// Key hashes are seeded with the cluster's name. This maps hashes from another name to the current ones.
     private var rehashed: [UInt64: UInt64] = [:]
-    /// What a new load would read. Estimates once the log has been compacted.
+    /// The bytes that a new load would read. Only estimates once the log has been compacted.
     private(set) var bytes = (base: 0, tail: 0)
     /// The last page reached the end of the tail.
     private(set) var isDone = false
-    /// `isDone` was true once.
+    /// Whether `isDone` has ever been true.
     private(set) var hasCaughtUp = false
 
     private struct Anchor: Equatable {
@@ -54,8 +54,8 @@ package struct GroupLoad {
     /// before a new base has replaced the log.
     var hasForeignHashes: Bool { !rehashed.isEmpty }
 
-    /// Goes on under the log's present epoch. A restore or a recovery may have replaced the log since the last one, so
-    /// the last chunk is read again. If a compaction has removed that, the base stands in for it.
+    /// Continues under the log's current epoch. A restore or a recovery may have replaced the log since the last epoch,
+    /// so the last chunk is read again to check. If a compaction has removed that chunk, the base is checked instead.
     mutating func resume(in epoch: UInt64) {
         guard epoch != state.epoch else { return }
         if let number = anchor?.number, number < state.start { anchor = nil }
@@ -95,7 +95,7 @@ package struct GroupLoad {
         }
         let needsSameBase = lane == .base || isUnchecked && anchor == nil
         guard hasSameBase || !needsSameBase && page.state.start <= needed else { throw .outdated }
-        // A new base has only today's hashes, and so has the tail behind it.
+        // A new base has only current hashes, as does the tail after it.
         if !hasSameBase { (bytes, rehashed) = ((page.state.size.bytes, 0), [:]) }
         (state, isUnchecked) = (page.state, false)
         return chunks
@@ -105,7 +105,7 @@ package struct GroupLoad {
         do { return try reader.next() } catch { throw .unreadable }
     }
 
-    /// A drop or an edit whose hash has no pair is for a key that the table lacks, so it changes nothing.
+    /// A drop or an edit whose hash has no mapping is for a key that the table lacks, so it changes nothing.
     private mutating func translate(_ entry: ReplicaEntry, for table: borrowing CacheTable) -> ReplicaEntry {
         if case .put(let bytes) = entry.content, let parts = try? EntryCodec.Parts(bytes.span) {
             let keyHash = table.keyHash(of: parts.key)

@@ -16,7 +16,7 @@ struct GroupWriter {
         var base: GroupBase
         let start: UInt64
         let tailAtStart: Int
-        /// Not earlier, because a retry has to find the outcomes in the old tail.
+        /// The earliest time to seal. Until then, a retry must be able to find its outcome in the old tail.
         let sealAt: UInt64
         /// The base may show changes up to here, so it counts only once those are stored.
         var tailShown = 0
@@ -28,12 +28,13 @@ struct GroupWriter {
 
     var isCompacting: Bool { compaction != nil }
 
-    /// Replaces the log with a base of the keys of `source`, and seals it at once. Not while the group is served.
+    /// Replaces the log with a base of the keys of `source`, sealed without delay. Never call it while the group is
+    /// served.
     mutating func startOver(from source: DatabaseID, after state: GroupState) {
         compaction = Compaction(base: GroupBase(of: source), start: state.last + 1, tailAtStart: 0, sealAt: 0)
     }
 
-    /// Nil: there is nothing to store, to seal or to trim.
+    /// Returns nil if there is nothing to store, seal or trim.
     mutating func nextAppend(after state: GroupState, _ table: borrowing CacheTable, now: UInt64) -> GroupAppend? {
         var append = GroupAppend(epoch: state.epoch, number: state.last + 1)
         append.size = table.size(of: database)
@@ -70,17 +71,17 @@ package struct GroupLimits {
     package var chunkBytes = GroupChunk.bytesMax
     /// A shorter tail is not compacted.
     package var tailBytesMin = 4 << 20
-    /// With so many bytes of unsent records and held replies, further requests wait.
+    /// With this many bytes of unsent records and held replies, further requests wait.
     package var backlogBytesMax = 16 << 20
     /// An outcome is remembered for this long: longer than a change is retried, by any node's clock.
     var outcomeTime = ForwardDeadline.changeTimeMax + 2_000
-    /// After a failed call.
+    /// The backoff after a failed call.
     var restTime: UInt64 = 100
     /// A node that may have a rival claims a log only once it has answered for this long.
     var rivalTime = ReplicationSettings().informTime
     /// A group that is needed and stuck for this long is reported.
     var troubleTime: UInt64 = 3_000
-    /// Between two looks at a log without requests: if the node keeps any data, and otherwise.
+    /// The polling interval for a log without requests. The idle interval applies if the node keeps no data.
     var lookInterval: UInt64 = 1_000
     var idleLookInterval: UInt64 = 10_000
     /// A node waits at most this long for its standby before it takes the home back, and not at all for a small group.

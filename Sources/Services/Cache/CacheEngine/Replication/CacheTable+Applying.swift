@@ -3,11 +3,11 @@ import Reactor
 import Replication
 import Structures
 
-/// What other nodes say of a partition, applied where it is newer than what is here (Cache rule 13). Nothing of it is
-/// in `changes`: who applies it knows.
+/// Applies other nodes' changes to a partition if they are newer than the local state (Cache rule 13). They are not
+/// logged in `changes`, because the caller already knows them.
 extension CacheTable {
-    /// Whether it was newer. False also if there is no memory for it at all, which `overfull` remembers, or if it is
-    /// none that belongs here.
+    /// Returns whether the entry was newer and was applied. Also false if it does not belong here, or if there is no
+    /// memory for it at all, which `overfull` records.
     mutating func apply(_ entry: ReplicaEntry, at place: Int, now: UInt64) -> Bool {
         switch entry.content {
         case .put(let bytes): return applyPut(entry, bytes, at: place, now: now)
@@ -28,7 +28,8 @@ extension CacheTable {
         guard key.partition == partitions.id(at: place), key.sharedHash == entry.keyHash,
             isNewer(entry, bytes, at: place)
         else { return false }
-        // Comparisons see only hashes, not databases: without a mark of its own, a flushed key is offered for ever.
+        // Comparisons see only hashes, not databases. Without its own tombstone, a flushed key would be offered
+        // forever.
         let flushed = flushedThrough(key.database, at: place)
         guard entry.version > flushed else { return leaveMark(entry.keyHash, flushed, at: place) }
         shedForCopy(elements?.footprint ?? bytes.count, now: now)
@@ -59,7 +60,7 @@ extension CacheTable {
         if record.flags.hasTree { record.tree.elements.journal = nil }
     }
 
-    /// Of two values of one version the one with the higher hash is newer.
+    /// If two values have the same version, the one with the higher hash wins.
     private func isNewer(_ entry: ReplicaEntry, _ bytes: [UInt8], at place: Int) -> Bool {
         guard entry.version > copies[place].clearedThrough else { return false }
         if let mark = copies[place].marks.version(of: entry.keyHash), mark >= entry.version { return false }
@@ -71,8 +72,8 @@ extension CacheTable {
         return XXH3.hash(bytes.span, seed: settings.seed) > XXH3.hash(here.span, seed: settings.seed)
     }
 
-    /// A copy is taken in whether there is room or not: what can be done in a few steps is, the rest is an overdraft
-    /// that upkeep works off, and at worst the node gives up a copy (Cache rule 22).
+    /// A replicated entry is accepted even without room. This sheds for a few steps, and the rest is an overdraft that
+    /// upkeep works off. At worst, the node gives up a copy (Cache rule 22).
     mutating func shedForCopy(_ bytes: Int, now: UInt64) {
         var units = Self.wantedUnits
         while units > 0, mustShed(extra: bytes) {
@@ -82,7 +83,8 @@ extension CacheTable {
         }
     }
 
-    /// Ends what is past all its deadlines at `wall`, milliseconds since 1970. Returns how many entries.
+    /// Removes the entries that are past all their deadlines at `wall`, in milliseconds since 1970. Returns their
+    /// number.
     mutating func expire(through wall: UInt64, leavesMarks: Bool, at place: Int) -> Int {
         guard partitions[place].deadlines > 0, partitions[place].earliestExpiry <= wall else { return 0 }
         var earliest = UInt64.max
@@ -106,7 +108,7 @@ extension CacheTable {
         return count
     }
 
-    /// All of a partition, marks too.
+    /// Removes all entries and tombstones of a partition.
     mutating func dropAll(at place: Int) {
         for ref in refs(at: place) {
             let record = arena.record(ref)
@@ -123,7 +125,7 @@ extension CacheTable {
     }
 }
 
-/// What other nodes ask of a partition.
+/// Answers other nodes' queries about a partition.
 extension CacheTable {
     /// See `ReplicaStore.versions`.
     func versions(in range: ClosedRange<UInt64>, countMax: Int, at place: Int) -> [HeldVersion] {
@@ -157,7 +159,8 @@ extension CacheTable {
         return held.count > countMax ? Array(held.prefix(countMax)) : held
     }
 
-    /// How many entries there may be among so many of the 2^32 upper halves, and a few more: one walk for a bucket.
+    /// The expected number of entries in `hashes` of the 2^32 index hashes, plus a margin, so that one pass covers a
+    /// bucket.
     private func stepEntries(at place: Int, hashes: UInt64, _ countMax: Int) -> Int {
         let expected = Int((UInt64(partitions[place].index.count) * hashes) >> 32)
         return max(1, min(expected + expected / 4 + 16, countMax))
@@ -168,7 +171,7 @@ extension CacheTable {
         var entries: [ReplicaEntry] = []
         var bytes = 0
         for keyHash in keyHashes where bytes <= bytesMax {
-            // A key may have that hash too.
+            // The tombstone of a cleared partition is stored apart from the others.
             if keyHash == Self.clearedHash, copies[place].clearedThrough != .zero {
                 entries.append(.clear(through: copies[place].clearedThrough))
             }
@@ -193,6 +196,6 @@ extension CacheTable {
         return entries
     }
 
-    /// Of an entry as it is sent, beside its content.
+    /// The bytes that an entry takes on the wire besides its content.
     private static let markBytes = 23
 }

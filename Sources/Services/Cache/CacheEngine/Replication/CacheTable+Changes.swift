@@ -1,9 +1,9 @@
 import Cluster
 import Replication
 
-/// What has changed, as other nodes are told of it.
+/// Turns the change log into entries for replication.
 extension CacheTable {
-    /// What has changed since this was last asked.
+    /// Takes the changes since the last call.
     mutating func takeChanges() -> ShardChanges {
         defer { changes.clear() }
         keepsJournals = true
@@ -15,7 +15,7 @@ extension CacheTable {
         var seen: Set<UInt64> = []
         for change in changes.reversed() {
             let isLast = seen.insert(change.keyHash).inserted
-            // The end of all may share its hash with a key.
+            // Only a key's last change is sent, but every clear is.
             guard isLast || change.kind == .cleared, let content = content(of: change) else { continue }
             parts.add(
                 ReplicaEntry(keyHash: change.keyHash, version: change.version, content: content), change.partition)
@@ -23,7 +23,7 @@ extension CacheTable {
         return parts.inOrder
     }
 
-    /// Nil: it was overtaken by another change.
+    /// Nil if a later change has superseded this one.
     private func content(of change: CacheChange) -> ReplicaEntry.Content? {
         switch change.kind {
         case .put:
@@ -41,10 +41,10 @@ extension CacheTable {
     }
 }
 
-/// Changes by partition, the last one coming first.
+/// Groups changes by partition. They are added newest first.
 private struct ChangedParts {
     private var changes = ShardChanges()
-    /// Where a partition is among them, once they are many.
+    /// Each partition's index in `changes.parts`, once there are too many for a linear search.
     private var places: [PartitionID: Int] = [:]
     private static let searchedMax = 8
 

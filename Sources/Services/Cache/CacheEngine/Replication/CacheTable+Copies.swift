@@ -2,27 +2,27 @@ import Cluster
 
 /// A table's part in replication.
 ///
-/// Its entries have a second index by the hash that all nodes share (`PartitionCopy`), deletes leave marks, and what
-/// changed stays in `changes` until it is taken. Where another node reigns, nothing ends but by that node's word: such
-/// an entry is *foreign*, and goes round in the main queue past all evictions.
+/// Entries have a second index, by the hash that all nodes share (`PartitionCopy`). Deletes leave tombstones (*marks*),
+/// and changes stay in `changes` until they are taken. If another node is a partition's primary, only that node removes
+/// entries. Such entries are *foreign*, and eviction keeps requeuing them in the main queue.
 ///
-/// Of each key hash there is one thing, the newest: an entry, or a mark. So the order in which they arrive does not
-/// matter. Where two keys share a hash, the later one that is written ends the other.
+/// For each key hash, the table keeps only the newest entry or tombstone, so the order of arrival does not matter. If
+/// two keys share a hash, writing one removes the other.
 extension CacheTable {
-    /// Whether this node says what ends in the partition at `place`.
+    /// Whether this node is the primary of the partition at `place`, and so decides which entries to remove.
     @inline(__always)
     func isOwn(_ place: Int) -> Bool { copies[place].isPrimary }
 
     func isOwn(_ partition: PartitionID) -> Bool { isOwn(partitions.place(of: partition)) }
 
-    /// Whether the key was deleted later than `version`, as far as marks say: for deletes that other nodes have made.
+    /// Whether the key has a tombstone later than `version`. This detects deletes made by other nodes.
     func isDeleted(_ key: Span<UInt8>, since version: Version) -> Bool {
         let key = self.key(key)
         return copies[partitions.place(of: key.partition)].marks.version(of: key.sharedHash).map { $0 > version }
             ?? false
     }
 
-    /// - Parameter leavesMarks: of what is evicted, expired or invalidated from now on.
+    /// - Parameter leavesMarks: whether evicted, expired and invalidated entries leave tombstones from now on.
     mutating func setReign(at place: Int, isPrimary: Bool, leavesMarks: Bool) {
         if copies[place].isPrimary != isPrimary {
             foreignCount += isPrimary ? -evictableEntries(at: place) : evictableEntries(at: place)
@@ -41,9 +41,9 @@ extension CacheTable {
         }
     }
 
-    // MARK: Entries come and go
+    // MARK: Adding and removing entries
 
-    /// A new entry is in the table. What else has its key hash ends.
+    /// Adds a new entry to the shared index, and removes any other entry or tombstone with its key hash.
     mutating func enlist(_ ref: UInt32, _ keyHash: UInt64, at place: Int) {
         _ = takeOut(keyHash, through: .latest, at: place)
         changeCopy(place) { $0.byKeyHash.insert(PartitionCopy.indexHash(keyHash), ref) }
@@ -51,14 +51,14 @@ extension CacheTable {
         if !copies[place].isPrimary, !arena.record(ref).flags.isKept { foreignCount += 1 }
     }
 
-    /// An entry is about to leave it.
+    /// Removes an entry from the shared index before it leaves the table.
     mutating func delist(_ ref: UInt32, _ keyHash: UInt64, at place: Int) {
         changeCopy(place) { $0.byKeyHash.remove(PartitionCopy.indexHash(keyHash), ref) }
         if !copies[place].isPrimary, !arena.record(ref).flags.isKept { foreignCount -= 1 }
     }
 
-    /// A key was deleted that is not here: another copy may hold it. Where another key has its hash nothing is done, or
-    /// that would end instead.
+    /// Leaves a tombstone for a deleted key that is absent here, because another copy may hold it. Does nothing if
+    /// another key has the same hash, since the tombstone would remove that key.
     mutating func dropAbsent(_ key: borrowing CacheKey, _ version: Version) {
         let keyHash = key.sharedHash
         guard ref(of: keyHash, at: partitions.place(of: key.partition)) == 0 else { return }
@@ -68,7 +68,7 @@ extension CacheTable {
         _ = leaveMark(keyHash, version, at: partitions.place(of: key.partition))
     }
 
-    /// The entry with this key hash; zero: there is none.
+    /// The ref of the entry with this key hash, or zero if there is none.
     func ref(of keyHash: UInt64, at place: Int) -> UInt32 {
         var probe = copies[place].byKeyHash.probe(PartitionCopy.indexHash(keyHash))
         while true {
@@ -77,14 +77,14 @@ extension CacheTable {
         }
     }
 
-    // MARK: Marks
+    // MARK: Tombstones
 
-    /// Remembers that what had this key hash ended with `version`. False: that, or something newer, was known.
+    /// Records a tombstone for this key hash at `version`. Returns false if it, or anything newer, is already known.
     mutating func leaveMark(_ keyHash: UInt64, _ version: Version, at place: Int) -> Bool {
         guard version > copies[place].clearedThrough, !partitions.isDurable(place) else { return false }
         if let known = copies[place].marks.version(of: keyHash), known >= version { return false }
         if let database = DatabaseID(flushHash: keyHash) { takeOutAll(of: database, through: version, at: place) }
-        // What is not taken out is newer.
+        // An entry that survives `takeOut` is newer than the tombstone.
         guard takeOut(keyHash, through: version, at: place) || ref(of: keyHash, at: place) == 0 else { return false }
         let old = changeCopy(place) { $0.marks.set(keyHash, version) }
         changePartition(place) { partition in
@@ -106,7 +106,7 @@ extension CacheTable {
         }
     }
 
-    /// Takes out the entry with this key hash unless it is newer than `version`. False: there was none.
+    /// Removes the entry with this key hash unless it is newer than `version`. Returns whether it removed one.
     mutating func takeOut(_ keyHash: UInt64, through version: Version, at place: Int) -> Bool {
         let ref = ref(of: keyHash, at: place)
         guard ref != 0, arena.record(ref).version <= version else { return false }
@@ -137,11 +137,11 @@ extension CacheTable {
 
     // MARK: Clearing
 
-    /// Under which key hash it is remembered that a partition was cleared.
+    /// The key hash of a cleared partition's tombstone.
     static var clearedHash: UInt64 { 0 }
 
-    /// Removes all that a partition holds up to `version`, marks too, and remembers that. False: that, or something
-    /// newer, was known. It costs a walk over the partition.
+    /// Removes a partition's entries and tombstones up to `version`, and records the clear. Returns false if this clear
+    /// or a later one is already known. Walks the whole partition.
     mutating func clear(through version: Version, at place: Int) -> Bool {
         let old = copies[place].clearedThrough
         guard version > old else { return false }
@@ -164,7 +164,7 @@ extension CacheTable {
 
     // MARK: Shared
 
-    /// Changes a copy, and charges what it has grown by.
+    /// Changes a copy, and charges the account for its growth.
     @discardableResult
     mutating func changeCopy<Result>(_ place: Int, _ body: (inout PartitionCopy) -> Result) -> Result {
         let (indexBytes, markBytes) = (copies[place].indexBytes, copies[place].marks.bytes)
@@ -181,7 +181,7 @@ extension CacheTable {
         return result
     }
 
-    /// Carries growing indexes on.
+    /// Continues resizing the copy's indexes.
     mutating func maintainCopy(_ place: Int, visits: Int) {
         guard copies[place].byKeyHash.isMoving || partitions[place].marks > 0 else { return }
         changeCopy(place) { copy in

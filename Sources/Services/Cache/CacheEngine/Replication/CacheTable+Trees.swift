@@ -2,15 +2,15 @@ import Cluster
 import Replication
 import Structures
 
-/// Trees on their way between copies (Cache rules 26 to 28).
+/// Replicates trees between copies (Cache rules 26 to 28).
 extension CacheTable {
     /// A tree without a base goes into the stream whole up to this length. A longer one is pulled.
     private static let streamedBytesMax = 1 << 20
 
-    /// The change of a tree for other nodes. It empties the journal.
+    /// Encodes a tree's change for other nodes, and empties its journal.
     func publish(_ record: CacheRecord) -> ReplicaEntry.Content {
         let tree = record.tree
-        // A log has nobody to pull a tree from, and its base may no longer have another key.
+        // A log's reader cannot pull a tree, and the log's base may lack another key that an edit starts from.
         let isDurable = record.database.isDurable
         guard let journal = tree.elements.journal.take(), let base = journal.base,
             !isDurable || base.keyHash == keyHash(record)

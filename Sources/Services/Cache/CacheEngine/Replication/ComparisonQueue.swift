@@ -2,19 +2,19 @@ package import Cluster
 import DequeModule
 package import Replication
 
-/// How many partitions of a loop are being compared with each node, and who waits for his turn (Cache rule 21): a node
-/// that comes back empty is filled a few partitions at a time, or what is on the way to it would outgrow its link.
-/// Between two that have to be filled there is a pause, in which clients are served. A pure core.
+/// Limits how many of a loop's partitions are compared with each node at once, and queues the rest (Cache rule 21). A
+/// node that returns empty is filled a few partitions at a time, or the data in flight would overflow its link. A pause
+/// between fills leaves time for clients. A pure core.
 package struct ComparisonQueue: Sendable {
-    /// Partitions compared with one node at a time. Each has one message of entries under way at most, of 256 KiB.
+    /// The most partitions compared with one node at a time. Each has at most one 256 KiB message of entries in flight.
     package static let perPeerMax = 4
-    /// From one partition of a node that turns out to lack something to the beginning of the next comparison with it,
-    /// milliseconds. Nothing is at risk while all copies are there and one more node is to have some: so clients come
-    /// first. Without a rest four nodes on two cores had them wait for 40 ms while the fourth was filled.
+    /// Milliseconds between finding that a node lacks data and starting the next comparison with it. No data is at risk
+    /// while all copies exist and another node is only being added, so clients come first. Without the pause, clients
+    /// of four nodes on two cores wait 40 ms while the fourth is filled.
     package static let rest: UInt64 = 80
-    /// The same for a partition of which copies are missing: 1,024 of them are filled in 20 s, if they are small.
+    /// The pause for a partition that is short of copies. At this rate, 1,024 small partitions are filled in 20 s.
     package static let restWhileShort: UInt64 = 20
-    /// The same while a node leaves: somebody waits for its end, for 30 s perhaps.
+    /// The pause while a node is leaving. Its supervisor may wait only about 30 s for it to stop.
     package static let restWhileLeaving: UInt64 = 5
 
     private var counts: [NodeID: Int] = [:]
@@ -34,10 +34,10 @@ package struct ComparisonQueue: Sendable {
     /// Nodes with which no comparison may begin.
     package private(set) var busy: Set<NodeID> = []
 
-    /// When `wake` has something to do, monotonic milliseconds.
+    /// When the next `wake` is due, in monotonic milliseconds.
     package var nextDeadline: UInt64 { restsUntil.isEmpty ? .max : restsUntil.values.min()! }
 
-    /// To be called before anything else.
+    /// Ends the pauses that are over. Call it before anything else.
     package mutating func wake(now: UInt64) {
         guard now >= nextDeadline else { return }
         for (peer, end) in restsUntil where end <= now {
@@ -46,8 +46,8 @@ package struct ComparisonQueue: Sendable {
         }
     }
 
-    /// What a step of the replica at `place` has changed. `isShort`: fewer nodes hold all of its partition than ought
-    /// to.
+    /// Records how a step changed the comparisons of the replica at `place`. `isShort` means that its partition has too
+    /// few complete copies.
     package mutating func changed(
         _ place: Int, from before: PartitionReplica.Compared, to after: PartitionReplica.Compared,
         isShort: Bool, postponed: Set<NodeID>, now: UInt64
@@ -84,7 +84,7 @@ package struct ComparisonQueue: Sendable {
         }
     }
 
-    /// The next place that waits for a node which has room; nil: none does. It is to be stepped, and waits no longer.
+    /// Dequeues the next place whose peer is no longer busy, or returns nil. The caller must step that replica.
     package mutating func next() -> Int? {
         for (peer, places) in waiting where !busy.contains(peer) {
             guard let place = places.first else { continue }

@@ -1,9 +1,9 @@
 import HeapModule
 
-/// When each of some places is due, at most one time for each. A pure core.
+/// A queue with at most one deadline per place. A pure core.
 ///
-/// A deadline that moves back costs nothing until the old one comes: then the place is put in again. One that moves
-/// forward is put in at once, and the old one is passed over.
+/// Postponing a deadline costs nothing until the old one is due, when the place is requeued. An earlier deadline is
+/// queued at once, and the old entry is skipped.
 package struct DeadlineQueue: Sendable {
     private struct Entry: Comparable, Sendable {
         let time: UInt64
@@ -13,9 +13,9 @@ package struct DeadlineQueue: Sendable {
     }
 
     private var heap: Heap<Entry> = []
-    /// When each is due; `max`: never.
+    /// Each place's deadline, or `max` for none.
     private var times: [UInt64]
-    /// The time of the entry that counts; `max`: there is none.
+    /// The time of each place's valid heap entry, or `max` for none.
     private var queued: [UInt64]
 
     package init(count: Int) {
@@ -30,10 +30,10 @@ package struct DeadlineQueue: Sendable {
         heap.insert(Entry(time: time, place: place))
     }
 
-    /// Nothing is due before; perhaps nothing at it either.
+    /// A lower bound on the next deadline.
     package var next: UInt64 { heap.min?.time ?? .max }
 
-    /// The next place that is due, which has then no deadline any more; nil: none is.
+    /// Returns the next place that is due and clears its deadline. Nil if none is due.
     package mutating func popDue(now: UInt64) -> Int? {
         while let entry = heap.min, entry.time <= now {
             heap.removeMin()

@@ -1,9 +1,10 @@
 import Cluster
 
-/// That entries of one partition ended, and with which version: an older one does not come back (Cache rule 19).
+/// The tombstones of one partition. Each records the version at which an entry was removed, so that an older one cannot
+/// come back (Cache rule 19).
 ///
-/// One mark per key hash, the latest. They lie side by side in an array; an index of the same kind as the one of the
-/// entries finds them by the upper half of the key hash and yields them in its order. A mark costs 34 to 60 bytes.
+/// Only the latest tombstone per key hash is kept. They are stored in an array, and a `PartitionIndex` finds and orders
+/// them by the upper half of the key hash. A tombstone costs 34 to 60 bytes.
 struct DeletionMarks: ~Copyable {
     struct Mark {
         let keyHash: UInt64
@@ -13,7 +14,7 @@ struct DeletionMarks: ~Copyable {
     private var marks: [Mark] = []
     /// Refs are places in `marks`, plus one.
     private var index = PartitionIndex()
-    /// What an array costs beside its elements.
+    /// The bytes that an array takes besides its elements.
     private static let arrayOverhead = 32
 
     var count: Int { marks.count }
@@ -37,7 +38,7 @@ struct DeletionMarks: ~Copyable {
         return place(of: keyHash).map { marks[$0].version }
     }
 
-    /// Whatever was there: the caller has seen that this is later. Returns the version that was.
+    /// Sets the tombstone and returns its previous version. The caller must have checked that `version` is later.
     mutating func set(_ keyHash: UInt64, _ version: Version) -> Version? {
         if let place = place(of: keyHash) {
             let old = marks[place].version
@@ -49,7 +50,7 @@ struct DeletionMarks: ~Copyable {
         return nil
     }
 
-    /// Returns the version that was.
+    /// Returns the removed tombstone's version.
     mutating func remove(_ keyHash: UInt64) -> Version? {
         guard !marks.isEmpty, let place = place(of: keyHash) else { return nil }
         let old = marks[place].version
@@ -58,7 +59,7 @@ struct DeletionMarks: ~Copyable {
         return old
     }
 
-    /// The last one takes its place.
+    /// Fills the gap with the last tombstone.
     private mutating func remove(at place: Int) {
         index.remove(PartitionCopy.indexHash(marks[place].keyHash), UInt32(place + 1))
         guard let last = marks.popLast(), place < marks.count else { return }
@@ -66,7 +67,7 @@ struct DeletionMarks: ~Copyable {
         marks[place] = last
     }
 
-    /// Removes all whose versions are `old`, and returns them.
+    /// Removes and returns the tombstones whose versions match `isOld`.
     mutating func forget(where isOld: (Version) -> Bool) -> [Mark] {
         var forgotten: [Mark] = []
         for place in marks.indices.reversed() where isOld(marks[place].version) {
@@ -86,7 +87,8 @@ struct DeletionMarks: ~Copyable {
         }
     }
 
-    /// Shows those whose key hash has an upper half in `hashes`, in no order within one upper half.
+    /// Visits the tombstones whose key hash has an upper half in `hashes`. Those with equal upper halves come in any
+    /// order.
     func forEach(in hashes: Range<UInt64>, _ body: (Mark) -> Void) {
         var next = hashes.lowerBound
         var refs: [UInt32] = []
@@ -103,7 +105,7 @@ struct DeletionMarks: ~Copyable {
 
     private static let stepMarks = 64
 
-    /// Carries the growth of the index on.
+    /// Continues resizing the index.
     mutating func maintain(visits: Int) {
         if index.isMoving { index.move(visits: visits) }
     }

@@ -1,21 +1,21 @@
 import Cluster
 import Structures
 
-/// An entry as it goes from copy to copy, and the only form of it: equal entries are equal bytes.
+/// The canonical encoding of an entry between copies: equal entries have equal bytes.
 ///
-///     u8   what there is: 1 deadline, 2 stale deadline, 4 content type, 8 content encoding, 16 tags, 32 part,
+///     u8   presence flags: 1 deadline, 2 stale deadline, 4 content type, 8 content encoding, 16 tags, 32 part,
 ///          64 deadlines of hash fields, which only makes 0.2.0 refuse what it would misread
 ///     u8   kind of the value (`ValueKind`)
 ///     u16  length of the key
 ///     u64  when it expires, milliseconds since 1970                1
-///     u64  until when it is kept for those who take stale values   2, only with 1
+///     u64  when its stale period ends                              2, only with 1
 ///     u8 and the content type, 1 ... 255 bytes                     4
 ///     u8 and the content encoding, 1 ... 64 bytes                  8
 ///     u8 and the tag ids, u64 each, 1 ... 32                       16
 ///     u64  position of the first element, u64 elements in all      32, only for a structure
 ///     the key, and the value up to the end; a structure's value is an `ElementRun`
 ///
-/// Numbers are little-endian. Version and key hash stand beside it (`ReplicaEntry`).
+/// Numbers are little-endian. The version and the key hash are carried separately (`ReplicaEntry`).
 enum EntryCodec {
     struct Presence: OptionSet {
         let rawValue: UInt8
@@ -38,7 +38,7 @@ enum EntryCodec {
         let total: Int
     }
 
-    /// Bytes beside key and value, at most.
+    /// The most bytes that an entry takes besides its key and value.
     private static let overheadMax =
         20 + 1 + CacheMetadata.contentTypeMax + 1 + CacheMetadata.contentEncodingMax + 1 + 8 * CacheMetadata.tagsMax
 
@@ -95,7 +95,7 @@ enum EntryCodec {
         !entry.isEmpty && Presence(rawValue: entry[0]).contains(.fieldDeadlines)
     }
 
-    /// What stands in the bytes of an entry, where it stands.
+    /// The fields of an encoded entry, as views into its bytes.
     struct Parts: ~Escapable {
         let kind: ValueKind
         let deadlines: Deadlines
@@ -106,7 +106,7 @@ enum EntryCodec {
         let key: Span<UInt8>
         let value: Span<UInt8>
 
-        /// Any bytes are an entry, or a fault.
+        /// Accepts arbitrary bytes, and throws if they are not a valid entry.
         @_lifetime(copy bytes)
         init(_ bytes: Span<UInt8>) throws(WireFault) {
             var reader = WireReader(bytes)

@@ -1,18 +1,18 @@
 import Cluster
 
-/// What a replicated table keeps of a partition besides its `CachePartition`.
+/// A partition's replication state, kept alongside its `CachePartition`.
 struct PartitionCopy: ~Copyable {
-    /// The same entries as in the partition's own index, by the upper half of their key hash. That hash is the same on
-    /// all nodes, and what other nodes say of an entry names nothing else. It is no secret, so anybody can make keys
-    /// that share it: requests of clients never search here.
+    /// A second index of the partition's entries, by the upper half of their key hash. That hash is the same on all
+    /// nodes, and peers identify entries only by it. It is not secret, so a client could craft collisions; client
+    /// lookups therefore never use this index.
     var byKeyHash = PartitionIndex()
     var marks = DeletionMarks()
-    /// All was removed then: no entry and no mark has a version that is not later. Counts as a mark. Zero: that never
-    /// was, or is forgotten.
+    /// The version of the latest clear. Every entry and tombstone is later. It counts as a tombstone itself. Zero if
+    /// there was no clear, or it was forgotten.
     var clearedThrough = Version.zero
-    /// This node reigns over the partition: it alone evicts, expires and invalidates (Cache rule 22).
+    /// This node is the partition's primary, so only it evicts, expires and invalidates (Cache rule 22).
     var isPrimary = true
-    /// What it evicts, expires or invalidates leaves marks: an owner is missing (Cache rule 19).
+    /// Evicted, expired and invalidated entries leave tombstones, because an owner is missing (Cache rule 19).
     var leavesMarks = false
 
     var indexBytes: Int { byKeyHash.bytes }
@@ -50,7 +50,7 @@ struct PartitionCopies: ~Copyable {
         }
     }
 
-    /// The one way to change a copy; see `PartitionSet.change`.
+    /// The only way to change a copy; see `PartitionSet.change`.
     func change<Result>(_ place: Int, _ body: (inout PartitionCopy) -> Result) -> Result {
         precondition(place >= 0 && place < count)
         return unsafe body(&base[place])

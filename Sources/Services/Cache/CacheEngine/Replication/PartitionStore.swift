@@ -2,9 +2,10 @@ package import Cluster
 import Reactor
 package import Replication
 
-/// One partition of a shard as its replica sees it. A view: its copies show the same. On the shard's loop only.
+/// A view of one partition of a shard, for its replica. Copies of this value share the same data. Use it only on the
+/// shard's loop.
 package struct PartitionStore: ReplicaStore {
-    // Three words at most, or each use as `any ReplicaStore` allocates.
+    // The struct must fit in three words, or each use as `any ReplicaStore` allocates.
     private let keyspace: ShardKeyspace
     package let partition: PartitionID
     private let place: Int
@@ -47,8 +48,8 @@ package struct PartitionStore: ReplicaStore {
         return box.contents.table.install(tree, as: entry, at: place, now: shard.loop.now)
     }
 
-    /// Whoever loads a value under a lease for this key has come too late. Who waits for it may ask the replica that is
-    /// applying this.
+    /// Ends the refresh leases that a replicated entry supersedes. Waiters are answered later, because they may call
+    /// into the replica that is applying the entry.
     private func endLease(_ entry: ReplicaEntry) {
         if entry.keyHash == CacheTable.clearedHash || entry.keyHash == DatabaseID.zero.flushHash {
             return shard.assumeIsolated { [partition] in $0.voidLeases(of: partition, answersLater: true) }
@@ -78,6 +79,6 @@ package struct PartitionStore: ReplicaStore {
 }
 
 extension MemoryAccount {
-    /// How much of the budget is used, percent; more than 254 is 255.
+    /// Memory use as a percentage of the budget, capped at 255.
     package var pressure: UInt8 { UInt8(clamping: used / max(budget / 100, 1)) }
 }

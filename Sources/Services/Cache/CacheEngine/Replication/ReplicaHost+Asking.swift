@@ -2,10 +2,9 @@ package import Cluster
 import Reactor
 package import Replication
 
-/// What is asked of replicas.
+/// Queries about the replicas.
 extension ReplicaHost {
-    /// A replica is asked where it is: reading it out of the array would copy it, with a reference for each of its
-    /// tables.
+    /// Queries a replica in place. Reading it out of the array would copy it and retain each of its tables.
     func ask<Answer>(_ place: Int, _ question: (borrowing PartitionReplica) -> Answer) -> Answer {
         Self.ask(&replicas[place], question)
     }
@@ -14,7 +13,7 @@ extension ReplicaHost {
         _ replica: inout PartitionReplica, _ question: (borrowing PartitionReplica) -> Answer
     ) -> Answer { question(replica) }
 
-    /// What may be done with a request, here and now. `hops`: nodes that have forwarded it.
+    /// Decides how to handle a request now. `hops` is the number of nodes that have forwarded it.
     package func route(_ partition: PartitionID, isRead: Bool, hops: Int = 0) -> ReplicaRoute {
         guard !partition.isDurable else { return groups[partition]?.route(hops: hops) ?? .wait }
         lookForStallAfterInput()
@@ -25,9 +24,9 @@ extension ReplicaHost {
         return ask(place) { $0.route(isRead: isRead, hops: hops) }
     }
 
-    /// What is known of a request that may have been done before.
+    /// Looks up the outcome of a request that may have run before.
     ///
-    /// - Parameter issuedAt: when it was first taken, milliseconds since 1970 by the clock of the node that took it.
+    /// - Parameter issuedAt: when it was first received, in milliseconds since 1970 on the receiving node's clock.
     package func answer(to id: WriteID, issuedAt: UInt64, _ partition: PartitionID) -> RecentWrites.Answer {
         guard !partition.isDurable else { return group(partition).answer(to: id, issuedAt: issuedAt) }
         guard !replicas.isEmpty else { return .unknown }
@@ -48,22 +47,23 @@ extension ReplicaHost {
         return !replicas.isEmpty && ask(place(of: partition)) { $0.mayHaveRival(at: now) }
     }
 
-    /// The most that a write can ask for beyond the primary: other nodes that live.
+    /// The most copies beyond the primary that a write can ask for: the number of other live nodes.
     package func copiesMax(_ partition: PartitionID) -> Int {
         replicas.isEmpty ? 0 : ask(place(of: partition.home)) { $0.copiesMax }
     }
 
-    /// Whether the reign has not asked everybody who may hold something newer.
+    /// Whether the reign has yet to ask a node that may hold newer data.
     package func isPartial(_ partition: PartitionID) -> Bool {
         !replicas.isEmpty && !partition.isDurable && ask(place(of: partition)) { $0.record?.isPartial ?? false }
     }
 
-    /// The record that is in force here; nil: none is known.
+    /// The partition record in force here, or nil if none is known.
     package func record(of partition: PartitionID) -> PartitionRecord? {
         replicas.isEmpty ? nil : ask(place(of: partition)) { $0.record }
     }
 
-    /// What has to be kept with the contents of a partition; nil: it holds nothing that was here at the start.
+    /// The state to save with a partition's contents, if any. Before the first view, it is the standing loaded at
+    /// startup.
     package func standing(of partition: PartitionID) -> ReplicaStanding? {
         replicas.isEmpty ? standings[partition] : ask(place(of: partition)) { $0.standing }
     }

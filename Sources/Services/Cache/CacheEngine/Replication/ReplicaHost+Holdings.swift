@@ -3,7 +3,7 @@ import Reactor
 package import Replication
 
 extension ReplicaHost {
-    /// Of this loop; nil: nothing is known of the cluster yet.
+    /// The holdings of this loop, or nil before the first view of the cluster.
     package var holdings: ReplicaHoldings? {
         loop.assertInLoop()
         guard !replicas.isEmpty else { return nil }
@@ -15,7 +15,7 @@ extension ReplicaHost {
         return holdings
     }
 
-    // These open the store's type.
+    // These two helpers open the store's existential type.
 
     private func isNeeded(_ replica: borrowing PartitionReplica, _ store: some ReplicaStore) -> Bool {
         replica.isNeeded(store)

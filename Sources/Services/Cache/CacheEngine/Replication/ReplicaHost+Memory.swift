@@ -1,12 +1,12 @@
 import Cluster
 import Replication
 
-/// What replicas do about the memory of their node, and of those who follow (Cache rule 22).
+/// Responds to memory pressure on this node and on its followers (Cache rule 22).
 extension ReplicaHost {
-    /// Memory, percent of the budget, above which copies are given up (Cache rule 22).
+    /// Above this percentage of the memory budget, the node gives up copies (Cache rule 22).
     private static let pressureMax: UInt8 = 110
     private static let reliefInterval: UInt64 = 1_000
-    /// Entries evicted in one look, for copies that are short of memory: under a millisecond.
+    /// Entries evicted per check for followers that are short of memory. This takes under a millisecond.
     private static let evictions = 500
 
     func lookAtMemory() {
@@ -25,7 +25,7 @@ extension ReplicaHost {
         surrenderExcess()
     }
 
-    /// Cache rule 19: marks go without those nodes that are not there.
+    /// Stops waiting for absent nodes, so that tombstones can be dropped (Cache rule 19).
     private func voidAbsent() {
         for place in replicas.indices where ask(place, { $0.isServing }) {
             guard shard.store(of: partition(at: place)).markCount > 0 else { continue }
@@ -33,8 +33,8 @@ extension ReplicaHost {
         }
     }
 
-    /// A node far beyond its budget gives up copies, the largest first: half of what is too much, as it takes a moment
-    /// until they are gone.
+    /// A node far over its budget gives up copies, largest first. It sheds only half of the excess, because they take a
+    /// moment to go.
     private func surrenderExcess() {
         let pressure = Int(shard.store(of: partition(at: 0)).pressure)
         guard pressure > Self.pressureMax else { return }

@@ -43,7 +43,7 @@ extension ReplicaHost {
     }
 
     /// Runs `effect` once a read at any node sees the partition's changes so far. For a durable database they must be
-    /// stored, and if they are not, it never runs. Not from within a command.
+    /// stored; if that fails, it never runs. Do not call it from within a command.
     package func whenStored(in partition: PartitionID, bytes: Int, _ effect: @escaping () -> Void) {
         guard !partition.isDurable else {
             commitDrops()

@@ -3,9 +3,9 @@ import Reactor
 package import Replication
 
 extension ReplicaHost: ReplicaService {
-    /// Replicates what a request has just changed in the shard, in the same turn in which `route` has said `execute`.
-    /// With nothing changed it waits for the copies of what came before: so does a request that is asked again and was
-    /// executed already.
+    /// Replicates the changes that a request has just made. Call it in the same turn in which `route` returned
+    /// `execute`. A request that changed nothing, or a retry that already ran, waits until earlier writes have reached
+    /// the copies.
     package func commit(_ partition: PartitionID, id: WriteID, outcome: [UInt8], demand: AckDemand, token: WriteToken) {
         let changes = takeChanges(besides: partition)
         guard !partition.isDurable else {
@@ -31,7 +31,7 @@ extension ReplicaHost: ReplicaService {
         note(dirty: place)
     }
 
-    /// Returns false if the message has to take the usual way.
+    /// The fast path for a steady stream. Returns false if the message needs the general path.
     func takeSteadily(_ message: SteadyMessage, from sender: CopyID) -> Bool {
         switch message {
         case .record(let record, let position):
@@ -60,7 +60,7 @@ extension ReplicaHost: ReplicaService {
         group(partition).hold(.request(token), bytes: bytes)
     }
 
-    /// Of a request that `route` has let run.
+    /// The host of a durable partition. Call it only for a request that `route` has allowed to run.
     func group(_ partition: PartitionID) -> GroupHost {
         guard let group = groups[partition] else { preconditionFailure("\(partition) is not served here") }
         return group
@@ -86,7 +86,8 @@ extension ReplicaHost: ReplicaService {
 
     private var hasFollowers: Bool { soloCount < reviews.count }
 
-    /// The changes of one partition. Those of others are logged: they went by themselves, to make room for this.
+    /// Returns the changes of one partition. Changes of others, which come from making room for this write, are logged
+    /// as drops.
     private func takeChanges(besides partition: PartitionID) -> ShardChanges.Part {
         var own = ShardChanges.Part(partition: partition)
         for part in (!partition.isDurable || hasFollowers ? shard.takeChanges() : shard.takeDurableChanges()).parts {
@@ -103,7 +104,8 @@ extension ReplicaHost: ReplicaService {
         note(dirty: place)
     }
 
-    /// Nil: see `wrote`. What is too much for one record goes `before` it: a copy may be seen to hold a part of it.
+    /// Builds a write's record; for a nil record, see `wrote`. Entries that do not fit in one record go `before` it, so
+    /// a copy may briefly show part of the write.
     private func record(
         _ entries: [ReplicaEntry], id: WriteID, outcome: [UInt8], at place: Int
     ) -> (ReplicaRecord?, before: [ReplicaEntry]) {

@@ -3,17 +3,16 @@ package import Reactor
 package import Replication
 import Synchronization
 
-/// The replicas of the partitions of one loop, and the shell around them: it tells them what happens, performs what
-/// they direct, and wakes them in time. It decides nothing but when the loop has stood still.
+/// The shell around the replicas of one loop's partitions. It passes them events, performs their directives, and wakes
+/// them on time. Its only decision is whether the loop has stalled.
 ///
-/// What a turn brings about leaves at its end: the writes of all requests of the turn go out as one batch for each
-/// partition, and everything for other nodes as one call to the first loop. Who waits for the end of a write is told
-/// when all directives of the step are performed, so it may come back here.
+/// Output is sent at the end of each turn: the turn's writes as one batch per partition, and all messages for other
+/// nodes in one call to the first loop. Callers waiting for a write are notified after all of a step's directives have
+/// been performed, so they may re-enter.
 ///
-/// A loop that stood still for over `StallGate.stallMax` may know less than its peers have decided in the meantime
-/// (Cache rule 11). That is looked for before anything else, whatever brings it here: the timer comes every
-/// `pulseInterval`, so a longer gap is one in which nothing ran. It looks at the pulse of the first loop too, without
-/// which it hears of nobody.
+/// A loop that stalled for more than `StallGate.stallMax` may have missed its peers' decisions (Cache rule 11). Every
+/// entry point checks for that first: the timer fires every `pulseInterval`, so a longer gap means that nothing ran. It
+/// also checks the pulse of the first loop, through which all messages from peers arrive.
 package final class ReplicaHost: @unchecked Sendable {
     // Used on its loop only; other threads at most carry the reference back to it.
 
@@ -46,7 +45,7 @@ package final class ReplicaHost: @unchecked Sendable {
     package var orphanCount: Int { orphans.load(ordering: .relaxed) }
     /// Partitions that this node evicts from for a follower that is short of memory.
     private(set) var pressed: Set<PartitionID> = []
-    /// Of partitions that the shard held something of at the start, until there are replicas.
+    /// The standings of the partitions loaded at startup, held until the replicas exist.
     var standings: [PartitionID: ReplicaStanding]
     /// The durable groups whose homes are on this loop, once the cluster has switched them on.
     var groups: [PartitionID: GroupHost] = [:]
@@ -64,21 +63,21 @@ package final class ReplicaHost: @unchecked Sendable {
     /// Set once every node speaks a version that waits for read leases after a failover.
     @safe @exclusivity(unchecked) package var usesReadLeases = false
     @safe @exclusivity(unchecked) var readLeases: ReadLeases
-    /// Some copy lacks a write for want of memory, and has not been given up yet.
+    /// Some copy lacks a write because memory ran out, and has not been given up yet.
     @safe @exclusivity(unchecked) var isOverfull = false
     @safe @exclusivity(unchecked) var isNearlyFull = false
     @safe @exclusivity(unchecked) var heldEffects = HeldEffects()
 
-    /// When something last came here, monotonic milliseconds.
+    /// When this host last ran, in monotonic milliseconds.
     private(set) var ranAt: UInt64
     @safe @exclusivity(unchecked) private var watch: StallWatch
-    /// The loop's `inputCount` at the last look for a stall.
+    /// The loop's `inputCount` at the last stall check.
     private var inputSeen = UInt64.max
     private var stallCount: UInt64 = 0
     private(set) var isTrusted = false
     @safe @exclusivity(unchecked) private var staleWindow = StaleWindow()
 
-    /// For the observer, when the step is over.
+    /// Results to report to the observer after the step.
     @safe @exclusivity(unchecked) var ended: [(token: WriteToken, end: WriteEnd)] = []
     var rerouted: [PartitionID] = []
     private var isTelling = false
@@ -107,12 +106,12 @@ package final class ReplicaHost: @unchecked Sendable {
     }
 
     static let pulseInterval: UInt64 = 100
-    /// Replicas that do what is due in one turn of the loop. Each takes some microseconds.
+    /// The most replicas ticked in one turn of the loop. Each takes a few microseconds.
     private static let duePerTurnMax = 64
 
-    /// On `loop`, of which there are `loopCount`. Nothing is served before the first view, and before `trusted`.
+    /// Call on `loop`, which is one of `loopCount`. Nothing is served until the first view and `trusted` have arrived.
     ///
-    /// - Parameter standings: of all partitions that the shard holds something of.
+    /// - Parameter standings: one for each partition in which the shard holds data.
     package init(
         loop: EventLoop, loopCount: Int, shard: any ReplicaShard, own: CopyID, transport: any ReplicaTransport,
         settings: ReplicationSettings = ReplicationSettings(), standings: [PartitionID: ReplicaStanding] = [:]
@@ -139,7 +138,7 @@ package final class ReplicaHost: @unchecked Sendable {
         setTimer(now: ranAt)
     }
 
-    /// Nothing is replicated any more; who waits for a write is not told.
+    /// Stops replicating. Callers waiting for a write are not notified.
     package func close() {
         loop.assertInLoop()
         isClosed = true
@@ -160,10 +159,10 @@ package final class ReplicaHost: @unchecked Sendable {
     }
 }
 
-// MARK: - What happens
+// MARK: - Inputs
 
 extension ReplicaHost {
-    /// What the first loop hands over. On the loop.
+    /// Handles inputs from the first loop. Call on this host's loop.
     package func take(_ inputs: [ReplicaInput]) {
         loop.assertInLoop()
         guard !isClosed else { return }
@@ -211,12 +210,12 @@ extension ReplicaHost {
     private func learnt(_ item: RecordMessage.Told) {
         guard !replicas.isEmpty else { return }
         let place = place(of: item.partition)
-        // Most are: all are shown whenever somebody comes or goes.
+        // Most records are already known, because all are shown again whenever a member comes or goes.
         guard !ask(place, { $0.record == item.record }) else { return }
         step(place) { $0.learnt(item.record, &$1, at: $2) }
     }
 
-    /// What cannot be read is not answered: whoever has sent it asks again, or is found to be incomplete.
+    /// Ignores a malformed message. Its sender will ask again, or be found incomplete.
     private func received(_ bytes: Span<UInt8>, from sender: CopyID) {
         guard !replicas.isEmpty else { return }
         if let message = ReplicationCodec.steadyMessage(in: bytes) {
@@ -238,12 +237,12 @@ extension ReplicaHost {
 
     // MARK: Stalls
 
-    /// Requests that arrived together share one look: a stall in between them makes none of them older.
+    /// Requests that arrived together share one check, because a stall between them makes none of them older.
     func lookForStallAfterInput() {
         if inputSeen != loop.inputCount { lookForStall() }
     }
 
-    /// To be called before anything else, whatever has come, and before any write is released.
+    /// Call before handling any input, and before releasing any write.
     private func lookForStall() {
         inputSeen = loop.inputCount
         let now = EventLoop.nanoseconds / 1_000_000
@@ -254,7 +253,7 @@ extension ReplicaHost {
         mistrust(idle: idle)
     }
 
-    /// `idle`: milliseconds for which this loop itself stood still.
+    /// `idle` is how long this loop itself stalled, in milliseconds.
     private func mistrust(idle: UInt64) {
         // No peer can have decided anything, and a pause in serving would end refresh leases.
         if isAlone, !isOutside { return }
@@ -271,8 +270,8 @@ extension ReplicaHost {
         for place in replicas.indices { step(place) { $0.trusted(&$1, at: $2) } }
     }
 
-    /// Whether a request that a client has sent may have been sent before the loop stood still, so that it must not be
-    /// begun (Cache rule 11).
+    /// Whether a client's request may have been sent before the loop stalled, and so must not be started (Cache
+    /// rule 11).
     package var isStale: Bool {
         lookForStallAfterInput()
         return staleWindow.isOpen(at: ranAt, isTrusted: isTrusted)
@@ -290,7 +289,7 @@ extension ReplicaHost {
         timerAt = .max
         lookForStall()
         isTicking = true
-        // Many are due at once, as they began together: clients are served in between.
+        // Replicas that started together are due together. Tick them in batches, so that clients are served in between.
         var count = 0
         while count < Self.duePerTurnMax, let place = deadlines.popDue(now: ranAt) {
             step(place) { $0.tick(&$1, at: $2) }
@@ -324,7 +323,7 @@ extension ReplicaHost {
         _ place: Int,
         _ body: (inout PartitionReplica, inout any ReplicaStore, Moment) -> [ReplicaDirective]
     ) {
-        // What was evicted to make room for something: copies are to hear of it before they are compared with.
+        // Followers must learn of evictions before any comparison with them.
         commitDrops()
         let partition = partition(at: place)
         var step = run(body, on: &replicas[place], &stores[place])
@@ -336,7 +335,7 @@ extension ReplicaHost {
         if step.hasReviewed || step.deadline < timerAt { setTimer(now: ranAt) }
     }
 
-    /// Works on the replica in place: each look at one in the array would copy it.
+    /// Works on the replica in place, because each read from the array would copy it.
     private func run(
         _ body: (inout PartitionReplica, inout any ReplicaStore, Moment) -> [ReplicaDirective],
         on replica: inout PartitionReplica, _ store: inout any ReplicaStore
@@ -375,7 +374,7 @@ extension ReplicaHost {
         goOnComparing()
     }
 
-    /// Has those that wait for a comparison begin it, as far as there is room.
+    /// Starts queued comparisons, as far as the limits allow.
     private func goOnComparing() {
         guard !isComparing else { return }
         isComparing = true
@@ -405,7 +404,7 @@ extension ReplicaHost {
         }
     }
 
-    /// Tells who waits. They may come back here, and what that brings about is told before this returns.
+    /// Notifies the waiting callers. They may re-enter, and any new results are reported before this returns.
     func tell() {
         guard !isTelling else { return }
         isTelling = true

@@ -1,56 +1,57 @@
 package import Cluster
 package import Replication
 
-/// What replication asks of the shard of its loop: a `ShardKeyspace`, or in tests something simpler.
+/// The interface that replication needs from its loop's shard: a `ShardKeyspace`, or something simpler in tests.
 package protocol ReplicaShard: AnyObject {
     associatedtype Store: ReplicaStore
 
-    /// A view of what is held of one partition; cheap.
+    /// A cheap view of one partition's contents.
     func store(of partition: PartitionID) -> Store
 
-    /// What has changed since the last call, but for what replication itself has applied.
+    /// Takes the changes since the last call, except those that replication itself applied.
     func takeChanges() -> ShardChanges
 
     /// The same for durable groups. Other changes are forgotten without being encoded.
     func takeDurableChanges() -> ShardChanges
 
-    /// Whether `takeChanges` has something to give; cheap.
+    /// Whether `takeChanges` would return anything. Cheap.
     var hasChanges: Bool { get }
 
-    /// Whether this node stamps changes of the partition: of others nothing is evicted or expired here.
+    /// Sets whether this node is the partition's primary. Only the primary evicts or expires its entries.
     ///
-    /// - Parameter leavesMarks: what goes by itself has to leave a mark (Cache rule 19).
+    /// - Parameter leavesMarks: evicted, expired and invalidated entries must leave tombstones (Cache rule 19).
     func setReign(_ partition: PartitionID, isPrimary: Bool, leavesMarks: Bool)
 
-    /// A stamp from elsewhere: the clock's next ones are later.
+    /// Merges another node's time into the clock, so that future stamps are later.
     func merge(time: UInt64)
 
-    /// Has `run` called on the loop whenever something has changed that no request asked for.
+    /// Registers `run` to be called on the loop after changes that no request caused.
     func whenUpkeepChanges(_ run: @escaping () -> Void)
 
-    /// Evicts up to `count` entries of these partitions, for a copy elsewhere is short of memory. How many went.
+    /// Evicts up to `count` entries of these partitions, because a follower is short of memory. Returns the number
+    /// evicted.
     func evict(upTo count: Int, of partitions: Set<PartitionID>) -> Int
 
-    /// Partitions that there was no memory for something of, since the last call: copies of them lack it.
+    /// Takes the partitions whose local copies have missed an entry for lack of memory since the last call.
     func takeOverfull() -> [PartitionID]
 
-    /// Whether `takeOverfull` has something to give; cheap.
+    /// Whether `takeOverfull` would return anything. Cheap.
     var isOverfull: Bool { get }
 
-    /// Marks of what has ended take more than their part of the budget.
+    /// Whether tombstones exceed their share of the budget.
     var hasTooManyMarks: Bool { get }
 }
 
-/// What commands and upkeep have changed in a shard.
+/// The changes that commands and upkeep have made in a shard.
 package struct ShardChanges: Sendable {
     /// One for each partition that has changed.
     package var parts: [Part]
 
     package struct Part: Sendable {
         package let partition: PartitionID
-        /// What commands have stored or deleted, in their order; of a key the last.
+        /// The entries that commands stored or deleted, in order. Only the last change to each key is included.
         package var written: [ReplicaEntry]
-        /// What went by itself: expired, evicted, invalidated.
+        /// The entries that expired, or were evicted or invalidated.
         package var dropped: [ReplicaEntry]
 
         package init(partition: PartitionID, written: [ReplicaEntry] = [], dropped: [ReplicaEntry] = []) {

@@ -2,34 +2,34 @@ package import Cluster
 package import Replication
 import Synchronization
 
-/// The way from the replicas of a loop to other nodes: the node's first loop, where the links are. Called on the loop
-/// of the replicas.
+/// Connects a loop's replicas to other nodes through the first loop, which owns the links. Called on the replicas'
+/// loop.
 package protocol ReplicaTransport: AnyObject, Sendable {
-    /// Takes the frames of a turn, and the records that all members are to know.
+    /// Sends a turn's frames, and publishes records to all members.
     func send(_ messages: [PeerMessage], publishing records: [RecordMessage.Told])
 
-    /// The loop stood still, for the so many-th time: its replicas mistrust what they know until they are told
-    /// otherwise, with the same number.
+    /// Reports the loop's stall number `count`. Its replicas distrust their state until they get `trusted` with the
+    /// same number.
     func stalled(loop index: Int, count: UInt64)
 
     /// When the first loop last ran.
     var pulse: LoopPulse { get }
 }
 
-/// What the first loop hands to the replicas of a loop, in its order.
+/// An input from the first loop to a loop's replicas. Inputs arrive in order.
 package enum ReplicaInput: Sendable {
     case view(ReplicationView)
-    /// Records that have won over what was known on this node.
+    /// Records that have replaced this node's earlier ones.
     case learnt([RecordMessage.Told])
     /// A frame's payload, and the positions of the messages about this loop's partitions.
     case messages([UInt8], [Range<Int>], from: CopyID)
-    /// The first loop stood still: what is known of others may be old.
+    /// The first loop stalled, so this node's view of its peers may be out of date.
     case stalled
-    /// All peers have told what they know since the stall of this number.
+    /// All peers have reported their state since the stall with this number.
     case trusted(stall: UInt64)
 }
 
-/// When a loop last ran, for others to look at.
+/// The time when a loop last ran, readable from other loops.
 package final class LoopPulse: Sendable {
     private let last: Atomic<UInt64>
 

@@ -2,13 +2,13 @@ package import Cluster
 package import Reactor
 package import Replication
 
-/// The first loop's part in replication, where the links are: a `ReplicationCore`, and the way between the replicas of
-/// all loops and other nodes.
+/// Replication's part on the first loop, which owns the links. It runs the `ReplicationCore`, and relays messages
+/// between the replicas of all loops and other nodes.
 ///
-/// A loop that stood still says so, and its replicas are trusted again when all linked peers have told what they know
-/// since. What comes in during a turn is handed over at its end: one call for each loop, one to the links.
+/// A loop reports its own stalls, and its replicas are trusted again once all linked peers have reported their state
+/// since then. A turn's messages are handed over at its end, in one call per loop and one to the links.
 package final class ReplicationHub: ReplicaTransport, @unchecked Sendable {
-    // Used on its loop only but for `send`, `stalled` and `pulse`, which other loops call.
+    // Used on its loop only, except for `send`, `stalled` and `pulse`, which other loops call.
 
     package let loop: EventLoop
     package let pulse: LoopPulse
@@ -16,11 +16,11 @@ package final class ReplicationHub: ReplicaTransport, @unchecked Sendable {
     private var core: ReplicationCore
     private var tags: TagReader
     private var hosts: [ReplicaHost] = []
-    /// How often each loop has stalled, as far as it has said; perhaps before `start`.
+    /// Each loop's last reported stall count. Reports may arrive before `start`.
     private var stallCounts: [Int: UInt64] = [:]
     private var timer: LoopTimer?
     private var isClosed = false
-    /// Rises whenever `partitions` may say something else.
+    /// Increases whenever `partitions` may have changed.
     package private(set) var revision: UInt64 = 0
 
     /// To be handed over at the end of the turn.
@@ -28,7 +28,7 @@ package final class ReplicationHub: ReplicaTransport, @unchecked Sendable {
     private var messages: [PeerMessage] = []
     private var isEnding = false
 
-    /// On `loop`. `write`: hands messages to the links.
+    /// Call on `loop`. `write` hands messages to the links.
     package init(
         loop: EventLoop, own: CopyID, tags: any TagBook, settings: ReplicationSettings = ReplicationSettings(),
         write: @escaping ([PeerMessage]) -> Void
@@ -42,7 +42,7 @@ package final class ReplicationHub: ReplicaTransport, @unchecked Sendable {
         pulse = LoopPulse(now: moment.monotonic)
     }
 
-    /// The replicas of all loops, in the order of the loops. Once, before anything else.
+    /// Takes the hosts of all loops, in loop order. Call once, before anything else.
     package func start(_ hosts: [ReplicaHost]) {
         loop.assertInLoop()
         precondition(self.hosts.isEmpty && !hosts.isEmpty, "started twice")
@@ -64,13 +64,13 @@ package final class ReplicationHub: ReplicaTransport, @unchecked Sendable {
         timer = nil
     }
 
-    /// This node trusts what it knows.
+    /// Whether this node trusts its view of the cluster.
     package var isTrusted: Bool { core.isTrusted }
 
-    /// Who has each partition, as far as this node knows; nil: it has not seen the cluster yet.
+    /// The holders of each partition, as far as this node knows. Nil before the first view of the cluster.
     package var partitions: PartitionStates? { core.view.map { PartitionStates($0, core.table) } }
 
-    /// Whether another node is there that does not leave.
+    /// Whether any other node is present and not leaving.
     package var hasHeirs: Bool { core.view.map { view in view.peers.contains { view.stays($0.id) } } ?? false }
 }
 
@@ -107,13 +107,13 @@ extension ReplicationHub {
         perform(core.adopt(snapshot))
     }
 
-    /// This node is being drained: it is to hold what it must and to own nothing. Or it is so no longer.
+    /// Starts or stops draining. A draining node owns nothing, and keeps entries only while they are needed.
     package func setLeaving(_ isLeaving: Bool) { perform(core.setLeaving(isLeaving)) }
 
     /// See `ReplicationCore.beginStopping`.
     package func beginStopping() { perform(core.beginStopping()) }
 
-    /// A message of the types `replication`, `records`, `tags` and `state`.
+    /// Handles a `replication`, `records`, `tags` or `state` message.
     package func received(_ type: FrameType, _ payload: [UInt8], from peer: PeerIdentity) {
         guard !isClosed else { return }
         look()
@@ -170,7 +170,7 @@ extension ReplicationHub {
         Moment(monotonic: EventLoop.nanoseconds / 1_000_000, wall: loop.now)
     }
 
-    /// To be called before anything else, whatever has come.
+    /// Updates the pulse and checks for a stall. Call before handling any input.
     private func look() {
         let moment = Self.moment(on: loop)
         pulse.beat(now: moment.monotonic)
@@ -186,7 +186,7 @@ extension ReplicationHub {
                 revision += 1
                 for place in hosts.indices { give(.view(view), to: place) }
             case .show(let partitions): show(partitions)
-            // Each of them says so in turn, and is trusted when it has.
+            // Each loop then reports the stall back, and can be trusted again only after that.
             case .mistrust: for place in hosts.indices { give(.stalled, to: place) }
             case .trust:
                 for place in hosts.indices { give(.trusted(stall: stallCounts[place] ?? 0), to: place) }

@@ -5,21 +5,21 @@ package import Replication
 package protocol TagBook: Sendable {
     var tagDigest: TagDigest { get }
 
-    /// What a node with this digest may lack of the groups from `first` on.
+    /// The stamps that a node with this digest may lack, from group `first` on.
     func tagExcerpt(besides other: TagDigest, from first: Int) -> TagExcerpt
 
-    /// Puts in force on every loop what another node knows.
+    /// Applies another node's stamps on every loop.
     func learnTags(_ excerpt: TagExcerpt)
 }
 
-/// Brings the tag stamps of a node up to what the other members know (Cache rule 24): reads what differs, from each of
-/// them one message at a time. Both sides of a link do so, so both end with the same.
+/// Syncs this node's tag stamps with the other members (Cache rule 24). It pulls the differences from each, one message
+/// at a time. Both ends of a link do so, so they converge.
 ///
-/// Members are read when their link is another one, when this node mistrusts itself, and every now and then. A reading
-/// of which a message was lost is begun anew the next time.
+/// A member is read on each new link, when this node distrusts its own state, and periodically. If a message is lost,
+/// the read starts over the next time.
 struct TagReader {
     private let book: any TagBook
-    /// Those that are being read, each in the round of its reading.
+    /// The members being read, each with the round number of its read.
     private var rounds: [NodeID: UInt32] = [:]
     private var lastRound: UInt32 = 0
 
@@ -35,7 +35,7 @@ struct TagReader {
         return ask(id, round: lastRound, from: 0)
     }
 
-    /// What is to be said to `id`, which has sent a message; nil: nothing.
+    /// Handles a message from `id`, and returns the reply, if any.
     mutating func received(_ message: TagMessage, from id: NodeID) -> PeerMessage? {
         switch message {
         case .ask(let round, let first, let digest):

@@ -1,11 +1,11 @@
 import Cluster
 import Structures
 
-/// What a snapshot takes out of a table.
+/// Writes a table's contents to a snapshot.
 extension CacheTable {
-    /// Writes entries of a partition from `cursor` on, until `bytesMax` is passed, and says where to go on; nil: that
-    /// was all. What nobody would be shown is left out. Where other nodes may have an older value, what has expired is
-    /// not: see `restore`. Long structures are added to `trees` instead.
+    /// Writes a partition's entries from `cursor` on, until they exceed `bytesMax`. Returns the next cursor, or nil at
+    /// the end. Invalidated and flushed entries are skipped. Expired ones are written, because other nodes may have an
+    /// older value: see `restore`. Long structures are added to `trees` instead.
     mutating func write<Tags: TagLookup & ~Copyable>(
         _ id: PartitionID, from cursor: ScanCursor, to things: inout SnapshotThings,
         trees: inout [(version: Version, entry: TreeEntry)], bytesMax: Int, visits: inout Int, now: UInt64,
@@ -18,7 +18,7 @@ extension CacheTable {
         for ref in collected {
             let record = arena.record(ref)
             if things.byteCount >= end {
-                // Those of one hash go together: a cursor cannot tell them apart.
+                // Entries with the same hash stay together, because a cursor cannot tell them apart.
                 let hash = key(record.key).indexHash
                 if last != hash, last != nil { return ScanCursor(partition: Int(id.rawValue), hash: hash) }
                 last = hash
@@ -35,10 +35,11 @@ extension CacheTable {
 
     private static let snapshotEntries = 256
 
-    /// Writes marks whose key hash has an upper half from `start` on, and says where to go on; nil: that was all.
+    /// Writes tombstones in order of the upper half of their key hash, from `start` on. Returns the next start, or nil
+    /// at the end.
     ///
-    /// That the partition was cleared is a mark as well. It stands for itself under its key hash, so the mark of a key
-    /// that has the same one is left out.
+    /// A clear of the partition is written as a tombstone under `clearedHash`, so any other tombstone with that hash is
+    /// left out.
     func writeMarks(at place: Int, from start: UInt64, to things: inout SnapshotThings) -> UInt64? {
         let cleared = copies[place].clearedThrough
         if start == 0, cleared != .zero { things.append(cleared, mark: Self.clearedHash) }
@@ -54,28 +55,29 @@ extension CacheTable {
     private static let snapshotMarks = 4_096
 }
 
-/// What came of something that a snapshot had.
+/// The outcome of restoring an entry or a tombstone from a snapshot.
 enum Restored {
     case taken
-    /// Its time is over.
+    /// The entry has expired.
     case expired
     /// Something newer is here already.
     case outdone
-    /// There is no room for it.
+    /// There is no room for the entry.
     case full
-    /// It is of a time that has not come: the clock was set back. Whatever is written now would be older.
+    /// The version is in the future, because the clock was set back. New writes would count as older.
     case ahead
-    /// It is none that belongs here.
+    /// The entry is malformed or belongs to another partition.
     case foreign
     /// More parts of the structure are to come.
     case unfinished
 }
 
-/// What a table takes from a snapshot, before it has served anybody. Nothing of it is in `changes`.
+/// Restores a table from a snapshot, before it serves any request. Nothing is logged in `changes`.
 extension CacheTable {
-    /// Makes no room: what does not fit stays out. What has expired leaves a mark, so that no older value comes back.
+    /// Skips an entry that does not fit, instead of evicting. An expired entry leaves a tombstone, so that no older
+    /// value comes back.
     ///
-    /// - Parameter elements: of all parts, if `entry` is the last part of a structure.
+    /// - Parameter elements: the elements of all parts, if `entry` is the last part of a structure.
     mutating func restore(
         _ entry: Span<UInt8>, elements: Elements? = nil, _ version: Version, at place: Int, now: UInt64
     ) -> Restored {

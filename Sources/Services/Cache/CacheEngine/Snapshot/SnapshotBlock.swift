@@ -1,30 +1,30 @@
 package import Cluster
 import Reactor
 
-/// A snapshot of what a node holds is a file of blocks. Each can be read without the others, so damage costs what it
-/// hits:
+/// A snapshot is a file of blocks. Each can be read on its own, so damage loses only the blocks that it hits:
 ///
-///     u32  the number that every block begins with
+///     u32  magic number
 ///     u8   kind
 ///     u8   zero
-///     u16  partition; zero where it concerns all
+///     u16  partition; zero if the block applies to all
 ///     u32  length of the contents
-///     u32  how many things are in them
+///     u32  number of items in the contents
 ///     u64  XXH3 of the contents
-///     u64  XXH3 of all this, seeded with the block's place in the file
+///     u64  XXH3 of the fields above, seeded with the block's offset in the file
 ///     the contents
 ///
-/// The seed tells a block from one that somebody has stored as a value. Numbers are little-endian. The first block is
-/// `begin`, the last `end`; a partition's `standing` comes before its entries, and those before its marks.
+/// The seed distinguishes a real block from one that a client has stored as a value. Numbers are little-endian. The
+/// first block is `begin` and the last is `end`. Each partition has its `standing`, then its entries, then its
+/// tombstones.
 package struct SnapshotBlock: Hashable, Sendable {
     package enum Kind: UInt8, Sendable {
         /// See `SnapshotHeader`.
         case begin = 1
-        /// Time up to which the partition was confirmed, floor: u64 each.
+        /// The time up to which the partition was confirmed (u64), its floor (u64), and `isOvertaken` (u8).
         case standing
-        /// Of each: length of the entry u32, its version (time u64, node u16), the entry (`EntryCodec`).
+        /// For each entry: length u32, version (time u64, node u16), and the entry (`EntryCodec`).
         case entries
-        /// Of each: key hash u64, version.
+        /// For each tombstone: key hash u64, version.
         case marks
         /// Tag stamps (`TagMessage`), for all partitions.
         case tags
@@ -46,7 +46,7 @@ package struct SnapshotBlock: Hashable, Sendable {
         self.contents = contents
     }
 
-    /// The last block, behind so many others.
+    /// The final block, which records the number of blocks before it.
     static func end(behind blocks: UInt64) -> SnapshotBlock {
         var writer = WireWriter()
         writer.append(blocks)
@@ -56,13 +56,13 @@ package struct SnapshotBlock: Hashable, Sendable {
     static let headBytes = 32
     /// `TBLK`
     static let mark: UInt32 = 0x4b4c_4254
-    /// Where the hash of the head stands in it.
+    /// The offset of the head's own checksum.
     private static let checkedBytes = 24
 
-    /// What a block takes in the file.
+    /// The block's size in the file.
     package var byteCount: Int { Self.headBytes + contents.count }
 
-    /// What comes before the contents in a block at `place`.
+    /// The head that precedes the contents, for a block at file offset `place`.
     package func head(at place: Int) -> [UInt8] {
         var writer = WireWriter(capacity: Self.headBytes)
         writer.append(Self.mark)
@@ -76,7 +76,7 @@ package struct SnapshotBlock: Hashable, Sendable {
         return writer.bytes
     }
 
-    /// What a head says of the contents behind it.
+    /// A decoded block head.
     struct Head {
         let kind: Kind
         let partition: PartitionID
@@ -84,7 +84,7 @@ package struct SnapshotBlock: Hashable, Sendable {
         let count: Int
         let hash: UInt64
 
-        /// Nil: no block begins at `place`, or its head is damaged, or of a later version.
+        /// Returns nil if no block begins at `place`, or if its head is damaged or from a later version.
         init?(_ bytes: Span<UInt8>, at place: Int) {
             guard bytes.count == headBytes else { return nil }
             var reader = WireReader(bytes)
@@ -107,18 +107,18 @@ package struct SnapshotBlock: Hashable, Sendable {
     }
 }
 
-/// What a snapshot is of.
+/// The origin and format of a snapshot.
 package struct SnapshotHeader: Hashable, Sendable {
     /// The latest format. Only a file that may hold structures has it, so that earlier releases can read all others.
     package static let format: UInt32 = 2
 
-    /// The cluster's: with another one the keys belong to other partitions.
+    /// The cluster's seed. Under another seed, the keys belong to other partitions.
     package let seed: PlacementSeed
-    /// The start of the node that wrote it.
+    /// The process that wrote the snapshot.
     package let boot: BootID
-    /// When it was begun, milliseconds since 1970.
+    /// When the snapshot began, in milliseconds since 1970.
     package let time: UInt64
-    /// Nothing changed on the node after it was begun.
+    /// Nothing changed on the node after the snapshot began.
     package let isLast: Bool
 
     private let hasStructures: Bool

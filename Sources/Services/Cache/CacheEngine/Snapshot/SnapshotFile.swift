@@ -1,8 +1,8 @@
 package import Reactor
 
-/// A snapshot on its way to the disk. It takes the place of the last one when it is whole. Blocking.
+/// A snapshot file being written. It replaces the previous one once it is complete. All calls block.
 final class SnapshotFile: @unchecked Sendable {
-    // Has one user at a time, who hands it on with the work.
+    // Used by one thread at a time, which hands it on with the work.
 
     private let draft: DraftFile
     private var blocks: UInt64 = 0
@@ -20,7 +20,7 @@ final class SnapshotFile: @unchecked Sendable {
         self.blocks += UInt64(blocks.count)
     }
 
-    /// Returns the bytes that it has.
+    /// Finishes the file and returns its size in bytes.
     func commit() throws(HostFile.Fault) -> Int {
         try append([.end(behind: blocks)])
         try draft.commit()
@@ -31,7 +31,7 @@ final class SnapshotFile: @unchecked Sendable {
 }
 
 extension SnapshotScanner {
-    /// Reads a file that may be damaged; throws if there is none that can be opened.
+    /// Opens a file that may be damaged. Throws if it is missing or cannot be opened.
     package init(of path: String) throws(HostFile.Fault) {
         let file = try StoredFile(path)
         self.init(byteCount: file.count) { file.bytes(at: $0, $1) }

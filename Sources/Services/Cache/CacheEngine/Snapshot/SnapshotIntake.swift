@@ -3,15 +3,15 @@ import Reactor
 package import Replication
 import Structures
 
-/// What became of the contents of a snapshot.
+/// Counts the outcomes of loading a snapshot's entries.
 package struct SnapshotTally: Hashable, Sendable {
     package internal(set) var entries = 0
     package internal(set) var expired = 0
-    /// That the memory had no room for.
+    /// Entries that did not fit in memory.
     package internal(set) var unfitting = 0
     /// Those of `unfitting` that are never evicted.
     package internal(set) var keptUnfitting = 0
-    /// From a time that this machine's clock has not reached.
+    /// Entries from a time that this machine's clock has not reached.
     package internal(set) var ahead = 0
 
     mutating func add(_ other: SnapshotTally) {
@@ -33,13 +33,13 @@ package struct SnapshotTally: Hashable, Sendable {
     }
 }
 
-/// What one loop takes from a snapshot.
+/// Loads one loop's share of a snapshot.
 final class SnapshotIntake: @unchecked Sendable {
     // Used on its loop only; the thread that reads the file at most carries the reference there.
 
     private let shard: CacheShard
     private lazy var keyspace = shard.lendKeyspace()
-    /// Something went on after the snapshot was begun.
+    /// The node's data may have changed after the snapshot began.
     private let isOvertaken: Bool
     private(set) var tally = SnapshotTally()
     private(set) var standings: [PartitionID: ReplicaStanding] = [:]
@@ -51,7 +51,7 @@ final class SnapshotIntake: @unchecked Sendable {
         self.isOvertaken = isOvertaken
     }
 
-    /// On the loop.
+    /// Call on the shard's loop.
     func take(_ block: SnapshotBlock) {
         switch block.kind {
         case .begin, .end: return
@@ -64,21 +64,22 @@ final class SnapshotIntake: @unchecked Sendable {
         }
     }
 
-    /// Stamps of a time to come would void what is written now.
+    /// Ignores stamps from the future, which would invalidate new writes.
     private func takeTags(_ block: SnapshotBlock) {
         guard case .told(_, let excerpt) = try? TagMessage(decoding: block.contents.span) else { return }
         let latest = shard.loop.now + HybridClock.aheadMax
         shard.assumeIsolated { $0.learn(excerpt.upTo(milliseconds: latest)) }
     }
 
-    /// Where it is damaged, nothing is known of what others have forgotten since.
+    /// If the standing block was damaged, assume the oldest standing: other nodes may have forgotten any tombstone
+    /// since.
     private func noteStanding(of partition: PartitionID) {
         if standings[partition] == nil {
             standings[partition] = ReplicaStanding(confirmedAt: 0, floor: 0, isOvertaken: isOvertaken)
         }
     }
 
-    /// A block that was written by another program, and is not what it says, is taken as far as it can be read.
+    /// A block with malformed contents, which only another program would write, is loaded as far as it can be read.
     private func takeThings(_ block: SnapshotBlock) {
         var reader = WireReader(block.contents.span)
         var latest: UInt64 = 0
@@ -124,9 +125,9 @@ final class SnapshotIntake: @unchecked Sendable {
 }
 
 extension ShardKeyspace {
-    /// Goes on with a snapshot.
+    /// Runs one step of a snapshot.
     ///
-    /// - Parameter standing: of a partition; nil: it has none to be kept.
+    /// - Parameter standing: returns a partition's standing, or nil if there is none to save.
     package func advance(
         _ walk: inout SnapshotWalk, standing: (PartitionID) -> ReplicaStanding?
     ) {

@@ -2,33 +2,33 @@ package import Cluster
 import Reactor
 package import Replication
 
-/// What a node begins with after its cache was read from a file.
+/// The result of loading a node's cache from a snapshot.
 package struct SnapshotLoading: Sendable {
     package let header: SnapshotHeader?
     package let tally: SnapshotTally
-    /// Of all partitions that something is held of.
+    /// The standings of all partitions that hold data.
     package let standings: [PartitionID: ReplicaStanding]
-    /// Parts of the file could not be read; the rest was.
+    /// The number of unreadable bytes. The rest of the file was loaded.
     package let damagedBytes: Int
     package let isWhole: Bool
-    /// The node wrote it as it stopped, and has not run since.
+    /// The node wrote the snapshot as it stopped, and has not run since.
     package let isOfCleanStop: Bool
 
     package enum Fault: Error {
-        /// It was written by a version that knows more.
+        /// A later release wrote the snapshot, in an unknown format.
         case ofLaterVersion
-        /// Keys belong to other partitions there.
+        /// The snapshot is from another cluster, where keys belong to other partitions.
         case ofAnotherCluster
     }
 
-    /// Read, and not yet taken by the loops, at most: as much again is being taken.
+    /// The bytes read ahead in one batch, while the loops load the previous batch.
     private static let batchBytes = 8 << 20
 
-    /// Reads all that `scanner` finds into a cache that has served nobody. One thread reads the next part while the
-    /// loops take one. Blocking; not from a loop.
+    /// Loads all blocks that `scanner` finds into a cache that has not served yet. The calling thread reads the next
+    /// batch while the loops load one. It blocks, so never call it on a loop.
     ///
-    /// - Parameter formerBoot: the last start of this node before the present one; if it wrote the file as its last
-    ///   deed, nothing has changed since.
+    /// - Parameter formerBoot: this node's previous process. If that wrote the file as it stopped, nothing has changed
+    ///   since.
     package init(
         _ scanner: consuming SnapshotScanner, into cache: CacheDirectory, formerBoot: BootID?
     ) throws(Fault) {
@@ -49,7 +49,7 @@ package struct SnapshotLoading: Sendable {
                 bytes += block.byteCount
                 next = scanner.next()
             }
-            // What was handed over before is done when an empty call behind it is.
+            // An empty call acts as a barrier: when it returns, the loop has loaded the previous batch.
             for shard in cache.shards { shard.loop.wait {} }
             for (index, blocks) in batch.enumerated() where !blocks.isEmpty {
                 let intake = intakes[index]
@@ -69,7 +69,7 @@ package struct SnapshotLoading: Sendable {
         isWhole = scanner.isWhole
     }
 
-    /// Nil: the block that says it is damaged.
+    /// Returns nil if the header block is damaged.
     private static func header(_ first: SnapshotBlock?, _ seed: PlacementSeed) throws(Fault) -> SnapshotHeader? {
         guard let first, first.kind == .begin else { return nil }
         let header: SnapshotHeader

@@ -5,20 +5,20 @@ package import Replication
 
 /// Writes one snapshot of all shards of a node.
 ///
-/// Each loop goes through its part in small steps and hands over what has come together, a quarter of a MiB or one
-/// larger value. It goes on when that is written, by a thread of libuv's pool, one piece at a time: so a slow disk
-/// holds up the snapshot, and neither requests nor memory.
+/// Each loop walks its shard in small steps and hands over a piece of a quarter MiB, or one larger value. It continues
+/// once a thread of libuv's pool has written that piece; pieces are written one at a time. So a slow disk delays the
+/// snapshot, but neither delays requests nor piles up memory.
 package final class SnapshotRun: @unchecked Sendable {
     // Used on its loop only; the loops of the parts and the pool's thread carry the reference back to it.
 
     package enum Outcome: Sendable {
         case written(bytes: Int)
-        /// The last snapshot is still there.
+        /// The previous snapshot is still there.
         case failed(reason: String)
         case cancelled
     }
 
-    /// On the loop of the partition: what else is kept of it; nil: nothing.
+    /// Returns the standing to save with a partition, if any. Called on the partition's loop.
     package typealias Standing = @Sendable (PartitionID) -> ReplicaStanding?
 
     private struct Piece {
@@ -31,14 +31,14 @@ package final class SnapshotRun: @unchecked Sendable {
     private let completion: (Outcome) -> Void
     private var file: SnapshotFile?
     private var waiting: Deque<Piece> = []
-    /// Loops that have more to give.
+    /// The number of loops that have not finished.
     private var open = 0
-    /// The pool has something to do for it.
+    /// Whether a file operation is running on the pool.
     private var isBusy = true
     private var isCancelled = false
     private var hasEnded = false
 
-    /// On `loop`, where `completion` is called, once.
+    /// Call on `loop`. `completion` is called there once.
     package init(
         _ path: String, _ header: SnapshotHeader, of cache: CacheDirectory, on loop: EventLoop,
         standing: @escaping Standing, completion: @escaping (Outcome) -> Void
@@ -54,14 +54,14 @@ package final class SnapshotRun: @unchecked Sendable {
         }
     }
 
-    /// What was written so far goes; then `completion` is called.
+    /// Discards the partial file, then calls `completion`.
     package func cancel() {
         loop.assertInLoop()
         isCancelled = true
         goOn()
     }
 
-    /// A part of the work has come from one of the loops.
+    /// Queues a piece from one of the loops.
     fileprivate func received(_ blocks: [SnapshotBlock], from part: SnapshotPart, isLast: Bool) {
         loop.execute { [self] in
             guard !hasEnded else { return }
@@ -89,7 +89,7 @@ package final class SnapshotRun: @unchecked Sendable {
         }
     }
 
-    /// Has the pool do something, then goes on; what it throws is the end.
+    /// Runs `body` on the pool, then continues. An error ends the run.
     private func work<Value: Sendable>(
         _ body: @escaping @Sendable () throws(HostFile.Fault) -> Value, then next: @escaping (Value) -> Void
     ) {
@@ -129,17 +129,17 @@ package final class SnapshotRun: @unchecked Sendable {
 
 /// A loop's part of a run.
 private final class SnapshotPart: @unchecked Sendable {
-    // Used on the shard's loop only, but for `goOn`.
+    // Used on the shard's loop only, except for `goOn`.
 
     private let shard: CacheShard
     private let standing: SnapshotRun.Standing
     private let run: SnapshotRun
     private var walk: SnapshotWalk
-    /// Nobody else wants the loop.
+    /// Skips the pauses, because the loop has no other work.
     private let isHurried: Bool
     private var pause: LoopTimer?
 
-    /// Milliseconds between two steps, each of which takes a fraction of one.
+    /// Milliseconds between steps. A step takes a fraction of a millisecond.
     private static let pauseTime: UInt64 = 1
 
     init(_ shard: CacheShard, _ standing: @escaping SnapshotRun.Standing, _ run: SnapshotRun, isHurried: Bool) {
@@ -150,7 +150,7 @@ private final class SnapshotPart: @unchecked Sendable {
         walk = SnapshotWalk(hasTags: shard.loop.index == 0)
     }
 
-    /// Goes on until there is something to be written.
+    /// Continues the walk until it has blocks to write.
     func goOn() {
         shard.loop.execute { [self] in step() }
     }

@@ -1,9 +1,9 @@
 import Cluster
 import Reactor
 
-/// Finds the blocks of a snapshot in their order, and goes round what is damaged.
+/// Reads the blocks of a snapshot in order, skipping damaged regions.
 package struct SnapshotScanner {
-    /// So many bytes from a place on, or fewer where the file ends.
+    /// Reads `length` bytes at an offset, or fewer at the end of the file.
     private let read: (_ place: Int, _ length: Int) -> [UInt8]
     private let byteCount: Int
     private var place = 0
@@ -12,7 +12,7 @@ package struct SnapshotScanner {
     /// Bytes that no block could be read from.
     package private(set) var damagedBytes = 0
 
-    /// Read at once where a block is looked for.
+    /// The bytes read at a time when searching for the next block.
     private static let windowBytes = 64 << 10
 
     package init(byteCount: Int, read: @escaping (_ place: Int, _ length: Int) -> [UInt8]) {
@@ -20,10 +20,10 @@ package struct SnapshotScanner {
         self.read = read
     }
 
-    /// All of it was there, up to the last block. To be asked at the end.
+    /// Whether the file was complete and undamaged. Valid only after the scan has finished.
     package var isWhole: Bool { hasEnded && damagedBytes == 0 }
 
-    /// The next block that is as it was written; nil: there is none.
+    /// The next intact block, or nil at the end.
     package mutating func next() -> SnapshotBlock? {
         while place < byteCount {
             let start = place

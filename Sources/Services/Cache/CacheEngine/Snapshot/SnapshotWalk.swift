@@ -1,45 +1,45 @@
 import Cluster
 import Replication
 
-/// One loop's part of a snapshot: goes through the partitions of its table, a bounded piece in each step, while
-/// requests are served in between. What changes behind it is not in the snapshot; what changes before it is.
+/// One loop's part of a snapshot. It walks the table's partitions in bounded steps, and requests are served in between.
+/// The snapshot includes changes ahead of the walk's position, but not changes behind it.
 ///
-/// A partition's standing is noted before its entries: said to be older than they are, it errs on the safe side.
+/// A partition's standing is written before its entries, so at worst it is older than they are, which is safe.
 package struct SnapshotWalk: Sendable {
     private enum Stage {
-        /// From this group on: the first loop's, which are those of all.
+        /// Tag stamps, from this group on. Only the first loop writes them, since all loops have the same.
         case tags(Int)
         case standing
         case entries(ScanCursor)
-        /// From this upper half of key hashes on.
+        /// Tombstones, from this upper half of the key hash on.
         case marks(UInt64)
     }
 
     /// Finished blocks, to be taken.
     private var blocks: [SnapshotBlock] = []
     private var finishedBytes = 0
-    /// Where in the table the partition stands that it is at.
+    /// The place of the current partition in the table.
     private var place = 0
     private var stage: Stage
-    /// What is to be the next block.
+    /// The contents of the next block.
     private var things = SnapshotThings()
-    /// Long structures of this partition, held still until their parts are written, the last one first.
+    /// This partition's long structures, frozen until their parts are written. The last one is written first.
     private var trees: [(version: Version, entry: TreeEntry)] = []
     private var treePosition = 0
     package private(set) var isDone = false
 
-    /// A block is closed when it has so much, and blocks are to be taken when they have.
+    /// A block is closed at this size, and finished blocks are handed over once they total it.
     private static let blockBytes = 256 << 10
-    /// What a step may come to, and one value more: some 50 µs.
+    /// The limits of one step, which may exceed them by one value. A step takes about 50 µs.
     private static let stepBytes = 64 << 10
     private static let stepVisits = 2_048
 
-    /// - Parameter hasTags: the tag stamps are a part of it.
+    /// - Parameter hasTags: whether this walk also writes the tag stamps.
     package init(hasTags: Bool) {
         stage = hasTags ? .tags(0) : .standing
     }
 
-    /// There is something to be written, or all is done.
+    /// Whether there are blocks to write, or the walk is done.
     package var isReady: Bool { isDone || finishedBytes >= Self.blockBytes }
 
     package mutating func takeBlocks() -> [SnapshotBlock] {
@@ -47,7 +47,7 @@ package struct SnapshotWalk: Sendable {
         return blocks
     }
 
-    /// - Parameter standing: of a partition; nil: it has none to be kept.
+    /// - Parameter standing: returns a partition's standing, or nil if there is none to save.
     mutating func step(
         _ contents: inout ShardContents, now: UInt64, standing: (PartitionID) -> ReplicaStanding?
     ) {
@@ -117,7 +117,7 @@ package struct SnapshotWalk: Sendable {
     }
 }
 
-/// Entries or marks on their way into a block.
+/// Collects entries or tombstones for a block.
 struct SnapshotThings: Sendable {
     private var writer = WireWriter()
     private(set) var count = 0
@@ -157,7 +157,7 @@ extension ReplicaStanding {
         return SnapshotBlock(.standing, id, contents: writer.bytes)
     }
 
-    /// - Parameter isOvertaken: whatever the block says.
+    /// - Parameter isOvertaken: marks the standing as overtaken, even if the block does not.
     init(_ block: SnapshotBlock, isOvertaken: Bool) throws(WireFault) {
         var reader = WireReader(block.contents.span)
         let (confirmedAt, floor) = (try reader.number(UInt64.self), try reader.number(UInt64.self))
