@@ -1,6 +1,6 @@
 import CCURL
 
-/// One request as libcurl knows it: its handle, the memory that the handle points to, and what has come of the answer.
+/// One libcurl request: its handle, the memory that the handle points to, and the response so far.
 @safe
 final class CurlTransfer {
     let handle: UnsafeMutableRawPointer
@@ -16,7 +16,7 @@ final class CurlTransfer {
         unsafe self.handle = handle
         self.request = request
         receiver = TransferReceiver(request, sink: sink)
-        // Without it libcurl waits for the interim answer before it sends a body of more than 1 MiB.
+        // Without the empty `Expect`, libcurl waits for 100 Continue before it sends a body over 1 MiB.
         for (name, value) in request.headers + [("Expect", "")] {
             unsafe fields = curl_slist_append(fields, value.isEmpty ? "\(name):" : "\(name): \(value)")
         }
@@ -31,7 +31,7 @@ final class CurlTransfer {
         unsafe curl_slist_free_all(fields)
     }
 
-    /// The answer, when libcurl has done with the request and says `code`.
+    /// Returns the response after libcurl has finished the request with `code`.
     func response(_ code: CURLcode) throws(HTTPTransfer.Fault) -> HTTPTransfer.Response {
         if receiver.response.isCut, !request.cutsLongBody { throw .bodyTooLarge(max: request.bodyMax) }
         if code != CURLE_OK, request.cutsLongBody, receiver.hasHead { receiver.response.isCut = true }
@@ -55,7 +55,7 @@ final class CurlTransfer {
         unsafe tribe_curl_set_text(handle, CURLOPT_PROTOCOLS_STR, "http,https")
         unsafe tribe_curl_set_text(handle, CURLOPT_PROXY, "")
         unsafe tribe_curl_set_long(handle, CURLOPT_NOSIGNAL, 1)
-        // A name that is still being looked up holds up nobody.
+        // Do not wait for a pending DNS lookup during cleanup.
         unsafe tribe_curl_set_long(handle, CURLOPT_QUICK_EXIT, 1)
         unsafe tribe_curl_set_long(handle, CURLOPT_PATH_AS_IS, 1)
         if receiver.sink == nil {
@@ -68,7 +68,7 @@ final class CurlTransfer {
         unsafe tribe_curl_set_list(handle, CURLOPT_HTTPHEADER, fields)
         if let file = request.certificatesFile ?? SystemCertificates.file {
             unsafe tribe_curl_set_text(handle, CURLOPT_CAINFO, file)
-            // Only without a folder does libcurl keep the parsed certificates: 4 ms a connection instead of 32.
+            // libcurl caches the parsed certificates only if no folder is set: 4 ms per connection instead of 32.
             unsafe tribe_curl_set_text(handle, CURLOPT_CAPATH, nil)
         }
         if let folder = SystemCertificates.folder { unsafe tribe_curl_set_text(handle, CURLOPT_CAPATH, folder) }
@@ -85,7 +85,7 @@ final class CurlTransfer {
         unsafe tribe_curl_set_text(handle, CURLOPT_CUSTOMREQUEST, request.method)
     }
 
-    /// When a kept connection closes without an answer, libcurl sends the request again, up to five times.
+    /// When a reused connection closes without an answer, libcurl sends the request again, up to five times.
     private func limitRepeats() {
         unsafe tribe_curl_set_gate(
             handle,
@@ -97,11 +97,11 @@ final class CurlTransfer {
             }, unsafe Unmanaged.passUnretained(receiver).toOpaque())
     }
 
-    /// Has libcurl ask before each connection, with the very address that it is about to dial.
+    /// Makes libcurl check the exact address of each connection before it dials.
     private func guardSockets() {
-        // One connection for each call, so that a call that hangs holds up no other.
+        // Use one connection per call, so that a hung call blocks no others.
         unsafe tribe_curl_set_long(handle, CURLOPT_HTTP_VERSION, CURL_HTTP_VERSION_1_1)
-        // A connection that is kept is not checked again.
+        // A reused connection is not checked again, so limit its lifetime.
         unsafe tribe_curl_set_long(handle, CURLOPT_MAXLIFETIME_CONN, 300)
         unsafe tribe_curl_set_opener(
             handle,
@@ -115,7 +115,7 @@ final class CurlTransfer {
             }, unsafe Unmanaged.passUnretained(receiver).toOpaque())
     }
 
-    /// Has libcurl hand what comes to `receiver`, which lives as long as the handle.
+    /// Makes libcurl pass the response to `receiver`, which lives as long as the handle.
     private func receive() {
         let context = unsafe Unmanaged.passUnretained(receiver).toOpaque()
         unsafe tribe_curl_set_sink(
@@ -137,7 +137,7 @@ final class CurlTransfer {
     }
 }
 
-/// What libcurl's callbacks fill.
+/// Collects the response from libcurl's callbacks.
 private final class TransferReceiver {
     var response = HTTPTransfer.Response()
     /// Why an address of the host was not dialled.
@@ -146,12 +146,12 @@ private final class TransferReceiver {
     private let bodyMax: Int
     private let objection: ((SocketAddress) -> String?)?
     let sink: HTTPTransfer.Sink?
-    /// The head of the final answer is whole.
+    /// The head of the final response is complete.
     private(set) var hasHead = false
     private var headerBytes = 0
     private var sendCount = 0
 
-    /// One repeat is for a connection that went stale.
+    /// Allows one retry, for a connection that went stale.
     private static let sendsMax = 2
     /// Bytes of all header lines, interim answers included.
     private static let headerBytesMax = 256 << 10
@@ -171,7 +171,7 @@ private final class TransferReceiver {
         return reason == nil
     }
 
-    /// False: it is more than is taken.
+    /// Returns false to abort, if the body exceeds the limit or the sink rejects it.
     func receive(body bytes: UnsafeRawBufferPointer) -> Bool {
         if response.status == 200, let sink {
             let piece = unsafe [UInt8](bytes)
@@ -183,7 +183,7 @@ private final class TransferReceiver {
         return !response.isCut
     }
 
-    /// A status line begins anew: what came before it was interim. False: it is more than is taken.
+    /// A status line discards the headers of any interim response. Returns false if the headers exceed the limit.
     func receive(headerLine line: String) -> Bool {
         headerBytes += line.utf8.count
         guard headerBytes <= Self.headerBytesMax else { return false }

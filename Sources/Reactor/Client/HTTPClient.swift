@@ -1,15 +1,15 @@
 import CCURL
 
-/// HTTP requests of one loop, which goes on with other things while they are under way. Used on the loop.
+/// A non-blocking HTTP client for one loop. Used only on that loop.
 ///
-/// libcurl's multi interface: libcurl says which sockets it waits for and when it wants to be woken, the loop watches
-/// them and calls it back. A request has a deadline for all of it and a limit on the answer, its server's certificate
-/// is verified, and a redirect is an answer like others: whoever can answer could otherwise send the node anywhere.
+/// It uses libcurl's multi interface: libcurl names the sockets and the timeout that it waits for, and the loop calls
+/// it back. Each request has an overall deadline and a response size limit, and the server's certificate is verified.
+/// Redirects are not followed, because a server could otherwise send the node anywhere.
 @safe
 package final class HTTPClient {
     package typealias Outcome = Result<HTTPTransfer.Response, HTTPTransfer.Fault>
 
-    /// Names a request until its completion is called.
+    /// Identifies a request until its completion is called.
     package struct Ticket: Sendable {
         fileprivate let key: UInt
     }
@@ -24,10 +24,10 @@ package final class HTTPClient {
     private let multi: UnsafeMutableRawPointer
     private var items: [UInt: Item] = [:]
     private var polls: [Int32: LoopPoll] = [:]
-    /// Nil: closed.
+    /// Nil once the client is closed.
     private var timer: LoopTimer?
 
-    /// Has to be closed. `requestsMax`: as many may be under way.
+    /// The caller must close the client. `requestsMax` limits the requests in flight.
     package init(loop: EventLoop, requestsMax: Int = 64) {
         loop.assertInLoop()
         self.loop = loop
@@ -52,7 +52,7 @@ package final class HTTPClient {
 
     deinit { precondition(timer == nil, "an HTTP client was let go that is still open") }
 
-    /// Requests under way.
+    /// The number of requests in flight.
     package var count: Int { items.count }
 
     /// Calls `completion` later in this turn, or in another one.
@@ -83,7 +83,7 @@ package final class HTTPClient {
         return nil
     }
 
-    /// Ends what is under way: each request comes to `.cancelled`.
+    /// Fails all requests in flight with `.cancelled`.
     package func close() {
         guard let timer else { return }
         self.timer = nil
@@ -97,7 +97,7 @@ package final class HTTPClient {
         for item in cancelled { item.completion(.failure(.cancelled)) }
     }
 
-    // MARK: What libcurl asks for
+    // MARK: Callbacks from libcurl
 
     private func watch(_ socket: Int32, for interest: Int32) {
         guard interest != CURL_POLL_REMOVE else {
@@ -120,12 +120,12 @@ package final class HTTPClient {
         poll.start(wanted)
     }
 
-    /// Milliseconds; below 0: not at all.
+    /// `delay` is in milliseconds. A negative value stops the timer.
     private func wake(after delay: Int) {
         if delay < 0 { timer?.stop() } else { timer?.start(after: UInt64(delay)) }
     }
 
-    // MARK: What libcurl is told
+    // MARK: Calls into libcurl
 
     private func act(on socket: Int32, events: Int32) {
         var underWay: Int32 = 0

@@ -1,31 +1,30 @@
 import CCURL
 
-/// One HTTP request and its answer, waited for: what the command line needs. Nothing on a loop may use it; loops have
-/// `HTTPClient`.
+/// A blocking HTTP request, for the command line. Code on a loop must use `HTTPClient` instead.
 ///
-/// It goes straight to the node that the URL names: proxies of the environment are not for Tribe's ports, and redirects
-/// are answers like others.
+/// It connects directly to the node in the URL. It ignores the environment's proxies, which are not meant for Tribe's
+/// ports, and does not follow redirects.
 package struct HTTPTransfer {
     package struct Request {
         package var method: String
         /// Percent-encoded.
         package var url: String
         package var headers: [(name: String, value: String)] = []
-        /// Nil: none.
+        /// Nil if the request has no body.
         package var body: [UInt8]?
-        /// For all of it, in milliseconds.
+        /// The timeout for the whole transfer, in milliseconds.
         package var timeout: Int = 5_000
-        /// Certificates that are trusted, as a PEM file; nil: the system's.
+        /// A PEM file of trusted certificates. If nil, the system's are used.
         package var certificatesFile: String?
-        /// False: any certificate will do.
+        /// If false, any certificate is accepted.
         package var checksCertificate = true
-        /// Bytes of the largest body that is taken.
+        /// The size limit of the response body, in bytes.
         package var bodyMax = 1 << 30
-        /// A body that is too long, breaks off or stalls is no fault: the response has `isCut`.
+        /// If true, a body that is too long, breaks off or stalls sets `isCut` instead of failing the request.
         package var cutsLongBody = false
-        /// Says why an address may not be dialled. Nil: any may.
+        /// Returns the reason an address may not be dialled. If nil, all addresses are allowed.
         package var objection: (@Sendable (SocketAddress) -> String?)?
-        /// What faults call the target; nil: its URL. For URLs that are secrets.
+        /// Replaces the URL in error messages, for URLs that are secret.
         package var alias: String?
 
         package init(_ method: String, _ url: String) {
@@ -38,30 +37,30 @@ package struct HTTPTransfer {
 
     package struct Response {
         package internal(set) var status = 0
-        /// In the order in which they came.
+        /// In the order received.
         package internal(set) var headers: [(name: String, value: String)] = []
         package internal(set) var body: [UInt8] = []
         package internal(set) var isCut = false
 
-        /// The first field of this name, in any case.
+        /// The value of the first field with this name, ignoring case.
         package func header(_ name: String) -> String? {
             headers.first { $0.name.lowercased() == name.lowercased() }?.value
         }
     }
 
     package enum Fault: Error, CustomStringConvertible {
-        /// It is no URL of HTTP.
+        /// The URL is not a valid HTTP URL.
         case malformedURL(String)
-        /// The value of this field has control characters: one with a line break would be two fields.
+        /// This field's value contains control characters. A line break would split it into two fields.
         case malformedField(String)
-        /// Nobody answered: no connection, no answer in time, no trust. In the words of libcurl.
+        /// The connection failed, timed out or was not trusted. Carries libcurl's message.
         case noAnswer(String)
         /// `Request.objection` has refused all addresses of the host.
         case forbidden(String)
         case bodyTooLarge(max: Int)
-        /// Of an `HTTPClient`: it has this many requests under way and takes no more.
+        /// The `HTTPClient` already has its maximum number of requests in flight.
         case tooManyRequests(max: Int)
-        /// Of an `HTTPClient` that was closed.
+        /// The `HTTPClient` was closed.
         case cancelled
 
         package var description: String {
@@ -81,7 +80,7 @@ package struct HTTPTransfer {
         return unsafe String(cString: version).split(separator: " ").first.map(String.init) ?? "unknown"
     }
 
-    /// Milliseconds since 1970, from a date as HTTP fields have it.
+    /// Parses an HTTP date into milliseconds since 1970.
     package static func time(ofDate text: String) -> UInt64? {
         UInt64(exactly: unsafe curl_getdate(text, nil)).map { $0 * 1_000 }
     }

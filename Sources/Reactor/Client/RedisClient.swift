@@ -8,7 +8,7 @@ package final class RedisClient: @unchecked Sendable {
     }
 
     private let loop: EventLoop
-    /// Milliseconds for which the server may neither read nor answer.
+    /// How long the server may go without reading or answering, in milliseconds.
     private let silenceMax: UInt64
     private var connection: TCPConnection?
     private var timer: LoopTimer?
@@ -21,7 +21,7 @@ package final class RedisClient: @unchecked Sendable {
     private var replies: [RedisReply] = []
     private var receivedBytes = 0
 
-    /// Bytes of all replies to one call of `send`. A string of Redis has up to half of that.
+    /// The size limit for all replies to one `send`: twice the size of the largest Redis string.
     private static let receivedBytesMax = 1 << 30
 
     /// Connects. With `tls`, the server's certificate must be valid for `name`.

@@ -6,7 +6,7 @@ enum SystemCertificates {
         "/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem", "/etc/ssl/ca-bundle.pem", "/etc/ssl/cert.pem",
     ]
 
-    /// Nil: libcurl's own choice.
+    /// If nil, libcurl uses its default.
     static let file = file(named: HostProcess.environment("SSL_CERT_FILE")) { HostFile.status(of: $0) != nil }
     static let folder = HostProcess.environment("SSL_CERT_DIR").flatMap { $0.isEmpty ? nil : $0 }
 
