@@ -1,14 +1,14 @@
 /// The body of one request while it arrives.
 final class HTTPBodyReceiver {
     private enum Target {
-        /// To be collected, but nothing has come, or all of it comes in one piece and needs no block.
+        /// The body is to be collected but has no block, because nothing has arrived or it arrives in one piece.
         case unused(max: Int)
         case blob(Blob, max: Int)
         case sink(any HTTPBodySink)
     }
 
     let exchange: HTTPExchange
-    /// What the head announced; nil for a chunked body.
+    /// The length announced in the head. Nil for a chunked body.
     let length: Int?
     private var target: Target
     private let budget: any MemoryBudget
@@ -22,8 +22,8 @@ final class HTTPBodyReceiver {
         window = ArrivalWindow(now: now)
     }
 
-    /// Decides by the head alone: a body that can never be taken is refused before it comes. Otherwise its length is a
-    /// claim, for which nothing is charged.
+    /// Rejects a body up front if the head shows that it can never fit. Nothing is charged for the announced length,
+    /// which is only a claim.
     static func make(
         _ exchange: HTTPExchange, plan: HTTPBodyPlan, server: HTTPLoopServer, now: UInt64
     ) -> Result<HTTPBodyReceiver, HTTPRefusal> {
@@ -46,12 +46,12 @@ final class HTTPBodyReceiver {
         }
     }
 
-    /// Whether a first piece of `count` bytes is the whole body, which then is collected nowhere.
+    /// Whether a first piece of `count` bytes is the whole body, which then needs no buffer.
     func isWhole(_ count: Int) -> Bool {
         if case .unused = target { count == length } else { false }
     }
 
-    /// Takes the next bytes. Not nil: the request is refused.
+    /// Accepts the next bytes, or returns the reason for refusing the request.
     func receive(_ bytes: Span<UInt8>) -> HTTPRefusal? {
         window.bytes += bytes.count
         switch target {
@@ -69,7 +69,7 @@ final class HTTPBodyReceiver {
         }
     }
 
-    /// The body is complete: gives the request to `handle`, a collected body in `exchange.body`.
+    /// Passes the complete request to `handle`. A collected body is in `exchange.body`.
     func finish(handle: (HTTPExchange, Span<UInt8>) -> Void) {
         switch target {
         case .sink, .unused:
@@ -85,9 +85,9 @@ final class HTTPBodyReceiver {
         if case .sink(let sink) = target { sink.abandon() }
     }
 
-    /// Counts anew from now on: until now it was not the client that was waited for.
+    /// Restarts the rate measurement, because the delay so far was not the client's fault.
     func beginWindow(now: UInt64) { window.begin(now: now) }
 
-    /// Whether less than `rateMin` bytes a second came over the last window.
+    /// Whether fewer than `rateMin` bytes per second arrived in the last window.
     func isTooSlow(now: UInt64, rateMin: Int) -> Bool { window.isTooSlow(now: now, rateMin: rateMin) }
 }

@@ -2,20 +2,20 @@ import DequeModule
 
 /// HTTP/1.1 on one connection: decodes requests, hands them to the service, and keeps the answers in order.
 ///
-/// Requests that are answered at once flow from the read callback through the service into the output with nothing in
-/// between. A request that is answered later stands in `kept`, the order of answers. Safe requests behind it go on
-/// being handled, their answers waiting; one that changes something, or has a body, waits until all before it are
-/// answered (RFC 9112 §9.3.2), so a pipeline never reorders effects.
+/// A request that is answered at once goes straight from the read callback through the service to the output. One that
+/// is answered later is queued in `kept`. Safe requests behind it are still handled, and their answers wait. A request
+/// that is unsafe or has a body waits until all earlier ones are answered (RFC 9112 §9.3.2), so pipelining never
+/// reorders effects.
 final class HTTPConnection: ConnectionHandler {
-    /// Where the connection stands in its current request. Times are monotonic milliseconds.
+    /// The progress of the current request. Times are monotonic milliseconds.
     enum Phase {
-        /// No byte of the next request has come; the first request has a shorter time to start.
+        /// Waiting for the first byte of a request. The first request has a shorter timeout.
         case idle(since: UInt64, isFirst: Bool)
         case head(since: UInt64)
         case body(HTTPBodyReceiver)
-        /// A complete head whose turn has not come.
+        /// The head is complete, but the request must wait for earlier ones.
         case held(HTTPExchange)
-        /// Nothing more is read as a request.
+        /// No more requests are read.
         case ended
     }
 
@@ -23,24 +23,24 @@ final class HTTPConnection: ConnectionHandler {
     let server: HTTPLoopServer
     var phase: Phase
     private var decoder: HTTPRequestDecoder
-    /// What arrived and has not been decoded.
+    /// Input that has not been decoded yet.
     private var input: [UInt8] = []
     /// Requests that were not answered at once, and those behind them, in order.
     private var kept = Deque<HTTPExchange>()
-    /// Whether there are any: asked for each request, of which few are kept.
+    /// Caches `!kept.isEmpty`, which every request checks although few are kept.
     private var hasKept = false
-    /// Bytes of answers, complete or not, that wait for those before them.
+    /// The bytes of complete or partial answers that wait for earlier ones.
     private(set) var heldBytes = 0
     private var isDecoding = false
-    /// Bytes of a further request are here, behind the one that is being handled.
+    /// Bytes of another request have arrived after the one being handled.
     private(set) var hasMoreInput = false
-    /// Nothing more is read as a request, and an answer lasts until the client leaves, which has to be seen.
+    /// An answer lasts until the client leaves, so reading continues only to detect the disconnect.
     private var awaitsEnd = false
     private let isCounted: Bool
-    /// What the service remembers of this connection.
+    /// The service's state for this connection.
     var memory: AnyObject?
 
-    /// `isCounted`: the connection is one of those that the limit counts.
+    /// `isCounted` says whether the connection counts against the connection limit.
     init(connection: TCPConnection, server: HTTPLoopServer, isCounted: Bool) {
         self.connection = connection
         self.server = server
@@ -80,18 +80,18 @@ extension HTTPConnection {
         }
     }
 
-    /// Decodes and handles what `bytes` holds; returns how many are done with.
+    /// Decodes and handles the requests in `bytes`. Returns the number of bytes consumed.
     private func decode(_ bytes: Span<UInt8>) -> Int {
         isDecoding = true
         defer { isDecoding = false }
         var consumed = 0
-        // A body that lies in `bytes` as a whole is handed over where it lies.
+        // A body that is entirely within `bytes` is passed on without a copy.
         var whole: Range<Int>?
         while mayDecode {
             let rest = bytes.extracting(consumed...)
             let receiver = receiver
             guard !rest.isEmpty || receiver != nil else { return consumed }
-            // An idle connection, or one whose head comes slowly, holds no exchange: the decoder fills it at the end.
+            // The decoder fills the exchange only once the head is complete, so an idle or slow connection holds none.
             let exchange = receiver?.exchange ?? server.takeExchange()
             do {
                 let (event, count) = try decoder.next(rest, into: exchange.head)
@@ -126,18 +126,18 @@ extension HTTPConnection {
         return consumed
     }
 
-    /// A request waits that is to be told when its client leaves: reading goes on for that, though no further request
-    /// is taken yet.
+    /// A pending request wants to know when its client leaves. Reading continues for that purpose, although no more
+    /// requests are decoded yet.
     private var watchesClient: Bool { hasKept && kept.contains { $0.watchesClient } }
 
-    /// Bytes of further requests that are taken in while watching.
+    /// The most bytes of later requests that are buffered while watching the client.
     private static let unreadMax = 64 << 10
 
-    /// A request that was kept is to be told from now on.
+    /// Starts watching for a disconnect on behalf of a kept request.
     func watchClient() { if !isDecoding, connection.isOpen { connection.startReading() } }
 
-    /// Whether the next event may be taken: not while a request holds the line, nor while the client does not read, nor
-    /// when the connection has had its share of the turn.
+    /// Whether to decode the next event. Decoding pauses while a request blocks the pipeline, while the client is not
+    /// reading, and once the connection has used its share of the turn.
     private var mayDecode: Bool {
         switch phase {
         case .held, .ended: return false
@@ -159,12 +159,12 @@ extension HTTPConnection {
     }
 
     func receivedEnd() {
-        // Over TLS the end may come while requests wait here; they are done first.
+        // Over TLS, the input can end while requests are still buffered. Handle those first.
         let isHeldUp = !input.isEmpty && !mayDecode
         switch phase {
         case .idle where isHeldUp, .head where isHeldUp, .body where isHeldUp: break
         case .idle, .head, .body:
-            // Half a request never becomes a whole one.
+            // A partial request can no longer be completed.
             abandonBody()
             phase = .ended
             for exchange in kept { exchange.noteClientLeaving() }
@@ -176,7 +176,7 @@ extension HTTPConnection {
         }
     }
 
-    /// Goes on after an answer, or after the client has read.
+    /// Resumes decoding after an answer, or after the client has read its output.
     private func resume() {
         guard !isDecoding else { return }
         if case .held(let exchange) = phase, !hasKept {
@@ -188,7 +188,7 @@ extension HTTPConnection {
         } else if mayDecode || awaitsEnd || (watchesClient && input.count <= Self.unreadMax) {
             connection.startReading()
         } else if connection.isOpen {
-            // Notes it if the backlog is what holds this up: then its end goes on.
+            // If the backlog is the cause, this records it, so that reading resumes once it drains.
             connection.stopReading()
         }
     }
@@ -245,7 +245,7 @@ extension HTTPConnection {
 
     private func admitBody(of exchange: HTTPExchange) {
         phase = .idle(since: connection.loop.monotonicNow, isFirst: false)
-        // An answer before the body is complete is the last one: nobody reads on to where the next request begins.
+        // An answer before the body is complete closes the connection, because the rest of the body is not skipped.
         exchange.closesConnection = true
         let plan = server.service.admit(exchange)
         guard exchange.state == .open else { return endAfterRefusal(exchange) }
@@ -258,8 +258,8 @@ extension HTTPConnection {
         }
     }
 
-    /// Copies the body of `exchange`, which would be gone when the service returns. False: there is no memory for it,
-    /// and that was answered.
+    /// Copies the body of `exchange`, which is otherwise valid only until the service returns. If there is no memory
+    /// for it, responds and returns false.
     func collect(_ body: Span<UInt8>, of exchange: HTTPExchange) -> Bool {
         guard let blob = Blob.reserving(capacity: body.count, from: server.budget) else {
             server.service.refuse(exchange, .overloaded)
@@ -307,7 +307,7 @@ extension HTTPConnection {
 // MARK: - Answers
 
 extension HTTPConnection {
-    /// Where `exchange` writes its answer: straight out if it is the next in order, else into a buffer of its own.
+    /// The buffer for an answer: the connection's output if `exchange` is next in order, otherwise a separate one.
     func output(for exchange: HTTPExchange) -> OutputBuffer {
         guard hasKept, kept.first !== exchange else { return connection.output }
         let buffer = connection.loop.outputPool.take()
@@ -322,18 +322,18 @@ extension HTTPConnection {
         guard exchange.isKept else { return connection.charge(nanoseconds: workTime) }
         noteHeld(exchange)
         releaseAnswers()
-        // Not at once: whoever answers may be in the middle of something that the next request would disturb.
+        // Defer this, because the caller may be in the middle of work that the next request would disturb.
         connection.resumeAtEndOfTurn()
     }
 
-    /// Counts what `exchange` has written and may not send yet. Not while another loop writes it.
+    /// Counts the bytes that `exchange` has written but cannot send yet. Skipped while another loop is writing them.
     func noteHeld(_ exchange: HTTPExchange) {
         guard exchange.isKept, !exchange.isLent, let buffer = exchange.detached else { return }
         heldBytes += buffer.remaining - exchange.heldBytes
         exchange.heldBytes = buffer.remaining
     }
 
-    /// Sends the answers at the front of the order that are complete, and what the next one has written so far.
+    /// Sends the complete answers at the front of the queue, and the part of the next one written so far.
     private func releaseAnswers() {
         while let first = kept.first, !first.isLent {
             if let buffer = first.detached {
@@ -351,13 +351,13 @@ extension HTTPConnection {
         if !hasKept, case .ended = phase { connection.finish() }
     }
 
-    /// The answer of `exchange` stands in the output: the exchange is done.
+    /// Releases an exchange whose answer is in the output.
     private func retire(_ exchange: HTTPExchange) {
         if exchange.closesConnection { end() }
         server.giveBack(exchange)
     }
 
-    /// Takes what still comes for nothing, and looks for the end.
+    /// Discards all further input, and watches for its end.
     func readNoFurtherRequest() {
         phase = .ended
         input = []
@@ -367,7 +367,7 @@ extension HTTPConnection {
 
     func flushLater() { connection.flushAtEndOfTurn() }
 
-    /// Reads no further request; closes when all is answered and written.
+    /// Stops reading requests, abandons the kept ones, and closes once the output is written.
     private func end() {
         phase = .ended
         input = []
@@ -391,7 +391,7 @@ extension HTTPConnection {
 // MARK: - Refusals and deadlines
 
 extension HTTPConnection {
-    /// Answers what could not be decoded. Requests before it keep their answers.
+    /// Responds to input that could not be decoded. Earlier requests still get their answers.
     func refuse(_ refusal: HTTPRefusal) {
         if case .body(let receiver) = phase { return refuse(receiver.exchange, refusal) }
         let exchange = server.takeExchange()
@@ -419,7 +419,7 @@ extension HTTPConnection {
     }
 
     func receivedPlainText() {
-        // One that was turned away has its answer.
+        // A connection that was turned away already has its answer.
         if case .ended = phase { return }
         refuse(.plainText)
     }
@@ -449,13 +449,13 @@ extension HTTPConnection {
         }
     }
 
-    /// Whether it is the client that is waited for: not while it has output to read, nor while nothing is read from it.
+    /// Whether the server is waiting for the client to send. False while output is pending or reading is paused.
     private var isClientsTurn: Bool { connection.isAwaited }
 
     private func expireKept(now: UInt64) {
         let expired = kept.filter { now > $0.deadline }
         for exchange in expired {
-            // The answer to one before may have ended the connection, and with it all that waited.
+            // An earlier answer may have ended the connection and abandoned all waiting requests.
             guard let index = kept.firstIndex(where: { $0 === exchange }) else { continue }
             if exchange.isLent {
                 server.service.expire(substitute(at: index))
@@ -465,7 +465,7 @@ extension HTTPConnection {
         }
     }
 
-    /// Takes the place of an exchange that another loop holds on to, so that its client gets an answer in time.
+    /// Replaces an exchange that another loop still holds, so that its client gets an answer in time.
     private func substitute(at index: Int) -> HTTPExchange {
         let lent = kept[index]
         let exchange = server.takeExchange()
@@ -483,7 +483,7 @@ extension HTTPConnection {
         return exchange
     }
 
-    /// Whether a request waits for its answer whose caller is one of those.
+    /// Whether any pending request has a caller that matches `isMeant`.
     func hasRequest(of isMeant: (AnyObject) -> Bool) -> Bool {
         kept.contains { exchange in exchange.caller.map { isMeant($0) } ?? false }
     }

@@ -1,4 +1,5 @@
-/// An answer apart from any connection: to a request from another node, or to a change that is not safe yet.
+/// An answer that is not tied to a connection. Used for forwarded requests, and for writes that are not yet safe to
+/// acknowledge.
 ///
 ///     status 2 | length 4, fields | length 4, body
 ///
@@ -8,7 +9,7 @@ package struct CapturedAnswer: Hashable, Sendable {
     package let status: HTTPStatus
     private let fields: Range<Int>
 
-    /// Nil if the bytes are no answer that this server could give.
+    /// Returns nil unless the bytes are an answer that this server could have produced.
     package init?(_ bytes: [UInt8]) {
         func number(at start: Int, size: Int) -> Int {
             (0..<size).reduce(0) { $0 | Int(bytes[start + $1]) &<< (8 &* $1) }
@@ -42,7 +43,7 @@ package protocol AnswerReceiver: AnyObject {
 }
 
 extension HTTPExchange {
-    /// Sends the next answer to `receiver` instead of the client. On the holder.
+    /// Sends the next answer to `receiver` instead of the client. Call it on the holder.
     package func capture(for receiver: any AnswerReceiver) {
         holder.assertInLoop()
         precondition(state == .open && detached == nil && !isCaptured, "only an open exchange can be captured")
@@ -52,10 +53,10 @@ extension HTTPExchange {
         answerReceiver = receiver
     }
 
-    /// The next answer is not for the client.
+    /// Whether the next answer goes to a receiver instead of the client.
     package var isCaptured: Bool { answerReceiver != nil }
 
-    /// Leaves room for the length of the body, like `capture` for the status and the length of the fields.
+    /// Reserves room for the body's length, as `capture` does for the status and the length of the fields.
     func endCapturedFields(in output: OutputBuffer) {
         capturedFieldsEnd = output.remaining
         output.append("....")
@@ -78,20 +79,20 @@ extension HTTPExchange {
         receiver.captured(bytes)
     }
 
-    /// Answers with what was captured. `extra` writes further header fields. On the holder.
+    /// Sends a captured answer. `extra` writes additional header fields. Call it on the holder.
     package func respond(_ answer: CapturedAnswer, extra: (borrowing HTTPResponse) -> Void = { _ in }) {
         answer.write(to: respond(answer.status), extra: extra)
     }
 
-    /// Nobody waits any more for the answer of a request that has no connection. On its loop.
+    /// Signals that the answer to a request without a connection is no longer wanted. Call it on the request's loop.
     package func withdraw() {
         precondition(connection == nil, "a request that has a client")
         noteClientLeaving()
     }
 
-    /// A request that has no connection, read from its head alone. Its answer has to be captured. On `loop`.
+    /// Creates an exchange without a connection from a request head. Its answer must be captured. Call it on `loop`.
     ///
-    /// Throws what is wrong with the head, or that bytes follow it.
+    /// Throws if the head is invalid or is followed by more bytes.
     package static func apart(on loop: EventLoop, head bytes: Span<UInt8>) throws(HTTPFault) -> HTTPExchange {
         loop.assertInLoop()
         let limits = HTTPLimits(

@@ -3,18 +3,17 @@ import Synchronization
 /// One request and its answer.
 ///
 /// The loop reuses exchanges, so a request that is answered at once allocates nothing. A handler that answers later
-/// keeps the exchange as its token. If what it needs lives on another loop, the exchange is lent to that loop, which
-/// writes the answer into a buffer of its own and gives both back by a message. Answers leave in the order of the
-/// requests, whatever the order in which they are made.
+/// keeps the exchange as its token. If the data lives on another loop, the exchange is lent to that loop, which writes
+/// the answer into a buffer of its own and returns both in a message. Answers are always sent in request order.
 package final class HTTPExchange: @unchecked Sendable {
     // Each stored property belongs to the home loop, or to the loop that holds the exchange; lending and giving back
     // pass through the loops' inboxes, whose mutex orders the accesses.
 
     enum State {
         case free
-        /// The request is arriving or being handled, and nothing was answered.
+        /// The request is arriving or being handled, and the answer has not begun.
         case open
-        /// The answer's head is written, its body is not complete.
+        /// The answer's head is written, but its body is not complete.
         case answering
         case answered
     }
@@ -23,12 +22,12 @@ package final class HTTPExchange: @unchecked Sendable {
     package let loop: EventLoop
     private let drainFlag: DrainFlag
 
-    // MARK: Of the holder
+    // MARK: State owned by the holder
 
     /// The loop that may use the exchange now: `loop`, or the one it was lent to.
     private(set) var holder: EventLoop
     package let head: HTTPRequestHead
-    // Nothing that varies is package: what no other module can name costs no exclusivity check when it is used.
+    // Mutable properties are not `package`, because those hidden from other modules need no exclusivity checks.
     var collectedBody: Blob?
     private var foundMatch: RouteMatch?
     private var knownCaller: (any AnyObject & Sendable)?
@@ -37,35 +36,35 @@ package final class HTTPExchange: @unchecked Sendable {
     /// The answer waits here while earlier requests of the connection have none, or while the exchange is lent.
     var detached: OutputBuffer?
     var status = HTTPStatus.ok
-    /// No byte of a further request had come when this was last looked at: while the node drains, this one is the last.
+    /// No further request had begun to arrive at the last check. During a drain, that makes this request the last.
     private var isLastKnown = false
     /// The answer is the last of its connection.
     var closesConnection = false
-    /// Until when a long poll goes on, monotonic milliseconds; 0: nobody has said so yet.
+    /// The end of a long poll, in monotonic milliseconds, or 0 if not set.
     package var waitsUntil: UInt64 = 0
-    /// Who gets the next answer in place of the client (`capture`).
+    /// Receives the next answer instead of the client (see `capture`).
     var answerReceiver: (any AnswerReceiver)?
     var capturedFieldsEnd = 0
 
-    // MARK: Of the home loop
+    // MARK: State owned by the home loop
 
-    /// Nil once the exchange is done with, which ends the cycle between the two.
+    /// Set to nil when the exchange is finished, which breaks the reference cycle.
     var connection: HTTPConnection?
     /// Another loop holds the exchange.
     private(set) var isLent = false
-    /// It left its first handler unanswered and stands in the connection's order.
+    /// The handler returned without sending an answer, so the exchange is in the connection's queue.
     var isKept = false
-    /// The client is gone, or was told that the deadline has passed: the answer goes nowhere.
+    /// The client is gone, or was told that the deadline has passed. The answer is discarded.
     package var isAbandoned: Bool { abandoned.load(ordering: .relaxed) }
-    /// Whether the client will ask nothing more on this connection: it has shut its end, or is gone. It may still read.
+    /// Whether the client has half-closed or disconnected. It sends no more requests, but may still read.
     package var isClientLeaving: Bool { leaving.load(ordering: .relaxed) || isAbandoned }
     // Set on the home loop, read by the holder too.
     private let abandoned = Atomic<Bool>(false)
     private let leaving = Atomic<Bool>(false)
     var startedAt: UInt64 = 0
-    /// So much of what it has written waits for earlier answers, and is counted by the connection.
+    /// The written bytes that wait for earlier answers, as counted by the connection.
     var heldBytes = 0
-    /// To be done once when the client shuts its end or is gone.
+    /// Called once when the client half-closes or disconnects.
     private var onClientLeaving: (() -> Void)?
     /// Monotonic milliseconds after which a kept request is answered with `deadline`.
     var deadline: UInt64 = .max
@@ -77,7 +76,7 @@ package final class HTTPExchange: @unchecked Sendable {
         holder = loop
     }
 
-    /// Makes the exchange fit for the next request.
+    /// Prepares the exchange for reuse.
     func reset() {
         state = .free
         connection = nil
@@ -97,47 +96,46 @@ package final class HTTPExchange: @unchecked Sendable {
     }
 }
 
-// MARK: - What others see
+// MARK: - Accessors
 
 extension HTTPExchange {
     /// The body, if it was collected into a block of its own instead of being handed over as a span.
     package var body: Blob? { collectedBody }
 
-    /// What the service's router found.
+    /// The route that the service's router matched.
     package var match: RouteMatch? {
         get { foundMatch }
         set { foundMatch = newValue }
     }
 
-    /// Whoever the service has found to ask.
+    /// The caller, as authenticated by the service.
     package var caller: (any AnyObject & Sendable)? {
         get { knownCaller }
         set { knownCaller = newValue }
     }
 
-    /// What the service remembers from one request of the connection to the next. On the home loop.
+    /// State that the service keeps between the requests of a connection. Use it on the home loop.
     package var memory: AnyObject? {
         get { connection?.memory }
         set { connection?.memory = newValue }
     }
 
-    /// Where the request comes from; nil once that is of no interest any more. On the home loop.
+    /// The client's address. Nil once the exchange is finished or abandoned. Use it on the home loop.
     package var peerAddress: SocketAddress? { connection?.connection.peerAddress }
 
-    /// What it holds while it is unanswered, apart from a body, which is charged on its own.
+    /// The bytes that an unanswered exchange holds, except for the body, which is charged separately.
     package var footprint: Int { Self.objectBytes + head.footprint }
-    /// The exchange and its head, without what the head points to.
+    /// The size of the exchange and head objects, without the head's buffers.
     private static let objectBytes = 640
 
-    /// Names the request in answers and logs: from the client's `X-Request-Id`, or made here.
+    /// Identifies the request in answers and logs. Taken from the client's `X-Request-Id`, or generated.
     package var requestID: RequestID { id }
 }
 
 // MARK: - Answering
 
 extension HTTPExchange {
-    /// False once it was answered, or its client has gone: an answer is then neither needed nor possible. On the
-    /// holder.
+    /// False once the answer has begun or the client has gone. Use it on the holder.
     package var isAnswerable: Bool {
         holder.assertInLoop()
         switch state {
@@ -146,8 +144,8 @@ extension HTTPExchange {
         }
     }
 
-    /// Begins the answer. It ends with one of the `finish` functions of what this returns. On the holder. Of an
-    /// exchange that was abandoned meanwhile the answer goes nowhere.
+    /// Begins the answer. End it with one of the result's `finish` methods. Call it on the holder. If the exchange has
+    /// been abandoned, the answer is discarded.
     package func respond(_ status: HTTPStatus) -> HTTPResponse {
         holder.assertInLoop()
         precondition(state == .open, "a request is answered once")
@@ -169,8 +167,8 @@ extension HTTPExchange {
         return buffer
     }
 
-    /// Prepares an answer that goes on until the client leaves, and calls `run` once when it shuts its end or is gone.
-    /// Nothing that it sends behind this request is read as one. To be called before `respond`, on the home loop.
+    /// Prepares an answer that lasts until the client leaves, and calls `run` once when the client half-closes or
+    /// disconnects. Later requests on the connection are ignored. Call it before `respond`, on the home loop.
     package func endWithClient(_ run: @escaping () -> Void) {
         loop.assertInLoop()
         precondition(state == .open && !isLent, "only an open exchange can be made to last")
@@ -179,12 +177,12 @@ extension HTTPExchange {
         connection?.readNoFurtherRequest()
     }
 
-    /// Has `run` called once, on the home loop, if the client shuts its end or is gone before the answer. On the
+    /// Calls `run` once, on the home loop, if the client half-closes or disconnects before the answer. Call it on the
     /// holder.
     package func whenClientLeaves(_ run: @escaping @Sendable () -> Void) {
         holder.assertInLoop()
         guard holder !== loop else { return watchLeaving(run) }
-        // Arrives there before the answer does, so the exchange still is what it is now.
+        // This reaches the home loop before the answer does, so the exchange cannot have been reused.
         loop.execute { self.watchLeaving(run) }
     }
 
@@ -196,7 +194,7 @@ extension HTTPExchange {
 
     var watchesClient: Bool { onClientLeaving != nil }
 
-    /// The answer is complete: it leaves when those before it have.
+    /// Marks the answer as complete. It is sent after all earlier ones.
     func complete() {
         if let answerReceiver { return handOver(to: answerReceiver) }
         state = .answered
@@ -230,9 +228,9 @@ extension HTTPExchange {
 // MARK: - Lending
 
 extension HTTPExchange {
-    /// Lets `other` answer: `run` is called there, with the body in `self.body`, and answers then or later, on that
-    /// loop. The exchange comes back by itself with the answer. If there is no memory for the body, that is answered at
-    /// once. On the home loop, which must not touch what is the holder's until then.
+    /// Lends the exchange to `other`. `run` is called there, with the body in `self.body`, and must answer on that
+    /// loop, at once or later. Answering returns the exchange. If there is no memory for the body, the request is
+    /// refused instead. Call it on the home loop, which must not touch the holder's state until the exchange is back.
     package func lend(
         to other: EventLoop, body span: Span<UInt8>, run: @escaping @Sendable (HTTPExchange) -> Void
     ) {
@@ -245,8 +243,8 @@ extension HTTPExchange {
         other.execute { run(self) }
     }
 
-    /// Keeps the body for a handler that answers later, in `body`. False: there is no memory for it, and that was
-    /// answered. On the home loop.
+    /// Saves the body in `body` for a handler that answers later. If there is no memory for it, responds and returns
+    /// false. Call it on the home loop.
     package func keepBody(_ span: Span<UInt8>) -> Bool {
         loop.assertInLoop()
         guard collectedBody == nil, !span.isEmpty else { return true }
@@ -266,7 +264,7 @@ extension HTTPExchange {
     }
 }
 
-/// The name of a request: 128 random bits in the form of a UUID (RFC 9562, version 4), or what the client sent.
+/// A request id: 128 random bits formatted as a UUID (RFC 9562, version 4), or the id that the client sent.
 package struct RequestID: Sendable {
     private var high: UInt64 = 0
     private var low: UInt64 = 0
@@ -277,7 +275,7 @@ package struct RequestID: Sendable {
 
     package static let givenMax = 128
 
-    /// Takes the client's name if it is printable and not too long, else makes one.
+    /// Uses the client's id if it is printable and not too long, and the random bits otherwise.
     init(given: Span<UInt8>?, high: UInt64, low: UInt64) {
         self.high = high
         self.low = low

@@ -1,7 +1,7 @@
 /// Why the gate refuses a request. Each is answered with `status` and a problem of `code` and `detail`, and the
-/// connection is closed: after a framing fault nobody can tell where the next request begins.
+/// connection is closed, because the start of the next request is unknown after a framing fault.
 package enum HTTPFault: String, Error, CaseIterable, Sendable {
-    // The connection speaks something else.
+    // The client speaks another protocol.
     case tlsOnPlainPort = "tls_on_plain_port"
     case respOnHTTPPort = "resp_on_http_port"
 
@@ -52,7 +52,7 @@ package enum HTTPFault: String, Error, CaseIterable, Sendable {
     // The gate and the parser behind it read the same bytes differently.
     case readingsDiffer = "readings_differ"
 
-    /// The stable word of the problem's `code` and of its page under /v1/errors/.
+    /// The stable identifier used as the problem's `code` and for its page under /v1/errors/.
     package var code: String { rawValue }
 
     /// The status of the answer.

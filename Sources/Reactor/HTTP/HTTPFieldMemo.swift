@@ -1,4 +1,4 @@
-/// The field lines of a connection's last request without a body, and what both parsers made of them.
+/// The field lines of a connection's last request without a body, and their parsed form.
 ///
 /// Most clients repeat their fields byte for byte, and then only the request line has to be read. A memo holds only
 /// bytes that the gate and http_parser have both passed, and no field that frames a body.

@@ -1,8 +1,8 @@
 /// The header fields that the server acts on, each found in constant time once a head is decoded.
 ///
-/// A name is recognised by a perfect hash of its length and three of its letters, then compared in full. Which numbers
-/// make the hash perfect was found by search; the table traps at its first use if a new name breaks it, and the search
-/// for others is a loop over random ones.
+/// A name is recognised by a perfect hash of its length and three of its letters, then compared in full. The
+/// multipliers were found by random search. If a new name causes a collision, the table traps on first use; try random
+/// multipliers until the hash is perfect again.
 package enum HTTPFieldName: UInt8, CaseIterable, Sendable {
     case accept, acceptEncoding, accessControlRequestHeaders, accessControlRequestMethod, authorization, cacheControl
     case connection, contentEncoding, contentLength, contentRange, contentType, cookie, date, expect, forwarded, host
@@ -11,7 +11,7 @@ package enum HTTPFieldName: UInt8, CaseIterable, Sendable {
     case transferEncoding, upgrade, upstashEncoding, upstashResponseFormat, upstashSyncToken, userAgent
     case xForwardedFor, xRequestID, xRequestTimeout, xTribeClient, xTribeConfirm, xTribeRefresh
 
-    /// Recognises `name` whatever its case. Nil: a field that the server does not know.
+    /// Looks up `name`, ignoring case. Returns nil for an unknown field.
     @inline(__always)
     package init?(_ name: Span<UInt8>) {
         let slot = HTTPFieldNameTable.shared.match(name)

@@ -1,13 +1,13 @@
 /// The perfect hash behind `HTTPFieldName`.
 ///
-/// An object, so that a look-up reads bytes where they are: as a value the table would be copied by each use.
+/// It is a class so that lookups read the table in place. A struct would be copied on each use.
 final class HTTPFieldNameTable: Sendable {
     static let shared = HTTPFieldNameTable()
 
     private static let nameMax = 32
-    /// By hash: the raw value of the one name that has it, plus one; 0 for none.
+    /// Maps a hash to its name's raw value plus one, or to 0 if no name has that hash.
     private let slots: InlineArray<256, UInt8>
-    /// By raw value: the length of the name, then the name in lower case, in a row of `nameMax` bytes.
+    /// One row of `nameMax` bytes per raw value: the name's length, then the name in lower case.
     private let rows: InlineArray<2048, UInt8>
 
     private init() {
@@ -29,7 +29,7 @@ final class HTTPFieldNameTable: Sendable {
         self.rows = rows
     }
 
-    /// One more than the raw value of the name, 0 for none.
+    /// Returns the name's raw value plus one, or 0 if the name is unknown.
     func match(_ name: Span<UInt8>) -> UInt8 {
         guard !name.isEmpty && name.count < Self.nameMax else { return 0 }
         let slot = slots[Self.hash(name)]

@@ -14,7 +14,7 @@ extension UInt8 {
         return self < 0x80 && set >> UInt64(self & 0x3F) & 1 == 1
     }
 
-    /// What a request target may hold: printable ASCII but the space and `#`.
+    /// Valid in a request target: printable ASCII except space and `#`.
     @inline(__always)
     var isTarget: Bool { self &- 0x21 < 0x5E && self != 0x23 }
 
@@ -43,10 +43,9 @@ extension UInt8 {
 }
 
 extension Span<UInt8> {
-    /// The end of the run of bytes from `start` that all belong.
+    /// Returns the end of the run of bytes from `start` that satisfy `belongs`.
     ///
-    /// The inner loop of every state. It counts from 0 in a span of its own, which is what lets the compiler see that
-    /// the subscript needs no check.
+    /// This is the inner loop of every state. Indexing a subspan from 0 lets the compiler drop the bounds check.
     @inline(__always)
     func endOfRun(from start: Int, _ belongs: (UInt8) -> Bool) -> Int {
         let rest = extracting(droppingFirst: start)

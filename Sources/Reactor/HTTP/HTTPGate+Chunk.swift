@@ -1,13 +1,13 @@
-/// The lines between the chunks of a body: at most 20 bytes, so nothing is remembered between calls; a line that is not
-/// complete is read again.
+/// The lines between the chunks of a body. They have at most 20 bytes, so an incomplete line is simply read again and
+/// no state is kept between calls.
 extension HTTPGate {
-    /// Hexadecimal digits of a chunk size, zeros in front included.
+    /// The most hexadecimal digits in a chunk size, including leading zeros.
     static let chunkDigitsMax = 16
 
-    /// A chunk-size line at the start of `input`. Nil: it is not complete.
+    /// Parses the chunk-size line at the start of `input`. Returns nil if it is incomplete.
     ///
-    /// Extensions are refused, not skipped as RFC 9112 §7.1.1 has it: no client of ours needs one, and what readers
-    /// disagree on in chunked bodies is where an extension ends.
+    /// Chunk extensions are rejected, although RFC 9112 §7.1.1 says to skip them. Our clients need none, and parsers
+    /// disagree about where an extension ends.
     static func chunkSize(_ input: Span<UInt8>) throws(HTTPFault) -> (size: UInt64, length: Int)? {
         var size: UInt64 = 0
         var index = 0
@@ -27,7 +27,7 @@ extension HTTPGate {
         return (size, index + 2)
     }
 
-    /// The CR LF behind the data of a chunk. False: it is not complete.
+    /// Checks the CR LF after a chunk's data. Returns false if it is incomplete.
     static func chunkEnd(_ input: Span<UInt8>) throws(HTTPFault) -> Bool {
         if input.count > 0 && input[0] != .carriageReturn { throw .chunkEndMissing }
         if input.count > 1 && input[1] != .lineFeed { throw .chunkEndMissing }

@@ -45,18 +45,18 @@ extension HTTPGate {
         return index + 1
     }
 
-    /// The line of a field is complete: what does it say about framing and routing?
+    /// Applies the framing and routing rules to a complete field line.
     mutating func checkField(_ bytes: Span<UInt8>, valueEnd: Int) throws(HTTPFault) {
         let name = bytes.extracting(Int(nameStart)..<Int(nameEnd))
         if isTrailers {
             guard HTTPFieldName(name) == nil, !Self.isDisguised(name) else { throw .trailerForbidden }
             return
         }
-        // A parser that matches names as they arrive takes a longer one for this one by its beginning.
+        // A parser that matches names incrementally could mistake a longer name with this prefix for the real one.
         guard name.count <= 17 || !name.extracting(first: 17).equalsIgnoringCase("transfer-encoding") else {
             throw .fieldNameDisguised
         }
-        // The lengths of the five names below: most fields are done here.
+        // The names checked below have these lengths, so most fields return here.
         guard name.count == 4 || name.count == 6 || name.count == 14 || name.count == 17 else { return }
         let value = Int(nameEnd) + 1..<valueEnd
         switch HTTPFieldName(name) {
@@ -69,8 +69,8 @@ extension HTTPGate {
         }
     }
 
-    /// `Content_Length` and `Transfer_Encoding`: gateways that hand fields on as environment variables, where `-`
-    /// becomes `_`, take them for the real ones.
+    /// Detects `Content_Length` and `Transfer_Encoding`. Gateways that pass fields as environment variables turn `-`
+    /// into `_`, and so mistake these for the real fields.
     private static func isDisguised(_ name: Span<UInt8>) -> Bool {
         guard name.count == 14 || name.count == 17 else { return false }
         return name.equalsIgnoringCase("content_length") || name.equalsIgnoringCase("transfer_encoding")
@@ -85,8 +85,8 @@ extension HTTPGate {
         hostEnd = UInt16(host.upperBound)
     }
 
-    /// The two framing fields are taken in one spelling only: after the colon at most one space, and nothing behind the
-    /// value. RFC 9110 §5.5 would allow more blanks there, and readers are known that stumble over them.
+    /// The two framing fields may have at most one space after the colon, and nothing after the value. RFC 9110 §5.5
+    /// allows more whitespace, but some parsers are known to mishandle it.
     @_lifetime(copy value)
     private static func framingValue(_ value: Span<UInt8>) -> Span<UInt8> {
         !value.isEmpty && value[0] == .space ? value.extracting(1..<value.count) : value

@@ -1,6 +1,6 @@
-/// The request line: `method SP target SP HTTP/1.x CR LF`, with nothing before, between or behind.
+/// The request line: `method SP target SP HTTP/1.x CR LF`, with no extra bytes anywhere.
 extension HTTPGate {
-    /// No registered method is longer than 17 bytes; past this one the answer is known.
+    /// No registered method is longer than 17 bytes, so one beyond this limit is certainly unsupported.
     static let methodMax = 24
 
     mutating func readMethod(_ bytes: Span<UInt8>, _ start: Int) throws(HTTPFault) -> Int {
@@ -13,7 +13,7 @@ extension HTTPGate {
         return index + 1
     }
 
-    /// What is wrong when the byte at `index` ends the method and is no space.
+    /// The fault for a method that ends at `index` with a byte other than a space.
     private static func faultOfMethod(_ bytes: Span<UInt8>, _ index: Int) -> HTTPFault {
         let byte = bytes[index]
         if byte == .lineFeed { return .bareLineBreak }
@@ -43,8 +43,8 @@ extension HTTPGate {
         return index + 1
     }
 
-    /// A higher minor version is refused, though RFC 9110 §2.5 would read it as 1.1: none was ever published, so
-    /// whoever sends one tries something.
+    /// Rejects a higher minor version, although RFC 9110 §2.5 would treat it as 1.1. None has ever been published, so
+    /// such a request is suspicious.
     mutating func readVersion(_ bytes: Span<UInt8>, _ start: Int) throws(HTTPFault) -> Int {
         let versionStart = Int(targetEnd) + 1
         if start == versionStart, let minor = Self.wholeVersion(bytes, start) {
@@ -76,17 +76,17 @@ extension HTTPGate {
         return bytes.count
     }
 
-    /// `HTTP/1.1` or `HTTP/1.0` and the CR behind it.
+    /// The length of `HTTP/1.1` or `HTTP/1.0` plus the CR.
     private static let versionLineEnd = 9
 
-    /// The minor number of a version that is served and has arrived as a whole; nil: it is to be read byte by byte.
+    /// Fast path: returns the minor number of a complete, supported version. On nil, the caller reads byte by byte.
     @inline(__always)
     private static func wholeVersion(_ bytes: Span<UInt8>, _ start: Int) -> UInt8? {
         guard bytes.count - start >= versionLineEnd, bytes[start + 8] == .carriageReturn else { return nil }
         let word = unsafe bytes.withUnsafeBytes {
             unsafe UInt64(bigEndian: $0.loadUnaligned(fromByteOffset: start, as: UInt64.self))
         }
-        // "HTTP/1.0", of which the last digit may be one more.
+        // Subtracting "HTTP/1.0" leaves the minor number.
         let minor = word &- 0x4854_5450_2F31_2E30
         return minor <= 1 ? UInt8(minor) : nil
     }
@@ -95,7 +95,7 @@ extension HTTPGate {
         byte == .lineFeed ? .bareLineBreak : .versionMalformed
     }
 
-    /// The request line is complete and well-formed: is it one that this server serves?
+    /// Checks that this server supports a complete, well-formed request line.
     mutating func checkRequestLine(_ bytes: Span<UInt8>) throws(HTTPFault) {
         guard let method = HTTPMethod(bytes.extracting(0..<Int(targetStart) - 1)) else { throw .methodUnsupported }
         self.method = method
@@ -112,7 +112,7 @@ extension HTTPGate {
         authorityEnd = targetStart + UInt16(end)
     }
 
-    /// Where the authority of an absolute target begins. An `https` resource is served over TLS alone (RFC 9110 §7.4).
+    /// Where the authority of an absolute target begins. An `https` resource is served only over TLS (RFC 9110 §7.4).
     private func schemeEnd(of target: Span<UInt8>) -> Int? {
         if target.hasPrefixIgnoringCase("http://") { return 7 }
         return isSecure && target.hasPrefixIgnoringCase("https://") ? 8 : nil

@@ -1,15 +1,14 @@
-/// The gate: decides byte by byte whether a head, or a trailer section, is one that every HTTP implementation reads
-/// alike.
+/// The gate checks, byte by byte, that a head or trailer section is one that all HTTP implementations parse alike.
 ///
-/// Smuggling lives on differences between readers: a front proxy sees one request where the server behind it sees two.
-/// http_parser, which does the parsing, is generous (bare LF, folded lines, `gzip, chunked`, two Hosts), so nothing
-/// reaches it that this gate has not passed. The gate is no parser: it hands on a yes or no and what it understood of
-/// the framing, and the decoder refuses the request if http_parser understood anything else.
+/// Request smuggling exploits differences between parsers: a proxy sees one request where the server behind it sees
+/// two. http_parser, which does the parsing, is lenient (bare LF, folded lines, `gzip, chunked`, two Hosts), so it only
+/// gets input that has passed this gate. The gate reports just a verdict and its view of the framing, and the decoder
+/// refuses the request if http_parser disagrees.
 ///
-/// It is one automaton over bytes that keeps its place between calls: a head that comes a byte at a time costs what it
-/// costs at once, a fault is thrown at the first byte that makes the head hopeless, and how the bytes were cut can
-/// never change the outcome. Each state runs its own inner loop. `HTTPGate+RequestLine` and `HTTPGate+Field` hold the
-/// states of a line and the rules that apply at its end.
+/// The gate is a state machine that resumes where it stopped. A head costs the same whether it arrives byte by byte or
+/// all at once, a fault is thrown at the first byte that makes the head invalid, and the outcome never depends on how
+/// the input was split. Each state runs its own inner loop. `HTTPGate+RequestLine` and `HTTPGate+Field` hold the states
+/// of a line and the rules that apply at its end.
 struct HTTPGate {
     enum State: UInt8 {
         case method, target, version, requestLineFeed
@@ -17,7 +16,7 @@ struct HTTPGate {
         case lastLineFeed, passed
     }
 
-    /// Fields that frame or route a request, as far as they have been seen.
+    /// The framing and routing fields seen so far.
     struct Seen: OptionSet {
         let rawValue: UInt8
         static let host = Seen(rawValue: 1)
@@ -31,8 +30,8 @@ struct HTTPGate {
     let isSecure: Bool
     let isTrailers: Bool
     var state: State
-    /// Where the automaton stands: all bytes before it have been passed. Offsets count from the start of the section;
-    /// they fit because `headerMax` does.
+    /// The offset of the next byte to check. Offsets count from the start of the section; they fit because `headerMax`
+    /// does.
     private var position: UInt16 = 0
 
     // The request line.
@@ -40,11 +39,11 @@ struct HTTPGate {
     var versionMinor: UInt8 = 1
     var targetStart: UInt16 = 0
     var targetEnd: UInt16 = 0
-    /// Of an absolute target: where its host and port stand. 0: the target is a path, or `*`.
+    /// The range of the host and port in an absolute target, or 0 if the target is a path or `*`.
     var authorityStart: UInt16 = 0
     var authorityEnd: UInt16 = 0
 
-    // The field being read, and what the fields so far said.
+    // The current field, and the results from earlier fields.
     var nameStart: UInt16 = 0
     var nameEnd: UInt16 = 0
     var hostStart: UInt16 = 0
@@ -71,7 +70,7 @@ struct HTTPGate {
     /// For the trailers of this request.
     var forTrailers: HTTPGate { HTTPGate(limits: limits, isSecure: isSecure, isTrailers: true, state: .line) }
 
-    /// The bytes of the section, once it has passed.
+    /// The length of the section in bytes, once it has passed.
     var length: Int { Int(position) }
 
     /// How the body is framed, once a head has passed.
@@ -80,8 +79,8 @@ struct HTTPGate {
         return contentLength > 0 ? .length(contentLength) : .none
     }
 
-    /// Reads on from where it stands. `input` begins with the section, bytes of earlier calls included. True: the
-    /// section has passed and is `length` bytes long.
+    /// Continues checking. `input` must start at the beginning of the section, including the bytes of earlier calls.
+    /// Returns true once the section has passed; it is then `length` bytes long.
     mutating func advance(over input: Span<UInt8>) throws(HTTPFault) -> Bool {
         let lengthMax = isTrailers ? limits.trailerMax : limits.headerMax
         let bytes = input.extracting(first: lengthMax)
@@ -122,14 +121,14 @@ struct HTTPGate {
         return start + 1
     }
 
-    /// What only the whole head can tell.
+    /// Runs the checks that need the whole head.
     private func checkHead(_ bytes: Span<UInt8>) throws(HTTPFault) {
         guard seen.contains(.host) else {
             if versionMinor > 0 { throw .hostMissing }
             return
         }
         guard authorityStart > 0 else { return }
-        // RFC 9112 §3.2: the two are identical; a request where they are not asks different hosts of different readers.
+        // The two must be identical (RFC 9112 §3.2). Otherwise different parsers would see different hosts.
         let authority = bytes.extracting(Int(authorityStart)..<Int(authorityEnd))
         guard authority.equalsIgnoringCase(bytes.extracting(Int(hostStart)..<Int(hostEnd))) else {
             throw .hostMismatch

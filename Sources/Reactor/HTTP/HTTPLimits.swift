@@ -1,9 +1,9 @@
-/// How much of one request the decoder takes before the body. Every limit is enforced while the bytes arrive, so that a
-/// client costs at most `headerMax` before it is refused. Defaults are those of the setting `limits`.
+/// Size limits for the parts of a request other than its body. Every limit is enforced while the bytes arrive, so that
+/// a client costs at most `headerMax` before it is refused. Defaults are those of the setting `limits`.
 package struct HTTPLimits: Equatable, Sendable {
-    /// What the offsets of a head can name: they are 16 bits wide.
+    /// Offsets into a head are 16 bits wide.
     package static let headerCeiling = Int(UInt16.max)
-    /// What the index of known fields can name: it keeps positions in 8 bits, one value of which means none.
+    /// The index of known fields stores positions in 8 bits, and reserves one value for "absent".
     package static let fieldsCeiling = Int(UInt8.max) - 1
 
     private let header: UInt16
@@ -11,13 +11,13 @@ package struct HTTPLimits: Equatable, Sendable {
     private let uri: UInt16
     private let trailer: UInt16
 
-    /// Bytes from the first of the request line to the empty line, both included.
+    /// The size limit of a head in bytes, from the request line through the empty line.
     package var headerMax: Int { Int(header) }
-    /// Fields of a head, and of a trailer section.
+    /// The most fields in a head or in a trailer section.
     package var fieldsMax: Int { Int(fields) }
-    /// Bytes of the request target.
+    /// The size limit of the request target, in bytes.
     package var uriMax: Int { Int(uri) }
-    /// Bytes of a trailer section, its empty line included.
+    /// The size limit of a trailer section in bytes, including its empty line.
     package var trailerMax: Int { Int(trailer) }
 
     package init(

@@ -8,7 +8,7 @@ final class HTTPLoopServer: @unchecked Sendable {
     private(set) var limits: HTTPServerLimits
     let budget: any MemoryBudget
     let service: any HTTPService
-    /// Of the connections to come; nil: they are plain.
+    /// The TLS context for new connections. Nil for plaintext.
     var tls: TLSContext?
     private let connections: SharedCount
     private var listener: TCPListener?
@@ -17,19 +17,19 @@ final class HTTPLoopServer: @unchecked Sendable {
     private(set) var isDraining = false
     private var onDrained: ((_ cut: Int) -> Void)?
     private var drainTimer: LoopTimer?
-    /// Connections that the drain had no more time for.
+    /// The number of connections closed because the drain timed out.
     private var cutCount = 0
-    /// How long a drain goes on accepting, in milliseconds: a few turns of the loop.
+    /// How long a drain keeps accepting, in milliseconds: a few turns of the loop.
     private static let acceptTime: UInt64 = 50
 
     /// Connections that count against the limit, and those that were only told that there are too many.
     private var servedCount = 0
     private var turnedAwayCount = 0
 
-    /// The exchange that is taken and given back all the time, and others.
+    /// The pool of free exchanges. `spareExchange` is the fast path.
     private var spareExchange: HTTPExchange?
     private var freeExchanges: [HTTPExchange] = []
-    /// Answered later, so their handlers may still hold them. The oldest first.
+    /// Exchanges that were answered later, oldest first. Their handlers may still hold them.
     private var keptExchanges: Deque<HTTPExchange> = []
     private static let keptFootprintMax = 4 << 10
     private static let freeExchangesMax = 64
@@ -56,7 +56,7 @@ final class HTTPLoopServer: @unchecked Sendable {
 // MARK: - Limits
 
 extension HTTPLoopServer {
-    /// From now on `limits` count: those of a head for connections that are made from now on, the others for all.
+    /// Applies new limits. The limits on heads affect only new connections; the others affect all.
     func adopt(_ limits: HTTPServerLimits) {
         self.limits = limits
         loop.watchDeadlines(limits.output)
@@ -101,7 +101,7 @@ extension HTTPLoopServer {
 }
 
 extension EventLoop {
-    /// Closes the HTTP connections of this loop on which a request of such a caller waits for its answer. On the loop.
+    /// Closes this loop's HTTP connections that have a pending request from a matching caller. Call it on the loop.
     package func closeWaitingRequests(of isMeant: (AnyObject) -> Bool) {
         assertInLoop()
         for connection in connections.all {
@@ -144,8 +144,8 @@ extension HTTPLoopServer {
         }
     }
 
-    /// Notes an answer; returns how long (ns) the loop has worked since the last one, or since the turn brought its
-    /// requests: the time that this one took, without a look at the clock for its beginning.
+    /// Records an answer, and returns the nanoseconds since the previous one or since this turn's input arrived. That
+    /// measures the request's work without reading the clock at its start.
     func noteAnswer(at now: UInt64) -> UInt64 {
         defer { answeredAt = now }
         return now &- max(answeredAt, loop.arrivalNanoseconds)
@@ -155,10 +155,10 @@ extension HTTPLoopServer {
 // MARK: - Drain
 
 extension HTTPLoopServer {
-    /// Stops accepting and calls `completion` once when the last connection is closed, or the time for that is over.
+    /// Stops accepting, and calls `completion` once, when the last connection has closed or the drain has timed out.
     ///
-    /// Connections that the kernel has ready are accepted first: to close over them would reset them, with the requests
-    /// that their clients have sent already.
+    /// Connections in the kernel's accept queue are accepted first. Closing the listener would reset them and lose the
+    /// requests that their clients have already sent.
     func drain(completion: @escaping (_ cut: Int) -> Void) {
         guard !isDraining else { return }
         isDraining = true
@@ -185,7 +185,7 @@ extension HTTPLoopServer {
 
     private func cutConnections() {
         cutCount = servedCount
-        // The last of them ends the drain.
+        // Closing the last one ends the drain.
         for connection in loop.connections.all where connection.handler is HTTPConnection { connection.close() }
     }
 

@@ -2,7 +2,7 @@
 package enum HTTPMethod: UInt8, CaseIterable, Sendable {
     case get, head, post, put, delete, patch, options
 
-    /// Methods are case-sensitive (RFC 9110 §9.1): `get` is another one, which nobody implements.
+    /// Methods are case-sensitive (RFC 9110 §9.1), so `get` is an unsupported method.
     init?(_ token: Span<UInt8>) {
         guard token.count <= 7 else { return nil }
         var word: UInt64 = 0
@@ -21,7 +21,7 @@ package enum HTTPMethod: UInt8, CaseIterable, Sendable {
         }
     }
 
-    /// Asks for no change (RFC 9110 §9.2.1).
+    /// Whether the method is read-only (RFC 9110 §9.2.1).
     package var isSafe: Bool {
         switch self {
         case .get, .head, .options: true
@@ -29,7 +29,7 @@ package enum HTTPMethod: UInt8, CaseIterable, Sendable {
         }
     }
 
-    /// As it stands in a request line.
+    /// The method as written in a request line.
     package var name: String {
         switch self {
         case .get: "GET"

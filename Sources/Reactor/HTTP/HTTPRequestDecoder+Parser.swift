@@ -1,18 +1,18 @@
 import CHTTPParser
 
-// The one file that knows http_parser. What it makes of the bytes is compared with what the gate made of them: two
-// readers that agree are what smuggling has to get past.
+// The only file that uses http_parser. Its results are compared with the gate's, so a smuggled request would have to
+// fool both in the same way.
 
 extension HTTPRequestDecoder {
-    /// http_parser, started anew for each request and given only whole sections that the gate has passed.
+    /// http_parser, reset for each request and given only whole sections that the gate has passed.
     @safe
     struct Parser {
         private var raw = unsafe http_parser()
 
-        /// What callbacks write to, by `http_parser.data`, while one call runs.
+        /// Collects the callbacks' results during one call. They reach it through `http_parser.data`.
         @safe
         private struct Report {
-            /// What the offsets count from: the start of the head.
+            /// The start of the head, which offsets are relative to.
             var base: UnsafePointer<CChar>?
             var fields: UnsafeMutablePointer<HTTPRequestHead.Field>?
             var fieldMax = 0
@@ -53,8 +53,8 @@ extension HTTPRequestDecoder {
             }
         }
 
-        /// Reads a head that the gate has passed, out of the copy that `head` holds of it, and writes its fields there.
-        /// False: the two do not agree.
+        /// Parses the bytes in `head`, which the gate has passed, and fills in its fields. Returns false if the parser
+        /// and the gate disagree.
         mutating func readHead(_ head: HTTPRequestHead, passedBy gate: HTTPGate) -> Bool {
             guard let report = read(head, passedBy: gate) else { return false }
             return isFramed(gate.body) && report.fieldCount == Int(gate.fieldCount)
@@ -84,13 +84,13 @@ extension HTTPRequestDecoder {
             return agrees ? report : nil
         }
 
-        /// Reads a chunk-size line. False: it does not begin a chunk of `size` bytes.
+        /// Reads a chunk-size line. Returns false if it does not begin a chunk of `size` bytes.
         mutating func readChunkSize(_ bytes: Span<UInt8>, expected size: UInt64) -> Bool {
             readAll(bytes, endsMessage: false) && contentLength == size
         }
 
-        /// Reads `bytes` of the body or between its chunks. False: it refuses them, or the message ends elsewhere than
-        /// expected.
+        /// Parses body data or the bytes between chunks. Returns false if the parser rejects them, or disagrees about
+        /// where the message ends.
         mutating func readAll(_ bytes: Span<UInt8>, endsMessage: Bool) -> Bool {
             var report = Report()
             let consumed = unsafe bytes.withUnsafeBufferPointer { buffer in
@@ -116,7 +116,7 @@ extension HTTPRequestDecoder {
             return fault == HPE_OK.rawValue ? consumed : -1
         }
 
-        /// What is wanted of a head. A callback whose result is not 0 stops http_parser, which the count then shows.
+        /// The callbacks for a head. A non-zero result stops http_parser, which shows in the consumed count.
         private static var headSettings: http_parser_settings {
             var settings = bodySettings
             unsafe settings.on_url = { parser, start, length in
@@ -134,7 +134,7 @@ extension HTTPRequestDecoder {
             return settings
         }
 
-        /// What is wanted of all that follows: trailer fields are checked, and dropped.
+        /// The callbacks for everything after the head. Trailer fields are checked and dropped.
         private static var bodySettings: http_parser_settings {
             var settings = http_parser_settings()
             unsafe settings.on_message_complete = { parser in

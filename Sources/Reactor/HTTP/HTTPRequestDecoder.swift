@@ -2,30 +2,30 @@
 ///
 /// Each section of a request (head, chunk-size line, trailers) is passed by the gate before http_parser sees its first
 /// byte, and refused if the two understand it differently. Sections are read whole: an incomplete one stays in the
-/// caller's buffer, which the limits bound, and costs nothing when it is presented again. Body bytes are never kept
-/// back or copied; the decoder only says where they are.
+/// caller's buffer, which the limits bound, and costs nothing when it is presented again. Body bytes are never buffered
+/// or copied; the decoder only says where they are.
 ///
-/// No fault can be recovered from. The decoder repeats it, whatever follows.
+/// Faults are final: every later call throws the same one.
 package struct HTTPRequestDecoder: ~Copyable {
     package enum Event: Equatable, Sendable {
         /// More bytes are needed.
         case incomplete
-        /// A head is complete, and in the head object.
+        /// A head is complete and has been stored in the head object.
         case head
         /// Bytes of the body, as a range into the input of this call.
         case body(Range<Int>)
-        /// The body is complete. Not told of a request without one: its head is all of it.
+        /// The body is complete. Not reported for a request without a body.
         case end
     }
 
     private enum Phase {
-        /// Between requests. RFC 9112 §2.2: one empty line before a request line is forgiven.
+        /// Between requests. RFC 9112 §2.2: one empty line before a request line is allowed.
         case idle
         case head
-        /// In a body of known length, of which that many bytes are to come.
+        /// In a body of known length, with this many bytes left.
         case length(UInt64)
         case chunkSize
-        /// In a chunk, of which that many bytes are to come.
+        /// In a chunk, with this many bytes left.
         case chunk(UInt64)
         case chunkEnd
         case trailers
@@ -45,7 +45,7 @@ package struct HTTPRequestDecoder: ~Copyable {
         gate = HTTPGate(limits: limits, isSecure: isSecure)
     }
 
-    /// Whether a request has begun and not ended: what a deadline for its bytes is about.
+    /// Whether a request has been partly received, so that a read deadline applies.
     package var isMidRequest: Bool {
         switch phase {
         case .idle: false
@@ -61,9 +61,9 @@ package struct HTTPRequestDecoder: ~Copyable {
 
     /// Decodes the next event at the start of `input`.
     ///
-    /// The caller drops the first `consumed` bytes, whatever the event, and presents the rest again, with more bytes
-    /// behind it when the event was `incomplete`. After any other event it calls again, even with nothing left: `end`
-    /// may need no byte. `head` is written to only when the event is `head`.
+    /// After every event, the caller drops the first `consumed` bytes and passes the rest again. After `incomplete` it
+    /// waits for more bytes. After any other event it calls again even if nothing is left, because `end` may need no
+    /// input. `head` is written only when the event is `head`.
     package mutating func next(
         _ input: Span<UInt8>, into head: HTTPRequestHead
     ) throws(HTTPFault) -> (event: Event, consumed: Int) {
@@ -166,7 +166,7 @@ package struct HTTPRequestDecoder: ~Copyable {
 
 // Chunked bodies (RFC 9112 §7.1).
 extension HTTPRequestDecoder {
-    /// Reads all that may stand before the next bytes of data, and as far into those as there are.
+    /// Reads the framing before the next chunk's data, and then as much of that data as is available.
     private mutating func readBetweenChunks(
         _ input: Span<UInt8>
     ) throws(HTTPFault) -> (event: Event, consumed: Int) {

@@ -1,10 +1,10 @@
-/// The head of one request: a copy of its bytes and where things stand in them.
+/// The head of one request: a copy of its bytes and the offsets of its parts.
 ///
-/// An object that is used again and again: its memory stays, so that decoding allocates nothing once it has met a head
-/// of usual size. A connection whose request is parked keeps the object and decodes the next request into another.
+/// The object is reused and keeps its memory, so decoding stops allocating once it has seen a head of typical size. A
+/// connection whose request is parked keeps the object and decodes the next request into another.
 ///
 /// The memory is raw because http_parser reports pointers into it, and because it must not move or be checked for
-/// uniqueness under the parser. `readable` guards every way in from outside.
+/// uniqueness under the parser. `readable` bounds-checks every access from outside.
 @safe
 package final class HTTPRequestHead {
     package enum Body: Equatable, Sendable {
@@ -14,7 +14,7 @@ package final class HTTPRequestHead {
         case chunked
     }
 
-    /// A field: where its name and its value, blanks trimmed, stand in the bytes.
+    /// The offsets of a field's name and trimmed value.
     struct Field {
         var nameStart: UInt16
         var nameEnd: UInt16
@@ -22,7 +22,7 @@ package final class HTTPRequestHead {
         var valueEnd: UInt16
     }
 
-    /// What the decoder fills in beside the fields.
+    /// The decoder's results other than the fields.
     struct Line: Sendable {
         var method = HTTPMethod.get
         var versionMinor: UInt8 = 1
@@ -44,12 +44,12 @@ package final class HTTPRequestHead {
     private(set) var base: UnsafeMutablePointer<UInt8>
     private(set) var fields: UnsafeMutablePointer<Field>
     private var byteCount = 0
-    // Never package: what no other module can name costs no exclusivity check when it is used.
+    // Not `package`, because properties hidden from other modules need no exclusivity checks.
     private var count = 0
     private var line = Line()
-    /// By the raw value of a known name: one more than the position of its first field, 0 for none.
+    /// For each known name, by raw value: the position of its first field plus one, or 0 if it is absent.
     private var firsts = InlineArray<64, UInt8>(repeating: 0)
-    /// By the raw value of a known name: how many fields have it.
+    /// For each known name, by raw value: the number of fields with that name.
     private var counts = InlineArray<64, UInt8>(repeating: 0)
 
     package init() {
@@ -62,8 +62,7 @@ package final class HTTPRequestHead {
         unsafe fields.deallocate()
     }
 
-    /// Forgets the request: for an answer to what never became one. What answers in place of a request keeps its
-    /// method.
+    /// Clears the head, for an answer that has no parsed request. A substitute exchange keeps the original's method.
     func reset(keeping method: HTTPMethod = .get) {
         line = Line()
         line.method = method
@@ -73,19 +72,19 @@ package final class HTTPRequestHead {
         counts = InlineArray(repeating: 0)
     }
 
-    /// Bytes that it has beside the object.
+    /// The size of the head's buffers, in bytes.
     var footprint: Int { byteCapacity + fieldCapacity * MemoryLayout<Field>.stride }
 
     package var method: HTTPMethod { line.method }
     /// 0 or 1: HTTP/1.0 or HTTP/1.1.
     package var versionMinor: UInt8 { line.versionMinor }
-    /// Whether the client lets the connection live on after the answer (RFC 9112 §9.3).
+    /// Whether the client lets the connection stay open after the answer (RFC 9112 §9.3).
     package var keepAlive: Bool { line.keepAlive }
     /// Whether the client holds the body back until it reads 100 Continue.
     package var expectsContinue: Bool { line.expectsContinue }
     package var body: Body { line.body }
 
-    /// How many fields there are. A field is named by its position, from 0, in the order of the request.
+    /// The number of fields. Fields are identified by their 0-based position in the request.
     package var fieldCount: Int { count }
 
     /// The request target as it was sent.
@@ -100,7 +99,7 @@ package final class HTTPRequestHead {
         get { readable(line.pathStart, line.pathEnd) }
     }
 
-    /// What follows the first `?`, percent-encoded as it was sent; empty without one.
+    /// The text after the first `?`, percent-encoded as it was sent. Empty if there is none.
     package var query: Span<UInt8> {
         @_lifetime(borrow self)
         get { readable(line.queryStart, line.targetEnd) }
@@ -158,8 +157,8 @@ package final class HTTPRequestHead {
         return unsafe fields[position]
     }
 
-    /// False for a PUT whose body is a part of something: stored as it is, it would replace the whole, so whoever takes
-    /// no parts refuses it (RFC 9110 §14.5).
+    /// False for a partial PUT. Storing its body would replace the whole value, so a handler that does not support
+    /// ranges must reject it (RFC 9110 §14.5).
     package var isWhole: Bool { method != .put || self[.contentRange] == nil }
 
     @_lifetime(borrow self)
@@ -197,7 +196,7 @@ extension HTTPRequestHead {
         }
     }
 
-    /// Trims the values and notes where each known field stands.
+    /// Trims the values and records the position of each known field.
     func index() {
         let bytes = unsafe Span(_unsafeStart: UnsafePointer(base), count: byteCount)
         let table = HTTPFieldNameTable.shared
@@ -218,7 +217,7 @@ extension HTTPRequestHead {
         self.counts = counts
     }
 
-    /// Takes what the gate understood of the request line and the framing, and splits the target.
+    /// Copies the gate's results for the request line and the framing, and splits the target.
     func place(_ gate: HTTPGate) { place(gate, keepAlive: keepsAlive(versionMinor: gate.versionMinor)) }
 
     /// The fields of this head, whose field lines begin at `start`.
@@ -243,7 +242,7 @@ extension HTTPRequestHead {
         line.method = gate.method
         line.versionMinor = gate.versionMinor
         line.body = gate.body
-        // RFC 9110 §10.1.1: there is nothing to hold back without a body, and HTTP/1.0 knows no 100.
+        // RFC 9110 §10.1.1: there is nothing to hold back without a body, and HTTP/1.0 has no 100 Continue.
         line.expectsContinue = gate.seen.contains(.expectation) && gate.versionMinor > 0 && gate.body != .none
         line.keepAlive = keepAlive
         line.targetStart = gate.targetStart
@@ -260,7 +259,7 @@ extension HTTPRequestHead {
         self.line = line
     }
 
-    /// RFC 9112 §9.3: `close` wins over `keep-alive`, wherever in the lists of all Connection fields they stand.
+    /// RFC 9112 §9.3: `close` anywhere in any Connection field overrides `keep-alive`.
     private func keepsAlive(versionMinor: UInt8) -> Bool {
         var keepAlive = versionMinor > 0
         var position = position(of: .connection)

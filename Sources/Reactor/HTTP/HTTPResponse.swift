@@ -1,4 +1,4 @@
-/// An answer being written: its head so far, straight into the connection's output.
+/// An answer in progress. Its head is written straight into the connection's output.
 ///
 /// `finish` consumes it, so an answer cannot end twice; a second `Content-Length` cannot be written because only
 /// `finish` writes one.
@@ -29,7 +29,7 @@ package struct HTTPResponse: ~Copyable {
 
     // MARK: Fields
 
-    /// Appends whole field lines, each with its CRLF, that are known when the program is built.
+    /// Appends constant field lines, each ending in CRLF.
     package func headers(_ lines: StaticString) {
         output.append(lines)
     }
@@ -77,7 +77,7 @@ package struct HTTPResponse: ~Copyable {
         complete()
     }
 
-    /// Ends an answer with a body that gets a line feed behind it.
+    /// Ends the answer with a body followed by a line feed.
     package consuming func finish(line: Span<UInt8>) {
         endHead(length: line.count + 1)
         if exchange.head.method != .head {
@@ -117,7 +117,7 @@ package struct HTTPResponse: ~Copyable {
         if isChunked {
             output.append("Transfer-Encoding: chunked\r\n\r\n")
         } else {
-            // HTTP/1.0 knows no chunks: the end of the connection ends the body.
+            // HTTP/1.0 has no chunked encoding, so closing the connection ends the body.
             output.append(exchange.closesConnection ? "\r\n" : "Connection: close\r\n\r\n")
             exchange.closesConnection = true
         }
@@ -134,7 +134,7 @@ package struct HTTPResponse: ~Copyable {
         output.append("\r\n\r\n")
     }
 
-    /// HTTP/1.0 has to be told, once the answer's end is sure to be seen without the connection's.
+    /// HTTP/1.0 needs an explicit keep-alive. Call this only if the answer can end without closing the connection.
     private func keepHTTP10Alive() {
         guard exchange.head.versionMinor == 0, !exchange.closesConnection else { return }
         output.append("Connection: keep-alive\r\n")
@@ -145,11 +145,11 @@ package struct HTTPResponse: ~Copyable {
     }
 }
 
-/// The body of an answer that is sent as it comes: server-sent events, for one. Only on the exchange's home loop.
+/// A streamed response body, such as server-sent events. Used only on the exchange's home loop.
 package final class HTTPResponseStream {
     private let exchange: HTTPExchange
     private let isChunked: Bool
-    /// Bytes of a stream that its client does not read, after which it is dropped.
+    /// A client that leaves more bytes than this unread is dropped.
     package static let backlogMax = 1 << 20
 
     init(exchange: HTTPExchange, isChunked: Bool) {
@@ -161,7 +161,7 @@ package final class HTTPResponseStream {
     /// False once the client is gone.
     package var isOpen: Bool { exchange.state == .answering && !exchange.isAbandoned }
 
-    /// Whose output it becomes, unless it has to wait for earlier answers.
+    /// The connection that the stream writes to once earlier answers have been sent.
     package var connection: TCPConnection? { exchange.connection?.connection }
 
     package func send(_ bytes: Span<UInt8>) {
@@ -169,8 +169,8 @@ package final class HTTPResponseStream {
         if output.remaining > Self.backlogMax { exchange.dropClient() }
     }
 
-    /// Sends `bytes` however much is unread: for whoever bounds that himself by what the connection holds. While the
-    /// answer waits for earlier ones the usual bound stands.
+    /// Sends `bytes` without the backlog limit, for callers that limit the connection's backlog themselves. The limit
+    /// still applies while the answer waits for earlier ones.
     package func pass(_ bytes: Span<UInt8>) {
         guard let output = append(bytes) else { return }
         if output !== connection?.output, output.remaining > Self.backlogMax { exchange.dropClient() }
@@ -203,7 +203,7 @@ package final class HTTPResponseStream {
         send(text.utf8.span)
     }
 
-    /// Sends a comment, which keeps the connection alive and tells a client nothing.
+    /// Sends a comment, which keeps the connection alive and which clients ignore.
     package func sendHeartbeat() {
         send(":\n\n".utf8.span)
     }

@@ -2,28 +2,28 @@ import Synchronization
 
 /// The limits of an HTTP server (`limits` in docs/settings.md). Times are milliseconds.
 package struct HTTPServerLimits: Sendable {
-    /// Bytes of a request's head, fields in it, and bytes of its target.
+    /// Limits on a head's size in bytes, its number of fields, and its target's size in bytes.
     package var headerMax = 16 << 10
     package var fieldsMax = 100
     package var uriMax = 8 << 10
-    /// Connections of the whole node; one more is answered 503.
+    /// The node-wide connection limit. Further connections get a 503.
     package var connections = 10_000
-    /// Of each loop: so many at a time get that answer. Further ones are closed without a word, or the telling would be
-    /// the attack.
+    /// How many connections per loop may be getting that 503 at once. Any more are closed silently, so that the
+    /// responses cannot be used to overload the node.
     package var turnedAway = 512
-    /// From the first byte of a head, or from the connect, to its end.
+    /// The time allowed for a head, from its first byte or from the connect.
     package var headerTime: UInt64 = 10_000
-    /// Bytes a second below which a body is given up, and a client that reads what is written for it.
+    /// The minimum rate, in bytes per second, at which a client must send a body or read its output.
     package var bodyRateMin = 1_024
-    /// Between two requests of a connection, and while a client reads nothing of its answer.
+    /// How long a client may idle between requests, or go without reading its answer.
     package var idleTime: UInt64 = 75_000
-    /// From a complete request to its answer.
+    /// The time allowed between a complete request and its answer.
     package var requestTime: UInt64 = 5_000
-    /// Requests of one connection that wait for answers.
+    /// The most unanswered requests per connection.
     package var pipelineMax = 1_024
-    /// How long an idle connection may still bring a request while the node drains.
+    /// How long an idle connection stays open for another request during a drain.
     package var drainIdleTime: UInt64 = 500
-    /// How long a drain waits for requests under way.
+    /// How long a drain waits for requests in flight.
     package var drainTime: UInt64 = 30_000
 
     package init() {}
@@ -36,13 +36,13 @@ package struct HTTPServerLimits: Sendable {
 /// An HTTP/1.1 server on every loop of a group, listening on one port.
 package final class HTTPServer: Sendable {
     package let address: SocketAddress
-    /// As they were at first.
+    /// The limits at startup.
     package let limits: HTTPServerLimits
     private let group: LoopGroup
     private let loopServers: [HTTPLoopServer]
     private let drainFlag: DrainFlag
 
-    /// Listens on the address of `claim` with a service of its own on each loop. From a thread that is no loop.
+    /// Listens on the address of `claim`, with a separate service on each loop. Do not call it on a loop.
     package init(
         group: LoopGroup, claim: PortClaim, limits: HTTPServerLimits, tls: TLSContext? = nil, budget: any MemoryBudget,
         service: @escaping @Sendable (EventLoop) -> any HTTPService
@@ -70,23 +70,23 @@ package final class HTTPServer: Sendable {
         loopServers = servers
     }
 
-    /// From now on every answer says that it is the last of its connection; all else goes on. From any thread.
+    /// Makes answers close their connections from now on, while the server keeps running. Thread-safe.
     package func announceDrain() { drainFlag.set() }
 
-    /// From now on these limits are in force, on each loop as soon as it hears of it. From any thread.
+    /// Sends new limits to every loop. Thread-safe.
     package func adopt(_ limits: HTTPServerLimits) {
         for server in loopServers {
             server.loop.execute { server.adopt(limits) }
         }
     }
 
-    /// Connections to come speak TLS of `context`, or none. From any thread.
+    /// Sets the TLS context for new connections, or plaintext if nil. Thread-safe.
     package func use(_ context: TLSContext?) {
         for server in loopServers { server.loop.execute { server.tls = context } }
     }
 
-    /// Stops accepting, lets requests under way finish, and calls `completion` on the first loop when every connection
-    /// is closed, or when `limits.drainTime` has passed and the rest were cut. From any thread.
+    /// Stops accepting, lets requests in flight finish, and calls `completion` on the first loop when every connection
+    /// is closed, or when `limits.drainTime` has passed and the rest were cut. Thread-safe.
     package func drain(completion: @escaping @Sendable (_ cut: Int) -> Void) {
         let first = group.loops[0]
         let servers = loopServers
@@ -102,7 +102,7 @@ package final class HTTPServer: Sendable {
     }
 }
 
-/// Says on every loop that the server drains, or will.
+/// Tells all loops that the server is draining or is about to.
 final class DrainFlag: Sendable {
     private let flag = Atomic<Bool>(false)
 

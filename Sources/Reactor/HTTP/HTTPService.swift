@@ -1,28 +1,28 @@
-/// What answers the requests of one loop. All calls come on that loop.
+/// Handles the requests of one loop. All methods are called on that loop.
 package protocol HTTPService: AnyObject {
-    /// A request's head is there and announces a body: says where the body goes, or answers at once (a refusal, say),
-    /// after which the connection closes.
+    /// Called when a head announces a body. Returns where the body goes, or answers at once (with a refusal, for
+    /// example), which closes the connection.
     func admit(_ exchange: HTTPExchange) -> HTTPBodyPlan
 
-    /// The request is complete. Answers now by `exchange.respond`, or keeps the exchange and answers later; its body,
-    /// if it has none of its own in `exchange.body`, is gone when this returns.
+    /// Called with a complete request. Answer now with `exchange.respond`, or keep the exchange and answer later.
+    /// Unless the body is in `exchange.body`, it is valid only during this call.
     func respond(to exchange: HTTPExchange, body: Span<UInt8>)
 
-    /// The deadline of a request that was kept has passed: answers it as such.
+    /// Answers a kept request whose deadline has passed.
     func expire(_ exchange: HTTPExchange)
 
     /// Answers a request that the gate or a limit refused; the connection closes afterwards.
     func refuse(_ exchange: HTTPExchange, _ refusal: HTTPRefusal)
 
-    /// An answer is complete. For counters and histograms.
+    /// Called when an answer is complete, to update counters and histograms.
     func answered(_ exchange: HTTPExchange, status: HTTPStatus, nanoseconds: UInt64)
 }
 
 /// Where the body of a request goes.
 package enum HTTPBodyPlan {
-    /// Collected and handed to `respond`, up to so many bytes.
+    /// Collect up to `max` bytes and pass them to `respond`.
     case collect(max: Int)
-    /// Piece by piece to `sink`; `respond` then gets an empty body.
+    /// Stream the body to the sink. `respond` then gets an empty body.
     case stream(any HTTPBodySink)
     /// The exchange was answered already.
     case refused
@@ -30,7 +30,7 @@ package enum HTTPBodyPlan {
 
 /// Takes a large body as it arrives.
 package protocol HTTPBodySink: AnyObject {
-    /// Takes the next piece. False: not one byte more; the exchange has been answered.
+    /// Receives the next piece. Returns false if it has answered the exchange and wants no more.
     func receive(_ bytes: Span<UInt8>) -> Bool
     /// The connection was lost or the request refused before the body was complete.
     func abandon()
@@ -41,13 +41,13 @@ package enum HTTPRefusal: Error {
     /// The gate or the parser found it malformed or over a limit.
     case fault(HTTPFault)
     case bodyTooLarge(max: Int)
-    /// The body alone is larger than all memory for such things.
+    /// The body alone is larger than the whole memory budget.
     case beyondMemory
-    /// Memory for the body was not to be had now.
+    /// There is no memory for the body right now.
     case overloaded
-    /// One connection more than `limits.connections`.
+    /// The connection exceeds `limits.connections`.
     case tooManyConnections(max: Int)
-    /// It came without TLS to a port where TLS is spoken.
+    /// The client sent plaintext to a TLS port.
     case plainText
     case headerTooSlow
     case bodyTooSlow

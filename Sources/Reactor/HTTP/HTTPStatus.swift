@@ -7,7 +7,7 @@ package struct HTTPStatus: Hashable, Sendable {
         self.code = code
     }
 
-    /// Nil: it is none that this server answers with.
+    /// Returns nil for a status that this server never sends.
     package init?(known code: UInt16) {
         guard Self.line(of: code) != nil else { return nil }
         self.code = code
@@ -29,7 +29,7 @@ package struct HTTPStatus: Hashable, Sendable {
         return line
     }
 
-    /// Nil: this server answers nothing with it.
+    /// Returns nil for a status that this server never sends.
     private static func line(of code: UInt16) -> StaticString? {
         switch code {
         case 200: "HTTP/1.1 200 OK\r\n"

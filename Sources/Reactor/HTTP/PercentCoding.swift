@@ -1,13 +1,13 @@
-/// Percent-coding of parts of a URI (RFC 3986 §2.1). Decoding is strict: what is no escape is no text.
+/// Percent-coding of parts of a URI (RFC 3986 §2.1). Decoding is strict: a malformed escape is an error.
 package enum PercentCoding {
-    /// Appends the bytes that one raw path segment stands for. After a fault `bytes` is as it was.
+    /// Decodes one path segment and appends it to `bytes`, which stays unchanged on a fault.
     package static func decode(segment: Span<UInt8>, appendingTo bytes: inout [UInt8]) throws(PercentFault) {
         try decode(segment, plus: UInt8(ascii: "+"), &bytes)
     }
 
-    /// Appends the bytes that a raw name or value of a query stands for. `+` is a space, as WHATWG's URL standard has
-    /// it and RFC 3986 leaves open: that is what every client library writes for a space, and none writes a bare `+`
-    /// for a plus. Who types a URL by hand writes `%2B`. After a fault `bytes` is as it was.
+    /// Decodes a query name or value and appends it to `bytes`, which stays unchanged on a fault. `+` means a space, as
+    /// in the WHATWG URL standard (RFC 3986 leaves it open): client libraries encode a space that way, and never send a
+    /// bare `+` for a plus. A hand-written URL needs `%2B`.
     package static func decode(query: Span<UInt8>, appendingTo bytes: inout [UInt8]) throws(PercentFault) {
         try decode(query, plus: UInt8(ascii: " "), &bytes)
     }
@@ -35,7 +35,7 @@ package enum PercentCoding {
         }
     }
 
-    /// The byte that the `%` at `index` and two digits after it stand for.
+    /// Decodes the `%XX` escape at `index`.
     private static func escaped(_ raw: Span<UInt8>, at index: Int) -> UInt8? {
         guard raw.count - index > 2, let high = digit(raw[index + 1]), let low = digit(raw[index + 2]) else {
             return nil
@@ -43,7 +43,7 @@ package enum PercentCoding {
         return high << 4 | low
     }
 
-    /// Escapes all but the unreserved characters (§2.3), so that the text may stand in any part of a URI.
+    /// Escapes all but the unreserved characters (§2.3), so that the text is safe in any part of a URI.
     package static func encode(_ bytes: Span<UInt8>) -> String {
         var text: [UInt8] = []
         for index in bytes.indices {
@@ -73,7 +73,7 @@ package struct PercentFault: Error, Hashable, Sendable {
     package let offset: Int
 }
 
-/// The pairs of a raw query, in order. Empty ones (`a&&b`) are skipped; what is asked twice comes twice.
+/// The pairs of a raw query, in order. Empty ones (`a&&b`) are skipped, and duplicates are kept.
 package struct QueryPairs: ~Escapable {
     private let query: Span<UInt8>
     private var next = 0
@@ -84,7 +84,7 @@ package struct QueryPairs: ~Escapable {
         self.query = query
     }
 
-    /// Ranges of the raw query. `NX` alone has no value; that of `NX=` is empty.
+    /// Returns ranges into the raw query. `NX` has no value, while `NX=` has an empty one.
     package mutating func nextPair() -> (name: Range<Int>, value: Range<Int>?)? {
         while next < query.count {
             let start = next

@@ -1,5 +1,5 @@
 extension RouteTrie {
-    /// The trie of these routes, whose indices are their places in the list.
+    /// Builds the trie. A route's index is its position in the list.
     init(_ routes: [(method: HTTPMethod, pattern: String)]) throws(RouterFault) {
         precondition(routes.count <= Int16.max, "\(routes.count) routes")
         var builder = RouteTrieBuilder(routes: routes)
@@ -11,11 +11,11 @@ extension RouteTrie {
     }
 }
 
-/// Inserts routes, and remembers what a clash has to name.
+/// Inserts routes, and keeps the details needed to report a clash.
 private struct RouteTrieBuilder {
     let routes: [(method: HTTPMethod, pattern: String)]
     var trie = RouteTrie()
-    /// By node: the name of the parameter that leads to it, and the first route that gave it.
+    /// For each node: the name of the parameter that leads to it, and the first route that used that name.
     private var names: [Int: (name: String, route: Int)] = [:]
 
     init(routes: [(method: HTTPMethod, pattern: String)]) {
@@ -50,7 +50,7 @@ private struct RouteTrieBuilder {
         return trie.nodes.count - 1
     }
 
-    /// Behind the others: the routes that come first in the list are found first.
+    /// Appends the child, so that routes earlier in the list are found first.
     private mutating func addText(_ child: RouteLink, to node: Int) {
         guard var last = trie.nodes[node].firstText.index else {
             trie.nodes[node].firstText = child

@@ -1,4 +1,4 @@
-/// Methods of one path: what `Allow` lists.
+/// The methods of one path, as listed in `Allow`.
 package struct HTTPMethodSet: OptionSet, Hashable, Sendable {
     package let rawValue: UInt8
 

@@ -1,7 +1,7 @@
-/// The pattern of a route, `/v1/cache/{key}/touch`: segments between slashes, each a text or a parameter.
+/// The pattern of a route, `/v1/cache/{key}/touch`: segments between slashes, each a literal or a parameter.
 ///
-/// A parameter stands for exactly one raw segment that is not empty, so an escaped slash (`%2F`) stays inside it. An
-/// empty segment may only be the last: `/` is the root, and `/a/` is another path than `/a`.
+/// A parameter matches exactly one non-empty raw segment, so an escaped slash (`%2F`) stays inside it. An empty segment
+/// may only be the last: `/` is the root, and `/a/` differs from `/a`.
 package struct RoutePattern: Hashable, Sendable {
     package static let parametersMax = 4
 
@@ -18,8 +18,8 @@ package struct RoutePattern: Hashable, Sendable {
         package let kind: Kind
     }
 
-    /// What a parameter accepts, of the raw bytes of its segment; the narrowest first, which is how the router tries
-    /// them. An escape is a `%` here: it fits `any` alone, and who decodes that has to look again.
+    /// The raw bytes that a parameter accepts. The router tries the kinds in this order, narrowest first. Escapes are
+    /// not decoded, so they match only `any`, and the handler must validate the decoded value.
     package enum Kind: UInt8, CaseIterable, Sendable {
         /// 1 to 19 digits: an unsigned number that fits 64 bits.
         case int
@@ -100,7 +100,8 @@ extension RoutePattern.Segment {
         !name.isEmpty && name.allSatisfy { $0.isASCII && $0.isLetter }
     }
 
-    /// A text of RFC 3986's unreserved characters: it has one spelling, and the router compares raw bytes.
+    /// A literal may contain only RFC 3986's unreserved characters. They need no escapes, so the router can compare raw
+    /// bytes.
     private static func checked(_ text: Substring) throws(SegmentFault) -> String {
         guard text != ".", text != ".." else { throw SegmentFault(reason: "is collapsed by clients") }
         guard text.allSatisfy({ $0.isASCII && ($0.isLetter || $0.isNumber || "-._~".contains($0)) }) else {
@@ -124,9 +125,9 @@ extension RoutePattern.Kind {
 /// Why a router could not be built. A bug of the route table, found at start.
 package enum RouterFault: Error, Hashable, Sendable {
     case malformed(_ pattern: String, _ reason: String)
-    /// Two routes of one method and one shape: the second could never be reached.
+    /// Two routes have the same method and shape, so the second is unreachable.
     case clash(_ first: String, _ second: String)
-    /// Two routes name the parameter of one position differently: to clients they are one path.
+    /// Two routes use different names for the same parameter, although clients see them as one path.
     case namesDiffer(_ first: String, _ second: String)
 }
 

@@ -1,13 +1,14 @@
 /// Finds the route of a request: an immutable trie of path segments, built once at start, that refuses routes which
 /// clash.
 ///
-/// In one position a text is tried before an `int`, a `word` and an `any` parameter, and what it leads to hides the
-/// others only if it has a route for the method: `POST /v1/cache/batch` is the batch route, while `GET /v1/cache/batch`
-/// reads the key "batch" through `/v1/cache/{key}`. So a request may try several branches; each node of the trie is
-/// visited at most once, whatever the path. Segments are compared raw: `/v1/%63ache` is another path than `/v1/cache`.
+/// At each position the router tries a literal first, then an `int`, a `word` and an `any` parameter. A branch shadows
+/// the later ones only if it has a route for the method: `POST /v1/cache/batch` is the batch route, while
+/// `GET /v1/cache/batch` reads the key "batch" through `/v1/cache/{key}`. So a request may try several branches; each
+/// node of the trie is visited at most once, whatever the path. Segments are compared raw: `/v1/%63ache` differs from
+/// `/v1/cache`.
 ///
-/// GET implies HEAD where no route of its own has it, and OPTIONS is answered for every path: for one without a route
-/// that it allows nothing else, for `*`, the server as a whole (RFC 9110 §9.3.7), with every method of any route.
+/// A GET route also serves HEAD, unless HEAD has its own route. OPTIONS is answered for every path. A path without
+/// routes allows only OPTIONS, and `*`, the server as a whole (RFC 9110 §9.3.7), allows the methods of all routes.
 package struct Router<Payload> {
     private let trie: RouteTrie
     private let payloads: [Payload]
@@ -24,7 +25,7 @@ package struct Router<Payload> {
         trie.match(method, path)
     }
 
-    /// What came with the route of this index, in the order of `init`.
+    /// The payload of the route at this index in the list passed to `init`.
     package subscript(route: Int) -> Payload { payloads[route] }
 }
 
@@ -32,7 +33,7 @@ extension Router: Sendable where Payload: Sendable {}
 
 package enum RouteAnswer: Sendable {
     case found(RouteMatch)
-    /// An OPTIONS request for a path that has no route of its own for it.
+    /// An OPTIONS request for a path that has no OPTIONS route.
     case options(allow: HTTPMethodSet)
     case methodNotAllowed(allow: HTTPMethodSet)
     case notFound
@@ -66,7 +67,7 @@ package struct RouteParameters: Sendable {
 
 /// The trie itself, which knows routes by their index alone.
 struct RouteTrie: Sendable {
-    /// The root is the first. Texts are in `labels`, so that a node is plain data and no walk counts references.
+    /// The root comes first. Literals are stored in `labels`, so nodes are plain data and need no reference counting.
     var nodes: [RouteNode] = [RouteNode()]
     var labels: [UInt8] = []
 
@@ -74,7 +75,7 @@ struct RouteTrie: Sendable {
     private struct Search {
         let method: HTTPMethod
         var parameters = RouteParameters()
-        /// The methods of every route that has the shape of the path.
+        /// The methods of all routes that match the path.
         var allow: HTTPMethodSet = []
     }
 
@@ -118,7 +119,7 @@ struct RouteTrie: Sendable {
         return nil
     }
 
-    /// Goes on at `child`, whose segment ends at byte `end`.
+    /// Continues at `child`, whose segment ends at byte `end`.
     private func arrive(at child: Int, _ path: Span<UInt8>, _ end: Int, _ search: inout Search) -> Int? {
         if end < path.count {
             return walk(from: child, path, at: end + 1, &search)
@@ -127,7 +128,7 @@ struct RouteTrie: Sendable {
         return nodes[child].route(search.method)
     }
 
-    /// The child of `node` that is this text.
+    /// The literal child of `node` that matches the segment.
     func text(of node: Int, _ path: Span<UInt8>, _ segment: Range<Int>) -> Int? {
         var next = nodes[node].firstText
         while let child = next.index {
@@ -145,17 +146,17 @@ struct RouteTrie: Sendable {
     }
 }
 
-/// One position of the trie, reached by a text or a parameter.
+/// One position of the trie, reached by a literal or a parameter.
 struct RouteNode: Sendable {
     var labelStart = 0
     var labelCount = 0
-    /// The children that are texts, as a list through `nextText`.
+    /// The literal children, as a list linked through `nextText`.
     var firstText = RouteLink()
     var nextText = RouteLink()
     private var parameters = InlineArray<3, RouteLink>(repeating: RouteLink())
     private(set) var hasParameters = false
     private var routes = InlineArray<7, RouteLink>(repeating: RouteLink())
-    /// Of the routes that end here.
+    /// The methods of the routes that end here.
     private(set) var methods: HTTPMethodSet = []
 
     func parameter(_ kind: RoutePattern.Kind) -> Int? {
@@ -177,7 +178,7 @@ struct RouteNode: Sendable {
     }
 }
 
-/// An index in two bytes, or none: nodes stay within two cache lines.
+/// An optional index in two bytes, which keeps a node within two cache lines.
 struct RouteLink: Sendable {
     private let raw: Int16
 
