@@ -1,8 +1,8 @@
-/// What a value must be to be read as an `Output`; anything else leaves a fault.
+/// Validates a JSON value and decodes it as an `Output`. An invalid value records a fault.
 ///
-/// A shape with parts, as `.object` or `.array(of:)`, is best a constant: making one allocates.
+/// Store composite shapes, such as `.object` or `.array(of:)`, in constants, because creating one allocates.
 package struct JSONShape<Output>: Sendable {
-    /// Nil: it was not, and `faults` says why.
+    /// Returns nil if the value is invalid, and records the reason in `faults`.
     package let read: @Sendable (JSONValue, JSONFaults) -> Output?
 
     package init(read: @escaping @Sendable (JSONValue, JSONFaults) -> Output?) {
@@ -36,7 +36,7 @@ extension JSONShape {
         }
     }
 
-    /// An array of at most `countMax` elements of one shape. Nil if any of them is not of it.
+    /// An array of at most `countMax` elements of one shape. Nil if any of them is invalid.
     package static func array<Element>(of element: JSONShape<Element>, countMax: Int) -> JSONShape
     where Output == [Element] {
         JSONShape { value, faults in
@@ -87,7 +87,7 @@ extension JSONShape where Output == String {
 }
 
 extension JSONShape where Output == [UInt8] {
-    /// Any value, as the bytes that it is in the source.
+    /// Any value, as its raw source bytes.
     package static var source: JSONShape {
         JSONShape { value, _ in Array(span: value.span) }
     }
@@ -168,8 +168,8 @@ extension JSONValue.Kind {
 extension JSONValue {
     private static let excerptMax = 48
 
-    /// The beginning of the source text, for a message. As it stands there, so that no control character of a string
-    /// is on its way to a terminal.
+    /// The start of the source text, for error messages. Escapes are not decoded, so that a string's control characters
+    /// cannot reach a terminal.
     package var excerpt: String {
         var text = span
         guard text.count > Self.excerptMax else { return sourceText }

@@ -1,4 +1,4 @@
-// What a handler expects of a body, and every fault of it in one answer.
+// Validates a body against a handler's expectations, and reports all its faults in one answer.
 //
 //     let faults = JSONFaults()
 //     var fields = JSONFields(of: body, faults)
@@ -7,21 +7,21 @@
 //     fields.finish()
 //     guard faults.isEmpty else { return .invalid(faults.report(in: body)) }
 //
-// A value that is missing or wrong reads as nil and leaves a fault; the handler goes on, so that the others are found
-// too. No Codable: it stops at the first fault, knows no place in the text, and ignores members that it does not know.
+// A missing or invalid value reads as nil and records a fault. The handler continues, so that it finds the other faults
+// too. Codable would stop at the first fault, report no position in the text, and ignore unknown members.
 
 /// The faults found in one document so far. A class, because each nested object of the body adds to it.
 package final class JSONFaults {
-    /// Later faults are only counted: a client that sends a million of them gets no answer of a million.
+    /// Further faults are only counted, so that a body with a million faults does not get a huge answer.
     package static let countMax = 100
 
-    /// How many faults were found after `countMax` others.
+    /// The number of faults found beyond `countMax`.
     package private(set) var omitted = 0
     private var entries: [Entry] = []
 
     private struct Entry {
         let node: Int
-        /// The member of `node` that is not there.
+        /// The name of the member that `node` lacks.
         let missing: String?
         let code: JSONFault.Code
         let message: String
@@ -32,7 +32,7 @@ package final class JSONFaults {
 
     package var isEmpty: Bool { entries.isEmpty }
 
-    /// A fault of `value`, or of the member `missing` that it lacks.
+    /// Records a fault in `value`, or the absence of its member `missing`.
     package func add(
         _ code: JSONFault.Code, at value: JSONValue, missing: String? = nil, hint: @autoclosure () -> String? = nil,
         _ message: @autoclosure () -> String
@@ -44,12 +44,12 @@ package final class JSONFaults {
         entries.append(Entry(node: value.index, missing: missing, code: code, message: message(), hint: hint()))
     }
 
-    /// All of them in the order of the text, with their places. `value`: any one of the document.
+    /// Returns the faults in source order, with their positions. `value` may be any value of the document.
     package func report(in value: JSONValue) -> [JSONFault] {
         var path = JSONPath(source: value.source, nodes: value.nodes)
         var place = JSONPlace()
         var faults: [JSONFault] = []
-        // By the order of finding too: the sort alone does not promise to keep equals as they were.
+        // Break ties by the order of discovery, so that the result does not depend on a stable sort.
         let order = entries.indices.sorted { (entries[$0].node, $0) < (entries[$1].node, $1) }
         for entry in order.map({ entries[$0] }) {
             let offset = Int(value.nodes[entry.node].start)
@@ -64,11 +64,11 @@ package final class JSONFaults {
     }
 }
 
-/// The members of one object, asked for by name. `finish` reports those that nobody asked for.
+/// Looks up the members of one object by name. `finish` reports those that were never looked up.
 package struct JSONFields: ~Escapable {
     package let faults: JSONFaults
     private let object: JSONValue
-    /// False: the value is no object, which is its only fault.
+    /// If false, the value is not an object, and no other fault is reported for it.
     private let isObject: Bool
     /// The names asked for so far.
     private var known: [String] = []
@@ -87,7 +87,7 @@ package struct JSONFields: ~Escapable {
         }
     }
 
-    /// The value of the member `name`, whatever it is.
+    /// The value of the member `name`, of any type.
     @_lifetime(copy self)
     package mutating func value(_ name: String) -> JSONValue? {
         precondition(known.count < Self.knownMax, "an object of more than \(Self.knownMax) known members")
@@ -96,7 +96,7 @@ package struct JSONFields: ~Escapable {
         return object.member(name)
     }
 
-    /// A member that may be absent, or null to the same effect. The shape is built only if it is there.
+    /// Reads an optional member, treating null as absent. The shape is built only if the member is present.
     package mutating func optional<Output>(_ name: String, _ shape: @autoclosure () -> JSONShape<Output>) -> Output? {
         guard let value = value(name), !value.isNull else { return nil }
         return shape().read(value, faults)
@@ -113,12 +113,12 @@ package struct JSONFields: ~Escapable {
         return shape.read(value, faults)
     }
 
-    /// Reports that the member `name`, which is there, cannot stand beside the others.
+    /// Reports that the member `name` conflicts with other members.
     package func fault(_ name: String, _ message: String) {
         if let value = object.member(name) { faults.add(.invalidValue, at: value, message) }
     }
 
-    /// Reports the members that were not asked for, and those that repeat one.
+    /// Reports unknown and duplicate members.
     package consuming func finish() {
         guard var members = object.members else { return }
         var seen: UInt64 = 0
@@ -152,7 +152,7 @@ package enum EditDistance {
         return least * 3 <= max(text.utf8.count, 3) ? words[index] : nil
     }
 
-    /// How many bytes must be inserted, removed, replaced, or swapped with their neighbour to make one text of the
+    /// How many bytes must be inserted, removed, replaced, or swapped with their neighbour to turn one text into the
     /// other (optimal string alignment).
     package static func between(_ left: String, _ right: String) -> Int {
         let (left, right) = (Array(left.utf8), Array(right.utf8))

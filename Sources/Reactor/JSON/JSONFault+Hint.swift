@@ -1,5 +1,5 @@
 extension JSONFault {
-    /// What people get wrong in files of JSON that they write themselves.
+    /// A hint about common mistakes in hand-written JSON.
     package var syntaxHint: String {
         code == .syntax ? "JSON has no comments, and no comma before a closing bracket" : ""
     }

@@ -1,6 +1,6 @@
-/// What is wrong with a document, said to the person who wrote it: which value, where in the text, and why.
+/// An error in a document, described for its author: the value, its position in the text, and the reason.
 package struct JSONFault: Error, Hashable, Sendable {
-    /// The stable word of a fault, for programs.
+    /// A stable, machine-readable identifier.
     package enum Code: String, Sendable {
         case syntax
         case tooDeep = "too_deep"
@@ -14,27 +14,27 @@ package struct JSONFault: Error, Hashable, Sendable {
         case invalidValue = "invalid_value"
     }
 
-    /// A pointer of more bytes than this is cut to that of the nearest enclosing value which fits.
+    /// A pointer longer than this many bytes is shortened to the nearest enclosing value that fits.
     package static let pointerMax = 512
 
     package let code: Code
     /// A sentence without its full stop, with at most a short excerpt of the document.
     package let message: String
-    /// What to write instead, where more is known than the message says.
+    /// A suggested fix, if there is more to say than the message does.
     package let hint: String?
-    /// RFC 6901. The value at fault; for a missing member the place where it belongs; between two members or elements
-    /// the container of both.
+    /// A JSON pointer (RFC 6901) to the invalid value, or to where a missing member belongs. For a fault between two
+    /// members or elements, it points to their container.
     package let pointer: String
-    /// Bytes before the fault.
+    /// The byte offset of the fault.
     package let offset: Int
-    /// From 1. Only a line feed ends a line, alone or after a carriage return.
+    /// 1-based. Only a line feed ends a line, alone or after a carriage return.
     package let line: Int
-    /// From 1, in Unicode scalars.
+    /// 1-based, in Unicode scalars.
     package let column: Int
 }
 
 extension JSONFault: CustomStringConvertible {
-    /// For a person and a terminal: the control characters of the document's names and excerpts are written as escapes.
+    /// Safe to print on a terminal: control characters in names and excerpts are escaped.
     package var description: String {
         let place = pointer.isEmpty ? "" : " (\(pointer))"
         return Self.printable("line \(line), column \(column)\(place): \(message)")
@@ -46,7 +46,7 @@ extension JSONFault: CustomStringConvertible {
     }
 }
 
-/// Why the reader stopped, and where: what a `JSONFault` is made from once, off the fast path.
+/// Why and where the reader stopped. It is converted to a `JSONFault` once, off the fast path.
 struct JSONStop: Error {
     let reason: Reason
     let offset: Int

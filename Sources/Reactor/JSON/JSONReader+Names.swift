@@ -1,10 +1,10 @@
-/// Finds the first name of an object that an earlier member has too, in time that no choice of names can spoil.
+/// Finds the first duplicate member name in an object, with a time bound that holds for adversarial input.
 ///
-/// By sorting, not by hashing, which would need a secret. Names are sorted by their first eight bytes and length; where
-/// both are equal, by the next eight; and so on. That takes (bytes of all names) × log(members) at worst, and touches
-/// the text of a name once per eight bytes, however long the beginnings that many names share.
+/// It sorts the names, because hashing would need a secret. Names are sorted by their first eight bytes and length;
+/// where both are equal, by the next eight; and so on. That takes (bytes of all names) × log(members) at worst, and
+/// touches the text of a name once per eight bytes, however long the shared prefixes are.
 struct JSONNames: Sendable {
-    /// Up to this many names are compared each with each.
+    /// Up to this many names are compared pairwise.
     private static let pairwiseMax = 8
 
     private var names: [Name] = []
@@ -19,7 +19,7 @@ struct JSONNames: Sendable {
         let start: UInt32
         let length: UInt32
         let isDecoded: Bool
-        /// The eight bytes that count now; zeros behind the last one of the name.
+        /// The eight bytes being compared, zero-padded if the name has fewer left.
         var word: UInt64 = 0
 
         func precedes(_ other: Name) -> Bool {
@@ -39,7 +39,7 @@ struct JSONNames: Sendable {
         let offset: Int
     }
 
-    /// Drops what a large object took.
+    /// Frees the buffers if a large object has grown them.
     mutating func trim(to countMax: Int) {
         if names.capacity > countMax { self = JSONNames() }
     }
@@ -95,7 +95,7 @@ struct JSONNames: Sendable {
             .allSatisfy { word(of: left, at: $0, source) == word(of: right, at: $0, source) }
     }
 
-    /// Sorts the run by its next word. Names that end with it and are still level are repeated; others go on.
+    /// Sorts the run by its next word. Names that tie and end there are duplicates; longer ties form a new run.
     private mutating func firstRepeatedSorted(_ run: Run, _ source: Span<UInt8>) -> Int? {
         for index in run.range {
             names[index].word = word(of: names[index], at: run.offset, source)

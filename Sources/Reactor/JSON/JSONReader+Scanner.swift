@@ -1,4 +1,4 @@
-/// The tokens of JSON text: a position in the source that moves over one blank, string, number or word at a time.
+/// The JSON tokenizer: a cursor that advances over whitespace, strings, numbers and keywords.
 struct JSONScanner: ~Escapable {
     let source: Span<UInt8>
     private(set) var at = 0
@@ -10,7 +10,7 @@ struct JSONScanner: ~Escapable {
         replacesHalfPairs = replacingHalfPairs
     }
 
-    /// The byte here; nil at the end.
+    /// The current byte, or nil at the end.
     @inline(__always)
     var peek: UInt8? { at < source.count ? source[at] : nil }
 
@@ -35,7 +35,7 @@ struct JSONScanner: ~Escapable {
         }
     }
 
-    /// Over `true`, `false` or `null`; any other run of letters is a fault.
+    /// Scans `true`, `false` or `null`; any other run of letters is a fault.
     mutating func word() throws(JSONStop) -> JSONNode.Tag {
         let start = at
         while let byte = peek, Self.isLetter(byte) {
@@ -72,7 +72,7 @@ struct JSONScanner: ~Escapable {
         }
     }
 
-    /// Over one or more digits.
+    /// Scans one or more digits.
     @inline(__always)
     private mutating func digits() throws(JSONStop) {
         let start = at
@@ -84,7 +84,7 @@ struct JSONScanner: ~Escapable {
 
     // MARK: Strings
 
-    /// From the opening quote to behind the closing one. True: the string has an escape.
+    /// Scans a string, including both quotes. Returns true if it contains an escape.
     @inline(__always)
     mutating func string() throws(JSONStop) -> Bool {
         var escaped = false
@@ -108,10 +108,10 @@ struct JSONScanner: ~Escapable {
         }
     }
 
-    /// To the next byte of a string that is more than itself: a quote, a backslash, a control character, or not ASCII.
+    /// Skips to the next special byte in a string: a quote, a backslash, a control character or a non-ASCII byte.
     ///
-    /// Eight bytes at a time: a byte's upper bit in `stops` is set if it is such a byte. Borrows in the subtractions
-    /// may set it wrongly, but only above a byte that has it rightly, and the lowest one counts.
+    /// Checks eight bytes at a time, setting the high bit of each special byte in `stops`. Borrows in the subtractions
+    /// can cause false positives, but only above a true match, and only the lowest match is used.
     @inline(__always)
     private mutating func skipPlain() {
         let each: UInt64 = 0x0101_0101_0101_0101
@@ -152,7 +152,7 @@ struct JSONScanner: ~Escapable {
         }
     }
 
-    /// Over the second half of a surrogate pair. False: something else stands here.
+    /// Scans a low surrogate. Returns false if there is none.
     private mutating func lowHalf() throws(JSONStop) -> Bool {
         guard source[at] == UInt8(ascii: "\\"), at + 1 < source.count, source[at + 1] == UInt8(ascii: "u") else {
             return false
@@ -164,7 +164,7 @@ struct JSONScanner: ~Escapable {
         return false
     }
 
-    /// From the `u` over its four digits.
+    /// Scans a `u` and its four digits.
     private mutating func hexadecimalUnit() throws(JSONStop) -> UInt32 {
         at += 1
         var unit: UInt32 = 0
@@ -177,7 +177,8 @@ struct JSONScanner: ~Escapable {
         return unit
     }
 
-    /// Over scalars beyond ASCII, by the table of well-formed sequences (Unicode, table 3-7; RFC 3629 §4).
+    /// Scans non-ASCII scalars, checking them against the table of well-formed sequences (Unicode, table 3-7; RFC 3629
+    /// §4).
     private mutating func multibyteScalars() throws(JSONStop) {
         while let first = peek, first >= 0x80 {
             let length: Int

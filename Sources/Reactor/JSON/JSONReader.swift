@@ -2,12 +2,12 @@
 /// index of what follows it. No tree of objects, no allocation per value, no recursion.
 ///
 /// Values stay where they are in the source, so a payload can be kept byte for byte and a number as it was written
-/// (`1.10`, twenty digits); only who asks for a `String` or an `Int64` pays for it.
+/// (`1.10`, twenty digits); conversion to `String` or `Int64` happens only on demand.
 ///
-/// The reader is strict: UTF-8 without byte order mark, no trailing bytes, and no half of a surrogate pair unless
-/// `JSONLimits.halfPairs` says so (`"\ud800"` alone stands for no character, so it has no UTF-8 to hand out). Names may
-/// not repeat, because two parsers that each keep another one disagree about what was asked. Pointer and line of a
-/// fault are found afterwards, from the tape.
+/// The reader is strict. It requires UTF-8 without a byte order mark or trailing bytes. It rejects unpaired surrogates,
+/// such as `"\ud800"`, which have no UTF-8 encoding, unless `JSONLimits.halfPairs` allows them. It rejects duplicate
+/// names, because two parsers might keep different ones and so disagree about the request. A fault's pointer and line
+/// are computed afterwards, from the tape.
 ///
 /// One reader serves many documents, one after the other: its buffers are reused.
 package struct JSONReader: Sendable {
@@ -16,7 +16,7 @@ package struct JSONReader: Sendable {
 
     private let limits: JSONLimits
     private var nodes: [JSONNode] = []
-    /// The arrays and objects that have begun and not ended, outermost first.
+    /// The open arrays and objects, outermost first.
     private var open: [Int] = []
     private var names = JSONNames()
 
@@ -24,7 +24,7 @@ package struct JSONReader: Sendable {
         self.limits = limits
     }
 
-    /// The value that `source` is. It borrows both the source and this reader's tape.
+    /// Parses `source`. The result borrows both the source and this reader's tape.
     @_lifetime(&self, copy source)
     package mutating func read(_ source: Span<UInt8>) throws(JSONFault) -> JSONValue {
         try fill(from: source)
@@ -50,9 +50,9 @@ package struct JSONReader: Sendable {
     }
 }
 
-/// How much a document may ask of the reader.
+/// Limits on the documents that a reader accepts.
 package struct JSONLimits: Sendable {
-    /// Arrays and objects around a value, each counted.
+    /// The maximum nesting depth of arrays and objects.
     package let depthMax: Int
     /// Values and member names together; each takes 12 bytes of tape.
     package let nodesMax: Int
@@ -60,18 +60,18 @@ package struct JSONLimits: Sendable {
     package let repeatedNames: RepeatedNames
     package var halfPairs = HalfPairs.refused
 
-    /// What becomes of half a surrogate pair in a string.
+    /// How to treat an unpaired surrogate in a string.
     package enum HalfPairs: Sendable {
         case refused
-        /// It reads as U+FFFD. JavaScript cuts strings between the halves of an emoji, and JSON.stringify writes what
-        /// is left as an escape: for what applications send.
+        /// Read it as U+FFFD. Meant for application data: JavaScript can cut a string in the middle of an emoji, and
+        /// JSON.stringify writes the remaining half as an escape.
         case replaced
     }
 
     package enum RepeatedNames: Sendable {
-        /// The first is a fault of the document.
+        /// The first duplicate fails the whole document.
         case refused
-        /// `JSONFields` reports each one, beside all other faults: for settings, where a person wants the whole list.
+        /// `JSONFields` reports each duplicate with the other faults. Meant for settings, where users want a full list.
         case leftToFields
     }
 
@@ -124,7 +124,7 @@ struct JSONNode: Sendable {
 // MARK: - Grammar
 
 extension JSONReader {
-    /// What the grammar allows next.
+    /// The tokens that the grammar allows next.
     private enum Stage {
         case value, valueOrBracket, nameOrBrace, name, afterValue, end
     }
@@ -202,7 +202,7 @@ extension JSONReader {
         return .value
     }
 
-    /// What stands after a complete value: the end of its container, a comma, or the end of the document.
+    /// Reads the token after a complete value: the end of its container, a comma, or the end of the document.
     @inline(__always)
     private mutating func separator(_ scanner: inout JSONScanner) throws(JSONStop) -> Stage {
         guard let container = open.last else {
@@ -253,7 +253,7 @@ extension JSONReader {
 
     // MARK: Faults
 
-    /// Closes what is open around the node that would have come next, and names that node's place.
+    /// Builds the fault. Closes the open containers around the node that would have come next, so that it has a path.
     private mutating func fault(of stop: JSONStop, in source: Span<UInt8>) -> JSONFault {
         for container in open {
             nodes[container].close(end: stop.offset, next: nodes.count + 1)

@@ -35,7 +35,7 @@ struct JSONPlace {
 
 /// Pointers to nodes in ascending order, in one walk over the tape for all of them.
 ///
-/// The way down to the node of before is kept; the next one continues from where the two part.
+/// The path to the previous node is kept, and the next search starts where the two paths diverge.
 struct JSONPath: ~Escapable {
     private let source: Span<UInt8>
     private let nodes: Span<JSONNode>
@@ -43,7 +43,7 @@ struct JSONPath: ~Escapable {
 
     private struct Step {
         let container: Int
-        /// A child of the container: of an object, the node of a name.
+        /// A child of the container. In an object, this is a name node.
         var child: Int
         /// How many elements or members precede that child.
         var position: Int
@@ -55,9 +55,9 @@ struct JSONPath: ~Escapable {
         self.nodes = nodes
     }
 
-    /// A name has the pointer of its member. `target` may also be the node that would have come next on the tape of a
-    /// document that was given up, if all that was open includes it. `name`: of a member that the target lacks.
-    /// A longer pointer than `bytesMax` ends with the last token that fits.
+    /// Returns the pointer to `target`, or to its missing member `name`. A name node has its member's pointer. After a
+    /// failed parse, `target` may be the node that would have come next, if all open containers were closed around it.
+    /// A pointer longer than `bytesMax` ends with the last token that fits.
     mutating func pointer(to target: Int, lacking name: String? = nil, bytesMax: Int) -> String {
         descend(to: target)
         var pointer = ""
@@ -71,7 +71,8 @@ struct JSONPath: ~Escapable {
         return pointer + "/" + Self.token(name)
     }
 
-    /// Nil: a name that never came, or one of more than `bytesMax` bytes. (An escape makes of six bytes at least one.)
+    /// Returns nil if the name was never read, or is sure to exceed `bytesMax` (six source bytes decode to at least
+    /// one).
     private func token(of step: Step, _ bytesMax: Int) -> String? {
         guard nodes[step.container].tag == .object else { return String(step.position) }
         guard step.child < nodes.count else { return nil }

@@ -1,8 +1,7 @@
 // MARK: - Numbers
 
 extension JSONValue {
-    /// A number that is written as a whole one, exactly; nil also if it has a fraction or an exponent, whatever its
-    /// value, or does not fit. Never rounded.
+    /// The exact value of an integer literal. Nil if the number has any fraction or exponent, or does not fit.
     package func integer<Integer: FixedWidthInteger>(as type: Integer.Type = Integer.self) -> Integer? {
         guard isInteger else { return nil }
         let digits = span
@@ -22,7 +21,7 @@ extension JSONValue {
     package var int64: Int64? { integer() }
     package var uint64: UInt64? { integer() }
 
-    /// The number nearest to the one written; nil if that is beyond the finite ones.
+    /// The nearest `Double` to the number. Nil if it overflows.
     package var double: Double? {
         guard node.tag == .number, let double = Double(sourceText), double.isFinite else { return nil }
         return double
@@ -42,8 +41,8 @@ extension JSONValue {
 // MARK: - Strings
 
 extension JSONValue {
-    /// The decoded bytes of a string: of the source itself if it has no escape, otherwise of `scratch`, which is
-    /// overwritten.
+    /// The decoded bytes of a string. They point into the source if the string has no escapes, and otherwise into
+    /// `scratch`, which is overwritten.
     @_lifetime(copy self, &scratch)
     package func utf8(scratch: inout [UInt8]) -> Span<UInt8>? {
         switch node.tag {
@@ -71,7 +70,7 @@ extension JSONValue {
         }
     }
 
-    /// Whether this is the string `text`, byte for byte: other normal forms of the same characters differ.
+    /// Compares the string with `text` byte for byte, without Unicode normalization.
     package func equals(_ text: String) -> Bool {
         switch node.tag {
         case .plainString:
@@ -93,13 +92,13 @@ extension JSONValue {
         get { node.tag == .plainString ? content : nil }
     }
 
-    /// What stands between the quotes of a string.
+    /// The raw bytes between a string's quotes.
     var content: Span<UInt8> {
         @_lifetime(copy self)
         get { source.extracting(Int(node.start) + 1..<Int(node.end) - 1) }
     }
 
-    /// Appends the decoded bytes of a string: never more than its content has.
+    /// Appends the decoded bytes of a string, which are never longer than `content`.
     func decode(into bytes: inout [UInt8]) {
         bytes.append(addingCapacity: content.count) { output in
             var decoder = JSONUnescaper(content)
@@ -111,18 +110,18 @@ extension JSONValue {
 }
 
 extension String {
-    /// From bytes that the reader has passed, of which any value, name or digit is well-formed UTF-8.
+    /// Creates a string from bytes that the reader has already validated as UTF-8.
     init(validated bytes: Span<UInt8>) {
         guard let utf8 = try? UTF8Span(validating: bytes) else { preconditionFailure("a read value is not UTF-8") }
         self.init(copying: utf8)
     }
 }
 
-/// The decoded bytes of a string's content, which the reader has passed, one at a time.
+/// Decodes the content of a validated string, one byte at a time.
 struct JSONUnescaper: ~Escapable {
     private let content: Span<UInt8>
     private var at = 0
-    /// The bytes of a `\u` escape still to give, the next one lowest.
+    /// The bytes of a `\u` escape that have not been returned yet, lowest first.
     private var pending: UInt32 = 0
     private var pendingCount = 0
 
@@ -167,7 +166,7 @@ struct JSONUnescaper: ~Escapable {
         if (0xD800..<0xDC00).contains(value), let low = lowHalf() {
             value = 0x10000 + (value - 0xD800) << 10 + (low - 0xDC00)
         }
-        // Half a pair was let in by `JSONLimits.halfPairs`.
+        // `JSONLimits.halfPairs` may have allowed an unpaired surrogate.
         let scalar = Unicode.Scalar(value) ?? "\u{FFFD}"
         for (index, byte) in scalar.utf8.enumerated() {
             pending |= UInt32(byte) << (8 * index)
@@ -176,7 +175,7 @@ struct JSONUnescaper: ~Escapable {
         return takePending()
     }
 
-    /// The second half of a surrogate pair; nil: something else stands here.
+    /// Reads a low surrogate. Returns nil if there is none.
     private mutating func lowHalf() -> UInt32? {
         guard at + 6 <= content.count, content[at] == UInt8(ascii: "\\"), content[at + 1] == UInt8(ascii: "u") else {
             return nil

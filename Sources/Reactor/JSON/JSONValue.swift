@@ -1,6 +1,6 @@
-/// A value of a document that was read: a cursor into its source and tape, valid while both are.
+/// A value in a parsed document: a cursor into its source and tape, valid while both are.
 ///
-/// Every accessor answers nil for a value of another kind.
+/// Every accessor returns nil for a value of another kind.
 package struct JSONValue: ~Escapable {
     let source: Span<UInt8>
     let nodes: Span<JSONNode>
@@ -40,13 +40,13 @@ package struct JSONValue: ~Escapable {
         }
     }
 
-    /// The bytes of the value as they stand in the source, quotes, brackets and blanks inside included.
+    /// The value's source bytes, including quotes, brackets and inner whitespace.
     package var span: Span<UInt8> {
         @_lifetime(copy self)
         get { source.extracting(Int(node.start)..<Int(node.end)) }
     }
 
-    /// The same as text: a number as it was written.
+    /// `span` as a string, such as a number exactly as it was written.
     package var sourceText: String { String(validated: span) }
 
     /// The elements of an array, in order.
@@ -61,7 +61,7 @@ package struct JSONValue: ~Escapable {
         get { node.tag == .object ? JSONMembers(of: self) : nil }
     }
 
-    /// The value of the first member called `name`. Looks at each member up to it: for several names, `JSONFields`.
+    /// The value of the first member called `name`. This is a linear search; use `JSONFields` for several names.
     @_lifetime(copy self)
     package func member(_ name: String) -> JSONValue? {
         guard var members else { return nil }
@@ -97,7 +97,7 @@ package struct JSONElements: ~Escapable {
         return element
     }
 
-    /// How many are left. Walks over them.
+    /// The number of remaining elements. Takes linear time.
     package var count: Int {
         var rest = self
         var count = 0

@@ -1,12 +1,12 @@
 /// Writes RFC 8259 text without white space into a buffer it owns and reuses.
 ///
-/// Containers are closures, so that none stays open; commas are the writer's. A value where an object expects a name, a
-/// name in an array, a second document: each is a bug and traps.
+/// Containers are written with closures, so none can stay open, and the writer inserts the commas. Misuse traps: a
+/// value in place of a name, a name in an array, or a second document.
 ///
-/// What clients stored comes out here again, and a browser may take it for HTML or paste it into a script. So `<`, `>`,
-/// `&`, U+2028 and U+2029 are written as escapes, which no JSON parser tells from the characters.
+/// The output contains client data, and a browser may take it for HTML or paste it into a script. So `<`, `>`, `&`,
+/// U+2028 and U+2029 are written as escapes, which makes no difference to a JSON parser.
 package struct JSONWriter: Sendable {
-    /// Arrays and objects around a value, each counted.
+    /// The maximum nesting depth of arrays and objects.
     package static let depthMax = 64
 
     private var buffer: [UInt8] = []
@@ -15,7 +15,7 @@ package struct JSONWriter: Sendable {
     /// A bit for each open container, the innermost lowest: 1 is an object.
     private var objects: UInt64 = 0
 
-    /// What may come next.
+    /// The token that may be written next.
     private enum Place {
         case document, firstName, name, member, firstElement, element, end
     }
@@ -24,13 +24,13 @@ package struct JSONWriter: Sendable {
         buffer.reserveCapacity(capacity)
     }
 
-    /// The finished document; nothing before the first value.
+    /// The finished document. Empty if nothing has been written.
     package var bytes: [UInt8] {
         precondition(isWhole, "a document read before its end")
         return buffer
     }
 
-    /// `bytes` in place.
+    /// `bytes` as a borrowed span.
     package var span: Span<UInt8> {
         @_lifetime(borrow self)
         get {
@@ -41,7 +41,7 @@ package struct JSONWriter: Sendable {
 
     private var isWhole: Bool { place == .end || place == .document }
 
-    /// Forgets the document, finished or not.
+    /// Discards the document, finished or not.
     package mutating func removeAll(keepingCapacity: Bool = false) {
         buffer.removeAll(keepingCapacity: keepingCapacity)
         place = .document
@@ -80,7 +80,7 @@ package struct JSONWriter: Sendable {
         endValue()
     }
 
-    /// The name of the member whose value comes next. Names of one object differ: the caller sees to it.
+    /// Writes the name of the next member. The caller must keep names unique within an object.
     package mutating func key(_ name: String) {
         switch place {
         case .firstName: break
@@ -99,7 +99,7 @@ package struct JSONWriter: Sendable {
         string(utf8: text.utf8.span)
     }
 
-    /// Text in UTF-8. A byte that begins no well-formed sequence becomes U+FFFD, and the next byte is tried.
+    /// Writes UTF-8 text. Each byte that is not part of a well-formed sequence becomes U+FFFD.
     package mutating func string(utf8 text: Span<UInt8>) {
         beginValue()
         appendQuoted(text)
@@ -130,8 +130,8 @@ package struct JSONWriter: Sendable {
         endValue()
     }
 
-    /// The shortest number that reads back as `value`. NaN and the infinities have no JSON; they are `null`, as in
-    /// JavaScript: a rate over nothing is unknown, and that is no reason to trap.
+    /// Writes the shortest number that round-trips. JSON has no NaN or infinity, so they become `null`, as in
+    /// JavaScript: a rate with no samples is unknown, and must not trap.
     package mutating func double(_ value: Double) {
         guard value.isFinite else { return null() }
         raw(value.description.utf8.span)
@@ -145,7 +145,7 @@ package struct JSONWriter: Sendable {
         raw("null".utf8.span)
     }
 
-    /// A JSON text that is known to be one: a payload kept byte for byte.
+    /// Writes JSON that is known to be valid, such as a stored payload, byte for byte.
     package mutating func raw(_ json: Span<UInt8>) {
         beginValue()
         append(json, from: 0, to: json.count)
@@ -202,7 +202,7 @@ extension JSONWriter {
 // MARK: Bytes
 
 extension JSONWriter {
-    /// By byte: it is ASCII and stands for itself. A table, because this is asked for every byte of every string.
+    /// Whether each byte is ASCII that needs no escape. It is a table because every byte of every string is checked.
     private static let isPlain = InlineArray<256, Bool> { byte in
         switch UInt8(byte) {
         case UInt8(ascii: "\""), UInt8(ascii: "\\"), UInt8(ascii: "<"), UInt8(ascii: ">"), UInt8(ascii: "&"): false
@@ -224,7 +224,7 @@ extension JSONWriter {
 
     private mutating func appendQuoted(_ text: Span<UInt8>) {
         buffer.append(UInt8(ascii: "\""))
-        // The first byte that is read but not written: what needs no escape is copied in one piece.
+        // The start of the unwritten bytes. A run that needs no escapes is copied in one piece.
         var pending = 0
         var index = 0
         while index < text.count {
@@ -246,11 +246,11 @@ extension JSONWriter {
         buffer.append(UInt8(ascii: "\""))
     }
 
-    /// The escape of the character at `index`, or U+FFFD where none begins (`length` 0).
+    /// Appends the escape for the character at `index`, or U+FFFD for an invalid byte (`length` is 0).
     private mutating func appendReplacement(of text: Span<UInt8>, at index: Int, length: Int) {
         switch (length, text[index]) {
         case (0, _):
-            // One by one: an array of the three would be made anew for each, and there may be millions.
+            // An array literal would allocate for each invalid byte, and there may be millions.
             buffer.append(0xEF)
             buffer.append(0xBF)
             buffer.append(0xBD)
@@ -290,10 +290,10 @@ extension JSONWriter {
 
 /// Well-formed UTF-8 by Unicode's table 3-7.
 private enum UTF8Sequence {
-    /// Bytes of the sequence of two to four that begins at `index`; 0 if none does.
+    /// The length (2 to 4) of the multibyte sequence at `index`, or 0 if it is invalid.
     static func length(in text: Span<UInt8>, at index: Int) -> Int {
         let first = text[index]
-        // The range of the second byte is what keeps out overlong forms, surrogates and all above U+10FFFF.
+        // The range of the second byte rules out overlong forms, surrogates and values above U+10FFFF.
         switch first {
         case 0xC2...0xDF: return follow(text, index, 2, 0x80...0xBF)
         case 0xE0: return follow(text, index, 3, 0xA0...0xBF)
