@@ -1,11 +1,11 @@
 import Glibc
 
 extension EventLoop {
-    /// The loop whose thread this is; nil: it is none of a loop.
+    /// The current thread's loop, or nil if the thread has none.
     package static var current: EventLoop? { CurrentLoop.get() }
 }
 
-/// Each thread of a loop remembers its loop. For the few calls that are not told where they run.
+/// A thread-local reference to the loop, for the few functions that are not passed one.
 enum CurrentLoop {
     private static let key: pthread_key_t = {
         var key = pthread_key_t()

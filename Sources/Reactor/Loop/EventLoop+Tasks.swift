@@ -1,5 +1,5 @@
-// Work of several steps is an `async` function in a task that belongs to one loop. Other requests run during each
-// `await`, so check shared state again afterwards, and that the client is still there.
+// Multi-step work is an `async` function in a task that belongs to one loop. Other requests run during each `await`, so
+// check shared state again afterwards, and that the client is still there.
 
 extension EventLoop {
     /// Starts a task that runs on this loop, and comes back to it after each `await`.
@@ -22,7 +22,7 @@ extension EventLoop {
         return values
     }
 
-    /// For a task of this loop.
+    /// Call this only from a task of this loop.
     package func sleep(milliseconds: UInt64) async {
         var timer: LoopTimer?
         await awaitCallback { done in

@@ -6,74 +6,75 @@ import Synchronization
 //
 // A turn of the loop: due timers, then sockets that became readable or writable, then the inbox (jobs and calls of
 // other threads, a bounded number so that sockets get their turn), then one write for every connection that was
-// answered out of its read callback. Actors whose `unownedExecutor` is the loop run here, so code on the loop may enter
-// them without a hop by `assumeIsolated`.
+// answered outside its read callback. Actors whose `unownedExecutor` is the loop run here, so code on the loop may
+// enter them without a hop by `assumeIsolated`.
 //
-// The libuv contract is kept here and in the handle wrappers beside: a handle's memory is freed in its close callback
-// and nowhere else, `uv_async_send` is the only call made from another thread, and the loop is closed when the last
-// handle is.
+// This file and the handle wrappers uphold libuv's contract: a handle's memory is freed in its close callback and
+// nowhere else, `uv_async_send` is the only call made from another thread, and the loop is closed when the last handle
+// is.
 
 /// One event loop: a thread, a libuv loop, an executor.
 @safe
 package final class EventLoop: SerialExecutor, TaskExecutor, @unchecked Sendable {
-    // The inbox is safe by its own mutex, `thread` is set before `init` returns; all else belongs to the loop's thread.
+    // The inbox has its own mutex, and `thread` is set before `init` returns. The loop's thread owns the rest.
 
     /// Position in its group; partition p lives on the loop with index p % L.
     package let index: Int
     let uv: UnsafeMutablePointer<uv_loop_t>
     let inbox = LoopInbox()
-    /// The thread that runs the loop, as `pthread_self` names it there.
+    /// The `pthread_self` of the thread that runs the loop.
     private var thread: pthread_t = 0
     /// The thread that acts for the loop during a `LoopMeeting`; zero otherwise.
     let deputy = Atomic<pthread_t>(0)
     private var threadHandle = uv_thread_t()
 
-    /// The loop's own handles: waking, falling asleep, waking up, and not sleeping while work is left.
+    /// The loop's own handles: cross-thread wakeup, before polling, after polling, and staying awake while work is
+    /// left.
     private let wake: UnsafeMutablePointer<uv_async_t>
     private let prepare: UnsafeMutablePointer<uv_prepare_t>
     private let check: UnsafeMutablePointer<uv_check_t>
     private let idle: UnsafeMutablePointer<uv_idle_t>
 
-    /// Nanoseconds to add to the monotonic time to get those since 1970. It changes only when the wall clock is set: if
-    /// it wavered, `now` would go back a millisecond now and then, and what had expired would be there again.
+    /// The offset from monotonic time to time since 1970, in nanoseconds. It changes only when the wall clock is set.
+    /// If it jittered, `now` could go back a millisecond, and expired entries would reappear.
     private var wallOffset: Int64 = 0
-    /// The field lines that begin every answer, up to the id of the request; made anew each second for their `Date`.
+    /// The field lines that begin every answer, up to the request id. Rebuilt each second to update `Date`.
     private var answerFields: [UInt8] = []
     private var answerSecond = 0
     /// The field line that tells HTTP clients how long an idle connection stays open.
     var keepAliveField: [UInt8] = []
     /// Connections answered outside their read callback, to be flushed at the end of this turn.
     @safe @exclusivity(unchecked) private var unflushed: [TCPConnection] = []
-    /// What is to be done before that.
+    /// The calls to run before that flush.
     @safe @exclusivity(unchecked) private var endings: [() -> Void] = []
     private var lag: LoopLag?
     private var counts = LoopStatistics()
-    /// What `arrivalNanoseconds` says; 0: it was not asked in this turn.
+    /// Caches `arrivalNanoseconds`. It is 0 until first read in a turn.
     private var arrival: UInt64 = 0
     private var inputs: UInt64 = 0
 
-    /// Where sockets read into: one buffer for all connections, since each read is handled before the next.
+    /// All sockets share one read buffer, since each read is handled before the next.
     let readBuffer: UnsafeMutableBufferPointer<CChar>
-    /// Room for TLS, made when it is first spoken.
+    /// Scratch buffers for TLS, allocated on first use.
     private(set) lazy var tlsScratch = TLSScratch()
-    /// Output buffers between two uses.
+    /// Free output buffers.
     let outputPool = OutputBufferPool()
     /// Every connection of the loop, for their deadlines.
     let connections = ConnectionTable()
-    /// What an upper layer keeps for this loop, to be found from a call on it.
+    /// An upper layer's state for this loop, which code on the loop can look up.
     @safe @exclusivity(unchecked) package var occupant: AnyObject?
-    /// Told every 100 ms by how much (ms) the loop's own timer was late. On the loop.
+    /// Called on the loop every 100 ms with the lateness of its timer, in milliseconds.
     package var lagWatcher: ((_ lateness: UInt64) -> Void)?
     /// For request ids: unpredictable enough to be unique, seeded by the system.
     @safe @exclusivity(unchecked) private var random = LoopRandom()
 
-    /// One inbox item costs about a microsecond: so many keep a turn well under a millisecond or two.
+    /// One inbox item costs about a microsecond, so this limit keeps a turn well under a millisecond or two.
     private static let inboxItemsPerTurnMax = 1_024
     static let readBufferSize = 64 * 1_024
-    /// Nanoseconds by which the wall clock must differ from what is expected to count as set anew.
+    /// A wall clock change of more than this many nanoseconds means that the clock was set.
     private static let wallStep: Int64 = 1_000_000
 
-    /// Starts a loop and its thread. Throws what libuv says when the process has no descriptors left.
+    /// Starts a loop and its thread. Throws libuv's error when the process has no descriptors left.
     package init(index: Int) throws {
         self.index = index
         unsafe uv = .allocate(capacity: 1)
@@ -133,7 +134,7 @@ extension EventLoop {
         CurrentLoop.set(self)
         started.signal()
         _ = unsafe uv_run(uv, UV_RUN_DEFAULT)
-        // libuv aborts the process when a loop is woken that has been closed.
+        // libuv aborts the process if a closed loop is woken.
         inbox.awaitWakers()
         UV.must(unsafe uv_loop_close(uv), "uv_loop_close: a handle is still open")
     }
@@ -158,7 +159,7 @@ extension EventLoop {
 // MARK: - Turn
 
 extension EventLoop {
-    /// Last before the kernel: writes out what timers answered, and sleeps only if nothing is left to run.
+    /// Runs just before polling. Flushes the output of timers, and lets the loop sleep only if no work is left.
     private func fallAsleep() {
         defer { countInput() }
         flushConnections()
@@ -171,7 +172,7 @@ extension EventLoop {
         }
     }
 
-    /// After the sockets: runs what other threads sent, then writes out what that answered.
+    /// Runs after socket I/O. Drains the inbox, then flushes the resulting output.
     private func endTurn() {
         updateWallClock()
         counts.turns &+= 1
@@ -191,7 +192,7 @@ extension EventLoop {
 
     private func flushConnections() {
         while !(endings.isEmpty && unflushed.isEmpty) {
-            // The arrays go back with their memory, unless their items have asked for more.
+            // Swap the arrays back to reuse their memory, unless new items were queued in the meantime.
             var (calls, connections): ([() -> Void], [TCPConnection]) = ([], [])
             swap(&calls, &endings)
             for call in calls { call() }
@@ -204,8 +205,8 @@ extension EventLoop {
         }
     }
 
-    /// Runs `call` once at the end of this turn, before connections are written to. What that brings about is handled
-    /// in this turn too, so a call must not ask for another one for ever. On the loop.
+    /// Runs `call` once at the end of this turn, before connections are written to. Calls that it queues also run in
+    /// this turn, so it must not requeue itself forever. Call it on the loop.
     package func atEndOfTurn(_ call: @escaping () -> Void) {
         assertInLoop()
         endings.append(call)
@@ -220,7 +221,7 @@ extension EventLoop {
         let before = Int64(Self.nanoseconds)
         unsafe clock_gettime(CLOCK_REALTIME, &wall)
         if wall.tv_sec != answerSecond { updateAnswerFields(second: wall.tv_sec) }
-        // A thread that was suspended between the two readings measures nothing.
+        // Discard the sample if the thread was suspended between the two readings.
         guard wallOffset == 0 || Int64(Self.nanoseconds) - before < Self.wallStep / 2 else { return }
         let offset = Int64(wall.tv_sec) * 1_000_000_000 + Int64(wall.tv_nsec) - before
         if abs(offset - wallOffset) > Self.wallStep { wallOffset = offset }
@@ -228,12 +229,12 @@ extension EventLoop {
 }
 
 extension EventLoop {
-    /// An output buffer for a while. On the loop.
+    /// Takes an output buffer from the pool. Call it on the loop.
     package func takeOutput() -> OutputBuffer { outputPool.take() }
 
     package func giveBack(_ output: OutputBuffer) { outputPool.giveBack(output) }
 
-    /// `Date`, and the name of the field for the request's id.
+    /// Appends the `Date` field and the name of the request id field.
     func appendAnswerFields(to output: OutputBuffer) {
         output.append(answerFields)
     }
@@ -251,25 +252,25 @@ extension EventLoop {
     /// Milliseconds since 1970 at the start of this turn.
     package var now: UInt64 { UInt64((Int64(unsafe uv_now(uv)) * 1_000_000 + wallOffset) / 1_000_000) }
 
-    /// Milliseconds on a clock that never steps, at the start of this turn.
+    /// The monotonic time at the start of this turn, in milliseconds.
     package var monotonicNow: UInt64 { unsafe uv_now(uv) }
 
-    /// Nanoseconds on a clock that never steps, now.
+    /// The current monotonic time, in nanoseconds.
     package static var nanoseconds: UInt64 { uv_hrtime() }
 
-    /// Runs `call` on the loop, soon and in the order of the calls of one thread. From any thread.
+    /// Queues `call` to run on the loop. Calls from one thread keep their order. Thread-safe.
     package func execute(_ call: @escaping @Sendable () -> Void) {
         submit(.call(call))
     }
 
-    /// Runs `call` at once if this is the loop, else soon on it. In a meeting it is always later, so that it does not
-    /// overtake the calls in the inbox.
+    /// Runs `call` at once if the caller is on this loop, and queues it otherwise. During a meeting it is always
+    /// queued, so that it does not overtake the calls in the inbox.
     package func executeHereOrThere(_ call: @escaping @Sendable () -> Void) {
         if isOwnThread, deputy.load(ordering: .relaxed) == 0 { call() } else { execute(call) }
     }
 
-    /// Runs `body` on the loop and waits for what it returns. From a thread that is no loop's: a loop that waited for
-    /// another could wait for ever.
+    /// Runs `body` on the loop and blocks until it returns. Never call it on a loop, because loops that wait for each
+    /// other can deadlock.
     package func wait<Value: Sendable, Failure: Error>(
         for body: @escaping @Sendable () throws(Failure) -> Value
     ) throws(Failure) -> Value {
@@ -303,11 +304,10 @@ extension EventLoop {
 
     func countInput() { inputs &+= 1 }
 
-    /// The number of the present turn: another one each time after the sockets had theirs.
+    /// The number of the current turn. It increases after each round of socket I/O.
     var turn: UInt64 { counts.turns }
 
-    /// Nanoseconds on the clock of `nanoseconds` when the kernel handed over what this turn handles: measured once a
-    /// turn.
+    /// When this turn's input arrived, on the clock of `nanoseconds`. Sampled once per turn, on first use.
     var arrivalNanoseconds: UInt64 {
         if arrival == 0 { arrival = Self.nanoseconds }
         return arrival
@@ -331,7 +331,7 @@ extension EventLoop {
         }
     }
 
-    /// Starts looking at the connections' deadlines, or changes them. On the loop.
+    /// Starts checking the connections' deadlines, or updates the limits. Call it on the loop.
     package func watchDeadlines(_ limits: OutputLimits) {
         connections.watch(loop: self, limits: limits)
     }
@@ -356,7 +356,7 @@ extension EventLoop {
         unsafe UnownedTaskExecutor(ordinary: self)
     }
 
-    /// What lets `assumeIsolated` succeed inside a libuv callback, where no Swift task runs.
+    /// Lets `assumeIsolated` succeed inside a libuv callback, where no Swift task runs.
     package func isIsolatingCurrentContext() -> Bool? { isInLoop }
 
     package func checkIsolated() { assertInLoop() }

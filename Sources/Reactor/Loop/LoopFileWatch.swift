@@ -1,18 +1,17 @@
 import CLibuv
 
-/// Tells when a file has become another: written to, replaced by a rename, gone, or there again. Used on its loop.
+/// Reports when a file is modified, replaced by a rename, deleted or recreated. Used only on its loop.
 ///
-/// By asking for its status (libuv's fs_poll), not by inotify: that watches what a name stood for, which an editor that
-/// writes anew and renames has taken away, and it sees nothing on network file systems or when a link on the way is
-/// swapped.
+/// It polls the file's status (libuv's fs_poll). inotify watches an inode, so it loses a file that an editor replaces
+/// by renaming. It also misses changes on network file systems, and swaps of a symbolic link in the path.
 @safe
 package final class LoopFileWatch {
     private let handle: UnsafeMutablePointer<uv_fs_poll_t>
     private let action: () -> Void
     private var isClosed = false
 
-    /// Does `action` each time that the file at `path` was found to differ from before, which is looked at every
-    /// `interval` milliseconds on a thread of libuv's pool. It lives until `close`.
+    /// Checks `path` every `interval` milliseconds in libuv's thread pool, and calls `action` on each change. The watch
+    /// lives until `close`.
     package init(loop: EventLoop, path: String, interval: UInt32, action: @escaping () -> Void) {
         loop.assertInLoop()
         self.action = action

@@ -3,7 +3,7 @@ package final class LoopGroup: Sendable {
     package let loops: [EventLoop]
     package let meeting: LoopMeeting
 
-    /// Starts `count` loops. Throws when the process has no room for them.
+    /// Starts `count` loops. Throws when the process lacks the resources for them.
     package init(count: Int) throws {
         precondition(count > 0, "a group needs a loop")
         loops = try (0..<count).map { try EventLoop(index: $0) }
@@ -13,7 +13,7 @@ package final class LoopGroup: Sendable {
         }
     }
 
-    /// Ends the loops once their handles are closed. From a thread that is none of theirs.
+    /// Stops the loops once their handles are closed. Do not call it on one of them.
     package func stopAndJoin() {
         for loop in loops { loop.stopAndJoin() }
     }

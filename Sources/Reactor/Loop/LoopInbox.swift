@@ -1,7 +1,7 @@
 import CLibuv
 import Glibc
 
-/// What other threads hand to a loop: jobs of actors pinned to it, and calls.
+/// The work that other threads send to a loop: calls, and the jobs of actors pinned to it.
 ///
 /// A double buffer under one mutex: producers append to `arriving`, the loop swaps the two and runs the other without
 /// the lock. The mutex is libuv's, because ThreadSanitizer on Linux does not see Swift's own and would report false
@@ -17,12 +17,12 @@ final class LoopInbox: @unchecked Sendable {
 
     private let mutex: UnsafeMutablePointer<uv_mutex_t>
     private var arriving: [Item] = []
-    /// The loop waits in the kernel: who appends has to wake it.
+    /// The loop is blocked in the kernel, so the next producer must wake it.
     private var isLoopAsleep = false
     /// Threads that found the loop asleep and have not yet woken it.
     private var wakers = 0
 
-    /// What the current drain runs, from `next` on.
+    /// The items being drained, starting at `next`.
     private var running: [Item] = []
     private var next = 0
 
@@ -36,7 +36,7 @@ final class LoopInbox: @unchecked Sendable {
         unsafe mutex.deallocate()
     }
 
-    /// Appends `item`, and calls `wake` if the loop sleeps: of all who append, the first one wakes it.
+    /// Appends `item`. Only the first producer to find the loop asleep calls `wake`.
     func append(_ item: Item, wake: () -> Void) {
         let isWaker = locked {
             arriving.append(item)
@@ -49,13 +49,13 @@ final class LoopInbox: @unchecked Sendable {
         locked { wakers -= 1 }
     }
 
-    /// Waits until nobody is about to wake the loop. A socket or a timer can wake it first, so it may have run what a
-    /// waker appended, its own end included, before that thread gets to its call.
+    /// Waits until no thread is about to wake the loop. A socket or timer can wake it first, so the loop may run a
+    /// producer's item, even its own shutdown, before that producer calls `wake`.
     func awaitWakers() {
         while locked({ wakers > 0 }) { sched_yield() }
     }
 
-    /// The loop is about to wait for the kernel. False: there is work, so it must not.
+    /// Called before the loop blocks in the kernel. Returns false if work is pending, so that it must not block.
     func fallAsleep() -> Bool {
         locked {
             isLoopAsleep = arriving.isEmpty && next == running.count

@@ -1,8 +1,7 @@
-/// What a loop counts about itself. Plain values: whoever scrapes them reads a copy on the loop.
+/// A loop's own counters. They are not atomic, so a scrape copies them on the loop.
 package struct LoopStatistics: Sendable {
     package var turns: UInt64 = 0
-    /// Milliseconds by which the loop's own timer was late: all of them added up, the worst, and how often it was over
-    /// `stallMin`.
+    /// The lateness of the loop's timer in milliseconds: the total, the maximum, and how often it exceeded `stallMin`.
     package var latenessTotal: UInt64 = 0
     package var latenessMax: UInt64 = 0
     package var stalls: UInt64 = 0
@@ -11,7 +10,7 @@ package struct LoopStatistics: Sendable {
     package var slowReaders: UInt64 = 0
     package var handshakes = TLSHandshakes()
 
-    /// A loop that was away for this many milliseconds has stalled (Cache rule 11).
+    /// A loop that is late by more than this many milliseconds has stalled (Cache rule 11).
     package static let stallMin: UInt64 = 500
 
     mutating func record(lateness: UInt64) {
@@ -22,7 +21,7 @@ package struct LoopStatistics: Sendable {
     }
 }
 
-/// Measures how late a loop is by a timer that ought to be due every `interval` milliseconds.
+/// Measures a loop's lag with a timer that should fire every `interval` milliseconds.
 final class LoopLag {
     private static let interval: UInt64 = 100
     private var timer: LoopTimer?

@@ -6,7 +6,7 @@ import Synchronization
 /// Stops all loops of a group between two inbox items, so that a job can use what each of them owns.
 ///
 /// This is for work that finds out only while it runs which loops it needs, and cannot wait in the middle: a Lua script
-/// that makes up its keys. Asking another loop for each key would cost two wake-ups per key; a meeting costs two in
+/// that computes its keys. Asking another loop for each key would cost two wake-ups per key; a meeting costs two in
 /// all, and jobs that are waiting share them.
 ///
 /// Every loop is called. The last one to arrive runs the jobs while the others block, and counts as each of them for

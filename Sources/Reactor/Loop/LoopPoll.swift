@@ -15,8 +15,8 @@ final class LoopPoll {
     private let action: (Readiness) -> Void
     private var isClosed = false
 
-    /// Does `action` each time the socket is ready for what was asked for. It lives until `close`, which has to come
-    /// before the socket is closed.
+    /// Calls `action` whenever the socket is ready for a requested event. The poll lives until `close`, which must be
+    /// called before the socket is closed.
     init(loop: EventLoop, descriptor: Int32, action: @escaping (Readiness) -> Void) {
         loop.assertInLoop()
         self.action = action
@@ -25,7 +25,7 @@ final class LoopPoll {
         unsafe handle.pointee.data = unsafe Unmanaged.passRetained(self).toOpaque()
     }
 
-    /// Replaces what was asked for before.
+    /// Replaces the set of requested events.
     func start(_ wanted: Readiness) {
         precondition(!isClosed, "a closed poll cannot start")
         var events: UInt32 = 0

@@ -1,5 +1,5 @@
-/// Random numbers for identifiers, one generator a loop: xoshiro256** (Blackman and Vigna, 2018), seeded by the system.
-/// Not for secrets.
+/// Random numbers for identifiers, one generator per loop: xoshiro256** (Blackman and Vigna, 2018), seeded by the
+/// system. Not for secrets.
 package struct LoopRandom: RandomNumberGenerator, Sendable {
     private var s0, s1, s2, s3: UInt64
 

@@ -22,7 +22,7 @@ package final class LoopSignal {
         }
     }
 
-    /// Does `action` on the loop each time the process gets `name`. It lives until `close`.
+    /// Calls `action` on the loop each time the process gets `name`. It lives until `close`.
     package init(loop: EventLoop, name: Name, action: @escaping () -> Void) {
         loop.assertInLoop()
         self.action = action

@@ -7,7 +7,7 @@ package final class LoopTimer {
     private let action: () -> Void
     private var isClosed = false
 
-    /// A timer that does `action` each time it is due. It lives until `close`, whoever else lets it go.
+    /// Creates a timer that calls `action` each time it fires. It retains itself until `close`.
     package init(loop: EventLoop, action: @escaping () -> Void) {
         loop.assertInLoop()
         self.action = action
@@ -16,7 +16,7 @@ package final class LoopTimer {
         unsafe handle.pointee.data = unsafe Unmanaged.passRetained(self).toOpaque()
     }
 
-    /// Due once after `delay` milliseconds, then every `interval` if that is not 0. Starting again replaces both.
+    /// Fires after `delay` milliseconds, then every `interval` if that is not 0. Starting again replaces both.
     package func start(after delay: UInt64, every interval: UInt64 = 0) {
         precondition(!isClosed, "a closed timer cannot start")
         let status = unsafe uv_timer_start(
@@ -27,7 +27,7 @@ package final class LoopTimer {
         UV.must(status, "uv_timer_start")
     }
 
-    /// Due once, at the next multiple of `grid` milliseconds. Timers on one grid wake their loop together.
+    /// Fires once, at the next multiple of `grid` milliseconds. Timers on one grid wake their loop together.
     package func start(onGrid grid: UInt64) {
         let now = unsafe uv_now(handle.pointee.loop)
         start(after: grid - now % grid)

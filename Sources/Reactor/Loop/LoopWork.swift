@@ -1,8 +1,8 @@
 import CLibuv
 
 extension EventLoop {
-    /// Does `work`, which may block, on a thread of libuv's pool, and then `completion` on this loop with what it came
-    /// to. On the loop.
+    /// Runs `work`, which may block, in libuv's thread pool, then passes its result to `completion` on this loop. Call
+    /// it on the loop.
     package func offload<Value: Sendable>(
         _ work: @escaping @Sendable () -> Value, completion: @escaping (Value) -> Void
     ) {

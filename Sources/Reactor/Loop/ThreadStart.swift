@@ -1,6 +1,6 @@
 import CLibuv
 
-/// What a new loop's thread is handed.
+/// The arguments for a new loop's thread.
 final class ThreadStart: Sendable {
     let loop: EventLoop
     let started: OnceSignal
@@ -14,7 +14,7 @@ final class ThreadStart: Sendable {
 /// One thread waits until another has signalled, once.
 @safe
 final class OnceSignal: @unchecked Sendable {
-    // A semaphore is made to be shared.
+    // The semaphore is thread-safe.
 
     private let semaphore: UnsafeMutablePointer<uv_sem_t>
 

@@ -1,6 +1,6 @@
 import CLibuv
 
-/// A libuv call that failed: what was tried, and why it could not be done.
+/// A failed libuv call: the operation and its error code.
 package struct UVError: Error, Equatable, CustomStringConvertible {
     package let operation: String
     /// libuv's negative error number, which is the negated `errno` on Linux.
@@ -30,7 +30,7 @@ enum UV {
         return code
     }
 
-    /// For calls that fail only by a bug of ours.
+    /// For calls that can fail only because of a bug in Tribe.
     static func must(_ code: Int32, _ operation: StaticString) {
         precondition(code >= 0, "\(operation): libuv error \(code)")
     }
