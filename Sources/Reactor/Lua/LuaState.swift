@@ -1,10 +1,10 @@
 import CLua
 
-/// What scripts ask of the program. Called while one runs, on the thread that runs it.
+/// The callbacks from a script into the program. Called on the thread that runs the script.
 package protocol LuaHost: AnyObject {
     /// Runs a command of a script, and writes one value.
     func call(_ words: Arguments, answer: inout LuaAnswer)
-    /// Asked again and again while a script runs. True: it has to end.
+    /// Polled while a script runs. Returning true aborts the script.
     var mustEnd: Bool { get }
     /// `level`: 0 (debug) to 3 (warning).
     func log(level: Int, _ text: String)
@@ -21,7 +21,7 @@ package struct ScriptWords {
         (self.keys, self.values, self.prefixBytes) = (keys, values, prefixBytes)
     }
 
-    /// All words behind the keys are values.
+    /// All words after the keys are values.
     package init(keys: Range<Int>, of words: Arguments) {
         self.init(keys: keys, values: keys.upperBound..<words.count, prefixBytes: 0)
     }
@@ -32,9 +32,9 @@ package struct ScriptWords {
 @safe
 package final class LuaState {
     package enum Ending: Equatable, Sendable {
-        /// What the script has returned, or the error that ended it.
+        /// The script's return value, or the error that ended it.
         case value(LuaValue)
-        /// The host wanted it to end.
+        /// The host aborted the script.
         case interrupted
         case outOfMemory
     }
@@ -42,11 +42,11 @@ package final class LuaState {
     private let callbacks: LuaCallbacks
     private let state: OpaquePointer
 
-    /// Nil: there is no memory.
+    /// Returns nil if there is not enough memory.
     ///
     /// - Parameters:
     ///   - host: outlives the state.
-    ///   - bytesMax: of all that scripts have in memory at once.
+    ///   - bytesMax: the memory limit for all scripts together.
     package init?(host: any LuaHost, bytesMax: Int) {
         callbacks = LuaCallbacks(host)
         guard let state = unsafe tribe_lua_open(callbacks.functions, bytesMax) else { return nil }
@@ -58,7 +58,7 @@ package final class LuaState {
 
     /// Runs a script.
     ///
-    /// - Parameter name: 40 digits, by which the state remembers what it has made of the text.
+    /// - Parameter name: the 40-digit key under which the state caches the compiled script.
     package func run(_ text: Span<UInt8>, name: Span<UInt8>, _ words: Arguments, at places: ScriptWords) -> Ending {
         for index in places.keys {
             let key = words[index].extracting(droppingFirst: places.prefixBytes)
@@ -70,7 +70,7 @@ package final class LuaState {
         }
     }
 
-    /// Reads a script without running it. The value is null, or the error.
+    /// Compiles a script without running it. The value is null, or the error.
     package func compile(_ text: Span<UInt8>, name: Span<UInt8>) -> Ending {
         unsafe name.withWord { name in
             unsafe text.withWord { text in ending(unsafe tribe_lua_compile(state, name, text)) }
@@ -93,7 +93,7 @@ package final class LuaState {
     }
 }
 
-/// What C calls. Nothing here is ever left by an error of Lua: C raises those when the call has returned.
+/// The callbacks for the C code. A Lua error never unwinds through them, because C raises it after they return.
 @safe
 private final class LuaCallbacks {
     private unowned let host: any LuaHost

@@ -1,21 +1,21 @@
 import CLua
 
-/// What a script answers to its caller.
+/// A script's result.
 package enum LuaValue: Equatable, Sendable {
     case null
     case integer(Int64)
     case double(Double)
     case string([UInt8])
     case status([UInt8])
-    /// With its code, `ERR` or another.
+    /// The text includes the error code, such as `ERR`.
     case error([UInt8])
     case array([LuaValue])
-    /// Keys and values in turn.
+    /// Alternating keys and values.
     case map([LuaValue])
     case set([LuaValue])
 }
 
-/// What a command answers to a script, written in the form that C reads: see `CLua.h`.
+/// A command's reply to a script, encoded for the C code (see `CLua.h`).
 package struct LuaAnswer {
     var bytes: [UInt8] = []
 
@@ -25,9 +25,9 @@ package struct LuaAnswer {
     package mutating func integer(_ number: Int64) { append(TRIBE_LUA_INTEGER, number) }
     package mutating func string(_ text: Span<UInt8>) { append(TRIBE_LUA_STRING, text) }
     package mutating func status(_ text: Span<UInt8>) { append(TRIBE_LUA_STATUS, text) }
-    /// With its code, `ERR` or another.
+    /// `text` includes the error code, such as `ERR`.
     package mutating func error(_ text: Span<UInt8>) { append(TRIBE_LUA_ERROR, text) }
-    /// So many values follow.
+    /// Begins an array of `count` values.
     package mutating func array(_ count: Int) { append(TRIBE_LUA_ARRAY, UInt32(truncatingIfNeeded: count)) }
 
     @inline(__always)
@@ -42,9 +42,9 @@ package struct LuaAnswer {
     }
 }
 
-/// The form in which a script's result comes from C: see `CLua.h`.
+/// The encoding of a script's result (see `CLua.h`).
 enum LuaValueCodec {
-    /// Reads what C has written.
+    /// Decodes a value that the C code wrote.
     static func decode(_ bytes: Span<UInt8>) -> LuaValue {
         var place = 0
         let value = read(bytes, &place)
