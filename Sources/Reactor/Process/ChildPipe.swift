@@ -15,7 +15,7 @@ final class ChildPipe {
     private var onLine: (String) -> Void = { _ in }
     private var onEnd: () -> Void = {}
 
-    /// All of them or none.
+    /// Creates all the pipes or none.
     static func make(loop: EventLoop, ends: [End]) throws(UVError) -> [ChildPipe] {
         var pipes: [ChildPipe] = []
         for end in ends {
@@ -42,10 +42,10 @@ final class ChildPipe {
 
     private var stream: UnsafeMutablePointer<uv_stream_t> { unsafe tribe_stream_of_pipe(handle) }
 
-    /// Once, after the child has got its copy.
+    /// Call this once, after the child has inherited its copy.
     func closeChildsEnd() { Glibc.close(childsEnd) }
 
-    /// A child that does not read it does no harm, as long as this process ignores SIGPIPE.
+    /// A child that does not read its input does no harm, as long as this process ignores SIGPIPE.
     func writeAndClose(_ bytes: [UInt8]) {
         guard !bytes.isEmpty else { return close() }
         let copy = UnsafeMutableRawPointer.allocate(byteCount: bytes.count, alignment: 1)
@@ -89,7 +89,7 @@ final class ChildPipe {
         for line in lines.take(copy.span) { onLine(line) }
     }
 
-    /// Hands over a line that has no end yet.
+    /// Delivers any unterminated last line.
     func flush() { if let line = lines.end() { onLine(line) } }
 
     func close() {

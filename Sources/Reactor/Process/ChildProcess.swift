@@ -1,17 +1,17 @@
 import CLibuv
 import Glibc
 
-/// A program that this process runs: what it prints comes line by line, and its end is told. Used on its loop.
+/// A child process that reports its output line by line, and then its exit. Used only on its loop.
 ///
-/// It has a session of its own, so the signals of a terminal (Ctrl-C) reach this process alone, which decides what its
-/// children are told. That they end with it is up to them: `HostProcess.endWithParent`, or a lifeline.
+/// The child has its own session, so terminal signals (Ctrl-C) reach only this process, which decides what to forward.
+/// To exit with its parent, a child must use `HostProcess.endWithParent` or a lifeline.
 @safe
 package final class ChildProcess {
     package enum Source: Sendable {
         case output, errors
     }
 
-    /// How it ended.
+    /// How the child ended.
     package enum End: Sendable, Equatable, CustomStringConvertible {
         case exited(code: Int)
         case killed(signal: Int)
@@ -36,9 +36,9 @@ package final class ChildProcess {
     /// Milliseconds for which output is awaited after the program has ended.
     private static let lastWordsTime: UInt64 = 100
 
-    /// Starts `program`. `onLine` gets each line that it prints, `onEnd` is called once, behind its last line; lines of
-    /// processes that it left in the background may follow. It reads `input` and has `variables` beside those of this
-    /// process, and `lifeline` as descriptor 3. Throws why it could not be started.
+    /// Starts `program`, or throws if it cannot. `onLine` gets each line of output. `onEnd` is called once, after the
+    /// child's last line; lines from its background processes may still follow. The child gets `input` on standard
+    /// input, `variables` on top of this process's environment, and `lifeline` as descriptor 3.
     package init(
         loop: EventLoop, program: String, arguments: [String], input: [UInt8] = [],
         variables: [(name: String, value: String)] = [], lifeline: Lifeline? = nil,
@@ -51,7 +51,7 @@ package final class ChildProcess {
         unsafe handle = .allocate(capacity: 1)
         let descriptors = pipes.map(\.childsEnd) + (lifeline.map { [$0.childsEnd] } ?? [])
         let status = spawn(program, [program] + arguments, descriptors, variables)
-        // A failed spawn needs a close all the same: the handle was initialised.
+        // Even a failed spawn initialises the handle, so it must be closed.
         unsafe handle.pointee.data = unsafe Unmanaged.passRetained(self).toOpaque()
         for pipe in pipes { pipe.closeChildsEnd() }
         if status < 0 {
@@ -71,10 +71,10 @@ package final class ChildProcess {
 
     package var identifier: Int32 { end == nil ? unsafe uv_process_get_pid(handle) : 0 }
 
-    /// Asks it to end, or ends it, with whatever it has started in its session's first group.
+    /// Sends a signal to the child's whole process group.
     package func send(_ signal: Signal) {
         guard identifier > 0 else { return }
-        // It may have ended a moment ago.
+        // Ignore errors, because the child may have just exited.
         _ = kill(-identifier, signal.number)
     }
 
@@ -124,7 +124,7 @@ extension ChildProcess {
         }
     }
 
-    /// Calls `body` with `texts` as C has a list of them.
+    /// Calls `body` with `texts` as a null-terminated array of C strings.
     private static func withPointers(
         to texts: [String], _ body: (UnsafeMutablePointer<UnsafeMutablePointer<CChar>?>?) -> Int32
     ) -> Int32 {

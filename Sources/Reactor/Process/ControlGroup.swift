@@ -1,17 +1,16 @@
-/// What the control groups of a process leave it of the machine.
+/// The resource limits that control groups (cgroups) put on a process.
 ///
-/// A limit of any group above a process is one of the process too, so all of them are looked at, from its own up to the
-/// root. In a container the path in `/proc/self/cgroup` may be the host's, of which only the container's own group is
-/// there to see, as the root.
+/// The limits of all ancestor groups apply too, so every group up to the root is checked. In a container,
+/// `/proc/self/cgroup` may give the host's path, while only the container's own group is visible, as the root.
 package struct ControlGroup: Sendable {
-    /// Bytes; nil: as many as there are.
+    /// In bytes. Nil if unlimited.
     package let memoryMax: Int?
-    /// Cores' worth of processor time, rounded up; nil: as many as there are.
+    /// The CPU quota in cores, rounded up. Nil if unlimited.
     package let coresMax: Int?
 
     private static let root = "/sys/fs/cgroup"
 
-    /// `membership`: the text of `/proc/self/cgroup`. `read`: the text of a file; nil: there is none.
+    /// `membership` is the text of `/proc/self/cgroup`. `read` returns a file's text, or nil if the file is missing.
     package init(membership: String, read: (String) -> String?) {
         var (memory, cores): ([Int], [Int]) = ([], [])
         for line in membership.split(separator: "\n") {
@@ -39,7 +38,7 @@ package struct ControlGroup: Sendable {
         coresMax = cores.min()
     }
 
-    /// `/a/b`, `/a` and the root, which is empty.
+    /// For `/a/b`, returns the root (an empty string), `/a` and `/a/b`.
     private static func folders(of path: String) -> [String] {
         let names = path.split(separator: "/").map(String.init)
         // A process outside its namespace has a path that begins with `..`.
@@ -47,7 +46,7 @@ package struct ControlGroup: Sendable {
         return (0...names.count).map { count in names.prefix(count).map { "/" + $0 }.joined() }
     }
 
-    /// Nil also for `max`, and for the number that version 1 writes for it.
+    /// Returns nil for "unlimited", which is `max` in version 2 and a huge number in version 1.
     private static func number(_ text: String?) -> Int? {
         guard let text, let number = Int(text.filter { !$0.isWhitespace }), number > 0, number < 1 << 60 else {
             return nil
@@ -55,7 +54,7 @@ package struct ControlGroup: Sendable {
         return number
     }
 
-    /// Of `150000 100000`, a quota and its period: 2.
+    /// Converts a quota and its period to cores: `150000 100000` gives 2.
     private static func cores(_ text: String?) -> Int? {
         let numbers = (text ?? "").split(whereSeparator: \.isWhitespace).map { Int($0) }
         guard numbers.count == 2, let quota = numbers[0], let period = numbers[1], quota > 0, period > 0 else {

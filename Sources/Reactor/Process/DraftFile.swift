@@ -1,22 +1,22 @@
 import Glibc
 
-/// A file that is written beside another and takes its place when it is whole: others see the old contents or the new,
-/// also after a power cut. Its owner alone may read it. Blocking, so not for loops.
+/// A temporary file that atomically replaces its target when complete. Readers see the old contents or the new, even
+/// after a power cut. Only its owner may read it. Its calls block, so do not use it on a loop.
 package final class DraftFile: @unchecked Sendable {
-    // Has one user at a time, who hands it on with the work.
+    // Only one thread uses it at a time, and passes it on with the work.
 
     private let path: String
     private let draft: String
     private var descriptor: Int32
-    /// Bytes so far.
+    /// The number of bytes written so far.
     package private(set) var count = 0
 
     private static func draft(of path: String) -> String { path + ".new" }
 
-    /// Removes what a process has left behind that ended while it wrote.
+    /// Removes the draft of a process that died while writing.
     package static func removeLeftover(of path: String) { _ = unsafe unlink(draft(of: path)) }
 
-    /// Takes the place of a draft that was left behind.
+    /// Overwrites any leftover draft.
     package init(of path: String) throws(HostFile.Fault) {
         self.path = path
         draft = Self.draft(of: path)
@@ -39,14 +39,14 @@ package final class DraftFile: @unchecked Sendable {
         count += bytes.count
     }
 
-    /// Puts it in the place of the file. It is on the disk when this returns.
+    /// Replaces the target with the draft. The change is durable when this returns.
     package func commit() throws(HostFile.Fault) {
         guard fsync(descriptor) == 0 else { throw HostFile.fault(draft) }
         close()
         try HostFile.move(draft, to: path)
     }
 
-    /// Removes it; after a `commit` there is nothing to remove.
+    /// Removes the draft. Does nothing after `commit`.
     package func discard() {
         guard descriptor >= 0 else { return }
         close()
@@ -59,7 +59,7 @@ package final class DraftFile: @unchecked Sendable {
     }
 }
 
-/// A file that is read from any place, a piece at a time. Blocking, so not for loops.
+/// A file opened for random-access reads. Its calls block, so do not use it on a loop.
 package final class StoredFile: Sendable {
     private let path: String
     private let descriptor: Int32
@@ -79,7 +79,7 @@ package final class StoredFile: Sendable {
 
     deinit { Glibc.close(descriptor) }
 
-    /// `length` bytes from `place` on, or fewer where it ends or the disk gives no more.
+    /// Reads `length` bytes at offset `place`. Returns fewer at the end of the file or on a read error.
     package func bytes(at place: Int, _ length: Int) -> [UInt8] {
         let wanted = max(0, min(length, count - place))
         return unsafe [UInt8](unsafeUninitializedCapacity: wanted) { buffer, filled in

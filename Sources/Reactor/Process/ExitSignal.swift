@@ -7,7 +7,7 @@ package final class ExitSignal: Sendable {
 
     package init() {}
 
-    /// The first code counts, unless a later call comes before the waiting thread has seen it.
+    /// If this is called more than once before `wait` reads the code, the latest code wins.
     package func signal(code: Int32) {
         self.code.store(code, ordering: .releasing)
         signal.signal()

@@ -3,7 +3,7 @@ import Glibc
 
 /// Small files: settings, secrets, a node's identity. Blocking, so not for loops.
 package enum HostFile {
-    /// What is known of a file without opening it. Symbolic links are followed.
+    /// A file's metadata. Symbolic links are followed.
     package struct Status: Sendable {
         package let isFile: Bool
         package let isFolder: Bool
@@ -15,18 +15,18 @@ package enum HostFile {
         /// For chmod. With 600, a node could no longer read a file that it reaches through its group.
         package var privateMode: String { !isOwn || group == HostFile.serviceGroup ? "440" : "600" }
 
-        /// Somebody beside its owner, or the service that it was mounted for, may do something with it.
+        /// Whether anyone has access other than the owner, or the service that the file was mounted for.
         package var isOpenToOthers: Bool { Self.isOpenToOthers(mode: mode, isOwn: isOwn) }
 
         /// Secrets that Kubernetes (`fsGroup`) or systemd (`LoadCredential`) mount for a service belong to root, and
-        /// the service reads them by its group or an access list, which both show as the group's right to read. So a
-        /// group may read what belongs to another user or what nobody may write.
+        /// the service reads them through its group or an access list. Both appear as group read permission, so that
+        /// permission is allowed if the file belongs to another user or is read-only.
         static func isOpenToOthers(mode: UInt32, isOwn: Bool) -> Bool {
             let isMounted = !isOwn || mode & 0o200 == 0
             return mode & (isMounted ? 0o037 : 0o077) != 0
         }
 
-        /// `0644`
+        /// The mode in octal, such as `0644`.
         package var modeText: String {
             let digits = String(mode, radix: 8)
             return String(repeating: "0", count: max(0, 4 - digits.utf8.count)) + digits
@@ -82,22 +82,22 @@ package enum HostFile {
         Fault(path: path, reason: unsafe String(cString: strerror(errno)))
     }
 
-    /// What a file must be like to be read.
+    /// The requirements that a file must meet before it is read.
     package struct Demand: OptionSet, Sendable {
         package let rawValue: UInt8
 
         package init(rawValue: UInt8) { self.rawValue = rawValue }
 
-        /// A file that has an end: no pipe, which nobody may ever write to, and no device.
+        /// A regular file. A pipe or a device could block or never end.
         package static let regular = Demand(rawValue: 1)
-        /// Not everybody may read or change it.
+        /// Neither world-readable nor world-writable.
         package static let restricted = Demand(rawValue: 2)
-        /// Nobody but its owner may do anything with it, or the service that it was mounted for (`Status`).
+        /// Accessible only to its owner, or to the service that it was mounted for (see `Status`).
         package static let ownerOnly = Demand(rawValue: 4)
     }
 
-    /// All of a file of at most `bytesMax` bytes. What is demanded holds of the very file that is read, whatever the
-    /// path names a moment later.
+    /// Reads a whole file of at most `bytesMax` bytes. `demand` is checked on the open descriptor, so swapping the file
+    /// at `path` cannot bypass it.
     package static func contents(of path: String, bytesMax: Int, _ demand: Demand = .regular) throws(Fault) -> [UInt8] {
         let descriptor = try open(path, demand)
         defer { Glibc.close(descriptor) }
@@ -115,18 +115,18 @@ package enum HostFile {
         }
     }
 
-    /// The same of a text that people write and save: in UTF-8, without a byte order mark.
+    /// Like `contents`, for hand-edited text. Returns UTF-8 without a byte order mark.
     package static func text(of path: String, bytesMax: Int, _ demand: Demand = .regular) throws(Fault) -> [UInt8] {
         PlainText.utf8(try contents(of: path, bytesMax: bytesMax, demand))
     }
 
-    /// Throws if `contents` would refuse the file for what it is.
+    /// Throws if the file cannot be opened or does not meet `demand`.
     package static func check(_ path: String, _ demand: Demand) throws(Fault) {
         Glibc.close(try open(path, demand))
     }
 
     private static func open(_ path: String, _ demand: Demand) throws(Fault) -> Int32 {
-        // Opening a pipe waits for somebody who writes, unless it is told not to.
+        // Without O_NONBLOCK, opening a pipe blocks until it has a writer.
         let patience = demand.contains(.regular) ? O_NONBLOCK : 0
         let descriptor = unsafe Glibc.open(path, O_RDONLY | O_CLOEXEC | patience)
         guard descriptor >= 0 else { throw fault(path) }
@@ -176,7 +176,7 @@ package enum HostFile {
         return String(decoding: path.prefix { $0 != 0 }.map { UInt8(bitPattern: $0) }, as: UTF8.self)
     }
 
-    /// Makes a folder, and those that it is in, which are all for their owner alone.
+    /// Creates a folder and any missing parents, accessible only to their owner.
     package static func makeFolder(_ path: String) throws(Fault) {
         if let status = status(of: path) {
             guard status.isFolder else { throw Fault(path: path, reason: "it is not a folder") }
@@ -187,7 +187,7 @@ package enum HostFile {
         guard unsafe mkdir(path, 0o700) == 0 || errno == EEXIST else { throw fault(path) }
     }
 
-    /// Makes a folder for a while, whose name begins with `prefix`, where the system has such: its path.
+    /// Creates a folder in the system's temporary directory and returns its path. Its name begins with `prefix`.
     package static func makeTemporaryFolder(prefix: String) throws(Fault) -> String {
         let pattern = (HostProcess.environment("TMPDIR") ?? "/tmp") + "/\(prefix)XXXXXX"
         var path = Array(pattern.utf8CString)
@@ -195,10 +195,10 @@ package enum HostFile {
         return String(decoding: path.dropLast().map { UInt8(bitPattern: $0) }, as: UTF8.self)
     }
 
-    /// Gives a file another name, in place of what has that. What cannot be done is not.
+    /// Renames a file, replacing any file at `other`. Ignores errors.
     package static func rename(_ path: String, to other: String) { _ = unsafe Glibc.rename(path, other) }
 
-    /// The same within one folder, but it throws, and the new name is on the disk when it returns.
+    /// Renames a file within one folder, or throws. The new name is durable when this returns.
     package static func move(_ path: String, to other: String) throws(Fault) {
         guard unsafe Glibc.rename(path, other) == 0 else { throw fault(other) }
         try sync(folder: folder(of: other))
@@ -207,7 +207,7 @@ package enum HostFile {
     /// Removes a file, if it can.
     package static func remove(_ path: String) { _ = unsafe unlink(path) }
 
-    /// Removes a folder and all that is in it. Symbolic links are removed, not followed. What cannot be removed stays.
+    /// Removes a folder and all that is in it. Symbolic links are removed, not followed. Ignores errors.
     package static func removeFolder(_ path: String) {
         var request = unsafe uv_fs_t()
         defer { unsafe uv_fs_req_cleanup(&request) }
@@ -220,8 +220,8 @@ package enum HostFile {
         _ = unsafe rmdir(path)
     }
 
-    /// Puts `bytes` in the place of a file, of which others see the old contents or the new, also after a power cut.
-    /// Its owner alone may read it.
+    /// Replaces a file atomically. Readers see the old contents or the new, even after a power cut. Only its owner may
+    /// read the new file.
     package static func replace(_ path: String, with bytes: [UInt8]) throws(Fault) {
         let draft = try DraftFile(of: path)
         try draft.append(bytes.span)
@@ -238,7 +238,7 @@ package enum HostFile {
         else { throw fault(path) }
     }
 
-    /// Returns when the names in a folder are on the disk.
+    /// Syncs a folder's entries to disk.
     package static func sync(folder: String) throws(Fault) {
         let descriptor = unsafe Glibc.open(folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
         guard descriptor >= 0 else { throw fault(folder) }

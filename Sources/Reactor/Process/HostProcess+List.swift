@@ -1,7 +1,7 @@
 import Glibc
 
 extension HostProcess {
-    /// The processes that this one may know of, with their arguments, the program first. In ascending order.
+    /// The visible processes, sorted by id. Each argument list starts with the program.
     package static var commandLines: [(process: Int32, arguments: [String])] {
         guard let folder = unsafe opendir("/proc") else { return [] }
         defer { unsafe closedir(folder) }

@@ -2,34 +2,33 @@ import CLibuv
 import Glibc
 import Synchronization
 
-/// What the operating system says of this process and its machine.
+/// Operating system information about this process and its machine.
 package enum HostProcess {
-    /// Writing to a socket that the peer has closed, or to a file that may not grow, is an error to handle, not a
-    /// signal to die of.
+    /// Makes a write to a closed socket, or past the file size limit, return an error instead of killing the process.
     package static func ignoreBrokenPipes() {
         _ = signal(SIGPIPE, SIG_IGN)
         _ = signal(SIGXFSZ, SIG_IGN)
     }
 
-    /// Files are read, and names resolved, on threads of libuv's pool, which are four if nobody says more: fewer than
-    /// there are files to watch, each of which takes one for as long as a network folder hangs. To be called while
-    /// there is one thread: it changes the environment.
+    /// Enlarges libuv's thread pool, which reads files and resolves names. Its default of four threads is less than the
+    /// number of watched files, each of which blocks a thread while a network folder hangs. This changes the
+    /// environment, so call it before starting any threads.
     package static func makeThreadsForFiles() {
         _ = unsafe setenv("UV_THREADPOOL_SIZE", "12", 0)
     }
 
-    /// A terminal that closes, or a signal that asks for a reload before one is possible, ends nothing.
+    /// Keeps the process alive if its terminal closes, or if a reload signal arrives before it can be handled.
     package static func ignoreHangups() {
         _ = signal(SIGHUP, SIG_IGN)
     }
 
-    /// Lets the allocator give blocks from 128 KiB on back to the system when they are freed. Left to itself it raises
-    /// that size with each block that is freed, up to 32 MiB, and keeps freed values as room for others.
+    /// Makes the allocator return freed blocks of 128 KiB or more to the system. By default it raises that threshold as
+    /// blocks are freed, up to 32 MiB, and keeps the memory for reuse.
     package static func returnLargeBlocks() {
         tribe_return_blocks_from(128 << 10)
     }
 
-    /// Raises the soft limit of open files to the hard one, and returns what is in force.
+    /// Raises the soft limit of open files to the hard one, and returns the resulting limit.
     package static func raiseDescriptorLimit() -> Int {
         var limit = rlimit()
         guard unsafe getrlimit(__rlimit_resource_t(RLIMIT_NOFILE.rawValue), &limit) == 0 else { return 1_024 }
@@ -76,7 +75,7 @@ package enum HostProcess {
         return Int64(wall.tv_sec) * 1_000 + Int64(wall.tv_nsec) / 1_000_000
     }
 
-    /// Milliseconds of a clock that is never set.
+    /// The monotonic time in milliseconds.
     package static var monotonicMilliseconds: Int {
         var time = timespec()
         unsafe clock_gettime(CLOCK_MONOTONIC, &time)
@@ -85,7 +84,7 @@ package enum HostProcess {
 
     package static func isTerminal(descriptor: Int32) -> Bool { isatty(descriptor) == 1 }
 
-    /// Columns and lines of the terminal that standard output goes to; nil: it goes to none, or that one does not say.
+    /// The size of the terminal on standard output. Nil if there is no terminal, or it reports no size.
     package static var terminalSize: (columns: Int, lines: Int)? {
         var size = winsize()
         guard unsafe ioctl(STDOUT_FILENO, UInt(TIOCGWINSZ), &size) == 0, size.ws_col > 0, size.ws_row > 0 else {
@@ -99,8 +98,8 @@ package enum HostProcess {
         write(Array(text.utf8), to: STDERR_FILENO)
     }
 
-    /// Ends the process without what libraries have to do before: that takes apart what other threads still use. What
-    /// was written is out.
+    /// Exits without running the libraries' exit handlers, which would tear down state that other threads still use.
+    /// Output is unbuffered, so none is lost.
     package static func endAtOnce(_ code: Int32) -> Never { _exit(code) }
 
     package static func writeToStandardOutput(_ text: String) {
@@ -111,7 +110,7 @@ package enum HostProcess {
         if !write(bytes, to: STDOUT_FILENO) { outputError.store(errno, ordering: .relaxed) }
     }
 
-    /// Why some of the standard output is lost, as a full disk has it; nil: all of it was written.
+    /// The reason a write to standard output failed, such as a full disk. Nil if all writes succeeded.
     package static var outputFault: String? {
         let error = outputError.load(ordering: .relaxed)
         return error == 0 ? nil : unsafe String(cString: strerror(error))
@@ -119,7 +118,7 @@ package enum HostProcess {
 
     private static let outputError = Atomic<Int32>(0)
 
-    /// False: not all of it, for the reason in `errno`.
+    /// Returns false, with `errno` set, if it could not write everything.
     @discardableResult
     private static func write(_ bytes: [UInt8], to descriptor: Int32) -> Bool {
         var rest = bytes[...]
@@ -161,10 +160,10 @@ package enum HostProcess {
 }
 
 extension HostProcess {
-    /// The number of this process.
+    /// The process id.
     package static var identifier: Int32 { getpid() }
 
-    /// The path of the program that this process runs; nil: the system does not say.
+    /// The path of this process's executable, or nil if it is unknown.
     package static var programPath: String? {
         var path = [CChar](repeating: 0, count: Int(PATH_MAX))
         var length = path.count
@@ -172,8 +171,8 @@ extension HostProcess {
         return String(decoding: path.prefix(length).map { UInt8(bitPattern: $0) }, as: UTF8.self)
     }
 
-    /// From now on this process is sent SIGTERM when its parent, `identifier`, ends for whatever reason. False: that
-    /// has ended already, and nobody will tell.
+    /// Asks for a SIGTERM when the parent process, `identifier`, exits for any reason. Returns false if the parent has
+    /// already exited, in which case no signal will come.
     package static func endWithParent(_ identifier: Int32) -> Bool {
         tribe_end_with_parent() == 0 && getppid() == identifier
     }
@@ -190,7 +189,7 @@ extension HostProcess {
         return "\(text(name.sysname)) \(text(name.release)) \(text(name.machine))"
     }
 
-    /// Descriptors that this process may open if it asks for all of them.
+    /// The hard limit on open file descriptors.
     package static var descriptorMax: Int {
         var limit = rlimit()
         guard unsafe getrlimit(__rlimit_resource_t(RLIMIT_NOFILE.rawValue), &limit) == 0 else { return 1_024 }
@@ -202,7 +201,7 @@ extension HostProcess {
         contents(ofFile: "/proc/sys/vm/overcommit_memory")?.first == "2"
     }
 
-    /// Whether something keeps the clock right, as the kernel knows it. Nil: it does not say.
+    /// Whether the kernel reports the clock as synchronised. Nil if unknown.
     package static var isClockSynchronised: Bool? {
         switch tribe_clock_state() {
         case 0: false

@@ -1,8 +1,8 @@
 import CLibuv
 import Glibc
 
-/// A pipe to a child that carries one bit. The child reads a line if this process has released it, and the end of the
-/// file if this process has cut it or has died, by whichever signal.
+/// A pipe to a child that carries one bit. The child reads a line if this process has released it, and end-of-file if
+/// this process has cut it or has died, from any signal.
 package final class Lifeline {
     /// This process keeps it open too, so that writing never breaks the pipe.
     let childsEnd: Int32

@@ -2,12 +2,12 @@
 package struct LineSplitter {
     private var rest: [UInt8] = []
 
-    /// A longer line is cut here, so that one without an end takes no more memory than this.
+    /// Longer lines are split, which bounds the memory that an unterminated line can take.
     package static let lineMax = 64 << 10
 
     package init() {}
 
-    /// The lines that `bytes` complete, without their ends.
+    /// The lines that `bytes` complete, without their line feeds.
     package mutating func take(_ bytes: Span<UInt8>) -> [String] {
         var lines: [String] = []
         for index in bytes.indices {
@@ -18,7 +18,7 @@ package struct LineSplitter {
         return lines
     }
 
-    /// What came behind the last end of a line; nil: nothing.
+    /// Returns the unterminated last line, if any.
     package mutating func end() -> String? { rest.isEmpty ? nil : cut() }
 
     private mutating func cut() -> String {
