@@ -1,9 +1,9 @@
-/// The words of several commands, kept one behind the other to travel together.
+/// The words of several commands, stored back to back so that they can be passed on together.
 package struct ArgumentBatch: Sendable {
     private var bytes: [UInt8] = []
     private var slots: [ArgumentSlot] = []
     private var blobs: [Blob] = []
-    /// By command, where its slots end.
+    /// The end of each command's slots.
     private var ends: [Int] = []
 
     package init() {}
@@ -23,7 +23,7 @@ package struct ArgumentBatch: Sendable {
         ends.append(slots.count)
     }
 
-    /// Forgets the commands, and says whether their memory is small enough to keep.
+    /// Removes the commands, and returns whether the buffers are small enough to reuse.
     package mutating func recycle(bytesMax: Int) -> Bool {
         bytes.removeAll(keepingCapacity: true)
         slots.removeAll(keepingCapacity: true)

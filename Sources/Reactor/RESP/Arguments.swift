@@ -1,15 +1,15 @@
-/// Where one argument of a command lies.
+/// The location of one argument of a command.
 struct ArgumentSlot: BitwiseCopyable, Sendable {
-    /// Its first byte among the bytes of the command; below zero, the complement of its place among the blobs.
+    /// The offset into the command's bytes. If negative, the bitwise complement of an index into the blobs.
     let start: Int
     let count: Int
 
     static func blob(_ index: Int, count: Int) -> ArgumentSlot { ArgumentSlot(start: ~index, count: count) }
 }
 
-/// The words of one command where they lie, its name first.
+/// The words of one command, starting with its name.
 ///
-/// A view: of what a connection has received, or of an `ArgumentList` that outlives it.
+/// This is a borrowed view of a connection's input or of an `ArgumentList`.
 package struct Arguments: ~Escapable {
     private let bytes: Span<UInt8>
     private let slots: Span<ArgumentSlot>
@@ -23,7 +23,7 @@ package struct Arguments: ~Escapable {
         self.blobs = blobs
     }
 
-    /// The name included.
+    /// Includes the command's name.
     package var count: Int { slots.count }
 
     package subscript(index: Int) -> Span<UInt8> {
@@ -32,18 +32,18 @@ package struct Arguments: ~Escapable {
         get {
             let slot = slots[index]
             guard slot.start < 0 else { return bytes.extracting(slot.start..<slot.start + slot.count) }
-            // Whoever this is a view of keeps the blob alive.
+            // The owner of the viewed storage keeps the blob alive.
             return unsafe _overrideLifetime(blobs[~slot.start].unownedSpan, copying: self)
         }
     }
 
-    /// The argument as a block of its own, if it arrived as one: to be stored without copying.
+    /// The argument's blob, if it arrived as one. A blob can be stored without copying.
     package func blob(_ index: Int) -> Blob? {
         let start = slots[index].start
         return start < 0 ? blobs[~start] : nil
     }
 
-    /// Bytes of all arguments.
+    /// The total size of all arguments.
     package var byteCount: Int {
         var sum = 0
         for index in slots.indices { sum += slots[index].count }
@@ -51,7 +51,7 @@ package struct Arguments: ~Escapable {
     }
 }
 
-/// The words of one command, kept.
+/// An owned copy of one command's words.
 package struct ArgumentList: Sendable {
     private var bytes: [UInt8] = []
     private var slots: [ArgumentSlot] = []
@@ -59,14 +59,14 @@ package struct ArgumentList: Sendable {
 
     package init() {}
 
-    /// A copy of what `arguments` shows; blobs are kept by reference.
+    /// Copies `arguments`. Blobs are kept by reference.
     package init(_ arguments: Arguments) {
         bytes.reserveCapacity(arguments.byteCount)
         slots.reserveCapacity(arguments.count)
         append(contentsOf: arguments)
     }
 
-    /// An empty list with room for `arguments` and so many more bytes and words.
+    /// An empty list with room for `arguments` and the given extra bytes and words.
     package init(roomFor arguments: Arguments, bytes moreBytes: Int, words moreWords: Int = 0) {
         var count = moreBytes
         for index in 0..<arguments.count where arguments.blob(index) == nil { count += arguments[index].count }
@@ -87,7 +87,7 @@ package struct ArgumentList: Sendable {
         bytes.append(span: word)
     }
 
-    /// Appends one word: the eight bytes of `prefix`, the highest first, and then `rest`.
+    /// Appends one word: the eight bytes of `prefix`, big-endian, and then `rest`.
     package mutating func append(prefix: UInt64, _ rest: Span<UInt8>) {
         slots.append(ArgumentSlot(start: bytes.count, count: prefix.bitWidth / 8 + rest.count))
         unsafe withUnsafeBytes(of: prefix.bigEndian) { unsafe bytes.append(contentsOf: $0) }
@@ -106,7 +106,7 @@ package struct ArgumentList: Sendable {
 
     package mutating func append(bytes word: [UInt8]) { append(word.span) }
 
-    /// Forgets the words; their memory serves the next.
+    /// Removes the words but keeps the capacity.
     package mutating func removeAll() {
         bytes.removeAll(keepingCapacity: true)
         slots.removeAll(keepingCapacity: true)
@@ -115,13 +115,13 @@ package struct ArgumentList: Sendable {
 
     package var count: Int { slots.count }
 
-    /// Forgets the words, and says whether their memory is small enough to keep.
+    /// Removes the words, and returns whether the buffers are small enough to reuse.
     package mutating func recycle(footprintMax: Int) -> Bool {
         removeAll()
         return footprint <= footprintMax
     }
 
-    /// What keeping it costs, apart from its blobs, which are charged on their own.
+    /// The list's memory in bytes, except for its blobs, which are charged separately.
     package var footprint: Int { bytes.capacity + slots.capacity * MemoryLayout<ArgumentSlot>.stride }
 
     package var arguments: Arguments {

@@ -1,6 +1,6 @@
-/// Inline commands: a line of words, as somebody types it into telnet. Words are split and unquoted as Redis does.
+/// Inline commands: a line of words, as typed into telnet. Words are split and unquoted as Redis does.
 extension RESPDecoder {
-    /// Reads one line; its words are then in `slots`, none for an empty line. False: it has not arrived as a whole.
+    /// Reads the words of one line, if it has any, into `slots`. Returns false if the line is incomplete.
     mutating func readInline(_ bytes: Span<UInt8>) throws(RESPFault) -> Bool {
         let end = bytes.firstIndex(of: UInt8(ascii: "\n"), from: position) ?? bytes.count
         guard end - position <= RESPLimits.inlineMax else { throw .inlineTooLong }
@@ -14,8 +14,8 @@ extension RESPDecoder {
         return true
     }
 
-    /// Whether a browser, or somebody who misuses one, speaks HTTP to this port: a request line, or a line that Redis
-    /// refuses too. A command `GET` with one key is none.
+    /// Detects HTTP, perhaps from a hijacked browser: a request line, or a line that Redis also rejects. The command
+    /// `GET` with one key does not match.
     private static func isHTTP(_ line: Span<UInt8>) -> Bool {
         if line.count >= 9 {
             let tail = line.extracting(last: 9)

@@ -1,7 +1,7 @@
-/// The short way for nearly every command: a small array that has arrived as a whole.
+/// The fast path for nearly every command: a small array that has fully arrived.
 extension RESPDecoder {
-    /// Reads the command at `position` if it is one of those. False: nothing was read, and the step by step way shall
-    /// look at it: it says what is wrong with a command, so one that is beyond a limit is left to it.
+    /// Tries to read the command at `position`. Returns false without consuming anything if it needs the slow path.
+    /// That includes commands over a limit, because only the slow path reports faults.
     @inline(__always)
     mutating func readWhole(_ bytes: Span<UInt8>) -> Bool {
         guard let (count, start) = Self.shortLength(UInt8(ascii: "*"), bytes, position),
@@ -30,7 +30,7 @@ extension RESPDecoder {
         return false
     }
 
-    /// The number of one to three digits behind `lead` at `place`, and where its line ends. Nil: not of that form.
+    /// Parses `lead` and one to three digits at `place`. Returns the number and the end of its line, or else nil.
     @inline(__always)
     private static func shortLength(_ lead: UInt8, _ bytes: Span<UInt8>, _ place: Int) -> (Int, Int)? {
         guard bytes.count &- place >= 6, bytes[place] == lead else { return nil }

@@ -1,9 +1,9 @@
 /// Reads commands as clients of Redis send them: arrays of bulk strings, or inline lines.
 ///
-/// The decoder is shown all bytes of the current command from its first one on, and goes on where it stopped, so that a
-/// command which arrives byte by byte costs no more than one that arrives at once. Its arguments stay where they are;
-/// one that is large and has not arrived as a whole gets a block of its own, which grows as it arrives and is charged
-/// before that, and its bytes need not be kept.
+/// Each call gets the current command's bytes from the start, and resumes where the last call stopped, so a command
+/// costs the same whether it arrives byte by byte or all at once. Arguments are not copied. The exception is a large
+/// argument that has only partly arrived: it goes into a blob, which is charged before it grows, and the caller need
+/// not keep its bytes.
 ///
 ///     while try decoder.next(bytes, budget: budget) {          // bytes: from the first unconsumed one on
 ///         run(decoder.arguments(in: bytes))
@@ -11,20 +11,20 @@
 ///     }
 ///     keep bytes.extracting(first: decoder.kept(of: bytes))
 ///
-/// A pure core. Same grammar as Redis 7 but for limits (`RESPLimits`) and for `LF` behind `CR`, which Redis does
-/// not look at.
+/// A pure core. The grammar is that of Redis 7, except for the limits (`RESPLimits`) and for requiring `LF` after `CR`,
+/// which Redis does not check.
 package struct RESPDecoder: Sendable {
     enum State {
         case start
-        /// So many arguments are missing.
+        /// `left` arguments remain to be read.
         case arguments(left: Int)
-        /// The argument whose length line was read: so many bytes and a line break.
+        /// The length line has been read. `count` bytes and a line break follow.
         case bulk(count: Int, left: Int)
-        /// The bytes of an argument go into the last of `blobs`, which is made when the first have come.
+        /// The bytes of an argument go into the last of `blobs`, which is created when the first bytes arrive.
         case filling(missing: Int, left: Int)
-        /// There was no memory for the argument: its bytes are passed over.
+        /// There was no memory for the argument, so its bytes are skipped.
         case skipping(missing: Int, left: Int)
-        /// The line break behind an argument.
+        /// The line break after an argument.
         case lineBreak(left: Int)
         case complete
     }
@@ -32,9 +32,9 @@ package struct RESPDecoder: Sendable {
     /// May be changed between two commands.
     package var limits: RESPLimits
     var state = State.start
-    /// What is read of the current command.
+    /// The number of bytes read of the current command.
     var position = 0
-    /// The first `slotCount` are those of the current command.
+    /// The first `slotCount` slots belong to the current command.
     private var slots: [ArgumentSlot] = []
     var slotCount = 0
     private var blobs: [Blob] = []
@@ -42,24 +42,25 @@ package struct RESPDecoder: Sendable {
     /// The words of an inline command without their quotes; empty for others.
     var inlineBytes: [UInt8] = []
     var isInline = false
-    /// An argument was passed over for want of memory: the command is complete but cannot be run.
+    /// An argument was skipped for lack of memory, so the command cannot run even when complete.
     package private(set) var isShortOfMemory = false
 
     package init(limits: RESPLimits) {
         self.limits = limits
     }
 
-    /// Reads on. True: the command is complete, and `advance` goes on to the next. False: more has to arrive.
+    /// Continues decoding. Returns true if the command is complete (then call `advance`), or false if it needs more
+    /// input.
     ///
-    /// An empty line, `*0` and `*-1` are complete without arguments: nothing is to be run, but they are done with, or
-    /// a client that sends nothing else would be remembered without end.
+    /// An empty line, `*0` and `*-1` count as complete commands without arguments. They must be consumed, or the input
+    /// of a client that sends nothing else would pile up forever.
     @inline(__always)
     package mutating func next(_ bytes: Span<UInt8>, budget: any MemoryBudget) throws(RESPFault) -> Bool {
         if case .start = state, readWhole(bytes) { return true }
         return try goOn(bytes, budget: budget)
     }
 
-    /// The step by step way, for what has not arrived as a whole or is out of the ordinary.
+    /// The slow path, for incomplete or unusual commands.
     private mutating func goOn(_ bytes: Span<UInt8>, budget: any MemoryBudget) throws(RESPFault) -> Bool {
         while true {
             switch state {
@@ -128,13 +129,13 @@ package struct RESPDecoder: Sendable {
         }
     }
 
-    /// The arguments of the complete command. `bytes`: what `next` was shown.
+    /// The arguments of the complete command. Pass the same `bytes` as to `next`.
     @_lifetime(borrow self, copy bytes)
     package func arguments(in bytes: Span<UInt8>) -> Arguments {
         Arguments(isInline ? inlineBytes.span : bytes, slots.span.extracting(first: slotCount), blobs.span)
     }
 
-    /// Goes on to the next command; returns how many bytes the one before had.
+    /// Moves to the next command, and returns the length in bytes of the finished one.
     package mutating func advance() -> Int {
         let count = position
         position = 0
@@ -145,7 +146,7 @@ package struct RESPDecoder: Sendable {
         return count
     }
 
-    /// So many of the bytes that `next` was shown have to be shown again with what arrives behind them.
+    /// How many of the bytes passed to `next` must be passed again, ahead of new input.
     package func kept(of bytes: Span<UInt8>) -> Int {
         switch state {
         case .filling, .skipping: position
@@ -153,18 +154,17 @@ package struct RESPDecoder: Sendable {
         }
     }
 
-    /// Nothing of a command has arrived.
+    /// True if no part of a command has been read.
     package var isIdle: Bool {
         if case .start = state { position == 0 } else { false }
     }
 
-    /// What the current command holds beside the bytes that are to be shown again, and the blobs, which are charged on
-    /// their own.
+    /// The memory of an oversized slot array. The kept input and the blobs are charged separately.
     package var slotBytes: Int {
         slots.count <= Self.slotsKeptMax ? 0 : slots.count * MemoryLayout<ArgumentSlot>.stride
     }
 
-    /// A part of the current command has a block of its own.
+    /// Whether any argument of the current command is in a blob.
     package var hasBlobs: Bool { !blobs.isEmpty }
 
     private static let slotsKeptMax = 1_024
@@ -200,7 +200,7 @@ extension RESPDecoder {
         var tooLong: RESPFault { self == .bulk ? .bulkLengthTooLong : .multibulkLengthTooLong }
     }
 
-    /// The number behind the byte at `position`, and goes past its line break; nil: it has not arrived.
+    /// Reads the number after the type byte at `position`, and its line break. Returns nil if the line is incomplete.
     private mutating func readLength(_ bytes: Span<UInt8>, _ kind: Length) throws(RESPFault) -> Int? {
         var index = position + 1
         let isNegative = index < bytes.count && bytes[index] == UInt8(ascii: "-")
@@ -222,13 +222,13 @@ extension RESPDecoder {
         return isNegative ? -number : number
     }
 
-    /// An argument that gets a block of its own when its first bytes come.
+    /// Begins an argument that gets a blob when its first bytes arrive.
     private mutating func beginLarge(_ count: Int, left: Int) {
         append(ArgumentSlot(start: 0, count: 0))
         state = isShortOfMemory ? .skipping(missing: count, left: left) : .filling(missing: count, left: left)
     }
 
-    /// Takes the next bytes of a large argument of which so many are missing. False: there is no memory for them.
+    /// Appends to a large argument that still lacks `missing` bytes. Returns false if there is no memory.
     private mutating func fill(_ bytes: Span<UInt8>, missing: Int, budget: any MemoryBudget) -> Bool {
         guard bytes.count > 0 else { return true }
         if slots[slotCount - 1].start < 0 {
@@ -241,7 +241,7 @@ extension RESPDecoder {
         return true
     }
 
-    /// The command cannot be run: what has come of its large arguments is of no use.
+    /// Frees the large arguments of a command that can no longer run.
     private mutating func giveUpBlobs() {
         isShortOfMemory = true
         for index in 0..<slotCount where slots[index].start < 0 { slots[index] = ArgumentSlot(start: 0, count: 0) }

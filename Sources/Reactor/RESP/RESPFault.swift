@@ -1,22 +1,22 @@
-/// Why what arrived is no command. The connection ends after the answer: where the next command would begin is unknown.
+/// A protocol error. The connection closes after the reply, because the start of the next command is unknown.
 package enum RESPFault: Error, Equatable, Sendable {
     case multibulkLengthInvalid
     case multibulkLengthTooLong
     case bulkLengthInvalid
     case bulkLengthTooLong
-    /// Of the form `*`, but an argument begins with this byte.
+    /// An array element begins with this byte instead of `$`.
     case bulkExpected(UInt8)
     case lineBreakMissing
     case inlineTooLong
     case quotesUnbalanced
     /// All arguments together are larger than `RESPLimits.commandBytesMax`.
     case commandTooLarge(max: Int)
-    /// It comes so slowly that what has come takes room which others need.
+    /// The command arrives too slowly while it holds memory that other clients need.
     case commandTooSlow
-    /// HTTP was spoken to this port.
+    /// The client sent HTTP to this port.
     case http
 
-    /// What the client is told, as Redis 7 words it where Redis knows the fault.
+    /// The error message for the client. It matches Redis 7 where Redis has the same error.
     package var text: String {
         switch self {
         case .multibulkLengthInvalid: "Protocol error: invalid multibulk length"
@@ -38,7 +38,7 @@ package enum RESPFault: Error, Equatable, Sendable {
     }
 }
 
-/// What one command may cost.
+/// Size limits for one command.
 package struct RESPLimits: Sendable {
     /// Arguments of a command.
     package var argumentsMax = 1 << 20
@@ -50,7 +50,7 @@ package struct RESPLimits: Sendable {
     package static let inlineMax = 64 << 10
     /// Digits of a length: every such number fits in 64 bits.
     static let lengthDigitsMax = 18
-    /// An argument of this size that has not arrived as a whole gets a block of its own.
+    /// An argument of at least this size goes into a blob if it arrives in pieces.
     static let blobMin = 16 << 10
 
     package init() {}

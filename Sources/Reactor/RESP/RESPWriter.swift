@@ -1,11 +1,11 @@
-/// Which of its two languages a client of the Redis protocol reads.
+/// The protocol version that a Redis client reads.
 package enum RESPVersion: UInt8, Sendable {
     case two = 2
     case three = 3
 }
 
-/// Writes values as RESP2 or RESP3. What RESP2 has no form for is written as Redis writes it: a map as an array of keys
-/// and values, a double as text, a truth value as 0 or 1.
+/// Writes values as RESP2 or RESP3. Types that RESP2 lacks are written as in Redis: a map as an array of keys and
+/// values, a double as text, a boolean as 0 or 1.
 package struct RESPWriter {
     private let output: OutputBuffer
     package let version: RESPVersion
@@ -17,7 +17,7 @@ package struct RESPWriter {
 
     package func ok() { output.append("+OK\r\n") }
 
-    /// `text` has no line break.
+    /// `text` must not contain a line break.
     package func simple(_ text: StaticString) {
         output.append(UInt8(ascii: "+"))
         output.append(text)
@@ -51,7 +51,7 @@ package struct RESPWriter {
     /// Sent without copying.
     package func bulk(_ blob: Blob) { bulk(blob, 0..<blob.count) }
 
-    /// The same of a part.
+    /// Sends part of a blob without copying.
     package func bulk(_ blob: Blob, _ range: Range<Int>) {
         header(UInt8(ascii: "$"), range.count)
         output.append(blob, range)
@@ -90,7 +90,7 @@ package struct RESPWriter {
         }
     }
 
-    /// Text for people. `format` has three letters.
+    /// Writes human-readable text. `format` has three letters.
     package func verbatim(_ text: String, format: StaticString = "txt") {
         switch version {
         case .two: bulk(text.utf8.span)
@@ -103,10 +103,10 @@ package struct RESPWriter {
         }
     }
 
-    /// Begins an array: so many values follow.
+    /// Begins an array of `count` values.
     package func array(_ count: Int) { header(UInt8(ascii: "*"), count) }
 
-    /// Begins a map: so many pairs of values follow.
+    /// Begins a map of `count` key-value pairs.
     package func map(_ count: Int) {
         switch version {
         case .two: header(UInt8(ascii: "*"), count * 2)
@@ -118,7 +118,7 @@ package struct RESPWriter {
         header(version == .two ? UInt8(ascii: "*") : UInt8(ascii: "~"), count)
     }
 
-    /// Begins something that answers no command.
+    /// Begins an out-of-band push message.
     package func push(_ count: Int) {
         header(version == .two ? UInt8(ascii: "*") : UInt8(ascii: ">"), count)
     }
