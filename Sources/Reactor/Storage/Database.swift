@@ -6,7 +6,7 @@ import CSQLite
 /// reset while another connection writes (fixed in 3.51.3), and an operator's shell would be such a connection.
 @safe
 package final class Database: @unchecked Sendable {
-    // Has one user at a time, who hands it on with the work.
+    // Only one thread uses it at a time, and passes it on with the work.
 
     private var connection: OpaquePointer?
     /// Where SQLite puts the length of the write-ahead log, in pages, after each transaction.
@@ -14,9 +14,9 @@ package final class Database: @unchecked Sendable {
     package let pageBytes: Int
 
     package struct Settings: Sendable {
-        /// Pages that are kept in memory.
+        /// The size of the page cache.
         package var cacheBytes = 4 << 20
-        /// What the database may grow to. Nil: as the disk allows.
+        /// The maximum size of the database. If nil, only the disk limits it.
         package var bytesMax: Int?
 
         package init() {}
@@ -26,7 +26,7 @@ package final class Database: @unchecked Sendable {
 
     private static let shrinkable = "PRAGMA auto_vacuum = INCREMENTAL;"
 
-    /// Opens the file, or makes it. Nil: a database in memory.
+    /// Opens or creates the file. A nil `path` creates an in-memory database.
     package init(_ path: String?, _ settings: Settings = Settings()) throws(DatabaseFault) {
         _ = Self.configured
         unsafe logPages = .allocate(capacity: 1)
@@ -65,7 +65,7 @@ package final class Database: @unchecked Sendable {
         unsafe logPages.deallocate()
     }
 
-    /// Closes the file and leaves its write-ahead log beside it, which the next opening reads. Its statements go first.
+    /// Closes the file, leaving its write-ahead log for the next open to read. Release all statements first.
     package func close() {
         unsafe sqlite3_close_v2(connection)
         unsafe connection = nil
@@ -77,12 +77,12 @@ package final class Database: @unchecked Sendable {
         try execute("PRAGMA max_page_count = \(pagesMax);")
     }
 
-    /// Runs statements that return nothing of interest.
+    /// Runs statements and discards their results.
     package func execute(_ text: String) throws(DatabaseFault) {
         try check(unsafe sqlite3_exec(connection, text, nil, nil, nil), text)
     }
 
-    /// A statement to be used again and again.
+    /// Prepares a statement for repeated use.
     package func prepare(_ text: String) throws(DatabaseFault) -> Statement {
         var statement: OpaquePointer?
         let code = unsafe sqlite3_prepare_v3(
@@ -91,9 +91,9 @@ package final class Database: @unchecked Sendable {
         return unsafe Statement(statement!, of: self)
     }
 
-    /// Writes what the write-ahead log holds into the database, so that the log begins anew.
+    /// Copies the write-ahead log into the database, so that the log starts over.
     ///
-    /// - Parameter emptiesLog: the log's file becomes empty, instead of being written over.
+    /// - Parameter emptiesLog: truncate the log file instead of leaving it to be overwritten.
     package func checkpoint(emptiesLog: Bool = false) throws(DatabaseFault) {
         let mode = emptiesLog ? SQLITE_CHECKPOINT_TRUNCATE : SQLITE_CHECKPOINT_PASSIVE
         try check(unsafe sqlite3_wal_checkpoint_v2(connection, nil, mode, nil, nil), "checkpoint")
@@ -114,20 +114,20 @@ package final class Database: @unchecked Sendable {
         try prepare("VACUUM INTO ?").bind(path).run()
     }
 
-    /// Of the write-ahead log, after the last transaction.
+    /// The size of the write-ahead log after the last transaction.
     package var logBytes: Int { unsafe Int(logPages.pointee) * pageBytes }
 
-    /// Of the database, once the write-ahead log is written into it.
+    /// The size that the database has after a checkpoint.
     package var fileBytes: Int {
         get throws(DatabaseFault) { try number(of: "page_count") * pageBytes }
     }
 
-    /// The same without free pages.
+    /// `fileBytes` minus the free pages.
     package var usedBytes: Int {
         get throws(DatabaseFault) { try fileBytes - number(of: "freelist_count") * pageBytes }
     }
 
-    /// Bytes of the database file, which only a checkpoint changes.
+    /// Reads raw bytes from the database file, which only a checkpoint changes.
     package func readFile(at offset: Int, _ count: Int) throws(DatabaseFault) -> [UInt8] {
         var bytes = [UInt8](repeating: 0, count: count)
         try check(unsafe tribe_read_file(connection, &bytes, Int32(count), Int64(offset)), "read the file")
@@ -140,10 +140,10 @@ package final class Database: @unchecked Sendable {
         guard verdict == "ok" else { throw DatabaseFault(.corrupt, verdict) }
     }
 
-    /// A transaction has begun and has not been committed or undone.
+    /// A transaction has begun and has not been committed or rolled back.
     package var isInTransaction: Bool { unsafe sqlite3_get_autocommit(connection) == 0 }
 
-    /// What a pragma returns as a number.
+    /// Returns the integer value of a pragma.
     package func number(of pragma: String) throws(DatabaseFault) -> Int {
         try prepare("PRAGMA \(pragma)").first { $0.int(0) } ?? 0
     }

@@ -1,18 +1,18 @@
 import CSQLite
 import Glibc
 
-/// A call of SQLite that failed: what was tried, and why it could not be done.
+/// A failed SQLite call: the operation and the reason.
 package struct DatabaseFault: Error, Hashable, CustomStringConvertible {
     package enum Kind: Hashable, Sendable {
-        /// The disk, or the size that the database may have, is used up. The transaction must be undone.
+        /// The disk is full, or the database has reached its size limit. The transaction must be rolled back.
         case full
-        /// The file is damaged, or is no database.
+        /// The file is damaged, or is not a database.
         case corrupt
-        /// The disk failed, or refuses. What was written last may not be on it.
+        /// An I/O or permission error. The latest writes may not be on disk.
         case disk
         /// Another process has the file open.
         case busy
-        /// It holds something that only a later release can read.
+        /// The file holds data that only a later release can read.
         case tooNew
         /// A mistake in a statement, or no memory.
         case other

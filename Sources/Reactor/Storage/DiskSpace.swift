@@ -1,15 +1,15 @@
 import Glibc
 
-/// The room on a file system, in bytes.
+/// The space on a file system, in bytes.
 package struct DiskSpace: Equatable, Sendable {
-    /// What this process may still write.
+    /// The space available to this process.
     package let free: Int
     /// Used plus free, without the reserve for root, so that the share in use is that of `df`.
     package let total: Int
 
     package init(free: Int, total: Int) { (self.free, self.total) = (free, total) }
 
-    /// Of the file system that holds `path`. Nil: the system doesn't say.
+    /// Measures the file system that holds `path`. Returns nil on failure.
     package init?(at path: String) {
         var status = statvfs()
         guard unsafe statvfs(path, &status) == 0 else { return nil }

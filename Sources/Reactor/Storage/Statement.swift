@@ -1,13 +1,13 @@
 import CSQLite
 
-/// A prepared statement. Its parameters are bound in their order, then it runs and is ready for the next time:
+/// A reusable prepared statement. Bind its parameters in order, then run it:
 ///
 ///     try insert.bind(id).bind(name).run()
 ///     let name = try select.bind(id).first { $0.text(0) }
 @safe
 package final class Statement {
     private let statement: OpaquePointer
-    /// Kept open for as long as there are statements.
+    /// Keeps the database alive as long as the statement exists.
     private let database: Database
     private var bound: Int32 = 0
 
@@ -30,7 +30,7 @@ extension Statement {
         return noted(unsafe sqlite3_bind_int64(statement, bound, Int64(value)))
     }
 
-    /// Its bits: `uint` reads them again. Numbers from 2^63 on come before all others in an index.
+    /// Binds the bit pattern, which `uint` reads back. Values of 2^63 and above sort first in an index.
     @discardableResult
     package func bind(_ value: UInt64) -> Statement { bind(Int(truncatingIfNeeded: value)) }
 
@@ -73,7 +73,7 @@ extension Statement {
         return noted(unsafe sqlite3_bind_null(statement, bound))
     }
 
-    /// All columns of another statement's row, as they are.
+    /// Binds all columns of another statement's row, unchanged.
     package func bind(row: borrowing DatabaseRow) -> Statement {
         for column in 0..<(unsafe sqlite3_column_count(row.statement)) {
             bound += 1
@@ -98,7 +98,7 @@ extension Statement {
         _ = try step()
     }
 
-    /// Binds `blob` as the last parameter and runs the statement: the bytes are not copied on their way.
+    /// Binds `blob` as the last parameter without copying it, and runs the statement.
     package func run(blob: [UInt8]) throws(DatabaseFault) {
         guard !blob.isEmpty else { return try bind(blob).run() }
         bound += 1
@@ -114,18 +114,18 @@ extension Statement {
         if let failure { throw failure }
     }
 
-    /// What `read` makes of the first row; nil: there is none.
+    /// Maps the first row with `read`. Returns nil if there are no rows.
     package func first<Value>(_ read: (borrowing DatabaseRow) -> Value) throws(DatabaseFault) -> Value? {
         defer { reset() }
         return try step() ? read(unsafe DatabaseRow(statement)) : nil
     }
 
-    /// What `read` makes of each row.
+    /// Maps every row with `read`.
     package func all<Value>(_ read: (borrowing DatabaseRow) -> Value) throws(DatabaseFault) -> [Value] {
         try prefix { read($0) }
     }
 
-    /// What `read` makes of the rows up to the first that it returns nil for.
+    /// Maps rows with `read` until it returns nil.
     package func prefix<Value>(_ read: (borrowing DatabaseRow) -> Value?) throws(DatabaseFault) -> [Value] {
         defer { reset() }
         var values: [Value] = []
@@ -149,7 +149,7 @@ extension Statement {
     }
 }
 
-/// The row that a statement stands at. Columns count from 0.
+/// A statement's current row. Columns are numbered from 0.
 @safe
 package struct DatabaseRow: ~Copyable {
     fileprivate let statement: OpaquePointer
@@ -168,7 +168,7 @@ package struct DatabaseRow: ~Copyable {
     }
 
     package func text(_ column: Int32) -> String {
-        // Texts come from `bind`, which takes UTF-8 alone; a damaged one is repaired here.
+        // `bind` stores only valid UTF-8. Corrupt text is repaired here.
         let start = unsafe sqlite3_column_blob(statement, column)
         return unsafe String(
             decoding: UnsafeRawBufferPointer(start: start, count: byteCount(column)), as: UTF8.self)

@@ -1,9 +1,9 @@
 import CLibuv
 import Glibc
 
-/// A thread for work that blocks, with an inbox. What arrives while it works is handed to it together.
+/// A thread with an inbox, for blocking work. Items that arrive while it is busy form the next batch.
 ///
-/// Not `EventLoop.offload`: there the work of one database would wait behind name servers and network folders.
+/// With `EventLoop.offload`, database work would queue behind DNS lookups and network folders.
 @safe
 package final class WorkThread<Item: Sendable>: @unchecked Sendable {
     // `inbox` and `isStopping` are touched under the mutex only. The mutex is libuv's, because ThreadSanitizer on Linux
@@ -15,7 +15,7 @@ package final class WorkThread<Item: Sendable>: @unchecked Sendable {
     private var isStopping = false
     private let work: @Sendable ([Item]) -> Void
 
-    /// Starts a thread that calls `work` with what has arrived, in its order. The thread lives until `stop`.
+    /// Starts a thread that calls `work` with each batch of items, in order. The thread lives until `stop`.
     package init(work: @escaping @Sendable ([Item]) -> Void) throws(UVError) {
         self.work = work
         unsafe mutex = .allocate(capacity: 1)
@@ -39,7 +39,7 @@ package final class WorkThread<Item: Sendable>: @unchecked Sendable {
         unsafe mutex.deallocate()
     }
 
-    /// From any thread, but not after `stop`.
+    /// Thread-safe. Must not be called after `stop`.
     package func send(_ item: Item) {
         unsafe uv_mutex_lock(mutex)
         precondition(!isStopping, "a thread that stops takes no work")
@@ -48,7 +48,7 @@ package final class WorkThread<Item: Sendable>: @unchecked Sendable {
         unsafe uv_mutex_unlock(mutex)
     }
 
-    /// The thread ends when it has done what was sent.
+    /// Lets the thread exit once it has processed all items.
     package func stop() {
         unsafe uv_mutex_lock(mutex)
         isStopping = true
@@ -61,7 +61,7 @@ package final class WorkThread<Item: Sendable>: @unchecked Sendable {
         while let items = next() { work(items) }
     }
 
-    /// Waits for items. Nil: there will be none.
+    /// Waits for the next batch. Returns nil once the thread is stopping and the inbox is empty.
     private func next() -> [Item]? {
         unsafe uv_mutex_lock(mutex)
         defer { unsafe uv_mutex_unlock(mutex) }
@@ -72,7 +72,7 @@ package final class WorkThread<Item: Sendable>: @unchecked Sendable {
     }
 }
 
-/// What a new thread is handed.
+/// The closure that a new thread runs.
 private final class WorkStart: Sendable {
     let body: @Sendable () -> Void
 
