@@ -1,8 +1,8 @@
-/// How fast a client sends what it has begun, against clients that trickle. Times are monotonic milliseconds.
+/// Measures how fast a client sends a request, to catch clients that trickle. Times are monotonic milliseconds.
 ///
-/// The rate is looked at over whole windows, so a pause shorter than one harms nobody.
+/// The rate is averaged over whole windows, so shorter pauses are tolerated.
 package struct ArrivalWindow {
-    /// Since `start`.
+    /// The bytes received since `start`.
     package var bytes = 0
     private var start: UInt64
 
@@ -12,13 +12,13 @@ package struct ArrivalWindow {
         start = now
     }
 
-    /// Counts anew from now on: until now it was not the client that was waited for.
+    /// Starts a new window, for example after a delay that was not the client's fault.
     package mutating func begin(now: UInt64) {
         bytes = 0
         start = now
     }
 
-    /// Whether less than `rateMin` bytes a second came over the last window.
+    /// Whether fewer than `rateMin` bytes per second arrived in the last window.
     package mutating func isTooSlow(now: UInt64, rateMin: Int) -> Bool {
         guard now >= start + Self.length else { return false }
         let expected = rateMin * Int(now - start) / 1_000

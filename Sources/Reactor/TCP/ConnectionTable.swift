@@ -1,20 +1,20 @@
 /// The connections of one loop, and the sweep over their deadlines.
 ///
-/// A timer per connection would cost 152 bytes each and a heap operation per request. Instead every connection notes
-/// when it last moved, and a sweep looks at a slice of the table every few milliseconds, at each connection twice a
-/// second.
+/// A timer per connection would cost 152 bytes each and a heap operation per request. Instead every connection records
+/// its last activity, and a sweep checks a slice of the table every few milliseconds. It reaches each connection twice
+/// a second.
 final class ConnectionTable {
     private var slots: [TCPConnection?] = []
     private var free: [Int] = []
     private(set) var count = 0
     private var timer: LoopTimer?
     private var position = 0
-    /// Of those that read too little; nil: nobody looks yet.
+    /// The limits for slow readers. Nil until the sweep has started.
     private var limits: OutputLimits?
 
     private static let sweepInterval: UInt64 = 25
     private static let slicesPerSweep = 20
-    /// Up to so many connections are swept all at once, which wakes an idle loop less often.
+    /// Up to this many connections are swept all at once, which wakes an idle loop less often.
     private static let fewMax = 64
     private static let intervalOfFew: UInt64 = 100
 
@@ -38,7 +38,7 @@ final class ConnectionTable {
 
     var all: [TCPConnection] { slots.compactMap(\.self) }
 
-    /// Looks at deadlines from now on; again: with other limits.
+    /// Starts the deadline sweep. Later calls only update the limits.
     func watch(loop: EventLoop, limits: OutputLimits) {
         self.limits = limits
         guard timer == nil else { return }

@@ -3,10 +3,10 @@ import CLibuv
 /// A range of IP addresses, such as `10.0.0.0/8`. IPv4 is kept in its IPv6-mapped form, so both spellings match.
 package struct IPNetwork: Hashable, Sendable {
     private let bits: UInt128
-    /// Of the prefix, out of 128.
+    /// The prefix length, out of 128 bits.
     private let length: Int
 
-    /// Without a length it is one address.
+    /// Text without a prefix length denotes a single address.
     package init?(_ text: String) {
         let parts = text.split(separator: "/", maxSplits: 1, omittingEmptySubsequences: false).map(String.init)
         guard let address = try? SocketAddress(host: parts[0], port: 0) else { return nil }

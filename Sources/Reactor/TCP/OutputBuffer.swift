@@ -1,7 +1,7 @@
 import CLibuv
 import Glibc
 
-/// Bytes on their way to a socket: small things copied into one growing buffer, blobs spliced in between by reference.
+/// Output for a socket. Small pieces are copied into one growing buffer, and blobs are spliced in by reference.
 ///
 /// Replies are written straight into it, so a request that is answered at once costs no allocation; one gathered write
 /// sends all that a turn produced. Used on one loop.
@@ -19,13 +19,13 @@ package final class OutputBuffer {
     private var bytesCount = 0
     private var splices: [Splice] = []
     private var splicedCount = 0
-    /// So many bytes of all have been written to the socket.
+    /// The number of bytes written to the socket, including spliced ones.
     private var sent = 0
-    /// Splices of which nothing is left to send, and all bytes up to the end of the last of them.
+    /// The number of fully sent splices, and the output offset at which the last of them ends.
     private var passed = (splices: 0, bytes: 0)
 
     static let capacityMin = 4 * 1_024
-    /// The lead, the digits of a length and two line breaks.
+    /// Room for a RESP type byte, the digits of a length and two line breaks.
     private static let frameMax = 32
     /// A larger buffer is not kept for the next use.
     private static let capacityKeptMax = 256 * 1_024
@@ -46,7 +46,7 @@ package final class OutputBuffer {
     /// Bytes that were copied into it, sent or not.
     var copiedBytes: Int { bytesCount }
 
-    /// Forgets all that was appended; the memory serves the next.
+    /// Empties the buffer for reuse.
     package func reset() {
         if splicedCount > 0 { splices.removeAll(keepingCapacity: true) }
         bytesCount = 0
@@ -99,7 +99,7 @@ extension OutputBuffer {
         }
     }
 
-    /// A header field's line: one look for room instead of four.
+    /// Appends a header field line, with one capacity check instead of four.
     func append(field name: StaticString, _ value: Span<UInt8>) {
         let (nameCount, valueCount) = (name.utf8CodeUnitCount, value.count)
         let end = unsafe extend(by: nameCount + valueCount + 4)
@@ -139,7 +139,7 @@ extension OutputBuffer {
         append(contentsOf: other, from: .start, to: other.mark)
     }
 
-    /// Sends next what `other` got between two marks.
+    /// Appends the part of `other` between two marks.
     package func append(contentsOf other: OutputBuffer, from start: OutputMark, to end: OutputMark) {
         precondition(other.sent == 0, "a buffer that was partly sent cannot move")
         var position = start.bytes
@@ -151,7 +151,7 @@ extension OutputBuffer {
         append(other.bytes(from: position, to: end.bytes))
     }
 
-    /// A copy of all that was appended, for whoever does not send it.
+    /// A copy of the whole output, for callers that do not send it to a socket.
     package var contents: [UInt8] {
         var contents: [UInt8] = []
         contents.reserveCapacity(bytesCount + splicedCount)
@@ -159,7 +159,7 @@ extension OutputBuffer {
         return contents
     }
 
-    /// Appends a copy of all that was appended.
+    /// Appends a copy of the whole output to `contents`.
     package func copy(to contents: inout [UInt8]) {
         var position = 0
         for splice in splices {
@@ -170,10 +170,10 @@ extension OutputBuffer {
         contents.append(span: bytes(from: position, to: bytesCount))
     }
 
-    /// What was appended so far.
+    /// The current end of the output.
     package var mark: OutputMark { OutputMark(bytes: bytesCount, splices: splices.count) }
 
-    /// `lead`, `count` in decimal, a line break, `bytes`, a line break: one look for room instead of five.
+    /// Appends `lead`, `count` in decimal, CRLF, `bytes` and CRLF, with one capacity check instead of five.
     @inline(__always)
     func append(lead: UInt8, count: Int, _ bytes: Span<UInt8>) {
         let size = bytes.count + Self.frameMax
@@ -258,7 +258,7 @@ extension OutputBuffer {
 }
 
 extension OutputBuffer {
-    /// The text of the UUID of these random bits, as `UUIDText.v4` makes it.
+    /// Appends the same text as `UUIDText.v4` makes from these random bits.
     func append(uuidV4 high: UInt64, _ low: UInt64) {
         let (high, low) = UUIDText.versioned(high, low)
         var word = (
@@ -287,8 +287,8 @@ extension OutputBuffer {
 // MARK: - Sending
 
 extension OutputBuffer {
-    /// Fills `vectors` with what is unsent, in order, up to `bytesMax` bytes; returns how many it used, and the bytes
-    /// in them. They are valid until the buffer changes.
+    /// Fills `vectors` with up to `bytesMax` unsent bytes, in order. Returns the number of vectors and bytes used. The
+    /// vectors are valid until the buffer changes.
     func gather(
         into vectors: UnsafeMutableBufferPointer<uv_buf_t>, bytesMax: Int = .max
     ) -> (vectors: Int, bytes: Int) {
@@ -323,7 +323,7 @@ extension OutputBuffer {
         return (used, bytes)
     }
 
-    /// What is unsent, in order, up to `bytesMax` bytes of it and as many pieces as one write can name.
+    /// Calls `body` with the unsent output, in order, limited to `bytesMax` bytes and `vectorsMax` pieces.
     func withPieces<Result>(bytesMax: Int, _ body: (UnsafeBufferPointer<UnsafeRawBufferPointer>) -> Result) -> Result {
         unsafe withUnsafeTemporaryAllocation(of: uv_buf_t.self, capacity: Self.vectorsMax) { vectors in
             let used = unsafe gather(into: vectors, bytesMax: bytesMax).vectors
@@ -350,21 +350,21 @@ extension OutputBuffer {
     }
 }
 
-/// A place in an output buffer.
+/// A position in an output buffer.
 package struct OutputMark: Sendable {
     static let start = OutputMark(bytes: 0, splices: 0)
 
     let bytes: Int
     let splices: Int
 
-    /// Bytes between the two that were copied into the buffer.
+    /// The number of bytes copied into the buffer between `start` and this mark.
     package func copied(since start: OutputMark) -> Int { bytes - start.bytes }
 }
 
-/// A loop's output buffers between two uses.
+/// A loop's pool of free output buffers.
 final class OutputBufferPool {
     private static let keptMax = 64
-    /// The one that is taken and given back all the time.
+    /// The fast path: usually only one buffer is in use at a time.
     private var spare: OutputBuffer?
     private var free: [OutputBuffer] = []
 

@@ -1,8 +1,8 @@
-/// What a peer has to read of what is written for it.
+/// How fast a peer must read its output.
 package struct OutputLimits: Sendable {
-    /// Bytes a second.
+    /// Bytes per second.
     package let rateMin: Int
-    /// Milliseconds after which a peer that takes nothing at all is given up.
+    /// A peer that reads nothing for this many milliseconds is disconnected.
     package let stillTime: UInt64
 
     package init(rateMin: Int, stillTime: UInt64) {
@@ -11,17 +11,18 @@ package struct OutputLimits: Sendable {
     }
 }
 
-/// Whether a peer takes what is written for it fast enough, or pins memory by reading a byte now and then. A pure core.
+/// Detects a peer that pins memory by reading its output too slowly. A pure core.
 ///
-/// What the peer's TCP has acknowledged counts, not what our kernel took: that is megabytes at first, and then nothing
-/// until a third of it has left. But acknowledgements too come in jumps. A receiver that was full opens its window only
-/// for a whole segment or a good part of its buffer (RFC 9293 §3.8.6.2.2; on Linux a sixteenth of up to 6 MiB, and a
-/// segment of the loopback has 64 KiB), so one who reads at the minimum may seem to stand still for a minute. Therefore
-/// what was taken beyond the minimum counts for later windows, up to the largest such jump.
+/// It counts the bytes that the peer's TCP has acknowledged. Counting those that our kernel accepts would not work: it
+/// takes megabytes at first, and then nothing until a third of them have left. Acknowledgements also come in jumps,
+/// however. A receiver that was full opens its window only for a whole segment or a good part of its buffer (RFC 9293
+/// §3.8.6.2.2; on Linux a sixteenth of up to 6 MiB, and a loopback segment has 64 KiB), so a peer that reads at the
+/// minimum rate can appear stalled for a minute. Bytes above the minimum are therefore credited to later windows, up to
+/// the largest such jump.
 struct OutputPace {
-    /// Nil: nothing waited when this was last looked at. Times are monotonic milliseconds.
+    /// Nil if no output was pending at the last check. Times are monotonic milliseconds.
     private var windowStart: UInt64?
-    /// What the peer had taken, since the connection began, when the window began.
+    /// The total bytes that the peer had taken when the window began.
     private var takenAtStart: UInt64 = 0
     private var ahead = 0
     private var slowWindows = 0
@@ -29,20 +30,20 @@ struct OutputPace {
     private var movedAt: UInt64 = 0
 
     static let window: UInt64 = 5_000
-    /// So many slow windows in a row are too many: a pause shorter than one harms nobody.
+    /// This many slow windows in a row make a peer too slow, so a pause shorter than one window is tolerated.
     static let slowWindowsMax = 2
-    /// Bytes beyond the minimum that count for later windows.
+    /// The most bytes of credit that carry over to later windows.
     static let aheadMax = 512 << 10
-    /// A window that is longer than that (ms) since nobody looked counts as one of this length.
+    /// Caps the length of a window whose check came late, in milliseconds.
     private static let elapsedMax: UInt64 = 60_000
 
-    /// A look while nothing waits to be sent.
+    /// Records a check at which no output is pending.
     mutating func rest(taken: UInt64) {
         windowStart = nil
         takenAtStart = taken
     }
 
-    /// A look while something waits. True: the peer is too slow, and has been for long enough.
+    /// Records a check at which output is pending. Returns true if the peer has been too slow for too long.
     mutating func isTooSlow(now: UInt64, taken: UInt64, limits: OutputLimits) -> Bool {
         guard let start = windowStart else {
             (windowStart, ahead, slowWindows) = (now, 0, 0)

@@ -1,21 +1,19 @@
 import CLibuv
 import Glibc
 
-/// The sole right to listen on an address, among the processes that ask for it: held until the last listener that was
-/// opened by it has closed.
+/// An advisory lock on a listening address. It is held until the last listener that uses it has closed.
 ///
-/// All loops of a node listen on one port by SO_REUSEPORT, which would let a second node of the same user join them
-/// unnoticed. A plain bind finds everybody who listens already, but not a node that is starting too: until one of the
-/// two listens, both binds succeed. To bind without SO_REUSEADDR would tell them apart, and keep a node from starting
-/// while connections of the one before it are in TIME_WAIT. So the right is a name that the kernel gives out once: that
-/// of an abstract Unix socket, made of the address. It has the network namespace for its scope, as ports have, and is
-/// free when its process ends, however that ends.
+/// All loops of a node share one port through SO_REUSEPORT, which would let a second node of the same user join them
+/// unnoticed. A plain bind detects existing listeners, but not another node that is starting: both binds succeed until
+/// one of them listens. Binding without SO_REUSEADDR would detect it, but would block a restart while old connections
+/// are in TIME_WAIT. So the lock is an abstract Unix socket named after the address. The kernel grants the name only
+/// once per network namespace, like a port, and frees it however the process ends.
 @safe
 package final class PortClaim: Sendable {
-    /// Somebody else listens there, or is about to.
+    /// The address already has a listener, or is about to get one.
     package struct Taken: Error, CustomStringConvertible {
         package let address: SocketAddress
-        /// The process of the node that has it, which may be this one; nil: it is no node.
+        /// The process id of the node that holds it, possibly this one. Nil if the holder is not a node.
         package let holder: Int32?
 
         package var description: String {
@@ -27,7 +25,7 @@ package final class PortClaim: Sendable {
         }
     }
 
-    /// With the port that the kernel chose if port 0 was asked for.
+    /// If port 0 was requested, this has the port that the kernel chose.
     package let address: SocketAddress
     /// The same port at further addresses of this machine.
     let others: [PortClaim]
@@ -35,15 +33,15 @@ package final class PortClaim: Sendable {
     let isIPv6Only: Bool
     /// Why `::` was not claimed, although `alsoIPv6` asked for it.
     package let ipv6Fault: (any Error)?
-    /// The socket that has the name.
+    /// The abstract Unix socket that holds the name.
     private let descriptor: Int32
 
-    /// Of port 0: another node may be given the same port before either has claimed it.
+    /// Port 0 needs retries, because another node may get the same port before either has claimed it.
     private static let attemptsMax = 16
-    /// Those who ask for the holder, not one of whom is ever accepted.
+    /// The backlog for connections that query the holder. They are never accepted.
     private static let backlog: Int32 = 128
 
-    /// Claims `address` for this process. Throws `Taken`, or what else speaks against it.
+    /// Claims `address` for this process. Throws `Taken`, or the error that prevented it.
     ///
     /// - Parameter alsoIPv6: also claim the port at every IPv6 address, if that is possible.
     package init(_ address: SocketAddress, alsoAt hosts: [String] = [], alsoIPv6: Bool = false) throws {
@@ -89,7 +87,7 @@ package final class PortClaim: Sendable {
 
     // MARK: The port
 
-    /// Finds by a plain bind whether anybody listens on `address`, and returns it with its port.
+    /// Checks with a plain bind that `address` has no listener, and returns it with its actual port.
     private static func bindOnce(_ address: SocketAddress, flags: UInt32) throws -> SocketAddress {
         do throws(UVError) {
             return try bindPlainly(address, flags: flags)
@@ -119,7 +117,7 @@ package final class PortClaim: Sendable {
             let raw = UnsafeMutableRawPointer(pointer)
             return unsafe uv_tcp_getsockname(handle, raw.assumingMemoryBound(to: sockaddr.self), &length)
         }
-        // libuv keeps "address in use" for the first call after the bind.
+        // libuv defers "address in use" to the first call after the bind.
         try UV.check(status, "cannot bind \(address)")
         guard let found = SocketAddress(storage: bound) else {
             throw UVError(operation: "cannot bind \(address)", code: UV_EADDRNOTAVAIL.rawValue)
@@ -141,12 +139,12 @@ package final class PortClaim: Sendable {
         return descriptor
     }
 
-    /// The process that has the name of `address`: it is known to whoever connects.
+    /// Finds the process that has claimed `address`, by connecting and reading its credentials.
     private static func holder(of address: SocketAddress) -> Int32? {
         guard let descriptor = try? makeSocket() else { return nil }
         defer { close(descriptor) }
         guard unsafe withName(of: address, { unsafe connect(descriptor, $0, $1) }) == 0 else { return nil }
-        // `struct ucred` of socket(7), which only a GNU source sees.
+        // `struct ucred` of socket(7), which is declared only with `_GNU_SOURCE`.
         var credentials = (process: Int32(0), user: UInt32(0), group: UInt32(0))
         var length = socklen_t(MemoryLayout.size(ofValue: credentials))
         let status = unsafe getsockopt(descriptor, SOL_SOCKET, SO_PEERCRED, &credentials, &length)
@@ -160,7 +158,7 @@ package final class PortClaim: Sendable {
         return descriptor
     }
 
-    /// A zero byte before it makes the name abstract: no file stands for it.
+    /// A leading zero byte makes the name abstract, so it has no file.
     private static func withName(
         of address: SocketAddress, _ body: (UnsafePointer<sockaddr>, socklen_t) -> Int32
     ) -> Int32 {

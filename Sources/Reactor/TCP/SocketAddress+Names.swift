@@ -2,17 +2,17 @@ import CLibuv
 import Glibc
 
 extension SocketAddress {
-    /// Whether `host` is an IP address and no name.
+    /// Whether `host` is an IP address rather than a name.
     package static func isNumeric(host: String) -> Bool { (try? SocketAddress(host: host, port: 0)) != nil }
 
-    /// `0.0.0.0` and `::`: every address of the machine, which nobody can reach it by.
+    /// Whether `host` is `0.0.0.0` or `::`. These wildcards cannot be used to reach the machine.
     package static func isUnspecified(host: String) -> Bool {
         guard let address = try? SocketAddress(host: host, port: 0), let plain = SocketAddress(storage: address.storage)
         else { return false }
         return plain.host == "0.0.0.0" || plain.host == "::"
     }
 
-    /// A host in the one way to write it: what differs after this are different hosts, or different names of one.
+    /// Normalizes a host's spelling. Different names for the same host still differ.
     package static func canonical(host: String) -> String {
         let name = host.lowercased()
         let host = name == "localhost" ? "127.0.0.1" : name
@@ -23,7 +23,7 @@ extension SocketAddress {
     private static let addressesMax = 8
 
     /// Like `init(parsing:)`, but the host may also be a name. Returns its addresses, at least one, in the order that
-    /// the system prefers. The resolver may take seconds, so not on a loop.
+    /// the system prefers. The resolver may take seconds, so do not call this on a loop.
     package static func resolve(_ text: String) throws -> [SocketAddress] {
         do {
             return [try SocketAddress(parsing: text)]

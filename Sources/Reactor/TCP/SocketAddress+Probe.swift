@@ -12,7 +12,7 @@ extension SocketAddress {
         self.init(storage: storage)
     }
 
-    /// A TCP socket of its family; -1 if there is none to be had.
+    /// Opens a TCP socket of this address's family. Returns -1 on failure.
     func openSocket() -> Int32 {
         socket(Int32(storage.ss_family), Int32(SOCK_STREAM.rawValue | SOCK_CLOEXEC.rawValue), 0)
     }
@@ -20,14 +20,14 @@ extension SocketAddress {
     /// Whether it is an address of this machine.
     package var isLocal: Bool { (try? SocketAddress(host: host, port: 0).tryListening()) != nil }
 
-    /// Listens for a moment, to find out whether it can be done. Says why not.
+    /// Listens briefly to test the address, and throws if that fails.
     package func tryListening() throws(UVError) {
         var storage = storage
         let family = Int32(storage.ss_family)
         let descriptor = openSocket()
         guard descriptor >= 0 else { throw UVError(operation: "socket", code: -errno) }
         defer { close(descriptor) }
-        // Connections of a node that has just ended may still be there.
+        // Connections of a node that has just exited may still be in TIME_WAIT.
         var isOn: Int32 = 1
         unsafe setsockopt(descriptor, SOL_SOCKET, SO_REUSEADDR, &isOn, socklen_t(MemoryLayout<Int32>.size))
         let size = family == AF_INET6 ? MemoryLayout<sockaddr_in6>.size : MemoryLayout<sockaddr_in>.size

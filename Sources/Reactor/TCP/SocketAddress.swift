@@ -1,6 +1,6 @@
 import CLibuv
 
-/// An address and port to bind to or to name: `127.0.0.1:8080`, `[::1]:8080` or `localhost:8080`.
+/// An IP address and port, such as `127.0.0.1:8080`, `[::1]:8080` or `localhost:8080`.
 @safe
 package struct SocketAddress: Sendable, CustomStringConvertible {
     package enum Fault: Error, Equatable, CustomStringConvertible {
@@ -76,8 +76,8 @@ package struct SocketAddress: Sendable, CustomStringConvertible {
 
     package var isLoopback: Bool { host.hasPrefix("127.") || host == "::1" }
 
-    /// What tells one subscriber's addresses from another's: the address of IPv4, mapped into IPv6 or not, and the
-    /// first 64 bits of any other.
+    /// Identifies a subscriber's network: the whole IPv4 address (even if IPv6-mapped), or the first 64 bits of an IPv6
+    /// address.
     package var network: UInt64 {
         var copy = storage
         return unsafe withUnsafeBytes(of: &copy) { storage in

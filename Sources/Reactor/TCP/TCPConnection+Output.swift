@@ -1,7 +1,7 @@
 import CLibuv
 
 extension TCPConnection {
-    /// Where to write what the peer should read next. It leaves at the end of the read callback, or of the turn.
+    /// The buffer for new output. It is flushed at the end of the read callback, or of the turn.
     package var output: OutputBuffer {
         if let gathering { return gathering }
         let buffer = loop.outputPool.take()
@@ -9,10 +9,10 @@ extension TCPConnection {
         return buffer
     }
 
-    /// Bytes written here that the kernel has not taken yet, as far as that is known.
+    /// The output bytes that the kernel is not yet known to have accepted.
     package var backlog: Int { (sending?.remaining ?? 0) + (gathering?.remaining ?? 0) + (layer?.backlog ?? 0) }
 
-    /// Bytes that are held for the peer as copies, those of a buffer until all of it is written.
+    /// The bytes copied into output buffers. A buffer counts in full until all of it is written.
     package var copiedBacklog: Int {
         (sending?.copiedBytes ?? 0) + (gathering?.copiedBytes ?? 0) + (layer?.backlog ?? 0)
     }
@@ -25,11 +25,11 @@ extension TCPConnection {
 
     package var isCongested: Bool { backlog > Self.congestedMin }
 
-    /// Whether a further request may be taken: not while the client reads too little, nor when the connection has had
-    /// its share of the turn. Whoever then stops reading is told by `drained` when he may go on.
+    /// Whether another request may be handled. False while the client reads too little, or once the connection has used
+    /// its share of the turn. A handler that then stops reading gets `drained` when it may continue.
     package var mayTakeMore: Bool { !share.isUsedUp && !isCongested }
 
-    /// Counts handling that took so long against the connection's share of the turn.
+    /// Counts handling time against the connection's share of the turn.
     package func charge(nanoseconds: UInt64) {
         share.add(nanoseconds: nanoseconds)
     }
@@ -47,14 +47,14 @@ extension TCPConnection {
         flushAtEndOfTurn()
     }
 
-    /// Writes what there is without waiting for the end of the turn, whatever the connection's share of it, and tells
-    /// the handler nothing. The connection may be closed when this returns.
+    /// Writes pending output immediately, ignoring the connection's share of the turn and without calling `drained`.
+    /// The connection may be closed when this returns.
     package func writeNow() {
         while let buffer = nextToSend, write(buffer) {}
     }
 
-    /// Writes what there is, and lets the handler go on if it was held up, as far as this turn's share goes. A handler
-    /// that only its share held up goes on whether or not the peer reads.
+    /// Writes pending output and resumes a paused handler, within this turn's share. A handler that was paused only by
+    /// its share resumes even if the peer is not reading.
     func flush() {
         isFlushScheduled = false
         beginTurn()
@@ -68,7 +68,7 @@ extension TCPConnection {
         if isAllWritten { didWriteAll() }
     }
 
-    /// To be called first whenever the loop comes to this connection.
+    /// Resets the share if a new turn has begun. Call it before any other work on this connection.
     func beginTurn() {
         if !share.isOf(turn: loop.turn) { share = TurnShare(turn: loop.turn) }
     }
@@ -91,7 +91,7 @@ extension TCPConnection {
 
     private var isAllWritten: Bool { sending == nil && gathering?.isEmpty ?? true && (layer?.backlog ?? 0) == 0 }
 
-    /// What is to be offered to the kernel next; nil: nothing, or not now.
+    /// The next buffer to write. Nil if there is none, or if writing must wait.
     private var nextToSend: OutputBuffer? {
         guard writingCount == 0, canWrite else { return nil }
         guard sending == nil else { return sending }
@@ -114,8 +114,8 @@ extension TCPConnection {
         }
     }
 
-    /// Offers the kernel one write's worth of `sending` and leaves to libuv what it does not take at once. False:
-    /// nothing more can be written now.
+    /// Tries one write from `sending`, and queues with libuv the part that the kernel does not accept at once. Returns
+    /// false if nothing more can be written now.
     private func write(_ buffer: OutputBuffer) -> Bool {
         unsafe withUnsafeTemporaryAllocation(of: uv_buf_t.self, capacity: OutputBuffer.vectorsMax) { vectors in
             let offer = unsafe buffer.gather(into: vectors, bytesMax: Self.writeMax)
@@ -132,7 +132,7 @@ extension TCPConnection {
         }
     }
 
-    /// The next `count` bytes leave when the kernel has room.
+    /// Has libuv write the next `count` bytes when the kernel has room.
     private func leaveToLibuv(_ buffer: OutputBuffer, _ count: Int, vectors: UnsafeMutableBufferPointer<uv_buf_t>) {
         let rest = unsafe buffer.gather(into: vectors, bytesMax: count)
         let request = UnsafeMutablePointer<uv_write_t>.allocate(capacity: 1)
@@ -164,7 +164,7 @@ extension TCPConnection {
         flush()
     }
 
-    /// The kernel has taken the next `count` bytes of `sending`: the one place that counts them.
+    /// Records that the kernel accepted the next `count` bytes of `sending`. Sent bytes are counted only here.
     private func didSend(_ count: Int) {
         guard let buffer = sending else { preconditionFailure("\(count) bytes of nothing were sent") }
         buffer.noteSent(count)
@@ -187,8 +187,8 @@ extension TCPConnection {
 // MARK: - End
 
 extension TCPConnection {
-    /// Takes no more from the peer, writes out what there is, and closes so that the peer reads it. What the peer still
-    /// sends is thrown away: closing with unread input would reset the connection and destroy the answer.
+    /// Closes gracefully after writing all pending output. Further input is read and discarded, because closing with
+    /// unread input would reset the connection and destroy the answer.
     package func finish() {
         guard isOpen else { return }
         life = .finishing
@@ -208,7 +208,7 @@ extension TCPConnection {
         }
     }
 
-    /// Closes at once, whatever is unsent.
+    /// Closes at once, discarding unsent output.
     package func close() {
         if case .closing = life { return }
         life = .closing
@@ -217,7 +217,7 @@ extension TCPConnection {
         if let gathering { loop.outputPool.giveBack(gathering) }
         gathering = nil
         layer?.discard()
-        // What libuv holds it gives back in the callback of the write.
+        // A buffer that libuv is still writing is released in the write callback.
         if writingCount == 0, let sending {
             loop.outputPool.giveBack(sending)
             self.sending = nil
@@ -235,7 +235,7 @@ extension TCPConnection {
         }
     }
 
-    /// A look at the deadlines.
+    /// Enforces the linger, handshake and slow-reader deadlines, then lets the handler check its own.
     func checkDeadlines(now: UInt64, limits: OutputLimits) {
         switch life {
         case .closing:

@@ -1,10 +1,9 @@
 import CLibuv
 
 extension TCPConnection {
-    /// Speaks TLS from here on. Before the first byte has been read. `protocol`: what is spoken within, if ALPN has a
-    /// name for it. `time`: milliseconds that the handshake may take. `secret`: which of its secrets a client of peers
-    /// offers, 0 being the newest. What is written before the handshake is done leaves after it.
-    /// `serverName`: the name that a client expects in the server's certificate.
+    /// Starts TLS. Call it before reading any bytes. Output is held until the handshake is done. `protocol` is the ALPN
+    /// protocol, if any, and `time` is the handshake timeout in milliseconds. For a client, `secret` selects the peer
+    /// secret to offer (0 is the newest), and `serverName` is the name expected in the server's certificate.
     package func secure(
         _ context: TLSContext, protocol: TLSApplicationProtocol? = nil, time: UInt64, secret: Int = 0,
         serverName: String? = nil
@@ -18,13 +17,13 @@ extension TCPConnection {
         flushAtEndOfTurn()
     }
 
-    /// Whether TLS is spoken here.
+    /// Whether the connection uses TLS.
     package var isSecure: Bool { layer != nil }
 
-    /// What the peer has proved by a secret, once the handshake is done.
+    /// The identity that the peer proved with a secret. Available after the handshake.
     package var peerProof: TLSPeerProof? { layer?.engine.peerProof }
 
-    /// Takes what came from the socket; the handler gets the plaintext in it.
+    /// Decrypts bytes from the socket and passes the plaintext to the handler.
     func didRead(_ bytes: Span<UInt8>, through layer: TLSLayer) {
         guard isOpen || layer.isHandshaking, !isClosing else { return }
         if layer.isUntouched, layer.isServer, TLSLayer.isPlainText(bytes[0]) { return refusePlainText() }
@@ -46,13 +45,13 @@ extension TCPConnection {
             didReadEnd()
             flush()
         case .failed:
-            // An alert says why, where it can.
+            // Send the TLS alert, if there is one.
             writeNow()
             close()
         }
     }
 
-    /// The client does not know that TLS is spoken here: it is told so in plain text.
+    /// Tells a client that sent plaintext, in plaintext, that this port requires TLS.
     private func refusePlainText() {
         layer?.count(.failed)
         layer = nil

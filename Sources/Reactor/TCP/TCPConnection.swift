@@ -1,24 +1,23 @@
 import CLibuv
 
-/// What a protocol does with a connection. All calls come on the connection's loop.
+/// Implements a protocol on a connection. All methods are called on the connection's loop.
 package protocol ConnectionHandler: AnyObject {
-    /// The peer sent `bytes`, which are gone when this returns.
+    /// The peer sent `bytes`, which are valid only during this call.
     func received(_ bytes: Span<UInt8>)
     /// The peer will send nothing more; it may still read.
     func receivedEnd()
-    /// The peer spoke without TLS where TLS is spoken. What is written now reaches it as it is, and then the connection
-    /// ends.
+    /// The peer sent plaintext to a TLS port. Output written now is sent unencrypted, and then the connection closes.
     func receivedPlainText()
     /// The kernel has no room for more output: the peer reads too little.
     func leftUnread()
-    /// There is room for output again, and a turn to make it in: work that waited for either may go on.
+    /// The connection has room for output and time in this turn again, so paused work may resume.
     func drained()
-    /// TLS is agreed on: from here on what is written is secret, and `peerProof` says who reads it. Before the first
-    /// bytes.
+    /// The TLS handshake is complete: output is encrypted, and `peerProof` identifies the peer. Called before the first
+    /// `received`.
     func secured()
-    /// A look at the deadlines, a few times a second. `now`: the loop's monotonic milliseconds.
+    /// Called a few times a second. `now` is the loop's monotonic time in milliseconds.
     func checkDeadlines(now: UInt64)
-    /// The connection is gone; the last call.
+    /// The connection has closed. This is the last call.
     func closed()
 }
 
@@ -30,10 +29,11 @@ extension ConnectionHandler {
 
 /// One TCP connection of one loop, from accept or dial to close.
 ///
-/// A life is a state machine: open, then perhaps finishing (all output is written, then our end is shut and what the
-/// peer still sends is thrown away, so that it reads our last answer instead of a reset), then closing, which ends in
-/// libuv's close callback. Output gathers in a buffer and leaves at the end of the turn; while that buffer is being
-/// sent, a second one gathers. In each turn a connection has its share (`TurnShare`) and goes on in the next.
+/// Its lifecycle is a state machine: open, then perhaps finishing (all output is written, then our end is shut and what
+/// the peer still sends is thrown away, so that it reads our last answer instead of a reset), then closing, which ends
+/// in libuv's close callback. Output collects in a buffer that is flushed at the end of the turn. While that buffer is
+/// being sent, a second one collects new output. A connection that uses up its share of a turn (`TurnShare`) continues
+/// in the next.
 @safe
 package final class TCPConnection: @unchecked Sendable {
     // Used on its loop only; other threads at most carry the reference back to it.
@@ -53,33 +53,33 @@ package final class TCPConnection: @unchecked Sendable {
     var life = Life.open
     private var isReading = false
     private var hasInputEnded = false
-    /// TLS, where it is spoken.
+    /// Nil for a plaintext connection.
     var layer: TLSLayer?
     var isFlushScheduled = false
     /// The handler waits for `drained`, until enough output is written or the turn ends.
     var isHeldUp = false
-    /// What it has used of this turn, or of the last one in which it did something.
+    /// The connection's usage in the latest turn in which it was active.
     var share = TurnShare(turn: 0)
-    /// It goes on in the loop's next turn.
+    /// A flush is scheduled for the loop's next turn.
     var isGoingOn = false
 
-    /// New output: of this turn, and of later ones while `sending` is under way.
+    /// New output, from this turn and from later ones while `sending` is in progress.
     var gathering: OutputBuffer?
-    /// Output that is being sent: a part of it has been, or is with libuv. Never empty.
+    /// The output being sent. Part of it has been written or is queued with libuv. Never empty.
     var sending: OutputBuffer?
-    /// The bytes of `sending` that libuv holds until the kernel has taken them; 0: it holds none.
+    /// The number of bytes of `sending` that are queued with libuv, waiting for the kernel.
     var writingCount = 0
-    /// Bytes that the kernel has taken since the connection began, as far as that is known.
+    /// The total bytes that the kernel is known to have accepted.
     var acceptedCount: UInt64 = 0
     var pace = OutputPace()
-    /// Whether it is closed when its peer reads too slowly (`OutputLimits`). Other nodes are judged by other means.
+    /// Whether to close the connection if the peer reads too slowly (`OutputLimits`). Node links have other checks.
     package var isHeldToPace = true
-    /// Place in the loop's table of connections.
+    /// The index in the loop's connection table.
     var slot = 0
 
-    /// Over this backlog of output no further request is taken from the connection.
+    /// No more requests are handled while the output backlog exceeds this.
     package static let congestedMin = 1 << 20
-    /// Bytes that are offered to the kernel at once. A peer that reads along would have it take any number in one call.
+    /// The most bytes per write call. With a fast reader, the kernel would otherwise accept any amount in one call.
     static let writeMax = TurnShare.writtenMax
     /// How long a peer has to close after we have shut our end.
     static let lingerTime: UInt64 = 2_000
@@ -113,13 +113,13 @@ package final class TCPConnection: @unchecked Sendable {
         loop.connections.add(self)
     }
 
-    /// Whoever the connection's bytes are for.
+    /// The handler that receives the connection's input and events.
     package var handler: (any ConnectionHandler)? {
         get { handlerInUse }
         set { handlerInUse = newValue }
     }
 
-    /// It is the peer that is waited for: it has no output to read, and what it sends is read.
+    /// Whether the connection is waiting for the peer to send: no output is pending, and reading is enabled.
     package var isAwaited: Bool { backlog == 0 && isReading }
 
     /// The peer has sent its end of stream.
@@ -133,7 +133,7 @@ package final class TCPConnection: @unchecked Sendable {
         if case .closing = life { true } else { false }
     }
 
-    /// The peer's address, for as long as there is a peer.
+    /// The peer's address, or nil once it has disconnected.
     package var peerAddress: SocketAddress? {
         var storage = sockaddr_storage()
         let status = unsafe withUnsafeMutablePointer(to: &storage) { pointer in
@@ -169,14 +169,14 @@ extension TCPConnection {
         if status < 0 { close() }
     }
 
-    /// Gives libuv the loop's buffer to read into, or none: it then asks again in the next turn.
+    /// Gives libuv the loop's read buffer. Once the share is used up it gets an empty one, and asks again next turn.
     private func provide(_ buffer: UnsafeMutablePointer<uv_buf_t>) {
         beginTurn()
         let shared = unsafe loop.readBuffer
         unsafe buffer.pointee = uv_buf_t(base: shared.baseAddress, len: share.mayRead ? shared.count : 0)
     }
 
-    /// The kernel's window then fills and the peer has to wait.
+    /// Applies backpressure: the receive window fills, and the peer has to wait.
     package func stopReading() {
         if !mayTakeMore { isHeldUp = true }
         guard isReading else { return }
@@ -204,7 +204,7 @@ extension TCPConnection {
     func didReadEnd() {
         hasInputEnded = true
         stopReading()
-        // Half a handshake never becomes a whole one.
+        // A partial handshake can no longer be completed.
         if let layer, layer.isHandshaking {
             if !layer.isUntouched { layer.count(.failed) }
             return close()

@@ -5,14 +5,14 @@ package final class TCPDial {
     private let loop: EventLoop
     private let deadline: UInt64
     private var untried: ArraySlice<SocketAddress>
-    /// Nil: it has been called, or is to be called no more.
+    /// Nil once it has been called or the dial was cancelled.
     private var completion: ((Result<TCPConnection, UVError>) -> Void)?
     private var attempt: TCPAttempt?
     private var failure: UVError?
 
     /// Connects to the first of `addresses` that accepts, giving each an equal share of the time that is left.
-    /// `completion` gets the connection, which is not read from yet, or why there is none within `time` milliseconds;
-    /// never before this returns.
+    /// `completion` gets the connection, which is not reading yet, or an error within `time` milliseconds. It is never
+    /// called before this returns.
     package init(
         loop: EventLoop, to addresses: [SocketAddress], time: UInt64,
         completion: @escaping (Result<TCPConnection, UVError>) -> Void
@@ -34,7 +34,7 @@ package final class TCPDial {
         attempt = TCPAttempt(loop: loop, to: untried.removeFirst(), time: share) { [self] result in
             attempt = nil
             guard case .failure(let error) = result else { return completion.take()?(result) ?? () }
-            // A refusal shows that nobody listens, unless another address was silent.
+            // A refusal shows that nothing is listening, unless another address timed out.
             let telling = [failure, error].compactMap(\.self)
             let worst = telling.first(where: \.isTimedOut) ?? telling.first(where: \.isRefused) ?? error
             failure = worst
@@ -48,7 +48,7 @@ package final class TCPDial {
 private final class TCPAttempt {
     private let connection: TCPConnection
     private let address: SocketAddress
-    /// Nil: it has been called, or is to be called no more.
+    /// Nil once it has been called or the attempt was cancelled.
     private var completion: ((Result<TCPConnection, UVError>) -> Void)?
     private var timer: LoopTimer?
 

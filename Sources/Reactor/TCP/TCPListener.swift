@@ -8,16 +8,16 @@ import CLibuv
 package final class TCPListener {
     private let loop: EventLoop
     private let accepted: (TCPConnection) -> Void
-    /// Nobody else may have the port while this listens. Nil: it is closed.
+    /// Keeps the port claimed while listening. Nil once closed.
     private var claim: PortClaim?
-    /// Nil: it rests, or is closed.
+    /// Nil while the listener is paused or closed.
     private var handle: UnsafeMutablePointer<uv_tcp_t>?
     private var restTimer: LoopTimer?
-    /// Those of the claim's further addresses.
+    /// The listeners for the claim's other addresses.
     private var others: [TCPListener] = []
 
     private static let backlog: Int32 = 4_096
-    /// When the process has no descriptors left nobody is listened to for so long, milliseconds.
+    /// How long to stop listening when the process runs out of descriptors, in milliseconds.
     private static let restTime: UInt64 = 100
 
     /// Listens on the addresses of `claim` and gives each new connection, not yet reading, to `accepted`.
@@ -71,8 +71,8 @@ package final class TCPListener {
         accepted(connection)
     }
 
-    /// libuv would try again at once, and for ever: no connection of this loop could end meanwhile, and give back its
-    /// descriptor. Those that the kernel has queued are reset.
+    /// Pauses listening. libuv would otherwise retry in a busy loop, so no connection of this loop could close and free
+    /// a descriptor. Connections in the accept queue are reset.
     private func rest() {
         closeHandle()
         let timer = LoopTimer(loop: loop) { [self] in listenAgain() }
@@ -100,7 +100,7 @@ package final class TCPListener {
         }
     }
 
-    /// Stops listening. Connections that the kernel has queued and nobody accepted are reset.
+    /// Stops listening. Connections in the accept queue are reset.
     package func close() {
         endRest()
         closeHandle()

@@ -1,8 +1,8 @@
-/// What a connection has used of one turn of its loop. Past its share the rest waits for the next turn, so that a
-/// client which pipelines as fast as it reads holds up nobody else. A pure core.
+/// Tracks a connection's share of one loop turn. Work beyond the share waits for the next turn, so that a client that
+/// pipelines as fast as it reads cannot starve the others. A pure core.
 ///
-/// Bytes alone would not do: forty of them may ask for milliseconds of work. Time alone would not do either: it is not
-/// measured for work that takes constant time, of which the bytes read are the bound.
+/// Both bytes and time are counted. A forty-byte request can cost milliseconds, while constant-time work is not timed
+/// and is bounded only by the bytes read.
 struct TurnShare {
     private let turn: UInt64
     private var read = 0
@@ -12,11 +12,11 @@ struct TurnShare {
     /// Nothing more is to be handled or written in this turn.
     private(set) var isUsedUp = false
 
-    /// Bytes from which on nothing more is read: two of the loop's buffers. libuv alone would fill up to 32 in a row.
+    /// The read limit per turn: two of the loop's buffers. libuv alone would fill up to 32 in a row.
     static let readMax = 2 * EventLoop.readBufferSize
-    /// Bytes from which on nothing more is written: about a third of a millisecond of the kernel's work.
+    /// The write limit per turn, in bytes: about a third of a millisecond of the kernel's work.
     static let writtenMax = 1 << 20
-    /// Nanoseconds of handling from which on nothing more is begun.
+    /// No new work starts after this many nanoseconds of handling.
     static let nanosecondsMax: UInt64 = 1_000_000
 
     init(turn: UInt64) {
