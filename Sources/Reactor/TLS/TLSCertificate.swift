@@ -2,20 +2,20 @@ import CLibuv
 import COpenSSL
 import Glibc
 
-/// What a loaded certificate says of itself.
+/// The details of a loaded certificate.
 package struct TLSCertificate: Sendable {
     /// `CN=db.example, O=Example`
     package let subject: String
-    /// The last moment at which it is good, in milliseconds since 1970.
+    /// The expiry time, in milliseconds since 1970.
     package let expiresAt: Int64
-    /// DNS names that it is for; some may begin with `*.`.
+    /// The DNS names that the certificate covers. Some may begin with `*.`.
     package let hostNames: [String]
 
-    /// Bytes: some hundred names.
+    /// In bytes. Enough for several hundred names.
     static let hostNamesMax = 64 << 10
 }
 
-/// A server's certificate with those that lead to a root, leaf first, and its key, as PEM files.
+/// The PEM files of a server's certificate chain (leaf first) and private key.
 package struct TLSCertificateFiles: Sendable, Equatable {
     package let certificate: String
     package let key: String
@@ -25,7 +25,7 @@ package struct TLSCertificateFiles: Sendable, Equatable {
         self.key = key
     }
 
-    /// Puts both into an SSL_CTX; they have to belong to each other.
+    /// Loads both files into an SSL_CTX. The key must match the certificate.
     func load(into context: OpaquePointer) throws(TLSFault) -> TLSCertificate {
         ERR_clear_error()
         do throws(HostFile.Fault) {
@@ -34,7 +34,7 @@ package struct TLSCertificateFiles: Sendable, Equatable {
         } catch {
             throw .file(error.path, reason: error.reason)
         }
-        // Without one OpenSSL asks at the terminal.
+        // Without this callback, OpenSSL would prompt for a passphrase on the terminal.
         unsafe SSL_CTX_set_default_passwd_cb(context) { _, _, _, _ in -1 }
         guard unsafe SSL_CTX_use_certificate_chain_file(context, certificate) == 1 else {
             throw .file(certificate, reason: "no certificate in PEM: \(OpenSSLErrors.takeReason())")
@@ -51,7 +51,7 @@ package struct TLSCertificateFiles: Sendable, Equatable {
 
     private func keyFault() -> TLSFault {
         let reason = OpenSSLErrors.takeReason()
-        // With the certificate in place, OpenSSL compares the two as it takes the key.
+        // The certificate is already loaded, so OpenSSL checks for a mismatch while it loads the key.
         if Self.mismatches.contains(reason) { return .mismatch(certificate: certificate, key: key) }
         if reason == Self.noPassphrase {
             return .file(key, reason: "the key is encrypted, and a server cannot prompt for its passphrase")
@@ -59,7 +59,7 @@ package struct TLSCertificateFiles: Sendable, Equatable {
         return .file(key, reason: "no private key in PEM: \(reason)")
     }
 
-    /// What becomes of asking for a passphrase.
+    /// OpenSSL's error when the passphrase callback refuses.
     private static let noPassphrase = "interrupted or cancelled"
     private static let mismatches = ["key values mismatch", "key type mismatch"]
 

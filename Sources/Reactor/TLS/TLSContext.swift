@@ -1,19 +1,19 @@
 import COpenSSL
 
-/// What the connections of a port, or those to peers, have in common: versions, ciphers, and who proves what and how.
+/// The TLS configuration shared by a port's connections, or by peer links: versions, ciphers and authentication.
 ///
-/// A context is never changed, and each connection holds on to its own. A new certificate or a new ticket key is a new
-/// context that the loops are given for the connections to come; so nothing is locked, and no handshake sees half of a
-/// change. There are three kinds:
+/// A context is immutable, and each connection retains the one that it started with. A new certificate or ticket key
+/// creates a new context, which the loops use for new connections. So no locks are needed, and no handshake sees a
+/// partial change. There are three kinds:
 ///
 /// - `load`: a server with a certificate, from PEM files.
 /// - `client`: a client that checks a server's certificate.
-/// - `peer`: both ends of a link between nodes, which know each other by a secret and have no certificates.
+/// - `peer`: both ends of a link between nodes, which authenticate with a secret and have no certificates.
 @safe
 package final class TLSContext: @unchecked Sendable {
-    // Nothing here changes after `init`, and OpenSSL counts references to what `pointer` names atomically.
+    // Immutable after `init`, and OpenSSL's reference counting of the SSL_CTX is atomic.
 
-    /// How the two sides prove themselves.
+    /// How the two sides authenticate.
     enum Proof {
         case certificate(TLSCertificate, TLSTicketKeys)
         case trust
@@ -36,10 +36,10 @@ package final class TLSContext: @unchecked Sendable {
         unsafe SSL_CTX_free(pointer)
     }
 
-    /// Forward secrecy and authenticated encryption only; of TLS 1.3 all ciphers have both.
+    /// Only ciphers with forward secrecy and authenticated encryption. All TLS 1.3 ciphers have both.
     private static let ciphers = "ECDHE+AESGCM:ECDHE+CHACHA20"
     private static let suites = "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256"
-    /// Those with SHA-256, the digest that the keys of peers are for.
+    /// Only the SHA-256 suites, because the peers' pre-shared keys are bound to that digest.
     private static let peerSuites = "TLS_AES_128_GCM_SHA256:TLS_CHACHA20_POLY1305_SHA256"
     private static let groups = "X25519:P-256:P-384"
 
@@ -62,7 +62,7 @@ package enum TLSRole: Sendable {
     case client
 }
 
-/// The lowest version that is spoken. TLS 1.0 and 1.1 are not for anyone (RFC 8996).
+/// The minimum TLS version. TLS 1.0 and 1.1 must not be used (RFC 8996).
 package enum TLSVersion: String, CaseIterable, Sendable {
     case tls12 = "1.2"
     case tls13 = "1.3"
@@ -75,7 +75,7 @@ package enum TLSVersion: String, CaseIterable, Sendable {
     }
 }
 
-/// What is spoken within TLS, as ALPN names it (RFC 7301).
+/// An application protocol, by its ALPN name (RFC 7301).
 package enum TLSApplicationProtocol: String, Sendable {
     case http1 = "http/1.1"
 }
@@ -83,8 +83,8 @@ package enum TLSApplicationProtocol: String, Sendable {
 // MARK: - Servers with a certificate
 
 extension TLSContext {
-    /// A server's context, with keys of its own for session tickets. Reads both files: not on a loop. Throws what is
-    /// wrong with them.
+    /// Creates a server context with fresh session ticket keys. Throws if the files are invalid. Blocks on file reads,
+    /// so do not call it on a loop.
     package static func load(_ files: TLSCertificateFiles, minVersion: TLSVersion) throws(TLSFault) -> TLSContext {
         let pointer = unsafe make(.server, minVersion: minVersion, suites: suites)
         do {
@@ -98,15 +98,15 @@ extension TLSContext {
         }
     }
 
-    /// The same with other keys for session tickets. Whoever takes the place of another context takes over its keys, so
-    /// that clients resume their sessions.
+    /// Returns a copy with other session ticket keys. A context that replaces another should take over its keys, so
+    /// that clients can resume their sessions.
     package func with(_ ticketKeys: TLSTicketKeys) -> TLSContext {
         guard let certificate else { preconditionFailure("only servers with a certificate give tickets") }
         OpenSSLErrors.must(unsafe SSL_CTX_up_ref(pointer), "SSL_CTX_up_ref")
         return unsafe TLSContext(pointer: pointer, role: role, proof: .certificate(certificate, ticketKeys))
     }
 
-    /// Of a server that has one.
+    /// Nil unless this is a server context with a certificate.
     package var certificate: TLSCertificate? {
         if case .certificate(let certificate, _) = proof { certificate } else { nil }
     }
@@ -118,14 +118,14 @@ extension TLSContext {
     private static func allowTickets(_ pointer: OpaquePointer) {
         unsafe SSL_CTX_set_timeout(pointer, TLSTicketKeys.lifetime)
         unsafe tribe_context_set_one_ticket(pointer)
-        // Sessions are of use to whoever gave them.
+        // A session is valid only in the application that issued it.
         let name = Array("tribe".utf8)
         OpenSSLErrors.must(
             unsafe SSL_CTX_set_session_id_context(pointer, name, UInt32(name.count)), "SSL_CTX_set_session_id_context")
         let status = unsafe SSL_CTX_set_tlsext_ticket_key_evp_cb(pointer) { ssl, name, iv, cipher, mac, seals in
             let keys = unsafe TLSEngine.of(ssl).context.ticketKeys!
             if seals == 1 { return unsafe keys.seal(name: name!, iv: iv!, cipher: cipher!, mac: mac!) }
-            // RFC 8446 §C.4: whoever sees a ticket twice knows that one client sent both.
+            // RFC 8446 §C.4: a reused ticket lets an observer link two connections to one client.
             let isForOneUse = unsafe SSL_version(ssl) == TLS1_3_VERSION
             return unsafe keys.open(name: name!, iv: iv!, cipher: cipher!, mac: mac!, isForOneUse: isForOneUse)
         }
@@ -147,7 +147,7 @@ extension TLSContext {
 }
 
 extension TLSApplicationProtocol {
-    /// Where this name stands in a client's list: names with a byte of length before each.
+    /// The offset of this name in a client's ALPN list, in which each name follows a length byte.
     fileprivate func place(in list: UnsafeBufferPointer<UInt8>) -> Int? {
         var place = 0
         while place < list.count {
@@ -159,7 +159,7 @@ extension TLSApplicationProtocol {
         return nil
     }
 
-    /// The list of a client that speaks nothing else.
+    /// An ALPN list that offers only this protocol.
     var list: [UInt8] { [UInt8(rawValue.utf8.count)] + rawValue.utf8 }
 }
 
@@ -183,12 +183,13 @@ extension TLSContext {
         return unsafe TLSContext(pointer: pointer, role: .client, proof: .trust)
     }
 
-    /// A client's context that takes any certificate for any name.
+    /// A client's context that accepts any certificate for any name.
     package static func uncheckedClient(minVersion: TLSVersion) -> TLSContext {
         unsafe TLSContext(pointer: make(.client, minVersion: minVersion, suites: suites), role: .client, proof: .trust)
     }
 
-    /// One end of links between nodes. TLS 1.3 alone: only there a key that both have is more than a shared password.
+    /// A context for one end of a peer link. It requires TLS 1.3, the only version in which a pre-shared key is more
+    /// than a shared password.
     package static func peer(_ role: TLSRole, _ secrets: TLSSecrets) -> TLSContext {
         let pointer = unsafe make(role, minVersion: .tls13, suites: peerSuites)
         unsafe tribe_context_set_no_tickets(pointer)
@@ -197,11 +198,11 @@ extension TLSContext {
             unsafe SSL_CTX_set_psk_find_session_callback(pointer) { ssl, identity, count, session in
                 let offered = unsafe Span(_unsafeStart: identity!, count: count)
                 unsafe session!.pointee = unsafe TLSEngine.of(ssl).findSession(offered)
-                // None is no failure: the handshake goes on, and ends for want of a certificate.
+                // An unknown identity is not an error here. The handshake fails later, for lack of a certificate.
                 return 1
             }
         case .client:
-            // A server that shows a certificate is none of ours: nothing is trusted.
+            // Peers have no certificates, so verify against an empty trust store to reject any that is shown.
             unsafe SSL_CTX_set_verify(pointer, SSL_VERIFY_PEER, nil)
             unsafe SSL_CTX_set_psk_use_session_callback(pointer) { ssl, _, identity, count, session in
                 let offer = unsafe TLSEngine.of(ssl).offerSession()

@@ -1,8 +1,8 @@
 import COpenSSL
 
 extension TLSEngine {
-    /// Encrypts what `plain` has to send, at most `max` bytes, in records as full as can be, and appends them to
-    /// `output`. Returns how many bytes of `plain` are in them; whoever calls notes them as sent.
+    /// Encrypts up to `max` unsent bytes of `plain` into records that are as full as possible, and appends them to
+    /// `output`. Returns the number of bytes encrypted, which the caller must mark as sent.
     package func seal(_ plain: OutputBuffer, max: Int, into output: OutputBuffer, scratch: TLSScratch) -> Int {
         guard state == .established || state == .ended else { return 0 }
         return pipe.write(into: output) {
@@ -10,7 +10,7 @@ extension TLSEngine {
         }
     }
 
-    /// `record`: room for small pieces, which share one.
+    /// `record` is scratch space for combining small pieces into one record.
     private func seal(
         _ pieces: UnsafeBufferPointer<UnsafeRawBufferPointer>, record: UnsafeMutableRawBufferPointer
     ) -> Int {
@@ -44,7 +44,7 @@ extension TLSEngine {
         return sealed + waiting
     }
 
-    /// False: nothing was written. The BIO takes everything, so there is no half.
+    /// Returns false if nothing was written. The BIO accepts everything, so there are no partial writes.
     private func encrypt(_ bytes: UnsafeRawBufferPointer) -> Bool {
         if recordsOfKey >= Self.recordsOfKeyMax { replaceKey() }
         ERR_clear_error()
@@ -57,14 +57,14 @@ extension TLSEngine {
         return true
     }
 
-    /// Has the next write begin with a new key, which TLS 1.2 does not know. While half a message of the peer's is here
-    /// OpenSSL refuses, and is asked again.
+    /// Requests a key update for the next write (TLS 1.3 only). OpenSSL refuses while a message from the peer is partly
+    /// received, in which case a later write tries again.
     private func replaceKey() {
         ERR_clear_error()
         if unsafe SSL_key_update(ssl, SSL_KEY_UPDATE_NOT_REQUESTED) == 1 { recordsOfKey = 0 }
     }
 
-    /// Ends this side's stream: appends the alert for that, unless there never was a stream.
+    /// Ends this side's stream by appending close_notify, unless the handshake is incomplete or TLS has failed.
     package func close(into output: OutputBuffer) {
         switch state {
         case .handshaking, .failed: return

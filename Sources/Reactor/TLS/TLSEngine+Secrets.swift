@@ -1,7 +1,7 @@
 import COpenSSL
 
 extension TLSEngine {
-    /// The server's side: the session that stands for the secret which `identity` names, if it is known.
+    /// On the server: returns a session for the secret that `identity` names, if that secret is known.
     func findSession(_ identity: Span<UInt8>) -> OpaquePointer? {
         guard case .secrets(let secrets) = context.proof, let found = secrets.find(identity) else { return nil }
         claimedName = found.name
@@ -9,7 +9,7 @@ extension TLSEngine {
         return unsafe makeSession(found.key)
     }
 
-    /// The client's side. OpenSSL copies the identity at once.
+    /// On the client: returns the identity and session to offer. OpenSSL copies the identity at once.
     func offerSession() -> (identity: UnsafeMutableBufferPointer<UInt8>, session: OpaquePointer?) {
         guard case .secrets(let secrets) = context.proof else { preconditionFailure("a context without secrets") }
         let offer = secrets.offer(place: secretPlace)
@@ -20,9 +20,9 @@ extension TLSEngine {
         return unsafe (offeredIdentity, makeSession(offer.key))
     }
 
-    /// A session of TLS 1.3 whose secret is `key`, for the caller to own.
+    /// Creates a TLS 1.3 session whose secret is `key`. The caller owns it.
     private func makeSession(_ key: [UInt8]) -> OpaquePointer? {
-        // TLS_AES_128_GCM_SHA256: what counts is its digest.
+        // TLS_AES_128_GCM_SHA256. Only its digest matters.
         let number: [UInt8] = [0x13, 0x01]
         guard let session = unsafe SSL_SESSION_new() else { return nil }
         let cipher = unsafe SSL_CIPHER_find(ssl, number)

@@ -1,12 +1,12 @@
 import COpenSSL
 
-// TLS of one connection as a machine without a socket: bytes of the peer go in, plaintext and bytes for the peer come
-// out. It reads and writes nothing itself, so tests put two of them face to face and cut the stream wherever they like.
+// One connection's TLS as a state machine without a socket. The peer's bytes go in; plaintext and bytes for the peer
+// come out. It does no I/O, so tests can connect two engines and split the stream anywhere.
 //
 // OpenSSL reaches its peer through a BIO. The usual one for this, BIO_s_mem, copies each byte once more and keeps its
-// largest buffer for as long as the connection lives. That of `TLSPipe` reads from where the loop has read to and
-// writes into an output buffer of the loop, both lent for the time of one call: an idle engine holds no bytes, and what
-// it keeps is what OpenSSL itself needs. (Node.js has a BIO of its own for the same reason.)
+// largest buffer for as long as the connection lives. The BIO of `TLSPipe` borrows the loop's read buffer and an output
+// buffer for the duration of one call, so an idle engine holds only OpenSSL's own state. (Node.js has a BIO of its own
+// for the same reason.)
 
 /// One connection's TLS: handshake, plaintext, end.
 @safe
@@ -22,19 +22,19 @@ package final class TLSEngine {
 
     package private(set) var state = State.handshaking
     let context: TLSContext
-    /// What a server speaks within TLS; nil: whatever the client names.
+    /// The protocol that a server requires through ALPN. If nil, it ignores the client's list.
     let applicationProtocol: TLSApplicationProtocol?
     let ssl: OpaquePointer
     let pipe = TLSPipe()
-    /// Which of its secrets a peer offers, and the identity that names it while OpenSSL copies it.
+    /// The index of the secret to offer, and storage for its identity while OpenSSL copies it.
     let secretPlace: Int
     var offeredIdentity = unsafe UnsafeMutableBufferPointer<UInt8>(start: nil, count: 0)
-    /// The name that a peer has offered, until the handshake has proved it.
+    /// The name that the peer claims. It is unverified until the handshake completes.
     var claimedName: String?
     /// The number of the secret that is offered.
     var secretNumber: String?
 
-    /// Records that were written with the present key.
+    /// The number of records written with the current key.
     var recordsOfKey = 0
 
     /// A key of AES-GCM is good for 2^24.5 full records (RFC 8446 §5.5); it is replaced well before.
@@ -57,7 +57,7 @@ package final class TLSEngine {
         unsafe self.ssl = ssl
         unsafe tribe_ssl_set_owner(ssl, Unmanaged.passUnretained(self).toOpaque())
         let bio = unsafe pipe.makeBIO()
-        // One BIO for both ways; its one reference is OpenSSL's from here on.
+        // One BIO serves both directions. OpenSSL takes over its only reference.
         unsafe SSL_set_bio(ssl, bio, bio)
         switch context.role {
         case .server: unsafe SSL_set_accept_state(ssl)
@@ -77,18 +77,18 @@ package final class TLSEngine {
             OpenSSLErrors.must(unsafe SSL_set1_host(ssl, serverName), "SSL_set1_host")
         }
         if let list = applicationProtocol?.list {
-            // Of all these functions the one that answers 0 for success.
+            // Unlike the other functions here, this one returns 0 on success.
             precondition(unsafe SSL_set_alpn_protos(ssl, list, UInt32(list.count)) == 0, "SSL_set_alpn_protos")
         }
     }
 
-    /// The engine that a callback of OpenSSL is about.
+    /// The engine that owns `ssl`, for use in OpenSSL callbacks.
     static func of(_ ssl: OpaquePointer?) -> TLSEngine {
         unsafe Unmanaged<TLSEngine>.fromOpaque(tribe_ssl_owner(ssl)!).takeUnretainedValue()
     }
 }
 
-// MARK: - What was agreed
+// MARK: - Negotiated parameters
 
 extension TLSEngine {
     /// `TLSv1.3`
@@ -97,10 +97,10 @@ extension TLSEngine {
     /// `TLS_AES_128_GCM_SHA256`
     package var cipher: String { unsafe String(cString: SSL_CIPHER_get_name(SSL_get_current_cipher(ssl))) }
 
-    /// Whether an earlier session was resumed, or a secret of peers used.
+    /// Whether the handshake resumed a session or used a peer secret.
     package var isResumed: Bool { unsafe SSL_session_reused(ssl) == 1 }
 
-    /// What ALPN has agreed on.
+    /// The protocol negotiated through ALPN.
     package var agreedProtocol: TLSApplicationProtocol? {
         var start: UnsafePointer<UInt8>?
         var count: UInt32 = 0
@@ -110,10 +110,10 @@ extension TLSEngine {
         return TLSApplicationProtocol(rawValue: String(decoding: Array(span: name), as: UTF8.self))
     }
 
-    /// The name of the peer that has proved to know one of the secrets.
+    /// The name that the peer offered with a secret. Nil during the handshake.
     package var peerName: String? { state == .handshaking ? nil : claimedName }
 
-    /// What a peer has proved, once it has.
+    /// The peer's proven identity. Nil during the handshake and after a failure.
     package var peerProof: TLSPeerProof? {
         switch state {
         case .established, .ended: secretNumber.map { TLSPeerProof(name: claimedName, secretNumber: $0) }
@@ -125,13 +125,13 @@ extension TLSEngine {
 // MARK: - Handshake and input
 
 extension TLSEngine {
-    /// Begins the handshake, which is the client's to begin.
+    /// Starts the handshake. Only the client calls this.
     package func start(into output: OutputBuffer) {
         pipe.write(into: output) { shakeHands() }
     }
 
-    /// Takes what the peer sent. `deliver` gets the plaintext in it, in pieces as large as `scratch` allows; what the
-    /// engine has to say for itself (handshake, alerts) goes into `output`. Afterwards `state` says how things stand.
+    /// Processes bytes from the peer and updates `state`. `deliver` gets the plaintext, in pieces as large as `scratch`
+    /// allows. Handshake messages and alerts are appended to `output`.
     package func receive(
         _ bytes: Span<UInt8>, into output: OutputBuffer, scratch: TLSScratch, deliver: (Span<UInt8>) -> Void
     ) {
@@ -145,7 +145,7 @@ extension TLSEngine {
         }
     }
 
-    /// The peer's stream has ended underneath.
+    /// Reports that the underlying stream has ended.
     package func receiveEnd() {
         switch state {
         case .handshaking, .established: state = .failed(.truncated)
@@ -159,14 +159,14 @@ extension TLSEngine {
         guard status == 1 else { return note(status) }
         switch context.proof {
         case .secrets where !isResumed:
-            // Cannot be: the one side has no certificate to show, the other would not trust any.
+            // Should be unreachable: the server has no certificate, and the client would not trust one.
             state = .failed(.connection(reason: "the peer did not prove that it knows a secret"))
         case .secrets, .certificate, .trust:
             state = .established
         }
     }
 
-    /// Fills `target` with plaintext as far as there is any; how many bytes.
+    /// Decrypts the available plaintext into `target`, and returns its length.
     private func decrypt(into target: UnsafeMutableBufferPointer<UInt8>) -> Int {
         var filled = 0
         while target.count - filled >= Self.recordMax {
@@ -177,13 +177,13 @@ extension TLSEngine {
                 break
             }
             filled += Int(count)
-            // Spares a read that finds nothing, for which OpenSSL would take a buffer and give it back.
+            // Avoids an empty read, for which OpenSSL would allocate and free a buffer.
             if pipe.isDry, unsafe SSL_pending(ssl) == 0 { break }
         }
         return filled
     }
 
-    /// Why a call of OpenSSL did nothing.
+    /// Updates `state` after an OpenSSL call that did not succeed.
     func note(_ status: Int32) {
         switch unsafe SSL_get_error(ssl, status) {
         case SSL_ERROR_WANT_READ:
@@ -203,7 +203,7 @@ extension TLSEngine {
     }
 }
 
-/// Room that the engines of one loop share, each for the time of a call.
+/// Scratch buffers shared by the engines of one loop. An engine uses them only during a call.
 @safe
 package final class TLSScratch {
     /// Plaintext on its way to a handler.

@@ -1,17 +1,17 @@
 import COpenSSL
 import Glibc
 
-/// What is wrong with a certificate or a key, or with what a peer sent.
+/// A problem with a certificate, a key or the peer's data.
 package enum TLSFault: Error, Equatable, CustomStringConvertible {
-    /// A file that cannot be read, or does not hold what it should.
+    /// A file is unreadable or has invalid contents.
     case file(String, reason: String)
     /// The key is not the one that the certificate was made for.
     case mismatch(certificate: String, key: String)
-    /// A secret of peers that cannot be used.
+    /// A peer secret is unusable.
     case secret(reason: String)
-    /// The two sides did not agree, or what came is no TLS: OpenSSL's words.
+    /// Negotiation failed, or the input is not valid TLS. Carries OpenSSL's message.
     case connection(reason: String)
-    /// The stream ended without the alert that ends it: bytes may be missing.
+    /// The stream ended without close_notify, so bytes may be missing.
     case truncated
 
     package var description: String {
@@ -25,7 +25,7 @@ package enum TLSFault: Error, Equatable, CustomStringConvertible {
     }
 }
 
-/// The one gate between OpenSSL's error queue, which is the thread's, and errors.
+/// The one place that turns OpenSSL's per-thread error queue into errors.
 enum OpenSSLErrors {
     /// The reason of the oldest error, which is the cause of the others; the queue is empty afterwards.
     static func takeReason() -> String {
@@ -36,7 +36,7 @@ enum OpenSSLErrors {
         return unsafe String(cString: strerror(Int32(truncatingIfNeeded: code & 0x7F_FFFF)))
     }
 
-    /// For calls that fail only for want of memory, or by a bug of ours.
+    /// For calls that can fail only from lack of memory or a bug in Tribe.
     static func must(_ status: Int32, _ operation: StaticString) {
         precondition(status == 1, "\(operation): \(takeReason())")
     }

@@ -1,14 +1,14 @@
-/// What stands between a connection and its handler where TLS is spoken: an engine, and the output on its way.
+/// The TLS layer between a connection and its handler: an engine and its pending output.
 ///
 /// Plaintext is encrypted a part at a time, when the socket has room: a value of megabytes is never in memory twice,
-/// and small answers of one turn share records. What the engine produces is the connection's output in the order in
-/// which it was produced, which is the order that TLS demands. Used on its loop.
+/// and small answers of one turn share records. The engine's output is sent in the order in which it was produced, as
+/// TLS requires. Used on its loop.
 final class TLSLayer {
     let engine: TLSEngine
     private let loop: EventLoop
     /// When the handshake has to be done, on the loop's monotonic clock (ms).
     private let deadline: UInt64
-    /// Plaintext of which a part has been encrypted. Never empty.
+    /// Plaintext that is partly encrypted. Never empty.
     private var sealing: OutputBuffer?
     /// Bytes for the wire. Never empty.
     private var wire: OutputBuffer?
@@ -17,7 +17,7 @@ final class TLSLayer {
     private(set) var isUntouched = true
     private var isReceiving = false
 
-    /// Bytes of plaintext that are encrypted at once: full records, which together fit into a buffer that is kept.
+    /// The most plaintext bytes encrypted at once: as many full records as fit into a pooled buffer.
     private static let sealMax = 15 * TLSEngine.recordMax
 
     init(engine: TLSEngine, loop: EventLoop, deadline: UInt64) {
@@ -32,15 +32,14 @@ final class TLSLayer {
 
     func isOverdue(now: UInt64) -> Bool { isHandshaking && now > deadline }
 
-    /// Bytes that the connection has been given to send and that have not left this layer.
+    /// The output bytes still held in this layer.
     var backlog: Int { (sealing?.remaining ?? 0) + (wire?.remaining ?? 0) }
 }
 
 // MARK: - Input
 
 extension TLSLayer {
-    /// Whether a stream that begins with `byte` is that of a client which does not know that TLS is spoken here: a
-    /// method, a name of a command, an array of the Redis protocol.
+    /// Whether a stream's first byte indicates plaintext, such as an HTTP method, a command name or a RESP array.
     static func isPlainText(_ byte: UInt8) -> Bool {
         switch byte {
         case UInt8(ascii: "!")...UInt8(ascii: "~"), UInt8(ascii: "\r"), UInt8(ascii: "\n"): true
@@ -48,7 +47,7 @@ extension TLSLayer {
         }
     }
 
-    /// Takes what the peer sent; plaintext in it goes to `deliver`.
+    /// Processes bytes from the peer, and passes the plaintext to `deliver`.
     func receive(_ bytes: Span<UInt8>, deliver: (Span<UInt8>) -> Void) {
         isUntouched = false
         let wasHandshaking = isHandshaking
@@ -69,7 +68,7 @@ extension TLSLayer {
         }
     }
 
-    /// Counts a handshake, if it is one with a client.
+    /// Counts a handshake with a client. Peer links are not counted.
     func count(_ outcome: TLSHandshakes.Outcome) {
         guard case .certificate = engine.context.proof else { return }
         loop.countHandshake(outcome)
@@ -79,8 +78,8 @@ extension TLSLayer {
 // MARK: - Output
 
 extension TLSLayer {
-    /// What is to go on the wire next, made of what the engine has to say itself, then of `gathered`; nil: nothing, or
-    /// not before the handshake is done, nor while input is taken: what the engine says to that goes before.
+    /// Returns the next bytes for the wire, if any: first the engine's own messages, then `gathered`, encrypted once
+    /// the handshake is done. Returns nil while input is being processed, because the engine's response must go first.
     func takeOutput(from gathered: inout OutputBuffer?) -> OutputBuffer? {
         guard !isReceiving else { return nil }
         if wire == nil { seal(&gathered) }
@@ -88,7 +87,7 @@ extension TLSLayer {
         return wire
     }
 
-    /// Appends close_notify to the output. False: it is there already, or there is nobody to tell.
+    /// Appends close_notify to the output. Returns false if it was already appended, or there is nothing to send.
     func endOutput() -> Bool {
         guard !hasEndedOutput else { return false }
         hasEndedOutput = true
@@ -99,7 +98,7 @@ extension TLSLayer {
         return wire != nil
     }
 
-    /// Says what begins the handshake, which is the client's to begin.
+    /// Starts the handshake. Only the client calls this.
     func start() {
         let output = wire ?? loop.outputPool.take()
         wire = nil
@@ -107,7 +106,7 @@ extension TLSLayer {
         send(output)
     }
 
-    /// Gives back what nobody will send.
+    /// Returns unsent buffers to the pool.
     func discard() {
         for buffer in [sealing, wire] {
             if let buffer { loop.outputPool.giveBack(buffer) }
@@ -126,8 +125,8 @@ extension TLSLayer {
         let output = loop.outputPool.take()
         let count = engine.seal(plain, max: Self.sealMax, into: output, scratch: loop.tlsScratch)
         plain.noteSent(count)
-        // An engine that has half a message of the peer's takes nothing until it has the rest; one that has failed
-        // never will.
+        // An engine that has part of a message from the peer accepts nothing until the rest arrives. A failed engine
+        // never will, so drop its plaintext.
         if plain.isEmpty || (count == 0 && engine.state != .established) {
             sealing = nil
             loop.outputPool.giveBack(plain)
@@ -144,7 +143,7 @@ extension TLSLayer {
     }
 }
 
-/// How the handshakes with clients ended.
+/// Counts client handshakes by outcome.
 package struct TLSHandshakes: Sendable {
     package enum Outcome: Sendable {
         case full

@@ -1,18 +1,17 @@
 import COpenSSL
 
-/// The two ends of an engine's stream as OpenSSL sees them: a BIO that reads from bytes and writes into a buffer, both
-/// lent for the time of one call.
+/// An engine's stream as OpenSSL sees it: a BIO that borrows its input and its output buffer for one call.
 @safe
 final class TLSPipe {
-    /// What the peer sent and OpenSSL has not taken.
+    /// The peer's bytes that OpenSSL has not read yet.
     private var incoming = unsafe UnsafeRawBufferPointer(start: nil, count: 0)
-    /// Where what the peer is to get goes.
+    /// The buffer for bytes to the peer.
     private var outgoing: OutputBuffer?
 
-    /// OpenSSL has taken all that there was.
+    /// OpenSSL has read all the input.
     var isDry: Bool { unsafe incoming.isEmpty }
 
-    /// Lends `bytes` for the time of `body`.
+    /// Lends `bytes` for the duration of `body`.
     func read(from bytes: Span<UInt8>, _ body: () -> Void) {
         unsafe bytes.withUnsafeBufferPointer { input in
             unsafe incoming = UnsafeRawBufferPointer(input)
@@ -21,7 +20,7 @@ final class TLSPipe {
         }
     }
 
-    /// Lends `output` for the time of `body`.
+    /// Lends `output` for the duration of `body`.
     func write<Result>(into output: OutputBuffer, _ body: () -> Result) -> Result {
         outgoing = output
         defer { outgoing = nil }
@@ -32,7 +31,7 @@ final class TLSPipe {
 // MARK: - The BIO
 
 extension TLSPipe {
-    /// A BIO of this pipe, for whoever calls to own. The pipe has to outlive it.
+    /// Creates a BIO for this pipe. The caller owns it, and the pipe must outlive it.
     func makeBIO() -> OpaquePointer {
         guard let bio = unsafe BIO_new(Self.method.pointer) else {
             preconditionFailure("BIO_new: \(OpenSSLErrors.takeReason())")
@@ -42,12 +41,12 @@ extension TLSPipe {
         return unsafe bio
     }
 
-    /// What all BIOs of pipes do. OpenSSL only reads it.
+    /// The BIO method table shared by all pipes. OpenSSL only reads it.
     private static let method = Method()
 
     @safe
     private final class Method: @unchecked Sendable {
-        // `pointer` names what nobody changes after `init`.
+        // The table at `pointer` never changes after `init`.
 
         let pointer: OpaquePointer
 
@@ -69,7 +68,7 @@ extension TLSPipe {
                 return count
             }
             unsafe BIO_meth_set_ctrl(method) { _, command, _, _ in
-                // What was written is where it should be; nothing else that is asked needs an answer.
+                // Writes are unbuffered, so a flush always succeeds. No other command needs support.
                 command == BIO_CTRL_FLUSH ? 1 : 0
             }
             unsafe pointer = method

@@ -1,10 +1,10 @@
 import COpenSSL
 
-/// The secrets by which nodes know each other (TLS 1.3 with external pre-shared keys, RFC 8446 §2.2).
+/// The secrets that nodes authenticate each other with (TLS 1.3 with external pre-shared keys, RFC 8446 §2.2).
 ///
 /// A peer offers an identity, `name/number`: its own name, and which of the secrets it means. The number is a digest of
-/// the secret, not its place in a list, because while secrets are replaced the lists of two nodes differ. The key that
-/// OpenSSL gets is derived from the secret and the name, so that the name is what the handshake has proved.
+/// the secret, not its place in a list, because the nodes' lists differ during a rotation. The key that OpenSSL gets is
+/// derived from the secret and the name, so the handshake proves the name too.
 package struct TLSSecrets: Sendable {
     /// A secret of the list and the number by which peers name it.
     private struct Entry {
@@ -26,7 +26,8 @@ package struct TLSSecrets: Sendable {
     package static let secretMin = 16
     private static let numberCount = 16
 
-    /// `secrets`: newest first; one of fewer than 16 bytes is refused, for whoever records a handshake can try guesses.
+    /// `secrets` lists the newest first. Each needs at least 16 bytes, because a recorded handshake allows offline
+    /// guessing.
     package init(name: String, secrets: [String]) throws(TLSFault) {
         guard !secrets.isEmpty else { throw .secret(reason: "no secret is given") }
         self.name = name
@@ -44,11 +45,11 @@ package struct TLSSecrets: Sendable {
 
     package var count: Int { entries.count }
 
-    /// Whether the secret of this number is one of these.
+    /// Whether the list has a secret with this number.
     package func contains(number: String) -> Bool { entries.contains { $0.number == number } }
 
-    /// What to offer by the secret at `place`, 0 being the newest; beyond the last it goes round, so that whoever is
-    /// refused tries the next one.
+    /// The offer for the secret at index `place`, where 0 is the newest. The index wraps around, so a rejected client
+    /// can always try the next one.
     func offer(place: Int) -> Offer {
         let entry = entries[place % entries.count]
         return Offer(
@@ -56,7 +57,7 @@ package struct TLSSecrets: Sendable {
             key: Self.key(of: name, with: entry.secret))
     }
 
-    /// Who offers `identity` and the key that it has to know, if the number is that of one of the secrets.
+    /// Parses `identity` and derives the key that its sender must know. Returns nil if the secret is unknown.
     func find(_ identity: Span<UInt8>) -> (name: String, number: String, key: [UInt8])? {
         let text = String(decoding: Array(span: identity), as: UTF8.self)
         guard let slash = text.lastIndex(of: "/"), slash > text.startIndex else { return nil }
@@ -88,10 +89,10 @@ package struct TLSSecrets: Sendable {
     }
 }
 
-/// What a peer has proved to know.
+/// The result of authenticating a peer.
 package struct TLSPeerProof: Sendable, Equatable {
-    /// The client's name. Nil: it is the server, which has proved the secret alone.
+    /// The client's name. Nil if the peer is the server, which proves only the secret.
     package let name: String?
-    /// By which the secret is named.
+    /// Identifies the secret that was used.
     package let secretNumber: String
 }

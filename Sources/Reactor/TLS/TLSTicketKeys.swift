@@ -2,20 +2,20 @@ import COpenSSL
 
 /// The keys of session tickets, newest first: the first seals new tickets, the others open older ones.
 ///
-/// A value that is never changed. Contexts that follow each other share it, so a client resumes its session though the
-/// certificate was replaced meanwhile; with a new key in front it is part of the next context. A key is forgotten when
-/// it has been replaced as often as there are places, and what was sealed with it can then be opened by nobody.
+/// The value is immutable. Successive contexts share it, so clients can resume sessions after a certificate change. A
+/// rotation creates a new value for the next context. A key is dropped after `keysMax` rotations, and its tickets can
+/// then no longer be opened.
 package struct TLSTicketKeys: Sendable {
-    /// Of each key: 16 bytes of name, 32 for AES-256, 32 for HMAC-SHA-256.
+    /// Each key has 16 bytes of name, 32 for AES-256, 32 for HMAC-SHA-256.
     private let keys: [[UInt8]]
 
     static let nameCount = 16
     static let ivCount = 16
     private static let keyCount = 80
-    /// How long a ticket is good, in seconds.
+    /// How long a ticket is valid, in seconds.
     static let lifetime = 24 * 3_600
-    /// Milliseconds after which the newest key should be replaced. Of three keys the oldest was replaced two such times
-    /// ago when it goes: no ticket outlives its key.
+    /// The key rotation interval, in milliseconds. With three keys, a key is kept for two intervals after it stops
+    /// sealing, so no ticket outlives its key.
     package static let rotationTime: UInt64 = 12 * 3_600 * 1_000
     private static let keysMax = 3
 
@@ -27,7 +27,7 @@ package struct TLSTicketKeys: Sendable {
         self.keys = keys
     }
 
-    /// With a new key in front, and without those that are too old.
+    /// Returns a copy with a new first key, dropping the oldest if there are too many.
     package func rotated() -> TLSTicketKeys {
         TLSTicketKeys(keys: [Self.makeKey()] + keys.prefix(Self.keysMax - 1))
     }
@@ -40,10 +40,10 @@ package struct TLSTicketKeys: Sendable {
     }
 }
 
-// MARK: - As OpenSSL asks for them
+// MARK: - OpenSSL's ticket callback
 
 extension TLSTicketKeys {
-    /// The callback's answers (SSL_CTX_set_tlsext_ticket_key_evp_cb).
+    /// The callback's return values (SSL_CTX_set_tlsext_ticket_key_evp_cb).
     private enum Answer {
         static let failed: Int32 = -1
         static let unknown: Int32 = 0
@@ -51,7 +51,7 @@ extension TLSTicketKeys {
         static let knownAndReplaced: Int32 = 2
     }
 
-    /// Names the key and sets up the two contexts to seal a ticket.
+    /// Writes the key's name and sets up the two contexts to seal a ticket.
     func seal(
         name: UnsafeMutablePointer<UInt8>, iv: UnsafeMutablePointer<UInt8>, cipher: OpaquePointer, mac: OpaquePointer
     ) -> Int32 {
@@ -60,8 +60,8 @@ extension TLSTicketKeys {
         return unsafe begin(keys[0], iv: iv, cipher: cipher, mac: mac, seals: true) ? Answer.known : Answer.failed
     }
 
-    /// Finds the key by its name and sets up the two contexts to open a ticket. `isForOneUse`: the client gets a new
-    /// ticket whatever the age of the key, because it should not show this one again.
+    /// Finds the key by its name and sets up the two contexts to open a ticket. With `isForOneUse`, the client always
+    /// gets a new ticket, because it should not reuse this one.
     func open(
         name: UnsafePointer<UInt8>, iv: UnsafePointer<UInt8>, cipher: OpaquePointer, mac: OpaquePointer,
         isForOneUse: Bool
