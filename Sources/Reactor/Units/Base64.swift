@@ -1,15 +1,15 @@
-/// Base64 (RFC 4648 §4), strict: the standard alphabet, padded, no line breaks, and no bit set in what padding leaves
-/// over. So each byte string has one spelling, and a key that travels as `key64` cannot name one entry in two ways.
+/// Strict Base64 (RFC 4648 §4): the standard alphabet, padded, no line breaks, and all unused trailing bits zero. So
+/// each byte string has one spelling, and a key that travels as `key64` cannot name one entry in two ways.
 package enum Base64 {
     package enum Fault: Error, Equatable {
-        /// Four characters make a group, and padding fills the last.
+        /// The length, including padding, is not a multiple of four.
         case incomplete
-        /// The offset of a byte that is not of the alphabet, or padding in the wrong place.
+        /// The offset of a byte that is not in the alphabet, or padding in the wrong place.
         case badCharacter(at: Int)
         /// The last character has bits beyond the last byte.
         case looseBits
 
-        /// What was expected, for the caller's error body.
+        /// Describes the expected input, for the caller's error body.
         package var detail: String {
             switch self {
             case .incomplete: "expected base64 with padding: its length is a multiple of 4"
@@ -25,7 +25,7 @@ package enum Base64 {
         [UInt8](capacity: encodedCount(bytes.count)) { encode(bytes, into: &$0) }
     }
 
-    /// `output` has room for `encodedCount(bytes.count)`.
+    /// `output` must have room for `encodedCount(bytes.count)`.
     package static func encode(_ bytes: Span<UInt8>, into output: inout OutputSpan<UInt8>) {
         let alphabet = alphabet.span
         var index = 0
@@ -58,7 +58,7 @@ package enum Base64 {
         try [UInt8](capacity: decodedCount(text)) { output throws(Fault) in try decode(text, into: &output) }
     }
 
-    /// `output` has room for `decodedCount(text)`.
+    /// `output` must have room for `decodedCount(text)`.
     package static func decode(_ text: Span<UInt8>, into output: inout OutputSpan<UInt8>) throws(Fault) {
         let count = try decodedCount(text)
         let values = values.span
@@ -75,7 +75,7 @@ package enum Base64 {
         try decodeLast(text, bytes: count - whole * 3, values, into: &output)
     }
 
-    /// The last group, of which padding leaves one byte or two.
+    /// Decodes a padded last group, which holds one or two bytes.
     private static func decodeLast(
         _ text: Span<UInt8>, bytes: Int, _ values: Span<UInt8>, into output: inout OutputSpan<UInt8>
     ) throws(Fault) {
@@ -91,7 +91,7 @@ package enum Base64 {
         guard bits & (bytes == 2 ? 0xff : 0xffff) == 0 else { throw .looseBits }
     }
 
-    /// 24 bits of four characters. A character out of the alphabet sets `badWord`.
+    /// Decodes four characters into 24 bits. An invalid character sets `badWord`.
     @inline(__always)
     private static func word(_ text: Span<UInt8>, _ start: Int, _ values: Span<UInt8>) -> UInt32 {
         let first = UInt32(values[Int(text[start])])

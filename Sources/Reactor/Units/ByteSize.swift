@@ -7,7 +7,7 @@ package enum ByteSize {
         case malformed
         case tooLarge
 
-        /// What was expected, for the caller's error body.
+        /// Describes the expected input, for the caller's error body.
         package var detail: String {
             switch self {
             case .malformed: #"expected bytes, or a whole number of KiB, MiB, GiB, TiB, KB, MB, GB or TB, like "64KiB""#
@@ -25,7 +25,8 @@ package enum ByteSize {
         return value * unit.bytes
     }
 
-    /// The largest binary unit that divides it, else the largest decimal one, else plain bytes. `size`: zero or more.
+    /// Formats a non-negative size in the largest binary unit that divides it, or else the largest such decimal unit,
+    /// or else as plain bytes.
     package static func render(_ size: Int) -> String {
         precondition(size >= 0, "a size of \(size) bytes")
         for unit in units where size > 0 && size.isMultiple(of: unit.bytes) {

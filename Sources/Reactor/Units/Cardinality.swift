@@ -1,9 +1,9 @@
-/// Estimates how many different things a HyperLogLog has seen.
+/// Estimates how many distinct items a HyperLogLog has seen.
 ///
 /// The estimator is Otmar Ertl's ("New cardinality estimation algorithms for HyperLogLog sketches", 2017), which is
-/// unbiased from none to billions and needs no table of corrections.
+/// unbiased from zero to billions and needs no table of corrections.
 package enum Cardinality {
-    /// - Parameter ranks: the number of registers that hold each value, from 0 to the highest that they can.
+    /// - Parameter ranks: the number of registers that hold each value, from 0 to the maximum rank.
     package static func estimate(ranks: ArraySlice<Int>, registers: Int) -> Double {
         let registers = Double(registers)
         var sum = registers * tau((registers - Double(ranks[ranks.count - 1])) / registers)
@@ -26,7 +26,7 @@ package enum Cardinality {
         return sum
     }
 
-    /// Corrects for registers that can count no further.
+    /// Corrects for saturated registers.
     private static func tau(_ share: Double) -> Double {
         guard share > 0, share < 1 else { return 0 }
         var (root, weight, sum, previous) = (share, 1.0, 1 - share, -1.0)

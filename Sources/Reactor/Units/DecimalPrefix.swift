@@ -1,8 +1,8 @@
-/// The decimal digits that a text starts with: what a duration and a size have in common.
+/// The leading decimal digits of a text. Used to parse durations and sizes.
 struct DecimalPrefix {
     /// How many digits there are.
     let length: Int
-    /// Nil: more than `Int` holds, or no digit at all.
+    /// Nil if there are no digits or the value overflows `Int`.
     let value: Int?
 
     init(of text: Span<UInt8>) {

@@ -9,7 +9,7 @@ package enum DurationText {
         case malformed
         case tooLong
 
-        /// What was expected, for the caller's error body.
+        /// Describes the expected input, for the caller's error body.
         package var detail: String {
             switch self {
             case .malformed: #"expected a number and a unit, like "500ms", "30s", "5m", "24h" or "7d""#
@@ -44,7 +44,7 @@ package enum DurationText {
         return total <= longest.milliseconds ? total : nil
     }
 
-    /// The digits behind a point at `start`, if there is one. Digits after the ninth are cut off.
+    /// Parses the digits after a decimal point at `start`, if there is one. Digits after the ninth are cut off.
     private static func fraction(_ text: Span<UInt8>, from start: Int) throws(Fault) -> (billionths: Int64, end: Int) {
         guard start < text.count, text[start] == UInt8(ascii: ".") else { return (0, start) }
         var (billionths, weight, end): (Int64, Int64, Int) = (0, 100_000_000, start + 1)
@@ -56,7 +56,7 @@ package enum DurationText {
         return (billionths, end)
     }
 
-    /// For people, in the two largest units and cut off: `1m 27s`, `2h`, `350ms`.
+    /// Formats a duration for display, truncated to its two largest units: `1m 27s`, `2h`, `350ms`.
     package static func approximate(milliseconds: UInt64) -> String {
         let time = Int64(clamping: milliseconds)
         guard let place = units.dropLast().firstIndex(where: { time >= $0.milliseconds }) else { return "\(time)ms" }
@@ -65,7 +65,7 @@ package enum DurationText {
         return "\(time / large.milliseconds)\(large.name)" + (rest > 0 ? " \(rest)\(small.name)" : "")
     }
 
-    /// A measured time for people: `0.4 ms`, `2.5 s`, `1m 27s`.
+    /// Formats a measured time for display: `0.4 ms`, `2.5 s`, `1m 27s`.
     package static func measured(milliseconds: Double) -> String {
         func tenths(_ value: Double) -> String { "\((value * 10).rounded() / 10)" }
         guard milliseconds >= 1_000 else { return tenths(milliseconds) + " ms" }
@@ -80,8 +80,8 @@ package enum DurationText {
     }
 
     /// The shortest exact spelling: the largest unit that divides it. Parts of a millisecond round up, so that a wait
-    /// that was rendered is never short. What is below zero or above `longest` is rendered as these: a difference of
-    /// two clocks may be.
+    /// that was rendered is never short. The value is clamped between zero and `longest`, because the difference
+    /// between two clocks can fall outside that range.
     package static func render(_ duration: Duration) -> String {
         let milliseconds = min(max(duration, .zero), longest).milliseconds
         guard milliseconds > 0 else { return "0s" }

@@ -1,12 +1,11 @@
-/// A pattern as Redis compares names with: `*`, `?`, classes in brackets, escapes by a backslash.
+/// A Redis glob pattern, with `*`, `?`, bracketed classes and backslash escapes.
 ///
-/// Redis walks through the pattern's text for every name and calls itself at each star. Here the text is read once,
-/// into elements of which each but a star stands for one byte; what stands between two stars then has a fixed length,
-/// so its leftmost place is as good as any, and only the latest star is ever gone back to. A comparison costs at most
-/// the length of the name times that of the pattern, and it can be interrupted, so that a hostile pattern against long
-/// names holds up nobody.
+/// Redis reparses the pattern for every name and recurses at each star. Here the pattern is compiled once, into stars
+/// and elements that match one byte each. The run between two stars has a fixed length, so its leftmost match is as
+/// good as any, and only the latest star needs backtracking. A match costs at most the name's length times the
+/// pattern's. It can also be suspended, so a hostile pattern on long names cannot block the loop.
 ///
-/// The oddities are Redis 7's: a class that is not closed ends with the pattern, ranges count bytes as signed, and the
+/// The quirks match Redis 7: a class that is not closed ends with the pattern, ranges count bytes as signed, and the
 /// empty name matches the empty pattern only, not even `*`.
 package struct GlobPattern: Sendable {
     private enum Element: Equatable {
@@ -20,10 +19,10 @@ package struct GlobPattern: Sendable {
     private var elements: [Element] = []
     private var sets: [ByteSet] = []
     private let ignoresCase: Bool
-    /// The pattern asks for more bytes than any text has.
+    /// The pattern needs more bytes than any text can have, so it never matches.
     private var isHopeless = false
 
-    /// `textMax`: how long the texts are at most; of a pattern that asks for more, no more is kept than that.
+    /// `textMax` is the length of the longest possible text. Compilation stops once the pattern needs more than that.
     package init(_ pattern: Span<UInt8>, ignoringCase: Bool = false, textMax: Int = Int.max) {
         ignoresCase = ignoringCase
         var reader = Reader(pattern: pattern, ignoresCase: ignoringCase)
@@ -47,11 +46,11 @@ package struct GlobPattern: Sendable {
         }
     }
 
-    /// How far a comparison has come.
+    /// The progress of a suspended match.
     package struct Attempt: Sendable {
         fileprivate var element = 0
         fileprivate var place = 0
-        /// The latest star, and where what follows it is tried; below zero: there was none.
+        /// The index of the latest star (negative if none), and the text position at which the rest is being tried.
         fileprivate var star = -1
         fileprivate var starPlace = 0
 
@@ -63,8 +62,7 @@ package struct GlobPattern: Sendable {
         return matches(text, &attempt, work: &work) ?? false
     }
 
-    /// Goes on with a comparison for as long as there is `work`, which is counted in bytes compared. Nil: it is not
-    /// decided yet.
+    /// Continues a match until `work`, a budget of byte comparisons, runs out. Returns nil if still undecided.
     package func matches(_ text: Span<UInt8>, _ attempt: inout Attempt, work: inout Int) -> Bool? {
         guard !isHopeless else { return false }
         guard text.count > 0 else { return elements.isEmpty }
@@ -101,7 +99,7 @@ package struct GlobPattern: Sendable {
     }
 }
 
-/// Some of the 256 bytes.
+/// A set of byte values.
 private struct ByteSet: Sendable {
     private var bits: SIMD4<UInt64> = .zero
 
@@ -164,18 +162,17 @@ private struct Reader: ~Escapable {
         }
     }
 
-    /// What follows an opening bracket, to the closing one or the end. A bracket that closes at once closes an empty
-    /// class.
+    /// Reads a class after its opening bracket, up to the closing bracket or the pattern's end. `[]` is an empty class.
     @_lifetime(self: copy self)
     private mutating func readSet() -> ByteSet {
         var set = ByteSet()
-        /// Of these only the letters' lower case counts, if case is ignored.
+        /// The unescaped members, stored in lower case if case is ignored.
         var folded = ByteSet()
         let isInverted = left > 0 && pattern[index] == UInt8(ascii: "^")
         if isInverted { index += 1 }
         while left > 0, pattern[index] != UInt8(ascii: "]") {
             if left >= 2, pattern[index] == UInt8(ascii: "\\") {
-                // Redis looks at the case of what is escaped even when it ignores that of all else.
+                // In Redis, an escaped member of a class is always case-sensitive.
                 set.insert(pattern[index + 1])
                 index += 2
             } else if left >= 3, pattern[index + 1] == UInt8(ascii: "-") {
@@ -198,7 +195,7 @@ private struct Reader: ~Escapable {
         return set
     }
 
-    /// All between the two as signed numbers.
+    /// Inserts the range between two bytes, compared as signed numbers.
     private func insertRange(_ one: UInt8, _ other: UInt8, into set: inout ByteSet) {
         let (one, other) = (Int8(bitPattern: folded(one)), Int8(bitPattern: folded(other)))
         let (first, last) = (min(one, other), max(one, other))

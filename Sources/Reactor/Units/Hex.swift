@@ -1,5 +1,4 @@
-/// Hexadecimal digits, lower-case: what ETags and tokens are written in. Upper case is another text, and refused: a
-/// token has one spelling.
+/// Lower-case hexadecimal, as used in ETags and tokens. Upper case is rejected, so that a token has only one spelling.
 package enum Hex {
     /// The digit of the lower four bits.
     @inline(__always)
@@ -8,15 +7,16 @@ package enum Hex {
         return value + (value < 10 ? UInt8(ascii: "0") : UInt8(ascii: "a") - 10)
     }
 
-    /// The eight digits of `value`, the first in the lowest byte: all at once, as every answer's ETag needs 20.
+    /// The eight digits of `value`, with the first in the lowest byte. They are computed in parallel, because every
+    /// answer's ETag needs 20 digits.
     @inline(__always)
     package static func digits(_ value: UInt32) -> UInt64 {
-        // Each nibble into a byte of its own, the highest into the lowest.
+        // Spread the nibbles into one byte each, with the highest nibble in the lowest byte.
         var spread = UInt64(value.byteSwapped)
         spread = (spread | spread << 16) & 0x0000_ffff_0000_ffff
         spread = (spread | spread << 8) & 0x00ff_00ff_00ff_00ff
         spread = (spread >> 4 | spread << 8) & 0x0f0f_0f0f_0f0f_0f0f
-        // A nibble over 9 carries into bit 4 when 6 is added: there 39 more lead from "9" on to "a".
+        // Adding 6 to a nibble over 9 carries into bit 4. Those nibbles get 39 more, to skip from the digits to "a".
         let letters = (spread + 0x0606_0606_0606_0606) >> 4 & 0x0101_0101_0101_0101
         return spread + 0x3030_3030_3030_3030 + letters * 39
     }
@@ -31,7 +31,7 @@ package enum Hex {
         }
     }
 
-    /// The number that 1 to 16 digits spell; nil if one of them is no digit.
+    /// Parses 1 to 16 digits. Returns nil for any other input.
     package static func parse(_ digits: Span<UInt8>) -> UInt64? {
         guard 1...16 ~= digits.count else { return nil }
         var number: UInt64 = 0
@@ -51,7 +51,7 @@ package enum Hex {
         }
     }
 
-    /// The bytes that `text` spells, two digits each; nil if it is odd or has another character.
+    /// Decodes two digits per byte. Returns nil for an odd length or an invalid character.
     package static func decode(_ text: Span<UInt8>) -> [UInt8]? {
         guard text.count.isMultiple(of: 2) else { return nil }
         var bytes: [UInt8] = []

@@ -1,6 +1,6 @@
-/// Numbers as people read them.
+/// Formats numbers for display.
 package enum NumberText {
-    /// With so many digits behind the point, rounded; numbers below 2^53 and at most nine digits.
+    /// Rounds to `digits` decimal places, at most nine. The number should be below 2^53.
     package static func fixed(_ number: Double, _ digits: Int) -> String {
         precondition((0...9).contains(digits))
         var unit = 1.0

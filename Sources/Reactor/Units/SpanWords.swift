@@ -1,6 +1,6 @@
 extension Span<UInt8> {
-    /// The eight bytes from `index` on, the first one lowest. The range of constant length has one bounds check, and
-    /// the eight reads become one.
+    /// Loads eight little-endian bytes at `index`. The constant-length range needs only one bounds check, and lets the
+    /// compiler merge the eight reads.
     @inline(__always)
     package func word(at index: Int) -> UInt64 {
         let bytes = extracting(index..<index &+ 8)

@@ -1,4 +1,4 @@
-/// A moment in UTC, to the millisecond, of the years 0000 to 9999: what the interface calls a time.
+/// A time in the API: an instant in UTC between the years 0000 and 9999, with millisecond precision.
 ///
 /// The calendar is the proleptic Gregorian one, days of 86,400 seconds, as POSIX and RFC 3339 count. Dates come from
 /// days by `civil_from_days` and back by `days_from_civil` (Howard Hinnant, 2013, "chrono-Compatible Low-Level Date
@@ -24,7 +24,7 @@ package struct Timestamp: Hashable, Comparable, Sendable {
         case noSuchTime
         case noZone
 
-        /// What was expected, for the caller's error body.
+        /// Describes the expected input, for the caller's error body.
         package var detail: String {
             switch self {
             case .malformed: #"expected a time like "2031-02-28T23:59:59.999Z" (RFC 3339)"#
@@ -35,8 +35,8 @@ package struct Timestamp: Hashable, Comparable, Sendable {
     }
 
     /// Reads an RFC 3339 time, and what Python, Ruby and PostgreSQL print instead: a space for the `T`, and zones such
-    /// as `+0100`, `+01` or ` UTC`. The fraction of a second may be absent or up to nine digits long; what is below a
-    /// millisecond is cut off. Leap seconds (`:60`) are refused: POSIX time has no number for them.
+    /// as `+0100`, `+01` or ` UTC`. The fraction of a second may be absent or up to nine digits long; it is truncated
+    /// to milliseconds. Leap seconds (`:60`) are refused: POSIX time has no number for them.
     package init(rfc3339 text: Span<UInt8>) throws(Fault) {
         guard text.count >= 19, Self.hasSeparators(text), let year = Self.number(text, 0, 4),
             let month = Self.number(text, 5, 2), let day = Self.number(text, 8, 2), let hour = Self.number(text, 11, 2),

@@ -1,12 +1,12 @@
 /// UUIDs, version 4 (RFC 9562 §5.4), as text: request ids.
 package enum UUIDText {
-    /// The text of the UUID with these random bits, of which six give way to version and variant.
+    /// Formats random bits as a UUID, overwriting six of them with the version and variant.
     package static func v4(_ high: UInt64, _ low: UInt64) -> InlineArray<36, UInt8> {
         let (high, low) = versioned(high, low)
         return text(high, low)
     }
 
-    /// The text of these bits, whatever they are.
+    /// Formats the bits unchanged.
     package static func text(_ high: UInt64, _ low: UInt64) -> InlineArray<36, UInt8> {
         var text = InlineArray<36, UInt8>(repeating: UInt8(ascii: "-"))
         text.put(hex: UInt32(truncatingIfNeeded: high >> 32), digits: 8, at: 0)
@@ -18,7 +18,7 @@ package enum UUIDText {
         return text
     }
 
-    /// The bits with version and variant in their places.
+    /// Sets the version and variant bits.
     @inline(__always)
     package static func versioned(_ high: UInt64, _ low: UInt64) -> (UInt64, UInt64) {
         (high & ~0xf000 | 0x4000, low & ~(3 << 62) | 2 << 62)
@@ -30,7 +30,7 @@ package enum UUIDText {
         v4(generator.next(), generator.next())
     }
 
-    /// The bits that a text of 32 hexadecimal digits in five groups spells; nil: it is no such text.
+    /// Parses 32 hexadecimal digits in five groups. Returns nil for any other text.
     package static func parse(_ text: String) -> (high: UInt64, low: UInt64)? {
         let groups = text.split(separator: "-", omittingEmptySubsequences: false)
         guard groups.map(\.utf8.count) == [8, 4, 4, 4, 12] else { return nil }

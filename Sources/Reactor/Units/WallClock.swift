@@ -1,7 +1,7 @@
 import CLibuv
 import Glibc
 
-/// The time of day, exactly now; the loop's `now` is that of its turn.
+/// Reads the wall clock directly, unlike the loop's `now`, which is cached for each turn.
 package enum WallClock {
     /// Microseconds since 1970.
     package static var microseconds: UInt64 {
