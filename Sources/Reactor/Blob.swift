@@ -1,21 +1,21 @@
 import Glibc
 
-/// Where memory is charged before it is allocated. Shared by every loop.
+/// A budget that memory is charged to before it is allocated. Shared by all loops.
 package protocol MemoryBudget: AnyObject, Sendable {
-    /// Charges `bytes`. False: they are not to be had, and nothing was charged.
+    /// Charges `bytes`. Returns false, and charges nothing, if the budget has no room.
     func reserve(_ bytes: Int) -> Bool
     func release(_ bytes: Int)
-    /// More than this is never to be had.
+    /// A larger reservation can never succeed.
     var bytesMax: Int { get }
 
-    /// Charges `bytes` for what a client is still sending, beside the `held` that were reserved for it this way before;
-    /// `expected` is what it says that all of it will need. False: they are not to be had, and nothing was charged.
+    /// Charges `bytes` for data that a client is still sending. `held` is the amount already reserved for that data,
+    /// and `expected` is its announced total. Returns false, and charges nothing, if the budget has no room.
     func reserveArriving(_ bytes: Int, held: Int, expected: Int) -> Bool
-    /// So much of what is charged as arriving has arrived. It stays charged.
+    /// Marks this many arriving bytes as arrived. They stay charged.
     func noteArrived(_ bytes: Int)
 }
 
-/// A budget in which what arrives is like all else.
+/// By default, arriving data is charged like any other.
 extension MemoryBudget {
     package func reserveArriving(_ bytes: Int, held: Int, expected: Int) -> Bool { reserve(bytes) }
     package func noteArrived(_ bytes: Int) {}
@@ -24,34 +24,33 @@ extension MemoryBudget {
 /// A block of bytes with one writer at first and many readers later: a request body while it arrives, then a stored
 /// value that replies send without copying.
 ///
-/// A class, because the kernel may still read it after the table that stored it has let it go; its memory stays charged
-/// for as long as it lives, whoever holds it. Not an array, because its address must stay put while a write is under
-/// way.
+/// It is a class because the kernel may still be reading it after the table has released it. Its memory stays charged
+/// as long as it lives. It is not an array because its address must be stable during a write.
 @safe
 package final class Blob: @unchecked Sendable {
-    // Changed by its one owner only, on the owner's loop; shared only afterwards, when nothing changes it any more.
+    // Only its single owner mutates it, on the owner's loop. Once shared, it is immutable.
 
     private var room: Int
     package private(set) var count = 0
-    /// Its owner made it and nobody else has had it: it may be changed. Once handed out it may not, even when those who
-    /// read it on other threads have let it go: a count of references tells nothing of the order of their reads.
+    /// True if the blob has never been shared, so its owner may mutate it. Once handed out it stays immutable, even
+    /// after readers on other threads have released it, because a reference count does not order their reads.
     package private(set) var isPrivate = false
-    /// It is charged as something that a client is still sending.
+    /// The blob is charged as data that a client is still sending.
     private var isArriving = false
     private var base: UnsafeMutablePointer<UInt8>
     private let budget: (any MemoryBudget)?
 
-    /// What a blob costs beside its bytes: the object and the allocator's own.
+    /// The memory that a blob takes in addition to its bytes: the object and the allocator's overhead.
     package static let overhead = 80
 
-    /// Room for `capacity` bytes, charged to `budget`. Nil: they are not to be had.
+    /// Allocates `capacity` bytes and charges them to `budget`. Returns nil if the budget has no room.
     package static func reserving(capacity: Int, from budget: any MemoryBudget) -> Blob? {
         guard budget.reserve(capacity + overhead) else { return nil }
         return Blob(capacity: capacity, charged: budget)
     }
 
-    /// Room for `capacity` bytes. `charged`: the budget that they and the overhead were charged to, which gets them
-    /// back.
+    /// Allocates `capacity` bytes. The caller has already charged them and the overhead to `budget`, and the blob
+    /// releases that charge when it is freed.
     package init(capacity: Int, charged budget: (any MemoryBudget)? = nil) {
         room = capacity
         self.budget = budget
@@ -74,10 +73,10 @@ package final class Blob: @unchecked Sendable {
 
     package var capacity: Int { room }
 
-    /// For the owner who has just made it.
+    /// Marks the blob as private. Call it right after creating the blob.
     package func keepPrivate() { isPrivate = true }
 
-    /// On the owner's loop, before somebody else gets it.
+    /// Call this on the owner's loop before sharing the blob.
     package func handOut() {
         if isPrivate { isPrivate = false }
     }
@@ -91,8 +90,8 @@ package final class Blob: @unchecked Sendable {
         count += bytes.count
     }
 
-    /// Writes `bytes` over what is there, with zeros between its end and `offset`. While it is private, or not shared
-    /// yet.
+    /// Writes `bytes` at `offset`, filling any gap after the current end with zeros. The blob must be private or not
+    /// yet shared.
     package func overwrite(from offset: Int, with bytes: Span<UInt8>) {
         precondition(offset >= 0 && offset + bytes.count <= capacity, "past the \(capacity) bytes of a blob")
         if offset > count { unsafe (base + count).initialize(repeating: 0, count: offset - count) }
@@ -108,7 +107,7 @@ package final class Blob: @unchecked Sendable {
         get { unsafe _overrideLifetime(Span(_unsafeStart: UnsafePointer(base), count: count), borrowing: self) }
     }
 
-    /// The bytes for whoever keeps the blob alive by other means.
+    /// The bytes, for a caller that keeps the blob alive by other means.
     var unownedSpan: Span<UInt8> {
         @_lifetime(immortal)
         get { unsafe _overrideLifetime(Span(_unsafeStart: UnsafePointer(base), count: count), borrowing: ()) }
@@ -120,13 +119,13 @@ package final class Blob: @unchecked Sendable {
 
 // MARK: - Arriving
 
-/// What a client announces costs nothing; what it sends is charged in doubling steps, each before its block is taken.
-/// So a block is at most twice what has come, or `arrivingStepFirst`.
+/// An announced length costs nothing. Received data is charged in doubling steps, each before it is allocated, so a
+/// block is at most twice the bytes received, or `arrivingStepFirst`.
 extension Blob {
-    /// The block that the first piece gets, if more is expected.
+    /// The initial block size when more data is expected.
     package static let arrivingStepFirst = 16 << 10
 
-    /// A blob of which `bytes` is the first piece, of `expected` or less in all. Nil: there is no memory for it.
+    /// Starts a blob of at most `expected` bytes with its first piece. Returns nil if there is no memory for it.
     package static func arriving(_ bytes: Span<UInt8>, expected: Int, from budget: any MemoryBudget) -> Blob? {
         let capacity = min(expected, max(bytes.count, arrivingStepFirst))
         guard budget.reserveArriving(capacity + overhead, held: 0, expected: expected + overhead) else { return nil }
@@ -136,7 +135,7 @@ extension Blob {
         return blob
     }
 
-    /// Takes the next piece. False: there is no memory for it.
+    /// Appends the next piece. Returns false if there is no memory for it.
     package func arrive(_ bytes: Span<UInt8>, expected: Int) -> Bool {
         let needed = count + bytes.count
         precondition(isArriving && needed <= expected, "\(needed) bytes of \(expected) that were to arrive")
@@ -160,7 +159,7 @@ extension Blob {
         return true
     }
 
-    /// All of it has come, or what it belongs to has.
+    /// Call this once the blob, or the request that it belongs to, has fully arrived.
     package func noteArrived() {
         guard isArriving else { return }
         isArriving = false

@@ -22,7 +22,7 @@ package struct HashSecret: Sendable {
         bytes = (0..<Self.length).map { _ in UInt8.random(in: .min ... .max, using: &generator) }
     }
 
-    /// The same for the same seed, everywhere: no secret to who knows that.
+    /// Derives the secret from a seed, identically on every machine. It is only as secret as the seed.
     package init(seed: UInt64) {
         bytes = (0..<UInt64(Self.length)).map { UInt8(truncatingIfNeeded: XXH3.hash([UInt8($0)].span, seed: seed)) }
     }

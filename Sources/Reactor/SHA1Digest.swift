@@ -1,8 +1,8 @@
 import COpenSSL
 
-/// A SHA-1 digest (FIPS 180-4), by OpenSSL. It names things, as Redis names scripts, and secures nothing.
+/// A SHA-1 digest (FIPS 180-4), computed by OpenSSL. Used for names, such as those of Redis scripts, not for security.
 package struct SHA1Digest: Sendable {
-    /// 20.
+    /// Always 20 bytes.
     package let bytes: [UInt8]
 
     package static let count = 20

@@ -2,7 +2,7 @@ import COpenSSL
 
 /// A SHA-256 digest (FIPS 180-4), by OpenSSL.
 package struct SHA256Digest: Sendable {
-    /// 32.
+    /// Always 32 bytes.
     package let bytes: [UInt8]
 
     package static let count = 32
@@ -26,7 +26,7 @@ package struct SHA256Digest: Sendable {
         bytes = digest
     }
 
-    /// The digest that 64 lower-case hexadecimal digits spell; nil if the text is anything else.
+    /// Parses exactly 64 lower-case hexadecimal digits, or returns nil.
     package init?(hex text: Span<UInt8>) {
         guard text.count == 2 * Self.count, let bytes = Hex.decode(text) else { return nil }
         self.bytes = bytes
@@ -34,14 +34,14 @@ package struct SHA256Digest: Sendable {
 
     package var hex: String { String(decoding: Hex.encode(bytes.span), as: UTF8.self) }
 
-    /// Takes as long whether the digests are the same or not, and wherever they differ.
+    /// Compares in constant time.
     package func isEqual(to other: SHA256Digest) -> Bool {
         bytes.span.isEqualInConstantTime(to: other.bytes.span)
     }
 }
 
 extension Span<UInt8> {
-    /// Takes a time that tells no more than whether the lengths are the same.
+    /// The timing reveals only whether the lengths are equal.
     package func isEqualInConstantTime(to other: Span<UInt8>) -> Bool {
         guard count == other.count else { return false }
         return unsafe withUnsafeBufferPointer { bytes in

@@ -1,8 +1,8 @@
 import Glibc
 
-/// What the C library does to bytes faster than a loop can.
+/// Byte searches and comparisons that use the C library, which is faster than a loop.
 extension Span<UInt8> {
-    /// The first place of `byte` at or behind `start`.
+    /// The index of the first `byte` at or after `start`.
     package func firstIndex(of byte: UInt8, from start: Int = 0) -> Int? {
         guard start < count else { return nil }
         return unsafe withUnsafeBufferPointer { bytes in

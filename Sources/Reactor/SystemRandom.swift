@@ -1,7 +1,7 @@
 /// The system's random numbers, fit for secrets.
 ///
-/// In place of `SystemRandomNumberGenerator`, which is empty: code instrumented by ThreadSanitizer looks at the address
-/// of what is passed `inout`, and that of an empty value is none.
+/// It replaces `SystemRandomNumberGenerator`, which is an empty struct. ThreadSanitizer inspects the address of every
+/// `inout` argument, and an empty value has no valid address.
 package struct SystemRandom: RandomNumberGenerator, Sendable {
     private var latest: UInt64 = 0
 
