@@ -1,11 +1,10 @@
 // The sandbox: the part of Lua that scripts can see.
 //
-// Debian's Lua 5.1 is as it was released, without the changes that Redis made to its copy. So tables cannot be locked;
-// instead scripts get empty ones that show what is behind them. Whatever a script manages to write into those is seen
-// afterwards, and the state is thrown away (`tribe_lua_is_stained`).
+// Debian's Lua 5.1 lacks Redis's patches, so tables cannot be made read-only. Scripts get empty proxy tables instead.
+// Any write to a proxy is detected afterwards, and the state is discarded (`tribe_lua_is_stained`).
 //
-// Left out is what has let scripts out of Redis before: `package`, `io`, `debug`, all of `os` but its clock,
-// bytecode, `newproxy` with its finalizers, and the environments of functions.
+// The sandbox omits the features behind past escapes from Redis: `package`, `io`, `debug`, all of `os` but its clock,
+// bytecode, `newproxy` with its finalizers, and function environments.
 #include "internal.h"
 
 #include <math.h>
