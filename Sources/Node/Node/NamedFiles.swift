@@ -7,8 +7,8 @@ import Web
 
 /// The files that the settings refer to: clients' tokens, the certificate, the secret of the peers, push keys.
 ///
-/// The one place where they are read at the start, before anything listens, and with each reload, also of settings that
-/// are as they were: such a file may have changed by itself. A fault refuses the start or the reload.
+/// They are read only here: at startup, before anything listens, and on every reload, because a file may change while
+/// the settings stay the same. A fault aborts the start or the reload.
 struct NamedFiles: Sendable {
     /// Nil: whoever can connect may do everything.
     let tokens: [TokenEntry]?

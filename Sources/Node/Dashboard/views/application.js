@@ -1,4 +1,4 @@
-// What applications report: routes, database queries, calls to other services and custom metrics.
+// The metrics that applications report: routes, database queries, calls to other services and custom metrics.
 
 import { h } from '../dom.js'
 import { get, query, segment } from '../api.js'

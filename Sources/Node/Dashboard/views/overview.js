@@ -1,4 +1,4 @@
-// What needs attention, followed by the main metrics over time.
+// The problems that need attention, followed by the main metrics over time.
 
 import { h } from '../dom.js'
 import { query, segment } from '../api.js'

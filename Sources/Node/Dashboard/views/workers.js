@@ -1,4 +1,4 @@
-// Who works on the jobs, and how long they take.
+// The workers, and the run times of their jobs.
 
 import { h } from '../dom.js'
 import { get, query, segment } from '../api.js'
