@@ -2,10 +2,10 @@ package import Reactor
 
 /// Stops a web page from reaching this node through a visitor's browser.
 ///
-/// A page of another origin may send requests that it cannot read the answers of, so nothing that changes anything is
-/// taken from one. A page may also have its own name resolve to this node's address (DNS rebinding) and then be of the
-/// same origin, so the name in `Host` must be one that a browser cannot be given from outside: an address, `localhost`,
-/// a single label, or a name that the operator has given the node: in the roster, the certificate or the settings.
+/// A cross-origin page can send requests even though it cannot read the answers, so its writes are rejected. A page can
+/// also make its own name resolve to this node (DNS rebinding), and so become same-origin. `Host` must therefore be a
+/// name that an outsider cannot control: an address, `localhost`, a single label, or a name that the operator gave the
+/// node in the roster, the certificate or the settings.
 package enum BrowserRules {
     /// Why a request is refused.
     package enum Refusal {

@@ -2,9 +2,8 @@ package import Reactor
 
 /// Access control for one loop: the valid tokens, and the checks that all fronts make. Used only on its loop.
 ///
-/// A new table is published to every loop by a message and swapped in whole (`NodeContext.publish`). What a loop
-/// remembers of a token elsewhere (the latest request of a connection, a request under way) it can tell from
-/// `Token.isRevoked`.
+/// A new table is sent to every loop and swapped in whole (`NodeContext.publish`). A token that is held elsewhere, by a
+/// connection or a request in flight, is checked with `Token.isRevoked`.
 package final class LoopAccess {
     /// Nil: there is no tokens file, and anybody may do everything.
     package private(set) var tokens: TokenTable?

@@ -1,7 +1,6 @@
 /// The roles that a caller has, or that a route or command requires. Any one of the required roles grants access.
 ///
-/// Roles do not imply one another. Two are given by themselves: `open` to everybody, and `authenticated` to every
-/// token.
+/// Roles do not imply one another. Two are automatic: every caller has `open`, and every token has `authenticated`.
 package struct Roles: OptionSet, Hashable, Sendable, BitwiseCopyable {
     package let rawValue: UInt8
 
