@@ -5,9 +5,9 @@ import Reactor
 /// Relays published messages between this node and all others (Cache rule 25). Runs on the first loop, which owns the
 /// links.
 ///
-/// A message goes once to each linked member, over the control link, whose frames of this class leave in their order.
-/// It is not told whether anybody subscribes there: a member that said so would be late for the first message after a
-/// SUBSCRIBE. What a member reads too slowly for is lost to it, as to a subscriber who is not there.
+/// A message goes once to each linked member over the control link, which keeps frames of this class in order. Members
+/// do not announce their subscriptions, because the announcement would be too late for the first message after a
+/// SUBSCRIBE. A member that reads too slowly loses messages, like a disconnected subscriber.
 final class PubSubRelay {
     private let node: NodeContext
     private let others: () -> [NodeID]

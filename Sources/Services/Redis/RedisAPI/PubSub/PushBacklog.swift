@@ -4,7 +4,7 @@ import Synchronization
 /// The memory taken by messages and MONITOR lines that clients have not read yet: per-client copies, counted by loop,
 /// and shared payloads. Slow clients are dropped when it exceeds `bytesMax`.
 ///
-/// As a budget it is charged the payloads, which count in the budget of the cache too, as every blob does.
+/// It also acts as the budget for the payloads, which count against the cache's budget too, like every blob.
 final class PushBacklog: MemoryBudget, Sendable {
     private let most: Atomic<Int>
     private let account: any MemoryBudget

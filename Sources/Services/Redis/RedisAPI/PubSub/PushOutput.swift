@@ -3,8 +3,9 @@ import Reactor
 
 /// Tracks the pushed output that one connection has not read yet.
 ///
-/// Commands can be held up while a client does not read; messages cannot, so whoever leaves more than `outputMax` of
-/// them unread is disconnected. The message on top may have any size, and replies do not count. Used on one loop.
+/// Commands can be paused while a client does not read, but messages have no backpressure. A client that leaves more
+/// than `outputMax` unread is therefore disconnected. One message of any size may come on top, and replies do not
+/// count. Used on one loop.
 final class PushOutput {
     let id: SubscriberID
     private let connection: TCPConnection

@@ -3,8 +3,8 @@ import Reactor
 
 /// Memory and time limits for a partly received command.
 ///
-/// All that is charged as arriving is a part of the budget that other clients wait for. So the rate that bodies by HTTP
-/// have to keep is that of commands too, once they are large enough to be charged.
+/// Arriving data takes budget that other clients need. So once a command is large enough to be charged, it must arrive
+/// at the same minimum rate as an HTTP body.
 extension RESPConnection {
     static let unchargedInputMax = 64 << 10
 
