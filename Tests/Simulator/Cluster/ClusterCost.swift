@@ -2,9 +2,9 @@ import Cluster
 
 /// The cost of one node in a steady cluster: no failures, no joins, and nothing left to learn.
 ///
-/// Messages and bytes are counted while the cluster runs. Processor time is not taken then: hundreds of nodes take
-/// turns on one core, each turn finds the caches full of the others, and what a node costs would grow with their
-/// number. A node is a value, so a copy of it goes through what it was told once more, by itself.
+/// Messages and bytes are counted while the cluster runs, but CPU time is not. Hundreds of nodes share one core and
+/// evict each other from its caches, so a node's cost would grow with their number. A node is a value, so a copy of it
+/// replays its inputs in isolation instead.
 package struct ClusterCost: Sendable {
     package let nodes: Int
     /// Per node and second.
