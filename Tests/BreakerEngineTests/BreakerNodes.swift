@@ -17,7 +17,7 @@ struct BreakerNodes {
     private let order: PlacementOrder
 
     enum Fate { case arrives, isLost, losesAnswer, comesTwice }
-    /// What becomes of the next messages, in turn.
+    /// The fates of the next messages, in order.
     var fates: [Fate] = []
 
     init(_ count: Int, countMax: Int = 100) {

@@ -2,7 +2,7 @@ import Cluster
 import TestSupport
 import Testing
 
-/// What a peer sends is weather. A trap would end the process, and with it these tests.
+/// No input from a peer may cause a trap. A trap would end the process, and with it these tests.
 struct LiarTests {
     @Test(arguments: 0..<5 as Range<UInt64>) func noFrameEndsANode(_ seed: UInt64) {
         let network = CoreNetwork(seed: seed)

@@ -9,7 +9,7 @@ struct CopyHealthTests {
     private let nodes = ["n1", "n2", "n3"].map { NodeID($0)! }
     private var members: [RaftMember] { nodes.map { RaftMember(id: $0, uid: NodeUID(high: 1, low: 1)) } }
 
-    /// Who is told that it differs, and whether the next round finds a dispute.
+    /// Returns the members that are told they differ, and whether the next round finds a dispute.
     private func compare(_ values: [UInt64]) throws -> (odd: [NodeID], isDisputed: Bool) {
         let group = RaftMembers(voters: members)
         let stored = RaftStored(members: [RaftMembersRecord(group, since: .zero)])

@@ -76,7 +76,7 @@ import Testing
 
     // MARK: Files that are not as they were written
 
-    /// What a killed process or a power cut leaves: the log ends anywhere, or its last sectors hold something else.
+    /// Simulates a kill or a power cut: the log is truncated anywhere, or its last sectors hold garbage.
     @Test(arguments: [false, true]) func damagedLogHoldsWhatWasWrittenBefore(_ isCut: Bool) throws {
         try withTemporaryFolder { folder in
             let store = try TestJobStore(folder + "/jobs")

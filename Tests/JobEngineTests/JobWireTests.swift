@@ -33,7 +33,7 @@ struct JobWireTests {
         }
     }
 
-    /// Whatever is read is what its bytes say: there is one form of each value.
+    /// Each value has one encoding, so any bytes that decode must re-encode identically.
     @Test func garbageIsRefusedOrReadAsWhatItSays() throws {
         var random = SeededRandom(seed: 2026)
         for _ in 0..<20_000 {

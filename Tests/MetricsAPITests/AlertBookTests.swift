@@ -28,7 +28,7 @@ struct AlertBookTests {
             now.wall += milliseconds
         }
 
-        /// What the evaluation writes is in the registry; nothing is sent yet.
+        /// Runs an evaluation and writes its results to the registry, without sending anything.
         mutating func evaluate(_ value: Double?, after time: UInt64 = 10_000) {
             pass(time)
             evaluations += 1

@@ -5,7 +5,7 @@ import Web
 
 @testable import MetricsAPI
 
-/// What targets get, and how often it is tried.
+/// Tests the messages that targets receive, and their retries.
 struct AlertMessageTests {
     private let sender = AlertMessage.Sender(cluster: "shop", url: "https://n1/", series: ["late": "age_seconds"])
 

@@ -65,7 +65,7 @@ import Testing
 }
 
 @Suite struct KeyspacePositionTests {
-    /// Who knows the secret, which is made of the cluster's name, can write any.
+    /// The secret is derived from the cluster's name, so a client that knows it can forge any position.
     @Test func aPartitionThatDoesNotExistIsNoPosition() {
         var random = SeededRandom(seed: 5)
         let secret = HashSecret(using: &random)

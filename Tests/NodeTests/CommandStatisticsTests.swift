@@ -4,7 +4,7 @@ import Testing
 
 @testable import RedisAPI
 
-/// What is counted and kept of commands on one loop.
+/// Tests one loop's command statistics.
 struct CommandStatisticsTests {
     @Test func countsSinceABaseLeaveOutWhatDidNotHappen() {
         let statistics = CommandStatistics(rows: 2)

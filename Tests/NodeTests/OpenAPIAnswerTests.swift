@@ -8,7 +8,7 @@ import Testing
 @Suite struct OpenAPIAnswerTests {
     private static let node = TestNode.start(loops: 1)
 
-    /// What waits in a connection's buffers: all of it, and the part that was copied there.
+    /// The bytes waiting in a connection's buffers: the total, and the part that was copied.
     private static func waiting(_ buffers: [OutputBuffer]) -> (all: Int, copied: Int) {
         (buffers.reduce(0) { $0 + $1.remaining }, buffers.reduce(0) { $0 + $1.mark.bytes })
     }

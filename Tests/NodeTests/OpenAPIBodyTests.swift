@@ -7,7 +7,7 @@ import Testing
 @testable import Node
 @testable import Web
 
-/// What the document says of bodies, held against a node.
+/// Checks the document's request bodies against a running node.
 @Suite struct OpenAPIBodyTests {
     private static let routes = TestNode.ofOneLoop.context.api.routes.map(\.route).filter { route in
         route.operation.body?.content.contains { $0.type == "application/json" } ?? false

@@ -29,7 +29,7 @@ import Testing
         (#"["SET","k",-0.10e+30]"#, ["SET", "k", "-0.10e+30"]),
         (#"["SET","k",true,false]"#, ["SET", "k", "true", "false"]),
         (#"["SET","","\u0000\n\"é😀\ud83d\ude00"]"#, ["SET", "", "\0\n\"é😀😀"]),
-        // What JSON.stringify makes of a text that was cut within an emoji.
+        // JSON.stringify's output for a string that was cut in the middle of an emoji.
         (#"["SET","t","sale \ud83c"]"#, ["SET", "t", "sale \u{FFFD}"]),
         (#"["SET","\udf89\ud83c\u0041","\ud83c\\"]"#, ["SET", "\u{FFFD}\u{FFFD}A", "\u{FFFD}\\"]),
     ])

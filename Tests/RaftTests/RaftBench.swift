@@ -14,7 +14,7 @@ struct RaftBench {
         var writes: [RaftWrite] = []
         /// Its disk keeps it waiting: writes are done only by `sync`.
         var isSlow = false
-        /// Of the last start.
+        /// The seed of the last start.
         var seed: UInt64
         var reads: [RaftReads] = []
         var faults: [RaftFault] = []
@@ -27,7 +27,7 @@ struct RaftBench {
     }
 
     var members: [Member] = []
-    /// What was sent and has not arrived.
+    /// The messages in flight.
     var wire: [Letter] = []
     var now: UInt64 = 1_000
     let settings: RaftSettings
@@ -75,7 +75,7 @@ struct RaftBench {
             uids: Dictionary(uids) { _, latest in latest })
     }
 
-    // MARK: What happens
+    // MARK: Events
 
     mutating func start(_ name: String) {
         let place = place(name)
@@ -145,7 +145,7 @@ struct RaftBench {
         work(place)
     }
 
-    /// What is on its way to a disk gets there.
+    /// Completes a member's pending disk writes.
     mutating func sync(_ name: String) {
         let place = place(name)
         while !members[place].writes.isEmpty { finishWrite(place) }

@@ -2,7 +2,7 @@ import Raft
 import Simulator
 import Testing
 
-/// Who leads a group, and who doesn't (Raft §5.2 and §5.4, thesis §3.10, §4.2.3, §6.2 and §9.6).
+/// Tests leader election (Raft §5.2 and §5.4, thesis §3.10, §4.2.3, §6.2 and §9.6).
 struct RaftElectionTests {
     @Test func whoHearsNoLeaderIsElectedByAMajority() {
         let bench = RaftBench.led(by: "n1")

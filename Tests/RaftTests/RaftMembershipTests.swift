@@ -6,7 +6,7 @@ import Testing
 
 /// How a group gets other members (Raft thesis §4).
 struct RaftMembershipTests {
-    /// What the leader's members are, each time they change, until nothing changes for a second.
+    /// Records each change to the leader's members, until nothing changes for a second.
     private func changes(_ bench: inout RaftBench, to target: RaftTarget) -> [String] {
         for member in bench.members where member.core != nil {
             bench.with(member.identity.id.text) { $0.adopt(target, at: $1) }

@@ -51,7 +51,7 @@ import Testing
         #expect(!streams.isOpen(0))
     }
 
-    /// What is not finished is held back as what is complete is, and counts as much.
+    /// An unfinished answer is held back and counted like a complete one.
     @Test func noMoreIsTakenWhileStreamsWaitBehindAnUnansweredRequest() throws {
         let streams = Streams()
         let parked = Monitor<[HTTPExchange]>([])
@@ -172,7 +172,7 @@ import Testing
         #expect(!streams.isOpen(0))
     }
 
-    /// What leaves behind a POST, whose connection reads no further request.
+    /// The client leaves after a POST, when the connection reads no further requests.
     @Test(arguments: [false, true])
     func anAnswerThatEndsWithItsClientIsToldOfItOnce(_ isReset: Bool) throws {
         let streams = Streams()

@@ -2,7 +2,7 @@ import Reactor
 import TestSupport
 import Testing
 
-/// What becomes of an answer that nobody waits for any more.
+/// Tests answers that their clients no longer wait for.
 @Suite struct HTTPServerAbandonTests {
     /// Where an exchange was parked, and on which loop it may be answered.
     private typealias Parked = Monitor<[(exchange: HTTPExchange, loop: EventLoop)]>

@@ -2,7 +2,7 @@ import Reactor
 import TestSupport
 import Testing
 
-/// What an answer looks like on the wire.
+/// Tests the wire format of answers.
 @Suite struct HTTPServerAnswerTests {
     private static let ways = ["/now", "/kept", "/lent", "/blob", "/empty", "/stream"]
 
@@ -40,7 +40,7 @@ import Testing
         #expect(head.fields.map(\.name) == whole.fields.map(\.name))
         #expect(head["content-length"] == whole["content-length"])
         #expect(head["transfer-encoding"] == whole["transfer-encoding"])
-        // What follows is the next answer, so there was no body.
+        // The next answer follows directly, so there was no body.
         #expect(try client.answer().text == "text")
     }
 

@@ -4,7 +4,7 @@ import Testing
 
 /// Bodies of requests, in every shape that they arrive in.
 @Suite struct HTTPServerBodyTests {
-    /// What a service was given.
+    /// The bodies that a service received.
     private struct Received: Sendable {
         var bodies: [[UInt8]] = []
         /// Whether each came in a block of its own.

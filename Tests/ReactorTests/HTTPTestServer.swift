@@ -2,7 +2,7 @@ import TestSupport
 
 @testable import Reactor
 
-/// What a test server does. Everything is called on a loop.
+/// The behaviour of a test server. All closures are called on a loop.
 struct ServiceScript: Sendable {
     typealias Respond = @Sendable (HTTPExchange, Span<UInt8>) -> Void
 
@@ -15,7 +15,7 @@ struct ServiceScript: Sendable {
     }
 }
 
-/// What the services of a server have seen, of all loops.
+/// The events that a server's services saw, across all loops.
 struct ServiceLog: Sendable {
     var answered: [UInt16] = []
     var refused: [String] = []

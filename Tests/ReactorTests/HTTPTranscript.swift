@@ -1,7 +1,7 @@
 import Foundation
 import Reactor
 
-/// What a decoder makes of the bytes of one connection, as text: one line for each thing it says, body bytes joined.
+/// Decodes one connection's bytes into text, with one line per event and body bytes joined.
 ///
 /// The bytes come in pieces, each ending at one of `cuts`, into a buffer that is handled as a connection handles its
 /// own.

@@ -3,7 +3,7 @@ import Testing
 
 @testable import Reactor
 
-/// What a file must be like to be read, whoever may have put something else in its place.
+/// Tests the requirements for reading a file, even if it has been swapped for something else.
 @Suite struct HostFileTests {
     private let folder: URL
 

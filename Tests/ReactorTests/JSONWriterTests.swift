@@ -174,7 +174,7 @@ import Testing
         }
     }
 
-    /// What Foundation reads, which repairs invalid UTF-8 in silence; so that is asked of the standard library first.
+    /// Decodes with Foundation. That silently repairs invalid UTF-8, so the standard library validates it first.
     private func decodedString(_ bytes: [UInt8]) throws -> String {
         var writer = JSONWriter()
         writer.string(utf8: bytes.span)

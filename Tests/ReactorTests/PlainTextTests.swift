@@ -1,7 +1,7 @@
 import Reactor
 import Testing
 
-/// What editors do to a text file.
+/// Tests the encodings in which editors save text files.
 @Suite struct PlainTextTests {
     private static let text = "{\"name\": \"café 🎉\"}\n"
 

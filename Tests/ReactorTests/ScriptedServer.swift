@@ -54,7 +54,7 @@ final class ScriptedServer: @unchecked Sendable {
         init(_ listener: TCPListener) { self.listener = listener }
     }
 
-    // What a call on the loop captures may be let go there, and the loop cannot wait for its own end: never `self`.
+    // The closure must not capture `self`. It could be released on the loop, which cannot wait for its own end.
 
     func stopListening() {
         let box = listener.map(ListenerBox.init)

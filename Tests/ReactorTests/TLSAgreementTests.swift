@@ -4,7 +4,7 @@ import Testing
 
 @testable import Reactor
 
-/// What the two sides agree on beside the keys: the protocol within, and sessions to resume.
+/// Tests ALPN and session resumption.
 @Suite struct TLSAgreementTests {
     private let files: TestCertificate
     private let server: TLSContext

@@ -155,7 +155,7 @@ import Testing
         #expect(pair.client.text == "value")
     }
 
-    /// Of the records in `bytes`, header included.
+    /// The lengths of the records in `bytes`, including their headers.
     private static func recordLengths(_ bytes: [UInt8]) -> [Int] {
         var lengths: [Int] = []
         var place = 0

@@ -20,7 +20,7 @@ import Testing
         loop.stopAndJoin()
     }
 
-    /// What the server sends when the handshake is done: a session ticket that fills more than one record.
+    /// The server's output after the handshake: a session ticket that fills more than one record.
     private func makeLongTicket() -> [UInt8] {
         let server = pair.server.engine
         pair.server.take(pair.client.takeOutput())

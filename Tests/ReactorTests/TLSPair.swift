@@ -35,7 +35,7 @@ final class TLSPair {
             send(plain)
         }
 
-        /// What is for the other end, taken away.
+        /// Removes and returns the bytes for the other end.
         func takeOutput() -> [UInt8] {
             defer { output.reset() }
             return output.contents

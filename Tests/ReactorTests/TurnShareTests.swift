@@ -69,7 +69,7 @@ import Testing
             }
         }
         let client = try ClientSocket(port: server.port)
-        // What is left is looked at once in each turn.
+        // Sample the backlog once per turn.
         let most = Monitor(0)
         let loop = server.loop
         @Sendable func look(_ before: Int) {
@@ -81,7 +81,7 @@ import Testing
         try client.send("x")
         var received = 0
         while received < size { received += try client.receive().count }
-        // What libuv held and a share of our own, in a turn and at the end of the one before.
+        // Allow libuv's queued write plus one share, both in a turn and at the end of the previous one.
         #expect((1...4 * TurnShare.writtenMax).contains(most.now))
         connections.withLock { $0 = [] }
     }

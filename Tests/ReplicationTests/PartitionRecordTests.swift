@@ -73,7 +73,7 @@ struct PartitionRecordTests {
         #expect(beats(Self.record(2, by: 0, edit: 1), Self.record(2, by: 0, complete: [1], edit: 0)))
     }
 
-    /// Of any records, seen with the same nodes alive, one beats all others: nodes that know the same agree.
+    /// Given the same live nodes, one record in any set beats all others, so nodes with the same knowledge agree.
     @Test(arguments: 0..<20 as Range<UInt64>) func theComparisonHasNoCycles(_ seed: UInt64) {
         var random = SeededRandom(seed: seed)
         for _ in 0..<200 {

@@ -60,7 +60,7 @@ final class ReplicaClients {
     private(set) var refused: [UInt64] = []
     private var lastID: UInt64 = 0
 
-    /// What writes say that they have changed; nil: the key.
+    /// The key that writes report as changed. If nil, they report their own key.
     var touched: TouchedKey?
 
     var openCount: Int { open.count }
@@ -89,7 +89,7 @@ final class ReplicaClients {
         }
     }
 
-    /// What lay in its sockets is answered 503 unexecuted (Cache rule 11).
+    /// Requests that were waiting in the node's sockets get a 503 and are not executed (Cache rule 11).
     func woke(_ node: NodeID) {
         for (id, request) in open where request.coordinator == node && !request.wasSent {
             open[id] = nil

@@ -3,8 +3,8 @@ import Replication
 import Simulator
 import Testing
 
-/// What ends by itself, and copies for which there is no room: cache rules 19 and 22.
-/// In each scenario n0 and n1 are the home owners, n0 the first.
+/// Tests expiry, eviction, and copies for which there is no room: cache rules 19 and 22. In each scenario n0 and n1 are
+/// the home owners, n0 the first.
 struct ReplicaMemoryTests {
     @Test func whatThePrimaryEvictsGoesFromTheCopiesAndLeavesNoMark() throws {
         let network = try ReplicaNetwork.settled()

@@ -20,7 +20,7 @@ extension ReplicaNetwork {
         }
     }
 
-    /// Who serves is whom its record names; and of two that hear each other one gives way within 300 ms.
+    /// A serving node is the primary in its own record. If two linked nodes both serve, one steps down within 300 ms.
     func checkReigns(_ comment: String) {
         let serving = nodes.filter { isAwake($0) && $0.replica.route(isRead: true) == .execute }
         for node in serving where node.replica.record?.primary != node.copy {
@@ -44,7 +44,7 @@ extension ReplicaNetwork {
         settledAt.append((now, order.filter { node($0).isRunning && !node($0).isLeaving }.prefix(copies).count))
     }
 
-    /// What was acknowledged is there, or something newer; unless as many nodes failed as held it.
+    /// An acknowledged write, or a newer one, survives unless as many nodes failed as held it.
     func checkAcknowledged(_ comment: String) {
         var newest: [UInt64: ReplicaClients.Acknowledged] = [:]
         for written in clients.acknowledged where !mayBeLost(written) {

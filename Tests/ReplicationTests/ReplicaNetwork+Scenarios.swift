@@ -3,7 +3,7 @@ import Replication
 import Simulator
 import Testing
 
-/// What scenarios say.
+/// Helpers for writing scenarios.
 extension ReplicaNetwork {
     static func settled(
         nodes: Int = 3, copies: Int = 2, seed: UInt64 = 1, _ change: (inout ReplicationSettings) -> Void = { _ in }
@@ -41,7 +41,7 @@ extension ReplicaNetwork {
         perform(nodes[0].replica.flush(&nodes[0].store, at: moment), nodes[0])
     }
 
-    /// What n0's table ends by itself.
+    /// Simulates n0's table expiring or evicting a key.
     func end(_ key: UInt64, _ reason: DropReason) {
         guard let entry = nodes[0].store.held[key] else { return }
         let leavesMark = nodes[0].replica.dropsLeaveMarks

@@ -39,7 +39,7 @@ final class ReplicaNetwork {
         var pausedUntil: UInt64 = 0
         /// When it last ran.
         var ranAt: UInt64 = 0
-        /// What its wall clock is ahead of the others', milliseconds.
+        /// How far the node's wall clock is ahead of the others', in milliseconds.
         var clockAhead = 0
         var isLeaving = false
         var isStopping = false
@@ -94,13 +94,13 @@ final class ReplicaNetwork {
     private var lastLink: UInt64 = 0
     private var dialAt: [Pair: UInt64] = [:]
     var lastToken: UInt64 = 0
-    /// What a test wants lost: asked of each message.
+    /// Called for each message. Returning true drops it.
     var loses: (ReplicationMessage, NodeID) -> Bool = { _, _ in false }
-    /// What a liar sends in place of a message; nil: nobody lies.
+    /// Replaces a message, to simulate a lying peer. Nil if no peer lies.
     var lie: ((ReplicationMessage) -> ReplicationMessage)?
     /// Whether answers on their way back to a coordinator are lost.
     var losesAnswers = false
-    /// What the bulk link needs for each message, milliseconds.
+    /// The time that each message takes on the bulk link, in milliseconds.
     var transferTime: UInt64 = 0
     /// Whether what a node publishes, and all that it sends from then on, is lost until `heal`.
     var silences: (PartitionRecord) -> Bool = { _ in false }
@@ -333,7 +333,7 @@ final class ReplicaNetwork {
         }
     }
 
-    /// What a node hears of the others, and what it concludes.
+    /// Updates a node's view of its peers from the ones that it can hear.
     private func look(_ node: Node) {
         for peer in nodes where peer !== node && isAwake(peer) {
             let isDirect = node.links[peer.id] != nil && !isCut(node.id, peer.id)

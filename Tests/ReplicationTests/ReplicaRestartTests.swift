@@ -3,7 +3,7 @@ import Replication
 import Simulator
 import Testing
 
-/// What a node has on its disk of the partition.
+/// A node's on-disk state for the partition.
 struct Kept {
     let store: NaiveReplicaStore
     let standing: ReplicaStanding

@@ -2,7 +2,7 @@ import Cluster
 import Replication
 import Testing
 
-/// What a node tells its replicas of the others, and when they may trust it. Seen by n1 of three.
+/// Tests the view of the peers that a node gives its replicas, and when they may trust it. The node is n1 of three.
 struct ReplicationCoreTests {
     private static let identities = (1...3).map { number in
         PeerIdentity(
@@ -57,7 +57,7 @@ struct ReplicationCoreTests {
         #expect(run(&core, stride(from: 100, to: 5_000, by: 100)) == ["trust"])
     }
 
-    /// What it served alone would take the place of what all others hold.
+    /// Otherwise, the data that it served alone would replace the data of all other nodes.
     @Test func whoIsRefusedByOthersTrustsNothingUntilOneTakesIt() {
         var core = makeCore()
         _ = core.adopt(Self.snapshot(linked: [], .rosterWithoutNode))

@@ -104,7 +104,7 @@ struct StallGateTests {
     @Test func aForwardIsNotBegunHalfASecondBeforeItsDeadline() {
         #expect(ForwardDeadline.allows(10_000, now: 9_499, hops: 1))
         #expect(!ForwardDeadline.allows(10_000, now: 9_500, hops: 1))
-        // Whoever has the client itself, and whose machine was suspended meanwhile.
+        // Zero hops: the client's own node, whose machine may have been suspended in the meantime.
         #expect(ForwardDeadline.allows(10_000, now: 9_999, hops: 0))
         #expect(!ForwardDeadline.allows(10_000, now: 10_000, hops: 0))
         // A change that its coordinator may send again when its outcome is forgotten.

@@ -26,7 +26,7 @@ struct StateMessageTests {
         #expect(throws: WireFault.invalid) { try StateMessage(decoding: ([2, 2] as [UInt8]).span) }
     }
 
-    /// Who hands a message on reads no more than this of it.
+    /// A relay reads only the partition from a message.
     @Test func messageOfReplicationNamesItsPartition() {
         let message = ReplicationMessage(partition: PartitionID(rawValue: 1_023), reign: .none, body: .gap)
         #expect(ReplicationCodec.partition(of: ReplicationCodec.encode(message).span) == message.partition)

@@ -10,10 +10,10 @@ struct Campaign: Sendable {
 
     static var cores: Int { ProcessInfo.processInfo.activeProcessorCount }
 
-    /// Of so many runs one is done again at once, and must be the same. A prime, so that all kinds of runs are among
-    /// them.
+    /// One in this many runs is repeated at once and must give the same result. It is a prime, so that all kinds of
+    /// runs get repeated.
     private static let repeatedEvery: UInt64 = 17
-    /// Of the story, and of the last events.
+    /// How many lines to keep of the story and of the last events.
     let linesKept: Int
     /// Failures are told in one line each, and end nothing.
     let isBrief: Bool
@@ -140,7 +140,7 @@ struct Campaign: Sendable {
     }
 }
 
-/// Of a campaign.
+/// The results of all runs in a campaign.
 private struct Totals {
     var runs = 0
     var failures = 0

@@ -18,7 +18,7 @@ struct ToyProcess: SimulatedProcess {
     var dialled: [SocketID: Int] = [:]
     var isConnected: Set<Int> = []
     var beats: UInt8 = 0
-    /// What came, by the socket it came through, in order.
+    /// The bytes received on each socket, in order.
     var received: [SocketID: [UInt8]] = [:]
     var events: [String] = []
     var moments: [Moment] = []

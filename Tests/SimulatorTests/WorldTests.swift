@@ -2,7 +2,7 @@ import Cluster
 import Simulator
 import Testing
 
-/// What a world does to processes, with a toy in it.
+/// Tests how a world treats its processes, using a toy process.
 struct WorldTests {
     private func run(
         _ faults: [Fault], seconds: UInt64 = 20, machines: Int = 2, bytesPerBeat: Int = 1
@@ -142,7 +142,7 @@ struct WorldTests {
     @Test func aStarvedProcessTakesLongOverEachTurn() throws {
         let well = try toy(run([]), 1)
         let starved = try toy(run([Fault(start: 1_000, duration: 19_000, kind: .starve(1, milliseconds: 400))]), 1)
-        // What waits for a turn is dealt with in one.
+        // All waiting events are handled in a single turn.
         #expect(Set(starved.moments).count < Set(well.moments).count / 2)
     }
 

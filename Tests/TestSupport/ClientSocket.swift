@@ -11,7 +11,7 @@ package final class ClientSocket {
     }
 
     private var descriptor: Int32
-    /// What came while `send` waited for the server to take more.
+    /// The bytes that arrived while `send` was waiting for the server to accept more.
     private var early: [UInt8] = []
     private var hasEnded = false
 

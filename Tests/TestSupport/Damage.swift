@@ -9,7 +9,7 @@ package struct Damage {
         0, 1, .max, .max - 1, .max / 2, .max / 2 + 1, 1 << 48 - 1, 1 << 48, 1 << 32 - 1, 1 << 16 - 1,
     ]
 
-    /// What `read` makes of altered `bytes`. Nil: it has refused all that was tried.
+    /// Corrupts `bytes` and decodes them with `read`. Returns nil if `read` rejects every attempt.
     ///
     /// - Parameter start: the bytes before it stay.
     package mutating func message<Message>(

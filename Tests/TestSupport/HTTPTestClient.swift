@@ -56,7 +56,7 @@ package final class HTTPTestClient {
         return HTTPAnswer(status: status, version: String(words[0]), fields: fields, body: body, chunks: chunks)
     }
 
-    /// What comes up to the end of the stream beside the answers that were read.
+    /// Returns all bytes after the answers already read, up to the end of the stream.
     package func rest() throws -> [UInt8] {
         let rest = Array(input[position...])
         (input, position) = ([], 0)

@@ -54,7 +54,7 @@ package final class Monitor<Value>: @unchecked Sendable {
 
 /// How long a test waits for what must come. It is never waited out when all is well.
 package enum Deadline {
-    /// Of a test that hangs: no machine is so slow.
+    /// The timeout for a hung test. Even the slowest machine needs less.
     package static let seconds = 240
 
     /// Waits until `isMet`, asking again and again: nothing tells when what it asks for has come about. What changes in

@@ -24,7 +24,7 @@ import Testing
         let again = try Self.fill(&harness, "c", length: 100, count: 250_000)
         harness.table.audit()
 
-        // What the other size would have got in a table of its own.
+        // Measure how many entries of the other size fit into a fresh table.
         var fresh = try TableHarness(budget: budget)
         let best = try Self.fill(&fresh, "b", length: 3_000, count: 20_000)
         #expect(large >= best * 9 / 10)

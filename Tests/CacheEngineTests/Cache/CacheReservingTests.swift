@@ -33,7 +33,7 @@ import Testing
         harness.table.audit()
     }
 
-    /// What is there is as good as room.
+    /// The memory of the replaced entries counts as free.
     @Test func pairsThatReplaceTheirLikeNeedNoRoom() throws {
         var harness = try TableHarness(budget: 16 << 20, policy: .refuse)
         _ = Self.fill(&harness)
@@ -50,7 +50,7 @@ import Testing
         #expect(throws: CacheFault.tooLarge) { try harness.reserveRoom(words) }
     }
 
-    /// What was reserved is enough for what is stored then, whatever it is and however full the table.
+    /// A reservation always covers the write that follows, for any data and however full the table is.
     @Test(arguments: 1...6 as ClosedRange<UInt64>, [CacheTable.Policy.evict, .refuse])
     func whatIsReservedIsEnough(_ seed: UInt64, _ policy: CacheTable.Policy) throws {
         var random = SeededRandom(seed: seed)

@@ -26,7 +26,7 @@ import Testing
         for number in 0..<100 { try harness.put(bytes("key\(number)"), bytes("v")) }
         let found = draw(&harness, 20_000)
         #expect(found.count == 100)
-        // Of a mean of 200 the deviation is 14: six of them are never seen.
+        // The mean is 200 and the standard deviation 14, so allow six deviations.
         let areEven = found.values.allSatisfy { (115...285).contains($0) }
         #expect(areEven)
     }

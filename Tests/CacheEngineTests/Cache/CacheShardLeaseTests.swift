@@ -50,7 +50,7 @@ import Testing
         #expect(cache.get("key") == "by somebody else")
     }
 
-    /// What it asks next is asked of the replica that applies the entry.
+    /// The waiter's next request goes to the replica that applies the entry.
     @Test func whoWaitsForWhatAnotherNodeSendsIsToldWhenThatIsApplied() throws {
         let (source, cache) = (try TestCache(loops: 1), try TestCache(loops: 1))
         let callers = LeaseCallers()
@@ -262,7 +262,7 @@ import Testing
         #expect(cache.on("key") { $0.leases.leaseCount + $0.waiters.count } == 0)
     }
 
-    /// Who waits for a partition that is emptied is told in another call.
+    /// Callers that wait on an emptied partition are notified in a later call.
     @Test func aLeasePassesByThoseWhoLeaveBeforeItReachesThem() throws {
         let cache = try TestCache(loops: 1)
         let callers = LeaseCallers()

@@ -4,7 +4,7 @@ import Testing
 
 @testable import CacheEngine
 
-/// What the table is, but for eviction, in a dictionary.
+/// A dictionary model of the table, without eviction.
 private struct Twin {
     struct Entry {
         var value: [UInt8]

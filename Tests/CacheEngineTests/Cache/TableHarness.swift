@@ -147,7 +147,7 @@ func array(_ span: Span<UInt8>) -> [UInt8] {
 func bytes(_ text: String) -> [UInt8] { Array(text.utf8) }
 
 extension CacheTable {
-    /// What the table ought to have charged, and whether its own structures agree, found by walking all of it.
+    /// Walks the whole table to check its memory accounting and internal consistency.
     mutating func audit() {
         var expected = MemoryUse()
         expected.fixed = use.fixed

@@ -66,7 +66,7 @@ struct TestCache: Sendable {
         shard(of: key).tellLater(body)
     }
 
-    /// What each shard makes of `body`, one after the other.
+    /// Runs `body` on each shard in turn and returns the results.
     func each<Result: Sendable>(_ body: @escaping @Sendable (isolated CacheShard) -> Result) -> [Result] {
         directory.shards.map { shard in shard.loop.wait { shard.assumeIsolated { body($0) } } }
     }
@@ -129,7 +129,7 @@ extension CacheShard {
     }
 }
 
-/// What callers who asked for a lease were told.
+/// Records the answers to callers that asked for a lease.
 struct LeaseCallers: Sendable {
     enum Outcome: Equatable, Sendable {
         case granted(LeaseToken)
@@ -140,10 +140,10 @@ struct LeaseCallers: Sendable {
 
     let outcomes = Monitor<[(caller: Int, outcome: Outcome)]>([])
 
-    /// Who has left, by number.
+    /// The numbers of the callers that have left.
     let gone = Monitor<Set<Int>>([])
 
-    /// What those who wait want done when they leave, by number.
+    /// The callback to run when a waiting caller leaves, by caller number.
     let watches = Monitor<[Int: @Sendable () -> Void]>([:])
 
     /// Where the stack stood when waiters were asked whether they leave.
@@ -160,7 +160,7 @@ struct LeaseCallers: Sendable {
         outcomes.now.filter { $0.caller == caller }.map(\.outcome)
     }
 
-    /// Who holds a lease, each with the token, in the order in which they got them.
+    /// The callers that got a lease, with their tokens, in the order granted.
     var granted: [(caller: Int, token: LeaseToken)] {
         outcomes.now.compactMap { entry in
             if case .granted(let token) = entry.outcome { (entry.caller, token) } else { nil }

@@ -21,8 +21,8 @@ private struct Replicas: ~Copyable {
     /// The latest of all versions.
     var time: UInt64 = 0
 
-    /// Of a key with 17 to 128 bytes XXH3 multiplies the second eight by the difference between the first eight and the
-    /// published secret plus the seed: here by zero.
+    /// For a key of 17 to 128 bytes, XXH3 multiplies the second eight by the difference between the first eight and the
+    /// published secret plus the seed. These keys make that factor zero.
     static func key(_ number: Int) -> [UInt8] {
         guard namesakes.contains(number) else { return bytes("{here}\(number)") }
         let published: UInt64 = 0xbe4b_a423_396c_feb8
@@ -67,7 +67,7 @@ private struct Replicas: ~Copyable {
         tell()
     }
 
-    /// What the first table says that it changed goes to the twin and the second table.
+    /// Applies the first table's reported changes to the twin and the second table.
     mutating func tell() {
         for part in first.table.takeChanges().parts {
             #expect(part.partition == Self.partition)

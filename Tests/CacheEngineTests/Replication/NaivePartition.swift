@@ -1,7 +1,7 @@
 import Cluster
 import Replication
 
-/// What a `ReplicaStore` is, in a dictionary in which one key has one hash.
+/// A dictionary model of a `ReplicaStore`, in which each key has its own hash.
 struct NaivePartition {
     struct Held: Equatable {
         var version: Version

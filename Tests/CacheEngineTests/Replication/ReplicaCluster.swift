@@ -108,7 +108,7 @@ final class ReplicaCluster: @unchecked Sendable {
         close(id)
     }
 
-    /// What is under way is lost, and the link is another one.
+    /// Replaces the link with a new one, losing the messages in flight.
     func breakLink(_ one: NodeID, _ other: NodeID) {
         first.wait { [self] in
             lastLink += 1
@@ -164,7 +164,7 @@ final class ReplicaCluster: @unchecked Sendable {
             links: Dictionary(uniqueKeysWithValues: numbers), conditions: [], isJoined: true)
     }
 
-    // MARK: What tests look at
+    // MARK: Inspection
 
     func node(_ id: NodeID) -> Node { first.wait { [self] in nodes[id]! } }
 

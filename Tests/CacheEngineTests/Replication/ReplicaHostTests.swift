@@ -199,7 +199,7 @@ struct ReplicaHostTests {
         cluster.stop()
     }
 
-    /// What was on its way is lost: the copy counts again when it has been found equal on the new link.
+    /// Messages in flight are lost. The copy counts again once it has been found equal over the new link.
     @Test func brokenLinkCostsNoWrite() throws {
         let cluster = try settled(2)
         for round in 1...20 as ClosedRange<UInt64> {
@@ -284,7 +284,7 @@ struct ReplicaHostTests {
         cluster.stop()
     }
 
-    /// Who parks requests has them go on when they may.
+    /// The notification lets parked requests resume.
     @Test func changeOfARouteIsTold() throws {
         let cluster = try settled(2)
         let partition = Self.partitions[0]

@@ -140,7 +140,7 @@ struct ClusterCoreTests {
         network.run(for: 10)
         #expect(number() == nil && told() == before + 1)
         let lost = network.directed("n1").compactMap { if case .lost(let id) = $0 { id.text } else { nil } }
-        // Of both kinds.
+        // Once for each kind of link.
         #expect(lost == ["n2", "n2"])
         network.start("n2", Self.roster(1))
         #expect(network.run(atMost: 6_000) { number() != nil })
@@ -400,7 +400,7 @@ struct ClusterCoreTests {
             #expect(network.conditions(name).contains(.clockAstray))
         }
         network.nodes[CoreNetwork.id("n2")]!.clockError = 0
-        // What it has stamped stands; the others wait until its clock has come back to them.
+        // The node's stamps remain, and the others wait until its clock agrees with theirs again.
         network.kill("n2")
         network.start("n2", Self.roster(1))
         #expect(network.run(atMost: 3_000) { network.conditions("n1") == [] && network.conditions("n3") == [] })

@@ -26,16 +26,16 @@ final class CoreNetwork {
     private(set) var now: UInt64 = 1_000
     private(set) var nodes: [NodeID: Node] = [:]
     private(set) var kept: [NodeID: Roster] = [:]
-    /// What each core has directed, links aside.
+    /// Each core's directives, except those for links.
     private(set) var directed: [NodeID: [ClusterDirective]] = [:]
     private(set) var writes: [NodeID: Int] = [:]
     private var pipes: [ConnectionID: Pipe] = [:]
     private var due: [UInt64: [() -> Void]] = [:]
     private var lastAccepted: UInt64 = 0
     private var random: SeededRandom
-    /// What a liar sends in place of a frame.
+    /// Replaces a frame, to simulate a lying peer.
     var lie: (Frame) -> Frame = { $0 }
-    /// Of nodes that are started from now on.
+    /// Applies to nodes started from now on.
     var departureTime: UInt64 = 0
 
     init(seed: UInt64 = 1) { random = SeededRandom(seed: seed) }

@@ -12,7 +12,7 @@ import Testing
         }
     }
 
-    /// What the gate says at each time, with these members heard of.
+    /// The gate's answer at each time, given the members heard from.
     private func answers(_ looks: [(heard: [Bool], now: UInt64)]) -> [Bool] {
         var gate = JoinGate(startingAt: 100, patience: 1_000)
         return looks.map { look in gate.look(members(heard: look.heard), now: look.now) }

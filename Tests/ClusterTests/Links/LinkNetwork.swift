@@ -9,7 +9,7 @@ struct LinkNetwork {
         let time: UInt64
         let number: UInt64
         let node: NodeID
-        /// Of which start of the node.
+        /// The run of the node that the event belongs to.
         let boot: BootID
         let input: LinkInput
     }
@@ -30,7 +30,7 @@ struct LinkNetwork {
         var table: LinkTable
         var lastAccepted: UInt64 = 0
         var isRunning = true
-        /// What was directed beside dials, writes and closes, with the time.
+        /// The directives other than dials, writes and closes, with their times.
         var news: [(time: UInt64, directive: LinkDirective)] = []
         var dials: [(time: UInt64, to: NodeID, kind: LinkKind)] = []
         var written: [(time: UInt64, id: ConnectionID, frame: Frame)] = []
@@ -42,7 +42,7 @@ struct LinkNetwork {
     private var events: [Event] = []
     private var lastNumber: UInt64 = 0
     private var random: SeededRandom
-    /// What is written between these two is lost, and they cannot dial each other.
+    /// Pairs of nodes that lose all writes between them and cannot dial each other.
     var blackHole: Set<Set<NodeID>> = []
     let delays: ClosedRange<UInt64>
 

@@ -104,7 +104,7 @@ struct LinkTableTests {
         var number = first
         network.run(milliseconds) { network in
             number += 1
-            // What is written last has time to arrive.
+            // Leave time for the last writes to arrive.
             guard number < first + Int(milliseconds) - 200 else { return }
             for kind in LinkKind.allCases {
                 if network.send("\(kind) \(number)", from: a, to: b, kind) { sent.toB.append("\(kind) \(number)") }

@@ -39,7 +39,7 @@ struct OutboundQueueTests {
         write(&queue, frame(2, 10), .gossip)
         var sent: [Frame] = []
         sent.append(queue.next()!)
-        // What is written in the meantime waits for one part at most.
+        // A frame written in the meantime waits for at most one part.
         write(&queue, frame(3, 10), .gossip)
         while let frame = queue.next() { sent.append(frame) }
         #expect(sent.map(\.stream) == [1, 2, 1, 3, 1])
@@ -60,7 +60,7 @@ struct OutboundQueueTests {
         #expect(numbers == [1, 1, 1, 2, 4, 2, 3])
     }
 
-    /// Whatever is written, and however much of it leaves in between: a decoder has it back, in each class's order.
+    /// For any interleaving of writes and sends, a decoder recovers all frames, in order within each class.
     @Test(arguments: Seeds.upTo(30)) func everythingComesOutWholeAtTheOtherEnd(seed: UInt64) throws {
         var random = SeededRandom(seed: seed)
         var queue = OutboundQueue()

@@ -16,7 +16,7 @@ final class LinkedNode: @unchecked Sendable {
         var upBulk = 0
     }
 
-    /// What the loop owns.
+    /// The state that the loop owns.
     final class Parts: @unchecked Sendable {
         // Made and touched on the loop.
 
@@ -25,7 +25,7 @@ final class LinkedNode: @unchecked Sendable {
         var random = LoopRandom()
         var links: PeerLinks?
         var timer: LoopTimer?
-        /// What is answered to requests; nil: nothing.
+        /// Computes the answer to a request. If nil, requests go unanswered.
         var answer: (([UInt8]) -> [UInt8])? = { $0 }
 
         init(_ table: LinkTable) { self.table = table }

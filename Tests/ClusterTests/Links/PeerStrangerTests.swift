@@ -74,7 +74,7 @@ struct PeerStrangerTests {
         }
         #expect(other.portStatistics.unproven >= 2)
 
-        // What was recorded of a link is worth nothing later.
+        // A recording of a link is useless later.
     }
 
     @Test func aRecordedSessionCannotBeReplayed() throws {

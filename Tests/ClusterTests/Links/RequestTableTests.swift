@@ -167,7 +167,7 @@ struct RequestTableTests {
         #expect(pair.asked.isEmpty && pair.serving.servingCount == 0)
     }
 
-    /// What has ended before its deadline is not kept until then.
+    /// A finished request is freed without waiting for its deadline.
     @Test func memoryFollowsWhatIsUnderWay() {
         var pair = Pair()
         for token in 0..<20_000 as Range<UInt64> {

@@ -69,7 +69,7 @@ struct MembershipCodecTests {
         #expect(throws: WireFault.trailing) { try MembershipCodec.decode(bytes.span) }
     }
 
-    /// Whatever is read, is what its bytes say: one form of each message.
+    /// Each message has one encoding, so any bytes that decode must re-encode identically.
     @Test func garbageIsRefusedOrReadAsWhatItSays() {
         var random = SeededRandom(seed: 2026)
         var read = 0

@@ -12,7 +12,7 @@ final class MembershipNetwork {
         var isRunning = true
         /// Paused until then.
         var pausedUntil: UInt64 = 0
-        /// What came while it was paused.
+        /// The input that arrived while the node was paused.
         var unread: [Input] = []
 
         init(identity: PeerIdentity, core: Membership) {

@@ -2,7 +2,7 @@ import Cluster
 import TestSupport
 import Testing
 
-/// What one core does with what it is told, without a network.
+/// Tests how one core handles its inputs, without a network.
 struct MembershipRuleTests {
     private typealias Held = MembershipMessage.HeldView
 
@@ -85,7 +85,7 @@ struct MembershipRuleTests {
             state: state, accusers: accusers.map { .init(id: ids[$0.0], wasRefused: $0.1) })
     }
 
-    // MARK: Who is a member
+    // MARK: The member list
 
     @Test func nodesThatWereNeverHeardOfAreListedAsUnreachable() {
         var random = SeededRandom(seed: 1)
@@ -113,7 +113,7 @@ struct MembershipRuleTests {
         #expect(subject.events.map(\.cause) == [.roster])
         #expect(subject.core.state(of: Self.ids[2]) == nil)
         #expect(subject.directives.contains(.closeLinks(Self.ids[2])))
-        // What others still tell of it is not heard.
+        // Later gossip about the removed node is ignored.
         subject.hear(1, claims: [Self.claim(2, .alive, incarnation: 200)])
         #expect(subject.core.state(of: Self.ids[2]) == nil)
     }
@@ -176,8 +176,8 @@ struct MembershipRuleTests {
         #expect(subject.core.incarnation == before)
     }
 
-    /// What was said of a node's earlier process, or of the node whose data directory was lost, is above its own number
-    /// if clocks went back between.
+    /// If the clocks went back, gossip about a node's earlier process, or about its predecessor whose data directory
+    /// was lost, can have a higher incarnation than its own.
     @Test(arguments: [MemberState.alive, .suspect, .unreachable, .left])
     func nodeJumpsAboveWhatIsSaidOfItsPredecessor(state: MemberState) {
         var subject = Subject()
@@ -209,7 +209,7 @@ struct MembershipRuleTests {
         }
     }
 
-    // MARK: Who knows better
+    // MARK: Conflicting evidence
 
     @Test func whoHearsAMemberTellsItInsteadOfBelievingTheAccuser() {
         var subject = Subject()

@@ -27,7 +27,7 @@ struct MembershipRumourTests {
         }
     }
 
-    /// What heartbeats cost is bounded whatever there is to tell, and what was told often enough is told no more.
+    /// Heartbeat size is bounded however many rumours there are, and a rumour stops after enough repeats.
     @Test func rumoursEnd() {
         let network = MembershipNetwork(nodes: 5)
         network.run(for: 8_000)
@@ -40,7 +40,7 @@ struct MembershipRumourTests {
         #expect(heartbeats.allSatisfy { $0.claims.isEmpty })
     }
 
-    /// What rumours missed is repaired: here each of two nodes alone was told something.
+    /// A full state exchange repairs any differences that rumours missed.
     @Test func exchangeOfTheWholeStateRepairsWhatRumoursMissed() {
         var settings = MembershipSettings()
         settings.exchangeInterval = 1_000

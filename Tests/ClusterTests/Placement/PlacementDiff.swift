@@ -1,13 +1,13 @@
 import Cluster
 
-/// What changes for the partitions between two tables.
+/// The ownership changes between two placement tables.
 struct PlacementDiff: Equatable, Sendable {
     struct Change: Equatable, Sendable {
         let partition: PartitionID
         /// Nil: there was, or is, no node.
         let primaryBefore: NodeID?
         let primaryAfter: NodeID?
-        /// Who owns the partition and did not, and the other way round; in the order of owners.
+        /// The nodes that gained and lost the partition, in owner order.
         let gained: [NodeID]
         let lost: [NodeID]
 

@@ -2,7 +2,8 @@ import Cluster
 import Foundation
 import TestSupport
 
-/// What adding one node to drawn rosters moves, as multiples of its fair share, and how full the fullest nodes are.
+/// Measures how much data moves when a node joins random rosters, in multiples of its fair share, and the load on the
+/// fullest nodes.
 struct PlacementMovement: CustomStringConvertible {
     let count: Int
     let replicas: Int

@@ -6,7 +6,7 @@ import Testing
 struct RegistryExchangeTests {
     private static let nodes = ["n1", "n2"].map { NodeID($0)! }
 
-    /// What one node pulls from another, message by message as bytes.
+    /// Pulls one node's registry into another's, encoding and decoding every message.
     private func pull(_ registry: inout Registry, from other: Registry) throws -> Int {
         var (after, messages): (String?, Int) = (nil, 0)
         repeat {

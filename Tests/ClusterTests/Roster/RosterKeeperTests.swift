@@ -178,7 +178,7 @@ struct RosterKeeperTests {
         #expect(keeper.heard(mark, from: Self.n1, at: 100).count == 1)
         #expect(keeper.heard(mark, from: Self.n2, at: 1_099) == [])
         #expect(keeper.heard(mark, from: Self.n2, at: 1_100) == [.send(.want(mark, part: 0), to: Self.n2)])
-        // What the first sends after all is not mixed in.
+        // A late part from the first peer is ignored.
         let part = MembershipMessage.RosterMessage.part(mark, part: 0, of: 1, text: Self.roster(8).text)
         #expect(keeper.received(part, from: Self.n1, at: 1_101) == [])
         #expect(keeper.received(part, from: Self.n2, at: 1_102) == [.persist(Self.roster(8))])
@@ -214,7 +214,7 @@ struct RosterKeeperTests {
         #expect(keeper.heard(mark, from: Self.n1, at: 3).count == 1)
     }
 
-    // MARK: Who names what he does not have
+    // MARK: Peers that announce a roster they lack
 
     private static func want(_ mark: RosterMark, _ peer: NodeID) -> [RosterKeeper.Directive] {
         [.send(.want(mark, part: 0), to: peer)]
@@ -275,7 +275,7 @@ struct RosterKeeperTests {
         }
         #expect(
             keeper.heard(Self.roster(8).mark, from: Self.n2, at: 5_000) == Self.want(Self.roster(8).mark, Self.n2))
-        // What others fetch is not ended by it, not even by parts that nobody asked for.
+        // The liar cannot abort a fetch from another peer, even by sending unrequested parts.
         #expect(keeper.received(.part(lie, part: 0, of: 32, text: [32]), from: Self.n1, at: 5_001) == [])
         let part = MembershipMessage.RosterMessage.part(Self.roster(8).mark, part: 0, of: 1, text: Self.roster(8).text)
         #expect(keeper.received(part, from: Self.n2, at: 5_002) == [.persist(Self.roster(8))])

@@ -5,7 +5,7 @@
 #include <lua5.1/lualib.h>
 #include <stdlib.h>
 
-// What stays on the stack.
+// The stack slots that stay in place.
 enum { SCRIPT = 1, ARGUMENTS };
 
 lua_State *stock_lua_open(const char *script) {

@@ -6,7 +6,7 @@ import Reactor
 // whole, if a decoder keeps more than it may, or if HELLO or a message of membership is not what its bytes say. The
 // sanitizers watch everything else.
 
-/// What a decoder said so far.
+/// A decoder's output so far.
 private struct Outcome: Equatable {
     var frames: [Frame] = []
     var fault: FrameFault?
@@ -62,7 +62,7 @@ private func frames(_ source: [UInt8]) -> [Frame] {
     return frames
 }
 
-/// What a decoder should make of frames, while it finds no fault in them: the parts of a message as that message.
+/// The expected decoder output for valid frames, with the parts of each message joined.
 private func join(_ frames: [Frame]) -> [Frame] {
     var whole: [Frame] = []
     var parts: [UInt8] = []
@@ -79,7 +79,7 @@ private func join(_ frames: [Frame]) -> [Frame] {
     return whole
 }
 
-/// What the receivers of a frame make of its payload.
+/// Decodes a frame's payload as its receivers would.
 private func read(_ frame: Frame) {
     if let hello = try? Hello(frame) {
         let again = hello.frame

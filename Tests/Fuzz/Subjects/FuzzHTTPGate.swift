@@ -4,7 +4,7 @@ import Reactor
 // heads, body bytes, ends, the fault. The pieces come from the input itself, so that the fuzzer can choose them. The
 // sanitizers watch everything else.
 
-/// What a decoder said so far.
+/// A decoder's output so far.
 private struct Outcome: Equatable {
     var heads: [[UInt8]] = []
     var bodies: [[UInt8]] = []

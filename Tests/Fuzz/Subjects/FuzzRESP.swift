@@ -4,7 +4,7 @@ import Reactor
 // the first two disagree on a command or on the fault, or the third on how many commands there are. The pieces come
 // from the input itself, so that the fuzzer can choose them. The sanitizers watch everything else.
 
-/// What a decoder said so far.
+/// A decoder's output so far.
 private struct Outcome: Equatable {
     var commands: [[[UInt8]]] = []
     var fault: RESPFault?
@@ -83,7 +83,7 @@ private func expand(_ bytes: [UInt8]) -> [UInt8] {
 private func cuts(of bytes: [UInt8], _ source: [UInt8]) -> [Int] {
     var cuts: [Int] = []
     var position = 0
-    // Of a long input a few: what has not arrived as a whole is looked at again with every piece.
+    // Cut a long input only a few times, because incomplete input is scanned again with every piece.
     let cutsMax = bytes.count > source.count ? 12 : source.count
     for step in source.reversed().prefix(cutsMax) {
         // Some are long, or else what stands for thousands of bytes would never be cut within.

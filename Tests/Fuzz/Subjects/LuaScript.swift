@@ -29,7 +29,7 @@ final class LuaScript {
         (self.text, self.looksMax, self.state) = (Array(text.utf8), looksMax, state)
     }
 
-    /// What the script returns, or nil if it was stopped. Traps if it fails, as it does when an `assert` is false.
+    /// The script's result, or nil if it was stopped. Traps if it fails, as it does when an `assert` is false.
     func run(_ words: [[UInt8]]) -> LuaValue? {
         host.looksLeft = looksMax
         let text = text

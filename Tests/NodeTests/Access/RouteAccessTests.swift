@@ -23,7 +23,7 @@ import Testing
         return Array(Set(concrete + ["/nope", "/v1", "/v1/nope/x", "/get/key"])).sorted()
     }()
 
-    /// What the route table demands; nil: no route has this method and path.
+    /// The roles that the route table requires. Nil if no route has this method and path.
     private func demanded(_ method: HTTPMethod, _ path: String) -> Roles? {
         guard case .found(let match) = Self.node.context.api.router.match(method, path.utf8.span) else { return nil }
         return Self.node.context.api.routes[match.route].route.operation.role
@@ -41,7 +41,7 @@ import Testing
         var (requests, refused, wrongTokens) = (0, 0, 0)
         for path in Self.paths {
             for method in Self.methods {
-                // Of a path that is open to GET everybody may learn which methods it takes.
+                // If GET is open on a path, any caller may learn which methods the path allows.
                 let isOpen = (demanded(method, path) ?? demanded(.get, path)) == .open
                 for field in [nil, "nobody"] {
                     // The table of failed logins is not what is tested here.

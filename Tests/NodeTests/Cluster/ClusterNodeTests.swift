@@ -5,7 +5,7 @@ import Testing
 @testable import RedisAPI
 @testable import Settings
 
-/// What clients of Redis Cluster are told.
+/// Tests the node details reported to Redis Cluster clients.
 @Suite struct ClusterNodeTests {
     @Test(arguments: [
         ("127.0.0.1:6380", "127.0.0.1", 6380), ("[::1]:7000", "::1", 7000), ("cache.example:1", "cache.example", 1),

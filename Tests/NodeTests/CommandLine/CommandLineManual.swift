@@ -68,7 +68,7 @@ enum CommandLineManual {
         return lines.joined(separator: "\n") + "\n"
     }
 
-    /// What ArgumentParser says about a command, as far as the manual needs it.
+    /// The parts of ArgumentParser's help dump that the manual needs.
     private struct HelpDump: Decodable {
         let command: Command
 

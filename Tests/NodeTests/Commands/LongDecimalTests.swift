@@ -7,7 +7,7 @@ import Testing
 
 @Suite struct LongDecimalTests {
     #if arch(x86_64)
-        /// What C prints, without zeros at its end.
+        /// The output of C's printf, without trailing zeros.
         private func printed(_ value: Float80) -> String {
             var buffer = [CChar](repeating: 0, count: 5_100)
             let count = unsafe withVaList([value]) { unsafe vsnprintf(&buffer, buffer.count, "%.17Lf", $0) }

@@ -158,7 +158,7 @@ import Testing
         #expect(try clients[2].ask(["EXISTS"] + names) == ":200")
     }
 
-    /// What cannot be done as one is refused before anything is queued behind it.
+    /// A command that cannot run atomically with the rest is refused before more commands are queued.
     @Test func keysThatNoTransactionCanHaveTogetherAreRefusedWhenTheyAreQueued() throws {
         let client = try clients()[0]
         for (watched, words) in [

@@ -235,7 +235,7 @@ import Testing
         #expect(try ask(0, "GET", "/v1/cache/\(key)").text == "new")
     }
 
-    /// Whoever was taken out of the roster let every client wait for five seconds.
+    /// A node that was removed from the roster must not make its clients wait five seconds.
     @Test func whoIsNoneOfTheClusterSaysSoAtOnce() throws {
         let key = cluster.key(of: 1, "outside")
         cluster.board.state.withLock { $0.outside = [0] }

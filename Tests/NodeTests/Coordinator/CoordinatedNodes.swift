@@ -53,7 +53,7 @@ final class CoordinatedNodes: Sendable {
         firsts.1.execute { try? port.received(payload, from: sender) }
     }
 
-    // MARK: What tests change
+    // MARK: Test controls
 
     /// From now on nothing gets from one to the other, and what is under way is lost.
     func cut(_ left: Int, _ right: Int) {
@@ -106,7 +106,7 @@ final class CoordinatedNodes: Sendable {
     }
 }
 
-/// What the replicas of all nodes know.
+/// The state shared by the replicas of all nodes.
 final class Board: Sendable {
     struct State {
         var ports: [ExchangePort] = []
@@ -116,7 +116,7 @@ final class Board: Sendable {
         /// From, to, and how many payloads find no room there from now on.
         var refusals: [[Int]: Int] = [:]
         var outcomes: [WriteID: [UInt8]] = [:]
-        /// What was asked of the writes, in their order.
+        /// The acknowledgement demands of the writes, in order.
         var demands: [AckDemand] = []
         /// How the next writes end; then they are held by as many as ought to.
         var ends: [WriteEnd] = []

@@ -162,7 +162,7 @@ import Web
 }
 
 extension String {
-    /// What stands behind each `start`, up to the next quotation mark.
+    /// The text after each `start`, up to the next quotation mark.
     fileprivate func quoted(behind start: String) -> [String] {
         let parts = split(separator: start, omittingEmptySubsequences: false).dropFirst()
         return parts.map { String($0.prefix { $0 != "\"" }) }

@@ -26,7 +26,7 @@ struct LateAnswersTests {
         late.append(answer(5, bytes: 9 << 20), to: peer, now: 0)
         #expect(numbers(late.take()) == [1, 2])
         #expect(numbers(late.take()) == [3, 4])
-        // What is longer than all that may go at a time goes by itself.
+        // An answer that exceeds the batch limit is sent on its own.
         #expect(numbers(late.take()) == [5])
         #expect(late.isEmpty && late.bytes == 0)
     }

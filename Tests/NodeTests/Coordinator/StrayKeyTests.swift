@@ -36,7 +36,7 @@ import Testing
         CommandWork(CommandTable.shared.commands[CommandTable.shared.place(of: list.arguments[0])!], list)
     }
 
-    /// What the first node answers when the second asks for `work` on `partition`.
+    /// The first node's answer when the second asks for `work` on `partition`.
     private func ending(_ work: @escaping @Sendable (Coordinator) -> any CoordinatedWork) -> Forwarder.Ending? {
         let loop = Self.cluster.nodes[1].context.group.loops[Int(partition.rawValue) % 2]
         let ending = Monitor<Forwarder.Ending?>(nil)

@@ -3,7 +3,7 @@ import Testing
 @testable import Node
 @testable import Settings
 
-/// What comes of settings that are read anew, by what their table says of a change.
+/// Tests that a reload follows each setting's reload policy.
 @Suite struct SettingsChangeTests {
     private static let sources = SettingsSources(file: "cluster.json")
 

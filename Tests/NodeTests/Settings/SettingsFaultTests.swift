@@ -107,7 +107,7 @@ import Testing
         #expect(faults.count == 3 && faults.allSatisfy { $0.hint.hasPrefix("Choose another port") })
     }
 
-    /// What other nodes could have no copy of is not promised.
+    /// A node must not accept values that are too large to replicate.
     @Test func aNodeWithPeersTakesNoLongerValuesThanTheyDo() throws {
         let faults = try SettingsFixture().read(SettingsFixture.text(#""cache": {"valueMax": "65MiB"}"#)).faults
         #expect(faults.count == 1 && faults.first?.description.contains("/cache/valueMax: ") == true)

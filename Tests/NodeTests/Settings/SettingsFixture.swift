@@ -16,7 +16,7 @@ final class SettingsFixture {
 
     var file: String { path("cluster.json") }
 
-    /// Of a file beside the settings.
+    /// The path of a file next to the settings file.
     func path(_ name: String) -> String { folder.appending(path: name).path }
 
     /// Writes a file beside the settings; its path.
@@ -28,7 +28,7 @@ final class SettingsFixture {
         return path
     }
 
-    /// What is read of a file of this text.
+    /// Writes `text` to the settings file and reads it back.
     func read(
         _ text: String, node: String? = nil, variables: [(name: String, value: String)] = [],
         flags: [SettingsSources.Flag] = []

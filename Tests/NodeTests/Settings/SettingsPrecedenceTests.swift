@@ -14,7 +14,7 @@ import Testing
         let flag: String
         let shown: [String]
 
-        /// Of texts that are shown as they are written.
+        /// For values that are displayed exactly as written.
         init(_ key: String, _ values: String..., quoted: Bool = true) {
             self.key = key
             file = quoted ? "\"\(values[0])\"" : values[0]
@@ -64,7 +64,7 @@ import Testing
         Sample("membership.indirectProbes", numbers: 0, 1, 2), Sample("membership.allPairsMax", numbers: 1, 2, 3),
     ]
 
-    /// What `samples` has no simple form for: it names files that must be there, is a list, or is a secret.
+    /// The settings that have no simple form in `samples`: paths to files that must exist, lists and secrets.
     static let special = [
         "nodes", "secretFile", "tokensFile", "tls.cert", "tls.key", "jobs.push.allow", "alerts.slackWebhookFile",
         "jobs.push.keysFile",

@@ -21,7 +21,7 @@ private struct Partitions {
 
     var all: [String] { hashes.enumerated().flatMap { partition, hashes in hashes.map { "\(partition) \($0)" } } }
 
-    /// What a partition would answer, of which each key is the name of its place.
+    /// Simulates a partition's answer. Each key is named after its position.
     func answer(_ place: ScanCursor, entriesMax: Int) -> WalkAnswer {
         let left = hashes[place.partition].filter { $0 >= place.hash }
         let shown = left.prefix(entriesMax)
