@@ -12,7 +12,7 @@ pytestmark = pytest.mark.clustered
 
 
 def allow_deadlines(node):
-    """A new cluster first has to see all of its nodes."""
+    """Waits until a new cluster serves hashes."""
     with RESPConnection(node.resp_port) as db:
         wait_until(lambda: db.call("HEXPIRE", "absent", 9, "FIELDS", 1, "a") == [-2], "fields can expire")
 
@@ -109,18 +109,14 @@ def test_deadlines_announce_their_events(start_node):
         assert [name for _, name in listener.take(2)] == [b"hexpire", b"expired"]
 
 
-def test_deadlines_are_refused_until_every_node_has_been_seen(request):
+def test_a_new_cluster_takes_deadlines_while_a_node_is_missing(request):
     cluster = Cluster(3)
     request.addfinalizer(cluster.end)
     for node in cluster.nodes[:2]:
         node.start()
     with RESPConnection(cluster["n1"].resp_port) as db:
         wait_until(lambda: isinstance(db.call("HSET", "h", "a", 1), int), "two nodes serve", 60)
-        for words in (["HEXPIRE", "h", 99, "FIELDS", 1, "a"], ["HSETEX", "h", "EX", 99, "FIELDS", 1, "b", 2]):
-            assert b"release after 0.2.0" in db.call(*words).text
-        assert [db.call("HLEN", "h"), db.call("HTTL", "h", "FIELDS", 1, "a")] == [1, [-1]]
-        cluster["n3"].start()
-        wait_until(lambda: db.call("HEXPIRE", "h", 99, "FIELDS", 1, "a") == [1], "all nodes have been seen", 60)
+        assert db.call("HEXPIRE", "h", 99, "FIELDS", 1, "a") == [1]
 
 
 def test_a_restore_keeps_deadlines(start_cluster, tmp_path):

@@ -53,14 +53,14 @@ struct ClusterClockTests {
         #expect(keeper.translate(enqueue(.after(7)), time: 100, wall: 500) == enqueue(.at(507)))
     }
 
-    @Test(arguments: [true, false]) func aTimeThatIsAheadIsSetBackOnlyIfAllMembersKnowHow(mayRewind: Bool) {
+    @Test func aTimeThatIsAheadIsSetBackAfterTenSeconds() {
         let (status, settings) = (JobCopyStatus(time: UInt64(Self.start + Self.hour)), JobStoreSettings())
         var keeper = JobTimekeeper(Term(rawValue: 2), status, settings, .machine, at: Self.moment(0))
         let rewinds = [0, 9_000, 10_000].map { (time: UInt64) -> UInt64? in
-            let entry = keeper.dueEntry(at: Self.moment(time), status, settings, .machine, mayRewind: mayRewind)
+            let entry = keeper.dueEntry(at: Self.moment(time), status, settings, .machine)
             return if case .rewind(let rewind) = entry { rewind.time } else { nil }
         }
-        #expect(rewinds == [nil, nil, mayRewind ? Self.moment(10_000).wall : nil])
+        #expect(rewinds == [nil, nil, Self.moment(10_000).wall])
         #expect(keeper.lead ?? 0 > 3_500_000)
     }
 

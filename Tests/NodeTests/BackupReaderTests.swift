@@ -59,10 +59,4 @@ struct BackupReaderTests {
             #expect(!Self.isSound(Array(Self.frames([Self.header] + pieces + [.end]).joined())))
         }
     }
-
-    @Test(arguments: [("0.1.0", false), ("0.2.0", false), ("0.3.0", true), ("0.10.0", true)])
-    func onlyReleasesAfterTheSecondWriteFieldDeadlines(version: String, expected: Bool) {
-        let header = BackupHeader(cluster: "shop", version: version, time: 5, jobPartitions: 1, hasCache: false)
-        #expect(header.mayHaveFieldDeadlines == expected)
-    }
 }

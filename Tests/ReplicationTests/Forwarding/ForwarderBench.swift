@@ -28,11 +28,6 @@ final class ForwarderBench: ForwarderHost, ReplicaService {
 
         var isHeavy: Bool { bench.isHeavy }
 
-        func fallBack() -> Bool {
-            defer { bench.hasOlderForm = false }
-            return bench.hasOlderForm
-        }
-
         func needsContents(hasBase: Bool) -> Bool { bench.needsContents }
 
         func write(to writer: inout WireWriter) { writer.append(UInt32(name)) }
@@ -57,7 +52,6 @@ final class ForwarderBench: ForwarderHost, ReplicaService {
     var (isReserved, isCongested, isTooLong, isHeavy) = (false, false, false, false)
     var (certainty, access) = (ReignCertainty.sure, StructureAccess.open)
     var (needsContents, isLeaseWanted) = (false, false)
-    var hasOlderForm = false
     var arePlainReads = false
     var remembered = RecentWrites.Answer.unknown
     var whenFinished: (() -> Void)?

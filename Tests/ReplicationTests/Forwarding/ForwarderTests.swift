@@ -39,17 +39,6 @@ struct ForwarderTests {
         #expect(bench.answer(1, Bench.done, by: a).isEmpty, "a second answer")
     }
 
-    @Test func unreadableWorkIsSentOnceMoreInItsOlderFormUnderTheSameID() {
-        let bench = Bench()
-        bench.hasOlderForm = true
-        bench.setRoute(.forward([a]))
-        #expect(bench.begin(isChange: true) == [.send(1, to: a)])
-        let id = bench.heads[1]?.id
-        #expect(bench.answer(1, .refused(.unreadable), by: a) == [.send(1, to: a)])
-        #expect(id != nil && bench.heads[1]?.id == id)
-        #expect(bench.answer(1, .refused(.unreadable), by: a) == [.finish(1, .answered(.refused(.unreadable)))])
-    }
-
     @Test func requestsForOnePartitionAreBegunInTheirOrder() {
         let bench = Bench()
         bench.setRoute(.wait)

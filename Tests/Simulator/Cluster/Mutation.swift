@@ -64,7 +64,7 @@ struct Mutation {
             echoOrder.removeAll { $0 == connection }
             return true
         case .link, .start, .wake, .file, .settings, .rosterKept, .rosterNotKept, .lag, .ask, .answer, .cancel, .send,
-            .depart, .leave:
+            .versionRaised, .depart, .leave:
             return true
         }
     }

@@ -16,6 +16,8 @@ package enum ClusterCondition: String, CaseIterable, Comparable, Sendable {
     case rosterWithoutNode = "roster_without_node"
     /// Two nodes use one id.
     case uidConflict = "uid_conflict"
+    /// A node is refused because of its release.
+    case versionRefused = "version_refused"
 
     package static func < (left: ClusterCondition, right: ClusterCondition) -> Bool { left.rawValue < right.rawValue }
 }

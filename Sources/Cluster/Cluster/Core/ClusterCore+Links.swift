@@ -33,6 +33,7 @@ extension ClusterCore {
             case .dial, .write, .close: outbox.append(.link(directive))
             case .up(let peer, .control):
                 wasLinked = true
+                if conditionsHeld[.versionRefused] != nil { reviewRefusedVersions(at: moment) }
                 tellDepartures(to: peer.id, at: moment)
                 perform(membership.linkUp(peer, at: moment), at: moment)
             case .down(let peer, .control, let evidence): linkDown(peer, evidence, at: moment)
@@ -93,10 +94,21 @@ extension ClusterCore {
             hold(.uidConflict, Self.conflictText(id), until: moment)
         case .notInRoster where rejection.isByPeer, .rosterOutdated where rejection.isByPeer && !wasLinked:
             hold(.rosterWithoutNode, "this node is not in the other nodes' roster", until: moment)
-        case .notInRoster, .unknown, .leaving, .replaced, .wrongCluster, .version, .bootSuperseded, .wrongIdentity,
+        case .version: reviewRefusedVersions(at: moment)
+        case .notInRoster, .unknown, .leaving, .replaced, .wrongCluster, .bootSuperseded, .wrongIdentity,
             .noControl, .closed, .malformed, .rosterOutdated:
             break
         }
+    }
+
+    /// Names the nodes whose latest attempt at a link this node refused for their version.
+    private mutating func reviewRefusedVersions(at moment: Moment) {
+        let texts = links.peers.compactMap { peer -> String? in
+            guard case .rejection(let rejection) = peer.obstacle, rejection.reason == .version, !rejection.isByPeer
+            else { return nil }
+            return "\(peer.node.id) is refused: \(rejection.detail)"
+        }
+        hold(.versionRefused, texts.isEmpty ? nil : texts.prefix(3).joined(separator: "; "), until: moment)
     }
 
     // MARK: Membership's frames

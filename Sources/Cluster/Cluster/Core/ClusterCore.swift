@@ -172,6 +172,8 @@ package struct ClusterCore: Sendable {
         case .answer(let token, let payload):
             perform(requests.answer(token, payload: payload, at: moment), at: moment)
         case .send(let messages): send(messages, at: moment)
+        case .versionRaised:
+            for peer in links.outdatedPeers { perform(links.closeLinks(to: peer, at: moment), at: moment) }
         case .depart: depart(at: moment)
         case .leave: leave(at: moment)
         }

@@ -63,10 +63,13 @@ package final class ClusterShell: PeerRequests, @unchecked Sendable {
     }
 
     /// Refuses nodes that do not speak this version, without changing the versions that this node offers.
-    package func require(version: UInt16) { core.links.versionRequired = version }
+    package func require(version: UInt16) {
+        core.links.versionRequired = version
+        if !core.links.outdatedPeers.isEmpty { take(.versionRaised) }
+    }
 
-    /// See `LinkTable.hasMetAll`.
-    package func hasMetAll(at version: UInt16) -> Bool { core.links.hasMetAll(at: version) }
+    /// See `LinkTable.peers(below:)`.
+    package func peers(below version: UInt16) -> [NodeID] { core.links.peers(below: version) }
 
     /// Call when this node has been removed from the roster and its data is no longer needed.
     package func depart() { take(.depart) }

@@ -49,14 +49,13 @@ extension LinkTable {
             return (.wrongIdentity, "\(known) claims to be \(peer.id)")
         }
         guard hello.cluster == roster.cluster else { return (.wrongCluster, "it belongs to '\(hello.cluster)'") }
-        guard hello.version(with: versions) != nil else {
-            let isTooOld = hello.versions.upperBound < Hello.versionsSpoken.lowerBound
-            let advice = isTooOld ? ": upgrade all nodes to 0.1.0 (3039966) before any to this release" : ""
-            return (.version, "it speaks versions \(hello.versions)" + advice)
+        guard hello.versions.upperBound >= Hello.versionOldest else {
+            return (.version, "it runs a release before 0.3.0: upgrade all nodes to 0.3.0 before any to this release")
         }
         guard hello.versions.upperBound >= versionRequired else {
-            return (.version, "it speaks versions \(hello.versions), and this cluster needs 0.3.0 or later: upgrade it")
+            return (.version, "it runs 0.3.0, and this cluster needs 0.4.0 or later: upgrade it")
         }
+        guard hello.version(with: versions) != nil else { return (.version, "it speaks versions \(hello.versions)") }
         guard peer.id != own.id else { return (.wrongIdentity, "\(peer.id) is this node's own id") }
         guard let place = place(of: peer.id) else {
             let isBehind = hello.roster.generation > roster.generation

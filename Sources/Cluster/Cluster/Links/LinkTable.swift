@@ -35,7 +35,7 @@ package struct LinkTable: Sendable {
     var versionMin = Hello.versionsSpoken.lowerBound
     var versions: ClosedRange<UInt16> { versionMin...Hello.versionsSpoken.upperBound }
     /// Peers whose highest version is lower are refused. Unlike `versionMin`, HELLO does not show it.
-    var versionRequired: UInt16 = 0
+    var versionRequired = Hello.versionOldest
     var lastDialled: UInt64 = 0
     var isLeaving = false
     var outbox: [LinkDirective] = []
@@ -153,8 +153,11 @@ extension LinkTable {
         return session(peers[place].control.current)?.version
     }
 
-    /// Whether the latest link to each other node spoke at least this version.
-    package func hasMetAll(at version: UInt16) -> Bool { peers.allSatisfy { $0.lastVersion >= version } }
+    /// The nodes whose latest link spoke an older version, or that have had no link.
+    package func peers(below version: UInt16) -> [NodeID] { peers.filter { $0.lastVersion < version }.map(\.node.id) }
+
+    /// The nodes that were linked before `versionRequired` rose above their version.
+    var outdatedPeers: [NodeID] { peers(below: versionRequired).filter { peer($0) != nil } }
 
     /// The number of the connection that carries the control link to `identity`. It changes after each break or
     /// replacement: frames sent on one connection may be lost, or arrive after those sent on the next. Nil if the link

@@ -436,10 +436,6 @@ extension Forwarder {
         case .refused(.late) where request.isOwn, .refused(.full) where request.isOwn && request.wasTriedBefore:
             // This try did nothing, but earlier ones may have.
             finish(request, .unanswered(mayStand: request.wasTriedBefore && !request.head.isRead))
-        case .refused(.unreadable) where request.isOwn && request.work.fallBack():
-            request.tries -= 1
-            park(request)
-            retry(request.head.partition, at: now)
         case .done, .reroute, .refused: finish(request, .answered(result))
         }
     }

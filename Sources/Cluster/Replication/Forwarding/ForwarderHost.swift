@@ -64,17 +64,12 @@ package protocol Work: AnyObject {
 
     /// Tells the work that the peer which sent it is no longer waiting.
     func withdraw()
-
-    /// Called when a peer could not decode the work. Returns true if it has switched to an older encoding, and should
-    /// be sent again under the same id.
-    func fallBack() -> Bool
 }
 
 extension Work {
     package var isHeavy: Bool { false }
     package func needsContents(hasBase: Bool) -> Bool { false }
     package func withdraw() {}
-    package func fallBack() -> Bool { false }
 }
 
 package struct WorkTraits {

@@ -5,7 +5,8 @@ import Web
 
 /// These describe one cluster, and would be untrue of another that the backup is restored into.
 private let keysLeftOut = [
-    RegistryView.restoreKey, RegistryView.gateKey, RegistryView.backupKey, RegistryView.backupsExpectedKey,
+    RegistryView.restoreKey, RegistryView.gateKey, RegistryView.formerGateKey, RegistryView.backupKey,
+    RegistryView.backupsExpectedKey,
 ]
 
 /// The values of the registry: breaker settings, alert rules, silences. They fit into one block.

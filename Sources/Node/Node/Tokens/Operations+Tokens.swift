@@ -13,13 +13,13 @@ extension Operation {
         body: .json(
             .object(tokenRights + [.required("sha256", .string, "The token's digest, in hexadecimal.")]),
             "An entry as in a tokens file."),
-        answers: [tokensChanged], problems: [.conflict, .storageFull, .upgradePending, .notCaughtUp])
+        answers: [tokensChanged], problems: [.conflict, .storageFull, .notCaughtUp])
 
     static let revokeToken = Operation(
         "revokeToken", "Revoke a token on all nodes",
         detail: "It stays revoked, even in a tokens file. The last admin token is refused.",
         tag: .system, role: .admin, parameters: [.path("name", .string, "The token's name.")],
-        answers: [tokensChanged], problems: [.notFound, .conflict, .storageFull, .upgradePending, .notCaughtUp])
+        answers: [tokensChanged], problems: [.notFound, .conflict, .storageFull, .notCaughtUp])
 
     private static let tokensChanged = Answer(
         200, "The change is in force.",

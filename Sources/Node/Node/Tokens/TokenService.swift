@@ -130,13 +130,6 @@ extension TokenService {
         -> [UInt8]
     {
         guard let cluster else { preconditionFailure("a request before the start") }
-        let figures = await cluster.status().figures
-        // A node that is silent now counts with the version that it last told.
-        let versions = cluster.view.versions.merging(figures.mapValues(\.version)) { $1 }
-        if let old = versions.filter({ $0.value == "0.1.0" }).keys.min() {
-            throw Problem(
-                .upgradePending, "\(old) runs 0.1.0 and would ignore this: upgrade it, or edit the tokens files.")
-        }
         // Nothing suspends between the plan and its first key, so two requests cannot revoke the last two admins.
         if let refusal = refusal(of: caller) { throw refusal }
         let (change, author) = (try plan(try requireBook()), caller?.name ?? "anonymous")

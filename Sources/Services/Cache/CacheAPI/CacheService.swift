@@ -18,7 +18,6 @@ package actor CacheService: NodeService {
     private(set) var groupSwitch: GroupSwitchKeeper?
     /// The registry's note of the last restore into this cluster. Nil: there was none.
     private(set) var lastRestore: RegistryVersion?
-    private var usesReadLeases = false
 
     /// Set once. Outside the isolation, so that forwarded requests don't enter the actor.
     private let attachedReplication = AtomicLazyReference<NodeReplication>()
@@ -89,10 +88,6 @@ package actor CacheService: NodeService {
     }
 
     package func registryChanged(_ view: RegistryView) {
-        if view.isGateOpen, !usesReadLeases {
-            usesReadLeases = true
-            replication.useReadLeases()
-        }
         guard case let version = view.lastRestore?.version, version != lastRestore else { return }
         lastRestore = version
         replication.forgetGroupLogs()

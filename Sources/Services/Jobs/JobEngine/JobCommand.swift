@@ -28,10 +28,10 @@ package enum JobCommand: Hashable, Sendable {
     case resume
     /// A claim or an append.
     indirect case group(GroupCall)
-    /// Enqueues that need no raise, each by itself and in order. Nodes of 0.2.0 stop at it.
+    /// Enqueues that need no raise, each by itself and in order.
     case many([EnqueueRequest])
 
-    /// Whether it needs the tables of version 3, and with them nodes that know those (Job rule 46).
+    /// Whether it needs the tables of version 3 (Job rule 46).
     package var needsRaise: Bool {
         switch self {
         case .enqueue(let request): request.$rules || request.jobs.contains { $0.$plan }

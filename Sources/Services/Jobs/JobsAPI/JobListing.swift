@@ -49,22 +49,12 @@ struct JobListing: Sendable {
         call.perform { await listing.answer() }
     }
 
-    /// An older leader can still list its jobs, which then have no `lastError`. It cannot search them.
-    private func ask(_ partition: JobPartitionID) async -> JobReply {
-        if showsErrors {
-            let reply = await call.askEach(.search(search), of: [partition])[0]
-            guard search.text == nil, reply.isFromOlderLeader else { return reply }
-        }
-        return await call.askEach(.list(search.filter, after: search.position, limit: search.limit), of: [partition])[0]
-    }
-
     private func answer() async {
         let partitions = search.filter.queue.map { [call.jobs.partition(of: $0)] } ?? call.jobs.partitions
-        let pages = await call.exchange.loop.gather(partitions) { (partition: $0, reply: await ask($0)) }
+        let query: JobQuery =
+            showsErrors ? .search(search) : .list(search.filter, after: search.position, limit: search.limit)
+        let pages = zip(partitions, await call.askEach(query, of: partitions)).map { (partition: $0, reply: $1) }
         guard call.exchange.isAnswerable else { return }
-        guard !pages.contains(where: \.reply.isFromOlderLeader) else {
-            return call.exchange.respond(.upgradePending, "Searching jobs works once all nodes run this release.")
-        }
         var merging = JobMerging(search.filter)
         var missing = MissingPartitions()
         var searched: [JobID: FoundJob] = [:]

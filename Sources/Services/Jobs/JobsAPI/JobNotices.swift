@@ -14,9 +14,8 @@ enum JobNotices {
             + "hold jobs that the cluster lacks: see docs/job-store.md, then move them out of the data directory"
     }
 
-    static func timeAhead(_ count: Int, isCorrected: Bool) -> String {
-        "a wrong clock has moved the time of \(count) job partitions ahead; "
-            + (isCorrected ? "it is set back within seconds" : "it is set back once all their nodes run this release")
+    static func timeAhead(_ count: Int) -> String {
+        "a wrong clock has moved the time of \(count) job partitions ahead; it is set back within seconds"
     }
 
     static func rewound(by lead: UInt64) -> String {

@@ -17,12 +17,6 @@ enum JobReply: Sendable {
     case outranked(by: [NodeID])
     /// This node is about to stop.
     case draining
-
-    /// For the reply to a query: whether the partition's leader runs a release that does not know it.
-    var isFromOlderLeader: Bool {
-        guard case .answer(.refused(let refusal)) = self else { return false }
-        return refusal == .upgradePending || refusal == .conflict
-    }
 }
 
 /// A lease that is under way. Withdraw it when its client has gone: nobody else gets the jobs meanwhile.

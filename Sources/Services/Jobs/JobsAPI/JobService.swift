@@ -85,7 +85,6 @@ package actor JobService: NodeService {
 
     package func registryChanged(_ view: RegistryView) {
         parts?.held.wasRestored = view.lastRestore != nil
-        parts?.held.isGateOpen = view.isGateOpen
     }
 
     package var comparedTexts: [NodeFigures.Compared: String] { [.pushKeys: pushKeys?.texts.joined() ?? ""] }

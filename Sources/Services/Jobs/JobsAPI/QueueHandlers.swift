@@ -15,16 +15,9 @@ enum QueueHandlers {
     static let runTimes: APIRoute.Handler = { service, exchange, _ in
         let call = JobCall(service, exchange)
         guard let queue = call.queueInPath() else { return }
-        let partition = call.jobs.partition(of: queue)
-        call.jobs.ask(.runTimes(queue: queue), in: partition, on: exchange.loop, time: call.time) { reply in
-            guard exchange.isAnswerable else { return }
-            guard !reply.isFromOlderLeader else {
-                return exchange.respond(.upgradePending, "Run times are shown once all nodes run this release.")
-            }
-            call.take(reply) { answer in
-                guard case .runTimes(let types) = answer else { return call.unexpected(answer) }
-                call.answer { json in json.array("items") { json in for type in types { json.object(type.write) } } }
-            }
+        call.ask(.runTimes(queue: queue), in: call.jobs.partition(of: queue)) { answer in
+            guard case .runTimes(let types) = answer else { return call.unexpected(answer) }
+            call.answer { json in json.array("items") { json in for type in types { json.object(type.write) } } }
         }
     }
 

@@ -71,8 +71,6 @@ package actor RedisService: NodeService {
 
     package func registryChanged(_ view: RegistryView) {
         keyEvents.adopt(view)
-        // Without a settings file there are no peers, and no gate.
-        cluster.node.cache.account.allowsFieldDeadlines = view.isGateOpen || cluster.node.settings.ownNode == nil
     }
 
     package func clusterChanged(_ view: ClusterView) {

@@ -58,9 +58,6 @@ final class NodeReplication: ReplicatedPartitions, @unchecked Sendable {
         }
     }
 
-    /// Once, when the protocol gate has opened.
-    func useReadLeases() { for host in hosts { host.loop.executeHereOrThere { host.usesReadLeases = true } } }
-
     func forgetGroupLogs() { for host in hosts { host.loop.executeHereOrThere { host.forgetGroupLogs() } } }
 
     func holdings(of loop: EventLoop) -> ReplicaHoldings? { hosts[loop.index].holdings }

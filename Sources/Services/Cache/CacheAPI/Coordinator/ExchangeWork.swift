@@ -15,7 +15,6 @@ final class ExchangeWork: Work, AnswerReceiver {
     private let exchange: HTTPExchange
     private let coordinator: Coordinator
     private var number = ForwardNumber(rawValue: 0)
-    private var needsHead = false
 
     init(_ request: PrimaryRequest, _ exchange: HTTPExchange, on coordinator: Coordinator) {
         self.request = request
@@ -52,18 +51,11 @@ final class ExchangeWork: Work, AnswerReceiver {
             exchange.withKey { ForwardedExchange.write(key: $0, isProbe: request.isProbe, to: &writer) }
             return
         }
-        if request.action == .put, !needsHead, PlainPut.write(exchange, to: &writer) { return }
-        needsHead = true
+        if request.action == .put, PlainPut.write(exchange, to: &writer) { return }
         writer.append(LongPoll.left(of: exchange))
         writer.append(sized: { ForwardedHead.write(of: exchange, on: coordinator.loop, to: &$0) })
         writer.append(UInt32(exchange.body?.count ?? 0))
         if let body = exchange.body { writer.append(span: body.span) }
-    }
-
-    /// Nodes of 0.1.0 know no `PlainPut`.
-    func fallBack() -> Bool {
-        defer { needsHead = true }
-        return request.action == .put && !needsHead
     }
 
     func finish(_ ending: Forwarder.Ending) {

@@ -82,11 +82,6 @@ package final class CacheRestore: RestoreSink {
                 if place?.isKept == true { keptSkipped += 1 }
             }
             guard let place, keepsTagged || !place.hasTags else { continue }
-            guard !place.hasFieldDeadlines || node.cache.account.allowsFieldDeadlines else {
-                let detail =
-                    "The backup has hash fields that expire. First start all nodes, with a release after 0.2.0."
-                return completion(Problem(.conflict, detail))
-            }
             if node.live.hasDurableGroups, let partition = place.database.durable.partition {
                 deferredBytes += entry.count
                 guard place.isKept, deferredBytes <= node.cache.account.keptMax else { continue }

@@ -52,7 +52,6 @@ extension CacheShard {
         /// The entry is exempt from eviction and has not expired.
         package let isKept: Bool
         package let database: DatabaseID
-        package let hasFieldDeadlines: Bool
     }
 
     /// The entry's place in this cluster at `time`, in milliseconds since 1970. Nil if the bytes are not a valid entry.
@@ -61,8 +60,7 @@ extension CacheShard {
         let expiresAt = parts.deadlines.expiresAt
         return EntryPlace(
             partition: partition(of: parts.key), hasTags: !parts.tags.isEmpty, isLaterPart: parts.part?.start ?? 0 > 0,
-            isKept: parts.isKept && (expiresAt == 0 || expiresAt > time), database: DatabaseID(of: parts.key),
-            hasFieldDeadlines: EntryCodec.hasFieldDeadlines(entry.span))
+            isKept: parts.isKept && (expiresAt == 0 || expiresAt > time), database: DatabaseID(of: parts.key))
     }
 
     /// See `EntryCodec.madeDurable`.

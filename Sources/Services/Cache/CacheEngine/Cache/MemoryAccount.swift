@@ -41,7 +41,6 @@ package final class MemoryAccount: MemoryBudget {
     private let wantedUntil = Atomic<UInt64>(0)
     private let valueBytesMax: Atomic<Int>
     private let structuresSeen = Atomic(false)
-    private let isGateOpen = Atomic(false)
 
     package init(budget: Int, shards: Int, valueMax: Int = 64 << 20) {
         precondition(budget >= 0 && shards > 0)
@@ -60,12 +59,6 @@ package final class MemoryAccount: MemoryBudget {
     package var valueMax: Int {
         get { valueBytesMax.load(ordering: .relaxed) }
         set { valueBytesMax.store(newValue, ordering: .relaxed) }
-    }
-
-    /// See `Keyspace.allowsFieldDeadlines`.
-    package var allowsFieldDeadlines: Bool {
-        get { isGateOpen.load(ordering: .relaxed) }
-        set { isGateOpen.store(newValue, ordering: .relaxed) }
     }
 
     /// Whether any table has held a structure.

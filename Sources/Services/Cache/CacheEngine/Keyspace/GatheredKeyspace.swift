@@ -23,7 +23,6 @@ package final class GatheredKeyspace: Keyspace {
     package let now: UInt64
     package let valueMax: Int
     package let budget: Int
-    package var allowsFieldDeadlines: Bool { account.allowsFieldDeadlines }
     private let account: MemoryAccount
     private var slots: [[UInt8]: Slot] = [:]
     private var charged = 0

@@ -17,9 +17,6 @@ package protocol Keyspace: AnyObject {
     /// The size limit of a value that commands create, in bytes.
     var valueMax: Int { get }
 
-    /// False while a node of 0.2.0 may be in the cluster, which would show the deadlines of hash fields as fields.
-    var allowsFieldDeadlines: Bool { get }
-
     /// Bytes that the whole cache may use.
     var budget: Int { get }
 

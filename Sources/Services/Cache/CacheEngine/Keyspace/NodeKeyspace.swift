@@ -18,7 +18,6 @@ package final class NodeKeyspace: ForwardingKeyspace {
     }
 
     package var valueMax: Int { cache.account.valueMax }
-    package var allowsFieldDeadlines: Bool { cache.account.allowsFieldDeadlines }
     package var budget: Int { cache.account.budget }
 
     package var isInPlace: Bool { true }

@@ -28,7 +28,6 @@ package final class ObservedKeyspace: ForwardingKeyspace {
 
     package var now: UInt64 { base.now }
     package var valueMax: Int { base.valueMax }
-    package var allowsFieldDeadlines: Bool { base.allowsFieldDeadlines }
     package var budget: Int { base.budget }
     package var isInPlace: Bool { base.isInPlace }
     package var isVoid: Bool { base.isVoid }

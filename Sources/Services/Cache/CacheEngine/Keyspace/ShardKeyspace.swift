@@ -21,7 +21,6 @@ package final class ShardKeyspace: Keyspace {
 
     package var valueMax: Int { shard.valueMax }
 
-    package var allowsFieldDeadlines: Bool { account.allowsFieldDeadlines }
     package var budget: Int { account.budget }
 
     var account: MemoryAccount { shard.account }

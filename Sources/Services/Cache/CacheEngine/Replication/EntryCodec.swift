@@ -91,10 +91,6 @@ enum EntryCodec {
 
     static func isPart(_ entry: Span<UInt8>) -> Bool { !entry.isEmpty && Presence(rawValue: entry[0]).contains(.part) }
 
-    static func hasFieldDeadlines(_ entry: Span<UInt8>) -> Bool {
-        !entry.isEmpty && Presence(rawValue: entry[0]).contains(.fieldDeadlines)
-    }
-
     /// The fields of an encoded entry, as views into its bytes.
     struct Parts: ~Escapable {
         let kind: ValueKind

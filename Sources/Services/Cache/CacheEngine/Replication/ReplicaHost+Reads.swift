@@ -19,7 +19,7 @@ extension ReplicaHost {
     static let samplingPressure: UInt8 = 90
 
     package func holdsReadLease(_ partition: PartitionID) -> Bool {
-        guard usesReadLeases, let giver = reviews[place(of: partition)].leaseGiver else { return false }
+        guard let giver = reviews[place(of: partition)].leaseGiver else { return false }
         let moment = moment
         if let (ask, peer) = readLeases.ask(giver, at: moment) { send(ask, to: peer) }
         return readLeases.holds(partition, from: giver, at: moment) && !isOverfull && !(isNearlyFull && isSampled)
@@ -30,7 +30,7 @@ extension ReplicaHost {
     private var isSampled: Bool { (loop.inputCount &* 0x9E37_79B9_7F4A_7C15) >> 61 == 0 }
 
     func received(_ message: ReadLeaseMessage, from sender: CopyID) {
-        let mayGrant = usesReadLeases && isTrusted && view?.isAlive(sender) == true
+        let mayGrant = isTrusted && view?.isAlive(sender) == true
         guard let grant = readLeases.received(message, from: sender.node, mayGrant: mayGrant, now: ranAt) else {
             return
         }

@@ -60,8 +60,6 @@ package final class ReplicaHost: @unchecked Sendable {
     var memorySeenAt: UInt64 = 0
     var relievedAt: UInt64 = 0
     // See `+Reads`.
-    /// Set once every node speaks a version that waits for read leases after a failover.
-    @safe @exclusivity(unchecked) package var usesReadLeases = false
     @safe @exclusivity(unchecked) var readLeases: ReadLeases
     /// Some copy lacks a write because memory ran out, and has not been given up yet.
     @safe @exclusivity(unchecked) var isOverfull = false

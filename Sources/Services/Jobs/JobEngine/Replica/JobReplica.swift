@@ -17,10 +17,6 @@ package struct JobReplica: Sendable {
         // Terms that a wrong clock had moved ahead could be repeated after a restore, until time caught up with them.
         didSet { if let start = clock.slowestStart { raft.termMin = Term(rawValue: start) } }
     }
-    /// False: a member may be of a release that knows neither checksums nor rewinds.
-    package var areMembersCurrent = true
-    /// Every node of the roster knows the tables of version 3.
-    package var isRosterCurrent = true
     package private(set) var status: JobCopyStatus
 
     private var disk = DiskWatch()
@@ -99,7 +95,7 @@ extension JobReplica {
             probes[ticket] = JobEntry(command, id: id)
             read(ticket, .probe(request, id: id), at: moment)
         } else if !status.automation.isRaised, command.needsRaise, !raise(at: moment) {
-            answer(ticket, timekeeper == nil || mayRaise ? nil : .refused(.upgradePending))
+            answer(ticket, nil)
         } else if !hasRoom, hasOthers, command.addsJobs {
             // A member with room is about to take over, if there is one.
             answer(ticket, raft.target?.leader == nil ? .refused(.storageFull) : nil)
@@ -149,11 +145,9 @@ extension JobReplica {
         proposals.append(Proposal(ticket: ticket, position: position, queues: queues))
     }
 
-    private var mayRaise: Bool { areMembersCurrent && isRosterCurrent }
-
-    /// Puts `raise` into the log once all nodes know it (Job rule 46). Returns whether it is there.
+    /// Puts `raise` into the log (Job rule 46). Returns whether it is there.
     private mutating func raise(at moment: Moment) -> Bool {
-        guard !isRaising, mayRaise, timekeeper != nil, !disk.isFull else { return isRaising }
+        guard !isRaising, timekeeper != nil, !disk.isFull else { return isRaising }
         if case .accepted = raft.propose(JobEntry.raise, at: moment.monotonic) { isRaising = true }
         return isRaising
     }
@@ -177,8 +171,7 @@ extension JobReplica {
     }
 
     private mutating func proposeTick(at moment: Moment) {
-        guard let entry = timekeeper?.dueEntry(at: moment, status, settings, clock, mayRewind: areMembersCurrent)
-        else { return }
+        guard let entry = timekeeper?.dueEntry(at: moment, status, settings, clock) else { return }
         timekeeper?.proposed(entry, raft.propose(entry.bytes, at: moment.monotonic), at: moment)
     }
 }
@@ -200,7 +193,7 @@ extension JobReplica {
     }
 
     private mutating func beginComparison(at moment: Moment) {
-        guard areMembersCurrent, hasOthers, let probe = comparison.begin(raft, at: moment.monotonic) else { return }
+        guard hasOthers, let probe = comparison.begin(raft, at: moment.monotonic) else { return }
         work.tasks.append(.checksum(probe))
         work.messages += raft.followers.map { ($0.member, .probe(probe)) }
     }

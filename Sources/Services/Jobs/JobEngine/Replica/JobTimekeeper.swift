@@ -106,17 +106,15 @@ struct JobTimekeeper: Sendable {
 // MARK: - Entries
 
 extension JobTimekeeper {
-    /// - Parameter mayRewind: all members know that entry.
     mutating func dueEntry(
-        at moment: Moment, _ status: JobCopyStatus, _ settings: JobStoreSettings, _ cluster: ClusterClock,
-        mayRewind: Bool
+        at moment: Moment, _ status: JobCopyStatus, _ settings: JobStoreSettings, _ cluster: ClusterClock
     ) -> Entry? {
         deadline = .max
         guard !isRewinding else { return nil }
         compare(with: cluster, at: moment, status, settings)
         guard pending == nil else { return nil }
         let (now, time) = (moment.monotonic, time(at: moment, status, cluster))
-        if let gap, gap.isAhead, mayRewind {
+        if let gap, gap.isAhead {
             // A tick would start jobs early.
             deadline = max(gap.since + (cluster.isCertain ? 0 : Self.gapTime), pauseUntil)
             return deadline > now ? nil : .rewind(JobRewind(time: cluster.wall(at: moment), relativeSince: gap.time))

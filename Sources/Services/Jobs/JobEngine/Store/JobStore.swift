@@ -190,12 +190,9 @@ extension JobStore {
         for (_, completion) in unanswered { completion(answer) }
     }
 
-    /// See `JobReplica` for the flags.
-    package func adopt(_ clock: ClusterClock, areMembersCurrent: Bool, isRosterCurrent: Bool) {
+    package func adopt(_ clock: ClusterClock) {
         if clock.trust != replica.clock.trust { flushSoon() }
-        (replica.clock, replica.areMembersCurrent, replica.isRosterCurrent) = (
-            clock, areMembersCurrent, isRosterCurrent
-        )
+        replica.clock = clock
     }
 
     package func adopt(_ settings: JobStoreSettings) {

@@ -16,7 +16,6 @@ package final class JobRestore: RestoreSink {
     private var logs: [JobPartitionID: UInt64] = [:]
     private var jobs: [UInt16: Int] = [:]
     private var groupKeys: [UInt16: Int] = [:]
-    private var mayHaveFieldDeadlines = false
     private var random = LoopRandom()
     /// The files have to be removed if the restore ends now.
     private var isStaging = false
@@ -42,7 +41,6 @@ package final class JobRestore: RestoreSink {
                     + "jobPartitions to \(header.jobPartitions), and start the nodes with empty data directories."
                 return completion(Problem(.conflict, detail))
             }
-            mayHaveFieldDeadlines = header.mayHaveFieldDeadlines
             // Before the fence, so that a restore sent to a cluster in use does not disturb it.
             findObjection { [self] problem in
                 if problem == nil { (held.isRestoring, isStaging) = (true, true) }
@@ -66,18 +64,6 @@ package final class JobRestore: RestoreSink {
     package func write(to json: inout JSONWriter) {
         json.member("jobs", jobs.values.reduce(0, +))
         json.member("groupKeys", groupKeys.values.reduce(0, +))
-    }
-
-    /// The logs are opaque here, so a log counts as having field deadlines if its release knows them. A node of 0.2.0
-    /// could not load such a database.
-    private var objectionToGroups: Problem? {
-        if !hasDurableGroups {
-            Problem(.conflict, "The backup has durable databases: set groups.durable on all nodes first.")
-        } else if mayHaveFieldDeadlines, parts.cluster.mayHaveOlderNodes {
-            Problem(.conflict, "The backup has durable databases of a release after 0.2.0: upgrade all nodes first.")
-        } else {
-            nil
-        }
     }
 
     private func findObjection(completion: @escaping (Problem?) -> Void) {
@@ -118,7 +104,10 @@ package final class JobRestore: RestoreSink {
             }
         } completion: { [self] result in
             groupKeys[piece.partition] = file.groupKeys
-            if !groupKeys.isEmpty, let objectionToGroups { return completion(objectionToGroups) }
+            guard groupKeys.isEmpty || hasDurableGroups else {
+                let detail = "The backup has durable databases: set groups.durable on all nodes first."
+                return completion(Problem(.conflict, detail))
+            }
             guard case .failure(let fault) = result else { return completion(nil) }
             let cause = fault.isDamage ? "was damaged when the backup was made" : "cannot be restored"
             completion(Problem(.storageFailed, "Job partition \(id.rawValue) \(cause): \(fault)."))

@@ -35,8 +35,6 @@ final class HeldPartitions {
     private var isAnyRestoring = false
     /// The registry says that this cluster has taken a backup in.
     var wasRestored = false
-    /// See `RegistryView.isGateOpen`.
-    var isGateOpen = false { didSet { if isGateOpen != oldValue { reviewSoon() } } }
 
     var awaitsRestore: Bool { settings.jobs.awaitsRestore && !wasRestored }
     /// No new jobs are taken, because a restore needs a cluster that has none.
@@ -183,9 +181,9 @@ extension HeldPartitions {
         onReview()
     }
 
-    /// For each partition, the primary of its lowest durable database. A leader of 0.2.0 would hand the partition back.
+    /// For each partition, the primary of its lowest durable database.
     private var favourites: [JobPartitionID: NodeID] {
-        guard isGateOpen, LoopParts.of(loop).node.live.hasDurableGroups else { return [:] }
+        guard LoopParts.of(loop).node.live.hasDurableGroups else { return [:] }
         var favourites: [JobPartitionID: NodeID] = [:]
         for group in DatabaseID.allDurable.map(\.shown).reversed() {
             favourites[JobPartitionID(logOf: group.number, count: all.count)] = view.partitions.groupPrimaries[group]
@@ -232,7 +230,7 @@ extension HeldPartitions {
         return [
             outrankedBy.isEmpty ? nil : "it takes no jobs: " + JobNotices.outranked(by: outrankedBy),
             diverged.first.map { JobNotices.diverged(diverged.count, example: $0) },
-            ahead.isEmpty ? nil : JobNotices.timeAhead(ahead.count, isCorrected: ahead.allSatisfy(\.areMembersCurrent)),
+            ahead.isEmpty ? nil : JobNotices.timeAhead(ahead.count),
             rewind.map { JobNotices.rewound(by: $0.lead) },
             replicas.contains(where: \.isDisputed) ? JobNotices.disputed : nil,
             isRestoring ? JobNotices.restoring : nil,

@@ -95,7 +95,7 @@ extension JobCalls {
     /// `completion` is called on this loop, at the latest when `time` milliseconds are over.
     func begin(_ work: Work, in partition: JobPartitionID, time: UInt64, completion: @escaping (JobReply) -> Void) {
         let place = Int(partition.rawValue)
-        if case .command(let command, let id) = work, held.isGateOpen, place < gathered.count {
+        if case .command(let command, let id) = work, place < gathered.count {
             if gathered[place]?.add(command, time: time, completion) == true { return }
             sendGathered(to: partition)
             var new = Gathered(id: id, time: time)

@@ -15,8 +15,6 @@ final class JobPeers {
 
     private var paths = JobPaths()
     private var reports: [NodeID: (from: PeerIdentity, report: JobReport)] = [:]
-    /// Nodes that were heard since the start. One that was not may still hold files of an older schema.
-    private var current: Set<NodeID> = []
     /// The last report sent to the peers, without the figures that change with every entry. Nil if a report is due.
     private var told: JobReport?
     private let transmit: ([PeerMessage]) -> Void
@@ -28,15 +26,6 @@ final class JobPeers {
     /// Members of the roster, and those that still hand over what they hold.
     private var others: [Member] { (view.snapshot.members + view.snapshot.departing).filter { $0.id != own.id } }
     private var own: PeerIdentity { view.snapshot.own }
-
-    /// Whether the node is known to have checksums, rewinds and backups.
-    func isCurrent(_ node: NodeID) -> Bool { node == own.id || current.contains(node) }
-
-    /// Whether all nodes of the roster are. Until this one has joined, its roster may be an old one.
-    var isRosterCurrent: Bool {
-        let nodes = view.snapshot.roster.nodes
-        return (view.snapshot.isJoined || nodes.count <= 1) && nodes.allSatisfy { isCurrent($0.id) }
-    }
 
     func reaches(_ member: RaftMember) -> Bool {
         switch paths.paths[member.id] {
@@ -55,7 +44,6 @@ final class JobPeers {
         (self.view, linked) = (view, [:])
         for member in others where snapshot.links[member.id] != nil {
             linked[member.id] = member.identity?.uid
-            current.insert(member.id)
         }
         choosePaths()
     }
@@ -117,7 +105,6 @@ extension JobPeers {
         let isNews = reports[peer.id]?.from != peer || reports[peer.id]?.report != report
         let hasOtherWays = reports[peer.id]?.report.notes?.unheard != report.notes?.unheard
         reports[peer.id] = (peer, report)
-        if report.notes != nil { current.insert(peer.id) }
         if hasOtherWays || wasHeard != paths.hears(peer.id) { choosePaths() }
         return isNews
     }

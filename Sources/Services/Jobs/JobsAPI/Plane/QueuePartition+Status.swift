@@ -25,7 +25,6 @@ extension QueuePartition {
         let hasCaughtUp: Bool
         let isDiskHung: Bool
         let isDisputed: Bool
-        let areMembersCurrent: Bool
         let timeAhead: UInt64?
     }
 
@@ -43,7 +42,7 @@ extension QueuePartition {
                 opening: openingCount, term: $0.raft.promise.term, automation: $0.status.automation,
                 failures: $0.status.failures, statistics: statistics, hasCaughtUp: $0.hasCaughtUp,
                 isDiskHung: $0.isDiskHung,
-                isDisputed: $0.isDisputed, areMembersCurrent: $0.areMembersCurrent, timeAhead: $0.timeAhead)
+                isDisputed: $0.isDisputed, timeAhead: $0.timeAhead)
         }
     }
 }

@@ -77,14 +77,7 @@ actor QueuePartition: LoopActor {
     func adopt(_ target: RaftTarget?, _ settings: JobStoreSettings) {
         store?.adopt(target)
         store?.adopt(settings)
-        adoptClock()
-    }
-
-    private func adoptClock() {
-        guard let store else { return }
-        store.adopt(
-            host.clock, areMembersCurrent: store.raft.members.all.allSatisfy { host.peers.isCurrent($0.id) },
-            isRosterCurrent: host.peers.isRosterCurrent)
+        store?.adopt(host.clock)
     }
 
     var store: JobStore? {
@@ -259,7 +252,7 @@ extension QueuePartition {
     private func start(_ store: JobStore) {
         (state, isSuspect, openedAt) = (.open(store), false, loop.monotonicNow)
         openingCount += 1
-        adoptClock()
+        store.adopt(host.clock)
         store.start { [self] event in
             switch event {
             case .send(let message, let member): host.send(message, of: id, to: member)

@@ -176,9 +176,6 @@ private struct FieldRequest {
     func change(
         _ arguments: Arguments, growth: Int = 0, _ body: (inout HashValue) throws(CommandError) -> Reply
     ) throws(CommandError) -> Reply {
-        guard !addsDeadlines || keys.allowsFieldDeadlines else {
-            throw CommandError("ERR Hash fields can expire once all nodes have been seen running a release after 0.2.0")
-        }
-        return try keys.changeHash(arguments[1], growth: addsDeadlines ? 3 * arguments.growth : growth, body)
+        try keys.changeHash(arguments[1], growth: addsDeadlines ? 3 * arguments.growth : growth, body)
     }
 }

@@ -58,9 +58,6 @@ package struct BackupHeader: Hashable, Sendable {
         (self.cluster, self.version, self.time) = (cluster, version, time)
         (self.jobPartitions, self.hasCache) = (jobPartitions, hasCache)
     }
-
-    /// Whether the release that wrote it knows deadlines of hash fields.
-    package var mayHaveFieldDeadlines: Bool { version != "0.1.0" && version != "0.2.0" }
 }
 
 extension BackupBlock.Setting {

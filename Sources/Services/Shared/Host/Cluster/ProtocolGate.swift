@@ -1,27 +1,56 @@
 package import Cluster
+package import Web
 
-/// The **protocol gate** keeps features that 0.2.0 would get wrong switched off until no such node is left.
+/// The **protocol gate** keeps the steps of jobs, which 0.3.0 cannot store, switched off until no such node is left.
 ///
 /// A node that has had a link of `Hello.versionWithGate` to every other node writes `gateKey` to the registry. The gate
 /// is open on each node that has the key, and never shuts again: such a node refuses older peers. Backups leave the key
 /// out, because it describes the nodes and not their data.
+///
+/// Running alone says nothing about later peers, and the package starts every new server alone. So a node without peers
+/// lets steps through, but writes the key only just before it stores one.
 extension RegistryView {
-    package static let gateKey = "state/protocol"
+    package static let gateKey = "state/protocol-7"
+    /// Opens the gate of a peer that runs 0.3.0, which only asks whether this key exists.
+    package static let formerGateKey = "state/protocol"
 
     package var isGateOpen: Bool { self[Self.gateKey] != nil }
 }
 
 extension NodeCluster {
-    /// Whether another node runs 0.2.0 or older, or has not been met yet.
-    package var mayHaveOlderNodes: Bool {
-        !registry.view.isGateOpen && shell?.hasMetAll(at: Hello.versionWithGate) == false
+    /// The answer to a request that needs the gate. Nil: it may pass.
+    package var gateRefusal: Problem? {
+        guard !registry.view.isGateOpen else { return nil }
+        let older = shell?.peers(below: Hello.versionWithGate) ?? otherNodes
+        guard !older.isEmpty else { return nil }
+        let names = older.map(\.text).joined(separator: ", ")
+        return Problem(
+            .upgradePending, "Steps of jobs need 0.4.0 or later on all nodes. Older, or not met yet: \(names).")
+    }
+
+    /// Opens the gate for good, if it may open. Call this before storing anything that an older node cannot read.
+    package func openGate(completion: @escaping (Problem?) -> Void) {
+        guard !registry.view.isGateOpen, gateRefusal == nil else { return completion(gateRefusal) }
+        write(RegistryView.gateKey, Hello.versionWithGate) { outcome in
+            do throws(Problem) { _ = try outcome.pending() } catch { return completion(error) }
+            completion(nil)
+        }
     }
 
     /// Called when the links or the registry have changed.
     func reviewGate() {
         guard let shell else { return }
         guard !registry.view.isGateOpen else { return shell.require(version: Hello.versionWithGate) }
-        guard registry.peers != nil, shell.hasMetAll(at: Hello.versionWithGate) else { return }
-        registry.change(RegistryView.gateKey, to: Array("\(Hello.versionWithGate)".utf8), by: "upgrade") { _ in }
+        guard registry.peers != nil else { return }
+        if registry.view[RegistryView.formerGateKey] == nil, !registry.isLost {
+            write(RegistryView.formerGateKey, Hello.versionOldest) { _ in }
+        }
+        if !otherNodes.isEmpty { openGate { _ in } }
+    }
+
+    private var otherNodes: [NodeID] { view.snapshot.roster.nodes.map(\.id).filter { $0 != view.snapshot.own.id } }
+
+    private func write(_ key: String, _ version: UInt16, completion: @escaping (RegistryOutcome) -> Void) {
+        registry.change(key, to: Array("\(version)".utf8), by: "upgrade", completion: completion)
     }
 }
