@@ -151,13 +151,6 @@ package struct Elements: Sendable {
         journal?.note(at: range.lowerBound, removed: range.count)
     }
 
-    /// Replaces all elements.
-    package mutating func assign(_ other: Elements) {
-        root = other.root
-        finishSplice(at: 0)
-        if journal != nil { journal = Journal(base: nil) }
-    }
-
     /// Appends the elements of an `ElementRun`. False, with nothing appended, if it is malformed.
     package mutating func append(run: Span<UInt8>) -> Bool {
         guard ElementRun.measure(run).end == run.count else { return false }

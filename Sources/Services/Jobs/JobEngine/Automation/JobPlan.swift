@@ -7,9 +7,6 @@ package struct JobPlan: Hashable, Sendable {
     package var message: PushMessage?
 
     package init() {}
-
-    /// Nil if it has nothing in it.
-    package var unlessEmpty: JobPlan? { self == JobPlan() ? nil : self }
 }
 
 /// How many leases a queue or a key may have. Nil means no limit.
