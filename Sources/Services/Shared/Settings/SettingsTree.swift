@@ -62,7 +62,7 @@ struct SettingsFileReading {
             }
             guard seen.insert(name).inserted else {
                 faults.add(
-                    .duplicateMember, at: member.name, hint: "Remove one of the two",
+                    .duplicateMember, at: member.name, hint: "Merge the two into one",
                     "the object has an earlier member \"\(name)\"")
                 continue
             }
