@@ -23,7 +23,7 @@ extension ReplicationCodec {
         return message
     }
 
-    private static func write(_ message: ReadLeaseMessage, to writer: inout WireWriter) {
+    static func write(_ message: ReadLeaseMessage, to writer: inout WireWriter) {
         func begin(_ kind: LeaseKind, _ ask: ReadLeaseMessage.Ask) {
             writer.append(kind.rawValue)
             writer.append(ask.loop)

@@ -13,12 +13,23 @@ struct FuzzReplication: FuzzSubject {
         let message = roundTrip(input, read: { try ReplicationCodec.decode($0.span) }, write: ReplicationCodec.encode)
         check(message == nil || ReplicationCodec.partition(of: input.span) == message?.partition)
         checkTiling(ReplicationCodec.messages(in: input.span).map { $0.lowerBound - 4..<$0.upperBound }, of: input)
+        if let steady = ReplicationCodec.steadyMessage(in: input.span) {
+            check(ReplicationCodec.encode(steady.general) == message.map(ReplicationCodec.encode), "\(steady)")
+        }
+        let lease = ReplicationCodec.readLease(in: input.span)
+        check(lease == nil || message == nil && lease.map(Self.encode) == input)
         return [
-            message != nil, readsExchange(input),
+            message != nil, lease != nil, readsExchange(input),
             roundTrip(input, read: { try RecordMessage(decoding: $0.span) }, write: { $0.encoded() }) != nil,
             roundTrip(input, read: { try StateMessage(decoding: $0.span) }, write: { $0.encoded() }) != nil,
             roundTrip(input, read: { try TagMessage(decoding: $0.span) }, write: { $0.encoded() }) != nil,
         ].contains(true)
+    }
+
+    private static func encode(_ lease: ReadLeaseMessage) -> [UInt8] {
+        var writer = WireWriter()
+        ReplicationCodec.write(lease, to: &writer)
+        return writer.bytes
     }
 
     private func readsExchange(_ input: [UInt8]) -> Bool {
@@ -60,13 +71,14 @@ extension FuzzReplication {
         let messages = bodies.map { ReplicationMessage(partition: Self.partition, reign: Reign(rawValue: 7), body: $0) }
         let hashes = [UInt64](repeating: 1, count: RecordTable.groupCount)
         let digest = TagDigest(floor: 1, words: Array(repeating: 1, count: TagDigest.groupCount))
+        let ask = ReadLeaseMessage.Ask(loop: 1, at: Moment(monotonic: 2, wall: 3))
         return messages.map(ReplicationCodec.encode) + [
             RecordMessage.told([.init(partition: Self.partition, record: Self.record)]).encoded(),
             RecordMessage.hashes(hashes).encoded(), StateMessage.ask(round: 1, hashes: hashes).encoded(),
             StateMessage.answer(round: 1, isSound: true, time: 2).encoded(),
             TagMessage.ask(round: 1, first: 0, digest).encoded(),
             TagMessage.told(round: 1, TagExcerpt(next: 1, floor: 2, stamps: [TagStamp(tag: 3, time: 4)])).encoded(),
-            exchange,
+            exchange, Self.encode(.ask(ask)), Self.encode(.grant(ask, loop: 0, loopCount: 2)),
         ]
     }
 
@@ -84,6 +96,7 @@ extension FuzzReplication {
         return [
             .record(Self.record), .acknowledge(stream: 1, sequence: 2, pressure: 3), .marks([mark]), .marks([long]),
             .replicate(.init(stream: 1, first: 2, isStart: true, records: records, upkeep: .forget(through: 3))),
+            .replicate(.init(stream: 1, first: 2, isStart: false, records: records, upkeep: nil)),
             .compare(.init(session: 1, mode: .pull, time: 2, floor: 3, root: 4, buckets: Array(0..<256))),
             .versions(.init(session: 1, parts: [.init(from: 4, through: 6, held: held)], root: 2, isVacant: false)),
             .exchange(.init(session: 1, entries: entries, wanted: [2])), .exchanged(session: 1, entries),
