@@ -61,3 +61,11 @@ def test_a_token_that_is_bound_to_queues_has_no_others(node):
     settlements = [{"id": other, "outcome": "complete", **body}, {"id": "0" * 16, "outcome": "complete", **body}]
     results = ask(node, "mailer", "POST", "/v1/jobs/settle", {"settlements": settlements}).json()["results"]
     assert [result["status"] for result in results] == [403, 404]
+
+
+def test_the_steps_of_another_queue_are_forbidden(node):
+    path, lease = f"/v1/jobs/{enqueue(node, 'all', 'billing')}", {"token": "0" * 16, "name": "a"}
+    for method, word, body in [("GET", "steps", None), ("POST", "step", lease), ("POST", "notify", {"name": "a"}),
+                               ("POST", "wait", lease | {"delay": "1s"})]:
+        expect_problem(ask(node, "mailer", method, f"{path}/{word}", body), 403)
+    assert ask(node, "reader", "GET", f"{path}/steps").json() == {"steps": []}

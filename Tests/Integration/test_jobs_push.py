@@ -50,7 +50,7 @@ def test_a_job_is_posted_with_a_signature_of_each_key_and_the_answer_is_its_resu
     for key in (KEY, NEXT_KEY):
         body = Webhook(key).verify(call.body, call.headers)
     assert (body["id"], call.headers["webhook-id"], body["payload"]) == (job["id"], job["id"], {"to": "Zoë"})
-    assert not {"token", "expiresAt"} & body.keys()
+    assert body["token"] and "expiresAt" not in body
     with Connection(node.port) as client:
         assert total(metrics(client), "tribe_push_calls_total", "completed") >= 1
 

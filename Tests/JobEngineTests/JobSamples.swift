@@ -83,6 +83,12 @@ enum JobSamples {
             ("entry-fire", .fire([Firing(number: 1, revision: 2, last: 3, through: 4, tick: 5)])),
             ("entry-remove-dead", .removeDead([id, other])), ("entry-resume", .resume),
             ("entry-many", .many(["a", "b"].map { EnqueueRequest(queue: $0, jobs: [.make()]) })),
+            ("entry-step-save", .step(StepRequest(id: id, name: "charge", .save(JobToken(rawValue: 7), result: [49])))),
+            (
+                "entry-step-wait",
+                .step(StepRequest(id: id, name: "review", .wait(JobToken(rawValue: 7), until: .at(9))))
+            ),
+            ("entry-step-notify", .step(StepRequest(id: id, name: "review", .notify(result: nil)))),
             ("entry-group-claim", .group(GroupCall(group: 8, .claim))),
             ("entry-group-append", .group(GroupCall(group: 15, .append(.sample)))),
         ]
@@ -166,6 +172,8 @@ enum JobSamples {
             ),
             ("answer-found", .found([FoundJob(summary, lastError: JobError(kind: "E", message: "m"))], next: nil)),
             ("answer-run-times", .runTimes([RunTimes(type: "send_email", times: [3, 1, 2])])),
+            ("answer-steps", .steps([JobStep(name: "review", state: .notified, at: 1, until: 2, result: [53])])),
+            ("answer-too-many-steps", .refused(.tooManySteps)),
             ("answer-many", .many([.enqueued([Enqueued(id: id)]), .refused(.keyReused)])),
             ("answer-group", .group(GroupAnswer(GroupState(), chunks: [GroupChunk(number: 1, epoch: 2, bytes: [3])]))),
             ("answer-jobs", .jobs([summary], next: JobPosition(rank: 5 << 48, id: id))),
@@ -189,6 +197,7 @@ enum JobSamples {
         ("query-schedules", .schedules(ScheduleFilter(queue: "mail", id: "nightly"))),
         ("query-timings", .timings(after: 7)),
         ("query-search", .search(JobSearch(filter, text: "ann", after: JobPosition(rank: 1, id: id), limit: 100))),
+        ("query-steps", .steps(id)),
         ("query-run-times", .runTimes(queue: "mail")),
         ("query-group-check", .group(GroupCall(group: 8, .check(epoch: 1, last: 2)))),
         ("query-group-page", .group(GroupCall(group: 8, .page(epoch: 1, lane: .tail, from: 2)))),

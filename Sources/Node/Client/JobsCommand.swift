@@ -132,12 +132,20 @@ extension JobsCommand {
             try reportingFailures {
                 let time = try wait.map { try ClientOptions.milliseconds($0, of: "--wait") } ?? 0
                 let query = wait.map { "?wait=" + NodeClient.percentEncoded($0) } ?? ""
-                let path = "/v1/jobs/\(NodeClient.percentEncoded(id))\(query)"
-                let answer = try options.client().ask("GET", path, waitingFor: time)
+                let path = "/v1/jobs/\(NodeClient.percentEncoded(id))"
+                let client = try options.client()
+                let answer = try client.ask("GET", path + query, waitingFor: time)
                 guard answer.status == 200 else { throw NodeClient.failure(answer) }
                 guard !options.json else { return Terminal.print(json: answer.body) }
                 let document = try JSONDocument(answer.body, limits: .payloads)
                 HostProcess.writeToStandardOutput(JobText.details(document.root))
+                let steps = try client.ask("GET", path + "/steps")
+                if steps.status == 200 {
+                    let list = try JSONDocument(steps.body, limits: .payloads)
+                    HostProcess.writeToStandardOutput(StepText.table(list.root, of: document.root))
+                } else if !StepText.meansNone(steps) {
+                    throw NodeClient.failure(steps)
+                }
             }
         }
     }

@@ -75,7 +75,7 @@ extension JobCopy {
     func digest() throws -> UInt64 {
         var digest: UInt64 = 0
         let present = try database.prepare("SELECT name FROM sqlite_schema").all { $0.text(0) }
-        let tables = ["queues", "jobs", "bodies", "attempts", "plans", "limits", "keyed", "groups", "chunks"]
+        let tables = ["queues", "jobs", "bodies", "attempts", "plans", "limits", "keyed", "groups", "chunks", "steps"]
         for source in ["entry, last_job FROM meta"] + tables.filter(present.contains).map({ "* FROM \($0)" }) {
             let select = try database.prepare("SELECT \(source)")
             _ = try select.all { row in

@@ -51,6 +51,8 @@ final class JobWatch {
     private var delayed: Set<JobID> = []
     /// By payload, when a delayed job may run at the earliest.
     private var dueAt: [[UInt8]: SimulatedTime] = [:]
+    /// The outcome of each step, as it was first answered.
+    private var outcomes: [JobID: [String: JobStep]] = [:]
     private var rewinds: [LogIndex] = []
     /// The highest term of a history that a restore has undone. Nil: there was no restore.
     private var lostTerm: Term?
@@ -130,13 +132,17 @@ final class JobWatch {
     func forgetHistory() {
         (lostTerm, leader.term) = (leader.term, .zero)
         (requests, answers, states, jobs, tokens) = ([:], [:], [:], [:], [:])
-        (acknowledged, completed) = ([], [])
+        (acknowledged, completed, outcomes) = ([], [], [:])
     }
 
     private func begin(_ command: JobCommand?, _ world: JobWorld) {
         serial += 1
         counts.asked += 1
-        let id: WriteID? = if case .settle = command { nil } else { WriteID(high: 1, low: serial) }
+        let id: WriteID? =
+            switch command {
+            case .settle, .step: nil
+            default: WriteID(high: 1, low: serial)
+            }
         requests[serial] = Request(
             entry: command.map { JobEntry($0, id: id) }, known: acknowledged.count,
             end: world.now.after(milliseconds: 5_000))
@@ -166,11 +172,10 @@ final class JobWatch {
             lastEnqueuedAt = world.now
         case (_, .leased(let jobs)):
             for job in jobs {
-                // Some workers outlast their lease.
-                let time = UInt64.random(in: 0...(random.happens(permille: 150) ? 6_000 : 300), using: &random)
-                let settlement = Settlement(id: job.id, token: job.token, outcome: .complete(result: nil))
-                begin(.settle([settlement]), after: time, world)
+                let save = StepRequest(id: job.id, name: "charge", .save(job.token, result: serial.littleEndianBytes))
+                work(job.payload[0] % 5 == 0 ? .step(save) : Self.completion(of: job.id, job.token), world)
             }
+        case (.step(let request), .steps(let steps)): stepped(request, steps[0], world)
         case (.settle(let all), .settled([.done(.completed, expiresAt: nil)])):
             check(tokens[all[0].id] == all[0].token, .oneLease, world, "an old token has settled job \(all[0].id)")
             completed.insert(all[0].id)
@@ -178,6 +183,31 @@ final class JobWatch {
             let count = queues.map(\.enqueued).reduce(0, +)
             check(count >= request.known, .freshAnswers, world, "a read finds \(count) of \(request.known) jobs")
         default: break
+        }
+    }
+
+    /// Some workers outlast their lease.
+    private func work(_ command: JobCommand, _ world: JobWorld) {
+        begin(command, after: .random(in: 0...(random.happens(permille: 150) ? 6_000 : 300), using: &random), world)
+    }
+
+    private static func completion(of id: JobID, _ token: JobToken) -> JobCommand {
+        .settle([Settlement(id: id, token: token, outcome: .complete(result: nil))])
+    }
+
+    /// A job with steps saves a result and then waits. Each of its runs offers another result and another notification.
+    private func stepped(_ request: StepRequest, _ step: JobStep, _ world: JobWorld) {
+        let id = request.id
+        if step.state != .waiting, let first = outcomes[id, default: [:]].updateValue(step, forKey: step.name) {
+            check(first == step, step.state == .done ? .keptResults : .waitsEndOnce, world, "\(first) became \(step)")
+        }
+        switch request.action {
+        case .save(let token, _):
+            work(.step(StepRequest(id: id, name: "review", .wait(token, until: .after(3_000)))), world)
+            let notification = StepRequest(id: id, name: "review", .notify(result: serial.littleEndianBytes))
+            begin(.step(notification), after: .random(in: 0...6_000, using: &random), world)
+        case .wait(let token, _): if step.state != .waiting { work(Self.completion(of: id, token), world) }
+        case .notify: break
         }
     }
 

@@ -23,6 +23,7 @@ package enum JobAnswer: Hashable, Sendable {
     indirect case group(GroupAnswer)
     /// For each request of `JobCommand.many`: `enqueued` or `refused`.
     case many([JobAnswer])
+    case steps([JobStep])
 
     /// On how many disks its new jobs or records are.
     package var copies: Int {
@@ -64,6 +65,8 @@ package enum JobRefusal: UInt8, CaseIterable, Sendable {
     case upgradePending = 9
     /// The partition has as many schedules as it can (`JobLimits.schedulesMax`).
     case tooManySchedules = 10
+    /// The job would exceed `JobLimits.stepsMax` or `JobLimits.stepBytesMax`.
+    case tooManySteps = 11
 }
 
 /// A piece of a partition's file as it was at one moment, and the figures of that moment.

@@ -12,6 +12,7 @@ extension JobCommand {
         case .lease, .cancel, .retry, .configure, .purge, .redrive, .resume: own
         case .setRules, .schedule, .fire, .removeDead: 8 << 10
         case .group(let call): own + call.request.byteCount
+        case .step(let request): own + request.byteCount
         }
     }
 }

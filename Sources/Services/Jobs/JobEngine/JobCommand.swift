@@ -30,13 +30,15 @@ package enum JobCommand: Hashable, Sendable {
     indirect case group(GroupCall)
     /// Enqueues that need no raise, each by itself and in order.
     case many([EnqueueRequest])
+    /// Nodes of 0.3.0 stop at it, so it needs the protocol gate.
+    indirect case step(StepRequest)
 
     /// Whether it needs the tables of version 3 (Job rule 46).
     package var needsRaise: Bool {
         switch self {
         case .enqueue(let request): request.$rules || request.jobs.contains { $0.$plan }
         case .lease, .settle, .cancel, .retry, .configure, .purge, .redrive, .many: false
-        case .setRules, .schedule, .fire, .removeDead, .resume, .group: true
+        case .setRules, .schedule, .fire, .removeDead, .resume, .group, .step: true
         }
     }
 
@@ -48,7 +50,8 @@ package enum JobCommand: Hashable, Sendable {
         switch self {
         case .enqueue, .many, .fire: true
         case .schedule(let request): if case .put = request.change { true } else { request.change == .run }
-        case .lease, .settle, .cancel, .retry, .configure, .purge, .redrive, .setRules, .removeDead, .resume, .group:
+        case .lease, .settle, .cancel, .retry, .configure, .purge, .redrive, .setRules, .removeDead, .resume, .group,
+            .step:
             false
         }
     }
@@ -217,6 +220,7 @@ package enum JobQuery: Hashable, Sendable {
     case key(String, queue: String)
     indirect case search(JobSearch)
     case runTimes(queue: String)
+    case steps(JobID)
     indirect case group(GroupCall)
 }
 

@@ -11,6 +11,9 @@ package enum JobLimits {
     /// Attempts that are kept of a job.
     package static let attemptsKeptMax = 10
     package static let tagsMax = 10
+    /// Steps per job, and the bytes of their names and results together.
+    package static let stepsMax = 1_000
+    package static let stepBytesMax = 1 << 20
     /// Queues per partition.
     package static let queuesMax = 10_000
     package static let schedulesMax = 20_000

@@ -16,8 +16,8 @@ extension Enqueued {
 }
 
 extension LeasedJob {
-    /// A push shows the job without its lease.
-    func write(to json: inout JSONWriter, withLease: Bool = true) {
+    /// A push has no `expiresAt`, because the node extends its lease.
+    func write(to json: inout JSONWriter, withExpiry: Bool = true) {
         json.object { json in
             json.member("id", id.description)
             json.member("queue", queue)
@@ -25,10 +25,8 @@ extension LeasedJob {
             json.member("payload", json: payload)
             json.member("attempt", Int(attempt))
             json.member("maxAttempts", Int(attemptsMax))
-            if withLease {
-                json.member("token", token.text)
-                json.member("expiresAt", time: expiresAt)
-            }
+            json.member("token", token.text)
+            if withExpiry { json.member("expiresAt", time: expiresAt) }
             json.member("enqueuedAt", time: enqueuedAt)
             json.member("priority", Int(priority))
             json.member("tags", texts: tags)

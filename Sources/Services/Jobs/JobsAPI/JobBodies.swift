@@ -27,7 +27,7 @@ struct JobBody: Sendable {
         let type = fields.required("type", .jobName)
         let payload = fields.optional("payload", .source)
         var job = NewJob(type: type ?? "", payload: payload ?? Array("null".utf8))
-        job.start = readStart(&fields)
+        job.start = readStart(&fields) ?? .now
         job.priority = fields.optional("priority", .integer(in: 0...JobLimits.priorityMax)) ?? job.priority
         job.attemptsMax = fields.optional("maxAttempts", .integer(in: 1...JobRanges.attemptsMax)) ?? job.attemptsMax
         job.backoff = fields.optional("backoff", backoff) ?? job.backoff
@@ -44,7 +44,8 @@ struct JobBody: Sendable {
         return type == nil ? nil : job
     }
 
-    private static func readStart(_ fields: inout JSONFields) -> NewJob.Start {
+    /// Nil: there is neither a valid `delay` nor a valid `runAt`.
+    static func readStart(_ fields: inout JSONFields) -> NewJob.Start? {
         let delay = fields.optional("delay", .duration(in: JobRanges.delay))
         let time = fields.optional("runAt", .time)
         if delay != nil, time != nil {
@@ -53,7 +54,7 @@ struct JobBody: Sendable {
             fields.fault("runAt", "expected a time within \(JobLimits.waitMax / 86_400_000) days from now")
         }
         if let time { return .at(time) }
-        return delay.map { $0 > 0 ? .after($0) : .now } ?? .now
+        return delay.map { $0 > 0 ? .after($0) : .now }
     }
 
     private static let backoff = JSONShape<Backoff>.object { fields in

@@ -1,5 +1,6 @@
 import Cluster
 import JobEngine
+import Reactor
 import Web
 
 extension Problem {
@@ -52,7 +53,10 @@ extension Problem {
         case .tooManyQueues: self.init(.conflict, "The maximum number of queues has been reached.")
         case .tooManySchedules: self.init(.conflict, "The maximum number of schedules has been reached: delete some.")
         case .upgradePending:
-            self.init(.upgradePending, "Limits, follow-ups, push and schedules begin once all nodes run this release.")
+            self.init(.upgradePending, "This works once all nodes run this release.")
+        case .tooManySteps:
+            let size = ByteSize.render(JobLimits.stepBytesMax)
+            self.init(.conflict, "A job has at most \(JobLimits.stepsMax) steps, with \(size) of names and results.")
         case .busy: self.init(.overloaded, "Too many requests are waiting for the disk.")
         case .restoring:
             self.init(.overloaded, "A backup is being restored, or awaited (jobs.awaitRestore). Try again afterwards.")

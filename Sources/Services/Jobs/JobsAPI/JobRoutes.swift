@@ -5,7 +5,7 @@ import Web
 // The rows of the route table about jobs.
 extension JobService {
     package static let routes: [APIRoute] =
-        enqueueRoutes + workerRoutes + jobRoutes + queueRoutes + scheduleRoutes + recoveryRoutes
+        enqueueRoutes + workerRoutes + jobRoutes + stepRoutes + queueRoutes + scheduleRoutes + recoveryRoutes
 
     private static let recoveryRoutes: [APIRoute] = [
         APIRoute(Route(.post, "/v1/cluster/jobs/begin", .beginJobs, .anywhere(RecoveryHandlers.begin))),
@@ -45,6 +45,13 @@ extension JobService {
         settling("fail", .failJob, WorkerHandlers.fail),
         settling("extend", .extendJob, WorkerHandlers.extend),
         settling("release", .releaseJob, WorkerHandlers.release),
+    ]
+
+    private static let stepRoutes: [APIRoute] = [
+        APIRoute(Route(.get, "/v1/jobs/{id}/steps", .listSteps, .anywhere(StepHandlers.list))),
+        settling("step", .saveStep, StepHandlers.save),
+        settling("wait", .waitInJob, StepHandlers.wait),
+        settling("notify", .notifyJob, StepHandlers.notify),
     ]
 
     private static func settling(

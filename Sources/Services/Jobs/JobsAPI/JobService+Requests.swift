@@ -21,11 +21,11 @@ extension JobService {
         _ command: JobCommand, in partition: JobPartitionID, on loop: EventLoop, time: UInt64,
         completion: @escaping @Sendable (JobReply) -> Void
     ) {
-        // A settlement that comes twice is told apart by its lease.
-        if case .settle = command {
-            return begin({ _ in .command(command, id: nil) }, partition, loop, time, completion)
+        // A settlement that comes twice is told apart by its lease, and a step by its name.
+        switch command {
+        case .settle, .step: begin({ _ in .command(command, id: nil) }, partition, loop, time, completion)
+        default: begin({ .command(command, id: $0.makeRequestID()) }, partition, loop, time, completion)
         }
-        begin({ .command(command, id: $0.makeRequestID()) }, partition, loop, time, completion)
     }
 
     /// Reads jobs.

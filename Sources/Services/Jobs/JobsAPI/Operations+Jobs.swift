@@ -104,7 +104,7 @@ extension Operation {
 
     static let retryJob = Operation(
         "retryJob", "Rerun a job, or run it now",
-        detail: "A finished job starts over with all its attempts; a scheduled one becomes ready.",
+        detail: "A finished job starts over with all its attempts; a scheduled one becomes ready. Steps stay.",
         tag: .jobs, role: .jobs, parameters: [job],
         answers: [Answer(200, "The job as it is now.", [.json(.component(.jobSummary))])],
         problems: [.notFound, .conflict] + jobProblems)
@@ -114,7 +114,7 @@ extension Operation {
     static let jobProblems: [ProblemCode] = [.noQuorum, .storageFailed, .upgradePending]
 
     static let queue = Parameter.path("queue", .string, "The name of the queue, percent-encoded.")
-    private static let job = Parameter.path("id", .string, "The id of the job.")
+    static let job = Parameter.path("id", .string, "The id of the job.")
 
     private static let repetition: [Parameter] = [
         .header(

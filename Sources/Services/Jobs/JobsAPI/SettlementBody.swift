@@ -67,7 +67,7 @@ extension JSONShape where Output == String {
 
 extension JSONShape where Output == [UInt8] {
     /// Any JSON of a result's or progress' length, as it is in the source.
-    fileprivate static var shortSource: JSONShape {
+    static var shortSource: JSONShape {
         JSONShape { value, faults in
             guard value.span.count <= JobLimits.resultBytesMax else {
                 let most = ByteSize.render(JobLimits.resultBytesMax)

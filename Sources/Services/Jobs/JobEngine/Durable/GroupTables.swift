@@ -139,11 +139,11 @@ final class GroupTables {
 // MARK: - Restore and salvage
 
 extension GroupTables {
-    /// Shuts out the primaries that the backup knew, and returns the number of keys.
-    func restore(at time: UInt64) throws(DatabaseFault) -> Int {
+    /// Shuts out the primaries that the backup knew, and returns the number of keys. Nil: no group was ever claimed.
+    func restore(at time: UInt64) throws(DatabaseFault) -> Int? {
         try database.prepare("UPDATE groups SET epoch = max(epoch + 1, ?)").bind(time).run()
         rows = [:]
-        return try database.prepare("SELECT total(keys) FROM groups").first { $0.int(0) } ?? 0
+        return try database.prepare("SELECT sum(keys) FROM groups").first { $0.isNull(0) ? nil : $0.int(0) } ?? nil
     }
 
     /// By the number that clients use.

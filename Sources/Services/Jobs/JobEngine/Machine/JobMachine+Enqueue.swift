@@ -25,12 +25,7 @@ extension JobMachine {
         if let unique = new.unique, let holder = try keys.holder(of: unique.key, in: queue, at: time) {
             return Enqueued(id: holder, isDuplicate: true)
         }
-        let due =
-            switch new.start {
-            case .now: time
-            case .after(let delay): time + min(delay, JobLimits.waitMax)
-            case .at(let start): min(start, time + JobLimits.waitMax)
-            }
+        let due = dueTime(of: new.start)
         let isReady = due <= time
         var job = JobRow(
             id: takeJobID(), queue: queue, type: new.type, state: isReady ? .ready : .scheduled,
@@ -46,6 +41,14 @@ extension JobMachine {
         queues[place].enqueued += 1
         if job.state == .ready { noteReady(job, place) }
         return Enqueued(id: job.id)
+    }
+
+    func dueTime(of start: NewJob.Start) -> UInt64 {
+        switch start {
+        case .now: time
+        case .after(let delay): time + min(delay, JobLimits.waitMax)
+        case .at(let start): min(start, time + JobLimits.waitMax)
+        }
     }
 
     private func attach(_ plan: JobPlan, to job: inout JobRow) throws(DatabaseFault) {

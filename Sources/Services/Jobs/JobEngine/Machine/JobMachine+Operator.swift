@@ -27,6 +27,7 @@ extension JobMachine {
         case .ready: return try details(of: id)
         case .scheduled, .retrying, .held:
             beginChange()
+            if job.isParked { try steps?.elapseWaits(of: id, at: time) }
             try makeReady(&job, at: time)
             try tables.update(job)
         case .completed, .dead, .cancelled:

@@ -8,7 +8,7 @@ extension JobMachine {
         return .settled(outcomes)
     }
 
-    private func settle(_ settlement: Settlement) throws(DatabaseFault) -> Settled {
+    func settle(_ settlement: Settlement) throws(DatabaseFault) -> Settled {
         guard var job = try findJob(settlement.id) else { return .notFound }
         guard job.token == settlement.token, settlement.token.rawValue != 0 else { return .leaseLost }
         guard job.state != .cancelled else { return .cancelled }
@@ -51,7 +51,14 @@ extension JobMachine {
         case .fail(let error, _, _):
             try notes.set(error, of: job.id, job.token)
             return .done(job.state, expiresAt: nil)
-        case .release: return .done(job.state, expiresAt: nil)
+        case .release:
+            // A push ends with a `complete`, which must not count after its handler has stopped between two steps.
+            // Other jobs stay as they are, as on a copy of 0.3.0.
+            if job.extras.contains(.steps) {
+                job.ending = .released
+                try tables.update(job)
+            }
+            return .done(job.state, expiresAt: nil)
         }
     }
 

@@ -19,6 +19,8 @@ final class JobMachine {
     private(set) var automation: AutomationTables?
     /// Nil until a group is claimed.
     private(set) var groups: GroupTables?
+    /// Nil until the first step.
+    private(set) var steps: StepTable?
 
     private(set) var last: LastEntry
     private let saveLast: Statement
@@ -50,6 +52,7 @@ final class JobMachine {
             queues = try QueueTable(database)
             automation = try AutomationTables(database)
             groups = try GroupTables(database)
+            steps = try StepTable(database)
             last = try Self.readLast(database)
             beginning = try database.prepare("BEGIN IMMEDIATE")
             committing = try database.prepare("COMMIT")
@@ -109,6 +112,7 @@ extension JobMachine {
         queues = try QueueTable(database)
         automation = try AutomationTables(database)
         groups = try GroupTables(database)
+        steps = try StepTable(database)
         last = try Self.readLast(database)
     }
 
@@ -117,6 +121,15 @@ extension JobMachine {
         guard automation == nil else { return }
         try JobSchema.raise(database)
         (automation, isChanged) = (try AutomationTables(database), true)
+    }
+
+    /// Creates the table at the first step.
+    func stepsForWriting() throws(DatabaseFault) -> StepTable {
+        if let steps { return steps }
+        try JobSchema.addSteps(database)
+        (groups, steps) = (groups == nil ? try GroupTables(database) : groups, try StepTable(database))
+        guard let steps else { preconditionFailure("the table of steps was not created") }
+        return steps
     }
 
     /// Applies one command at `time`, which must not be before that of the last one.
@@ -148,8 +161,14 @@ extension JobMachine {
             WHERE (state = 0 OR state = 3 OR state = 4) AND CASE state
                 WHEN 0 THEN id >= ?3 WHEN 3 THEN rank > ?2 + lease ELSE started > ?2 END
             """)
+        let waiting = try steps?.rewind(rewind, by: last.time - rewind.time) ?? []
         let first = JobID(firstAfter: rewind.relativeSince)
         try update.bind(last.time - rewind.time).bind(rewind.time).bind(first.rawValue).run()
+        for position in waiting {
+            guard var job = try findJob(position.id), job.isParked else { continue }
+            try move(&job, to: job.state, rank: position.rank)
+            try tables.update(job)
+        }
         tables.forgetDeadlines()
         try resetRates()
         beginChange()
@@ -175,6 +194,7 @@ extension JobMachine {
         case (.removeDead(let ids), _): try removeDead(ids)
         case (.resume, let tables?): try resume(tables)
         case (.group(let call), _): try perform(call)
+        case (.step(let request), _): try perform(request)
         }
     }
 
@@ -291,6 +311,7 @@ extension JobMachine {
         try notes.delete(job.head.tags, of: job.id)
         if job.extras.contains(.plan) { try automation?.deletePlan(of: job.id) }
         if job.extras.contains(.limit) { try automation?.keys.remove(job) }
+        if job.extras.contains(.steps) { try steps?.delete(of: job.id) }
         noteVacancy(job)
         try tables.delete(job.id)
         queues[queues.place(of: job.queue)].remove(job)

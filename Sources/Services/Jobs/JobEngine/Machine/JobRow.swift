@@ -22,7 +22,7 @@ struct JobRow: Sendable {
     var leaseTime: UInt64 = 0
     var startedAt: UInt64 = 0
     var worker = ""
-    /// Bytes of payload and result.
+    /// Bytes of payload, result and steps.
     var size: Int
     var extras: Extras = []
     let head: JobHead
@@ -38,6 +38,7 @@ struct JobRow: Sendable {
         static let plan = Extras(rawValue: 8)
         /// Its plan has a limit, so it is in the table `keyed`.
         static let limit = Extras(rawValue: 16)
+        static let steps = Extras(rawValue: 32)
     }
 
     var enqueuedAt: UInt64 { id.milliseconds }

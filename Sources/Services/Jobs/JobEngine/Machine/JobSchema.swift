@@ -78,6 +78,11 @@ enum JobSchema {
         CREATE TABLE chunks (
             id INTEGER PRIMARY KEY, epoch INTEGER NOT NULL, checksum INTEGER NOT NULL, bytes BLOB NOT NULL);
         """,
+        """
+        CREATE TABLE steps (
+            job INTEGER NOT NULL, is_wait INTEGER NOT NULL, name TEXT NOT NULL, number INTEGER NOT NULL,
+            state INTEGER NOT NULL, at INTEGER NOT NULL, until INTEGER, result BLOB, UNIQUE (job, is_wait, name));
+        """,
     ]
 
     /// Opening a file takes it only this far. A snapshot is the file itself, and the previous release refuses a later
@@ -99,9 +104,21 @@ enum JobSchema {
         try database.number(of: "user_version") >= groupsVersion
     }
 
-    /// Within the caller's transaction, in a raised file. Only a claim does this, so 0.1.0 can read all other files.
+    /// Within the caller's transaction, in a raised file.
     static func addGroups(_ database: Database) throws(DatabaseFault) {
         try database.execute("\(migrations[groupsVersion - 1]) PRAGMA user_version = \(groupsVersion);")
+    }
+
+    private static let stepsVersion = 5
+
+    static func hasSteps(_ database: Database) throws(DatabaseFault) -> Bool {
+        try database.number(of: "user_version") >= stepsVersion
+    }
+
+    /// Within the caller's transaction, in a raised file. Only a step does this, so 0.3.0 can read all other files.
+    static func addSteps(_ database: Database) throws(DatabaseFault) {
+        if try !hasGroups(database) { try addGroups(database) }
+        try database.execute("\(migrations[stepsVersion - 1]) PRAGMA user_version = \(stepsVersion);")
     }
 
     /// Brings the tables of a new or older file to `openingVersion`, and refuses a file that isn't ours to write.

@@ -75,8 +75,8 @@ struct JobTimekeeper: Sendable {
         return status.time
     }
 
-    /// Rewrites when new jobs start, so that none is early once the partition's time is set. Schedules get the wall
-    /// clock.
+    /// Rewrites when new jobs start and waits end, so that none is early once the partition's time is set. Schedules
+    /// get the wall clock.
     func translate(_ command: JobCommand, time: UInt64, wall: UInt64) -> JobCommand {
         if case .schedule(var request) = command {
             request.now = wall
@@ -84,22 +84,29 @@ struct JobTimekeeper: Sendable {
         }
         guard gap != nil || isUnchecked else { return command }
         if case .many(let requests) = command { return .many(requests.map { translate($0, time: time, wall: wall) }) }
+        if case .step(var request) = command, case .wait(let token, let start) = request.action {
+            request.action = .wait(token, until: translate(start, time: time, wall: wall))
+            return .step(request)
+        }
         guard case .enqueue(let request) = command else { return command }
         return .enqueue(translate(request, time: time, wall: wall))
     }
 
     private func translate(_ request: EnqueueRequest, time: UInt64, wall: UInt64) -> EnqueueRequest {
         var request = request
-        let isAhead = gap?.isAhead == true
         for place in request.jobs.indices {
-            switch request.jobs[place].start {
-            case .at(let start) where isAhead: request.jobs[place].start = .after(start - min(start, wall))
-            case .after(let delay) where !isAhead && delay > 0:
-                request.jobs[place].start = .at(max(time, wall) + min(delay, JobLimits.waitMax))
-            case .now, .at, .after: break
-            }
+            request.jobs[place].start = translate(request.jobs[place].start, time: time, wall: wall)
         }
         return request
+    }
+
+    private func translate(_ start: NewJob.Start, time: UInt64, wall: UInt64) -> NewJob.Start {
+        let isAhead = gap?.isAhead == true
+        return switch start {
+        case .at(let date) where isAhead: .after(date - min(date, wall))
+        case .after(let delay) where !isAhead && delay > 0: .at(max(time, wall) + min(delay, JobLimits.waitMax))
+        case .now, .at, .after: start
+        }
     }
 }
 

@@ -45,6 +45,7 @@ package struct JobSalvage: Sendable {
             for table in ["groups", "chunks"] { try Rows(table, key: "id", from: old, to: new).copy() }
             lostGroups = try GroupTables(new)?.dropDamaged() ?? []
         }
+        if try JobSchema.hasSteps(old) { try Self.copySteps(from: old, to: copy.machine) }
         let states = JobState.allCases.map { "\($0)" }.joined(separator: " + ")
         let counted = try new.prepare("SELECT total(\(states)) FROM queues").first { $0.int(0) } ?? 0
         let tables = copy.machine.tables
@@ -65,6 +66,26 @@ package struct JobSalvage: Sendable {
         try copy.log.save()
         try new.execute("COMMIT")
         try new.checkpoint(emptiesLog: true)
+    }
+
+    /// A job that has lost a step loses its payload too: it must die rather than repeat that step.
+    private static func copySteps(from old: Database, to machine: JobMachine) throws(DatabaseFault) {
+        let (new, steps) = (machine.database, try machine.stepsForWriting())
+        try Rows("steps", key: "job", from: old, to: new).copy()
+        try new.execute(
+            """
+            DELETE FROM steps WHERE job NOT IN (SELECT id FROM jobs) OR state NOT BETWEEN 0 AND 3;
+            UPDATE meta SET entry = max(entry, (SELECT ifnull(max(number), 0) FROM steps));
+            """)
+        let select = try new.prepare(
+            """
+            SELECT id, size - length(payload) - ifnull(length(result), 0)
+            FROM jobs JOIN bodies USING (id) LEFT JOIN notes USING (id) WHERE extras & ?
+            """)
+        let sizes = try select.bind(Int(JobRow.Extras.steps.rawValue)).all { (JobID(rawValue: $0.uint(0)), $0.int(1)) }
+        for (id, bytes) in sizes where try steps.totals(of: id).bytes != bytes {
+            try machine.tables.markPayloadLost(of: id)
+        }
     }
 
     /// Fills the tables of keys anew from the plans. A job whose plan is lost goes on as a plain one.

@@ -12,6 +12,8 @@ package final class RestoredFile: @unchecked Sendable {
     private var draft: DraftFile?
     /// Keys of durable groups, after `finish`. Nil: the file has no such group.
     package private(set) var groupKeys: Int?
+    /// Whether the file has the table of steps, after `finish`.
+    package private(set) var hasSteps = false
 
     package init(of file: JobFile, _ partition: JobPartitionID) {
         (self.file, self.partition) = (file.restored, partition)
@@ -44,6 +46,7 @@ package final class RestoredFile: @unchecked Sendable {
             if pausesQueues { try database.execute("UPDATE queues SET paused = 1;") }
             try AutomationTables(database)?.suspend()
             groupKeys = try GroupTables(database)?.restore(at: now)
+            hasSteps = try JobSchema.hasSteps(database)
             let tables = try JobTables(database)
             for id in try tables.damagedPayloads(in: database) { try tables.markPayloadLost(of: id) }
             try database.execute("COMMIT;")
@@ -53,7 +56,7 @@ package final class RestoredFile: @unchecked Sendable {
     }
 
     package func discard() {
-        (draft, groupKeys) = (nil, nil)
+        (draft, groupKeys, hasSteps) = (nil, nil, false)
         file.remove()
     }
 }

@@ -26,6 +26,7 @@ extension JobAnswer {
         case runTimes = 16
         case group = 17
         case many = 18
+        case steps = 19
     }
 
     package var bytes: [UInt8] {
@@ -42,6 +43,7 @@ extension JobAnswer {
         case .filePart(let part): 256 + part.bytes.count
         case .group(let answer): answer.chunks.reduce(256) { $0 + 20 + $1.bytes.count }
         case .many(let answers): 256 + 32 * answers.count
+        case .steps(let steps): steps.reduce(256) { $0 + 32 + $1.size }
         default: 256
         }
     }
@@ -109,6 +111,9 @@ extension JobAnswer {
         case .many(let answers):
             writer.append(Kind.many.rawValue)
             writer.append(list: answers) { $1.write(to: &$0) }
+        case .steps(let steps):
+            writer.append(Kind.steps.rawValue)
+            writer.append(list: steps) { $1.write(to: &$0) }
         }
     }
 
@@ -165,6 +170,7 @@ extension JobAnswer {
             self = .found(jobs, next: try reader.optional(JobPosition.init(reading:)))
         case .runTimes: self = .runTimes(try reader.list(max: JobLimits.rowsPerPageMax, RunTimes.init(reading:)))
         case .group: self = .group(try GroupAnswer(reading: &reader))
+        case .steps: self = .steps(try reader.list(max: JobLimits.stepsMax, JobStep.init(reading:)))
         case .many:
             self = .many(
                 try reader.list(max: jobsMax) { reader throws(WireFault) in try Self(reading: &reader, isPart: true) })

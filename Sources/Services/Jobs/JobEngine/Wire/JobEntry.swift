@@ -16,7 +16,7 @@ package struct JobEntry: Hashable, Sendable {
     static let format: UInt8 = 1
     /// The entry that gives a file the tables of version 3 (Job rule 46).
     static let raise: [UInt8] = [format, 11]
-    static let kindMax = Kind.many.rawValue
+    static let kindMax = Kind.step.rawValue
     private static let noID = WriteID(high: 0, low: 0)
 
     enum Kind: UInt8 {
@@ -37,6 +37,7 @@ package struct JobEntry: Hashable, Sendable {
         case resume = 17
         case group = 18
         case many = 19
+        case step = 20
     }
 
     package init(_ command: JobCommand, id: WriteID? = nil, time: UInt64 = 0) {
@@ -93,6 +94,7 @@ extension JobCommand {
         case .resume: .resume
         case .group: .group
         case .many: .many
+        case .step: .step
         }
     }
 
@@ -126,6 +128,7 @@ extension JobCommand {
         case .removeDead(let ids): writer.append(list: ids) { $0.append($1.rawValue) }
         case .resume: break
         case .group(let call): call.write(to: &writer)
+        case .step(let request): request.write(to: &writer)
         case .many(let requests): writer.append(list: requests) { $1.write(to: &$0) }
         }
     }
@@ -178,6 +181,7 @@ extension JobCommand {
                 try reader.list(max: JobLimits.jobsPerEntryMax) { reader throws(WireFault) in try reader.jobID() })
         case .resume: self = .resume
         case .group: self = .group(try GroupCall(reading: &reader, isChange: true))
+        case .step: self = .step(try StepRequest(reading: &reader))
         case .many:
             self = .many(
                 try reader.list(max: JobLimits.jobsPerEntryMax) { reader throws(WireFault) in

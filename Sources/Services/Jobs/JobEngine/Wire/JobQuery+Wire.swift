@@ -18,6 +18,7 @@ extension JobQuery {
         case search = 9
         case runTimes = 10
         case group = 11
+        case steps = 12
     }
 
     package var bytes: [UInt8] {
@@ -58,6 +59,9 @@ extension JobQuery {
         case .group(let call):
             writer.append(Kind.group.rawValue)
             call.write(to: &writer)
+        case .steps(let id):
+            writer.append(Kind.steps.rawValue)
+            writer.append(id.rawValue)
         }
         return writer.bytes
     }
@@ -80,6 +84,7 @@ extension JobQuery {
         case .search: self = .search(try JobSearch(reading: &reader))
         case .runTimes: self = .runTimes(queue: try reader.text())
         case .group: self = .group(try GroupCall(reading: &reader, isChange: false))
+        case .steps: self = .steps(try reader.jobID())
         }
         try reader.finish()
     }

@@ -49,7 +49,15 @@ package final class JobRestore: RestoreSink {
         case .jobs(let piece): stage(piece, completion)
         case .end:
             findObjection { [self] problem in
-                if let problem { completion(problem) } else { commit(completion) }
+                if let problem { return completion(problem) }
+                guard files.contains(where: \.hasSteps) else { return commit(completion) }
+                parts.cluster.openGate { [self] problem in
+                    // The restore may have been given up meanwhile, and its files removed.
+                    guard problem == nil, held.isRestoring else {
+                        return completion(problem ?? Problem(.conflict, "The restore was cut short."))
+                    }
+                    commit(completion)
+                }
             }
         case .settings, .cache, .failure: completion(nil)
         }
@@ -108,7 +116,9 @@ package final class JobRestore: RestoreSink {
                 let detail = "The backup has durable databases: set groups.durable on all nodes first."
                 return completion(Problem(.conflict, detail))
             }
-            guard case .failure(let fault) = result else { return completion(nil) }
+            guard case .failure(let fault) = result else {
+                return completion(file.hasSteps ? parts.cluster.gateRefusal : nil)
+            }
             let cause = fault.isDamage ? "was damaged when the backup was made" : "cannot be restored"
             completion(Problem(.storageFailed, "Job partition \(id.rawValue) \(cause): \(fault)."))
         }

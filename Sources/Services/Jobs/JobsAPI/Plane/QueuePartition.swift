@@ -339,7 +339,7 @@ extension JobCommand {
         case .removeDead, .resume: .changed(count: 0, hasMore: false)
         case .lease: .leased([])
         case .settle(let settlements): .settled(settlements.map { _ in .notFound })
-        case .cancel, .retry, .purge, .redrive: .refused(.notFound)
+        case .cancel, .retry, .purge, .redrive, .step: .refused(.notFound)
         }
     }
 }
@@ -347,7 +347,7 @@ extension JobCommand {
 extension JobQuery {
     fileprivate var answerWithoutJobs: JobAnswer {
         switch self {
-        case .job, .queue, .key, .runTimes: .refused(.notFound)
+        case .job, .queue, .key, .runTimes, .steps: .refused(.notFound)
         case .schedules: .schedules([])
         case .timings: .timings([])
         case .list: .jobs([], next: nil)

@@ -23,7 +23,7 @@ struct PushCall: Sendable {
         case .message(let message): (request, target) = (self.request(of: message, keys, at: now), message.target)
         case .queue(let queue):
             var json = JSONWriter(capacity: 256 + job.payload.count)
-            job.write(to: &json, withLease: false)
+            job.write(to: &json, withExpiry: false)
             (request, target) = (HTTPTransfer.Request("POST", queue.url), queue)
             request.body = json.bytes
             request.headers = keys.webhookHeaders(id: job.id.description, time: now / 1_000, body: json.bytes)

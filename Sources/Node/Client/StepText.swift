@@ -1,0 +1,37 @@
+import Reactor
+import Web
+
+/// The steps of a job, for people.
+enum StepText {
+    /// A node of 0.3.0 has no such route, and no job has steps while such a node is in the cluster.
+    static func meansNone(_ answer: HTTPTransfer.Response) -> Bool {
+        guard answer.status != 404 else { return true }
+        guard let problem = try? JSONDocument(answer.body) else { return false }
+        return problem.root.member("code")?.string == ProblemCode.upgradePending.rawValue
+    }
+
+    /// Empty if there are no steps.
+    static func table(_ list: JSONValue, of job: JSONValue) -> String {
+        guard var steps = list.member("steps")?.elements, steps.count > 0 else { return "" }
+        var rows = [["STEP", "STATE", "AT", "RESULT"]]
+        var wait = ""
+        while let step = steps.next() {
+            let cells = ["name", "state", "at"].map { Terminal.plain(step.member($0)?.string ?? "") }
+            rows.append(cells + [Terminal.printable(step.member("result")?.sourceText ?? "")])
+            guard cells[1] == "waiting", let deadline = step.member("runAt")?.string,
+                deadline == job.member("runAt")?.string
+            else { continue }
+            wait = "\nwaits for \(cells[0]), \(timeLeft(until: deadline)) left\n"
+        }
+        return "\n" + Terminal.table(rows) + wait
+    }
+
+    private static func timeLeft(until deadline: String) -> String {
+        let end = (try? Timestamp(rfc3339: deadline.utf8.span)).map { UInt64(clamping: $0.milliseconds) } ?? 0
+        let seconds = (end - min(end, WallClock.microseconds / 1_000)) / 1_000
+        let units: [(seconds: UInt64, name: String)] = [(86_400, "day"), (3_600, "hour"), (60, "minute")]
+        let unit = units.first { $0.seconds <= seconds } ?? (1, "second")
+        let count = (seconds + unit.seconds / 2) / unit.seconds
+        return "\(count) \(unit.name)" + (count == 1 ? "" : "s")
+    }
+}

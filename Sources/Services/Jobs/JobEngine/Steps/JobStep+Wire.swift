@@ -1,0 +1,57 @@
+import Cluster
+
+/// The fields of the entry:
+///
+///     request  job 8 | name | kind 1 | save: token 8, result | wait: token 8, start | notify: result
+extension StepRequest {
+    private enum Kind: UInt8 {
+        case save = 1
+        case wait = 2
+        case notify = 3
+    }
+
+    func write(to writer: inout WireWriter) {
+        writer.append(id.rawValue)
+        writer.append(text: name)
+        switch action {
+        case .save(let token, let result):
+            writer.append(Kind.save.rawValue)
+            writer.append(token.rawValue)
+            writer.append(optional: result) { $0.append(data: $1) }
+        case .wait(let token, let start):
+            writer.append(Kind.wait.rawValue)
+            writer.append(token.rawValue)
+            start.write(to: &writer)
+        case .notify(let result):
+            writer.append(Kind.notify.rawValue)
+            writer.append(optional: result) { $0.append(data: $1) }
+        }
+    }
+
+    init(reading reader: inout WireReader) throws(WireFault) {
+        let (id, name) = (try reader.jobID(), try reader.text())
+        let action: Action =
+            switch try reader.word(Kind.self) {
+            case .save: .save(JobToken(rawValue: try reader.number()), result: try reader.optionalData())
+            case .wait: .wait(JobToken(rawValue: try reader.number()), until: try NewJob.Start(reading: &reader))
+            case .notify: .notify(result: try reader.optionalData())
+            }
+        self.init(id: id, name: name, action)
+    }
+}
+
+extension JobStep {
+    func write(to writer: inout WireWriter) {
+        writer.append(text: name)
+        writer.append(state.rawValue)
+        writer.append(at)
+        writer.append(optional: until) { $0.append($1) }
+        writer.append(optional: result) { $0.append(data: $1) }
+    }
+
+    init(reading reader: inout WireReader) throws(WireFault) {
+        self.init(
+            name: try reader.text(), state: try reader.word(), at: try reader.number(),
+            until: try reader.optionalNumber(), result: try reader.optionalData())
+    }
+}

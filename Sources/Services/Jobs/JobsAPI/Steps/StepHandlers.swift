@@ -1,0 +1,109 @@
+import Cluster
+import Host
+import JobEngine
+import Reactor
+import Web
+
+/// The routes about a job's steps. Even the list needs the protocol gate: a handler reads it first, and would otherwise
+/// charge a card and then be unable to save that.
+enum StepHandlers {
+    static let list: APIRoute.Handler = { service, exchange, _ in
+        let call = JobCall(service, exchange)
+        guard let id = call.jobInPath() else { return }
+        call.admit(id) {
+            call.perform {
+                if !call.isGateOpen { try await call.jobs.checkGate() }
+                let steps = try steps(in: try await call.ask(.steps(id), in: call.home(of: id)))
+                call.answer { json in json.array("steps") { json in for step in steps { json.object(step.write) } } }
+            }
+        }
+    }
+
+    static let save: APIRoute.Handler = { service, exchange, body in
+        change(JobCall(service, exchange), body) { fields in
+            let (token, result) = (fields.required("token", .jobToken), readResult(&fields))
+            return token.map { .save($0, result: result) }
+        }
+    }
+
+    static let wait: APIRoute.Handler = { service, exchange, body in
+        change(JobCall(service, exchange), body) { fields in
+            let token = fields.required("token", .jobToken)
+            guard let start = JobBody.readStart(&fields) else {
+                // Reports the missing deadline, unless an invalid one has been reported.
+                if fields.faults.isEmpty { _ = fields.required("delay", .duration(in: JobRanges.delay)) }
+                return nil
+            }
+            return token.map { .wait($0, until: start) }
+        }
+    }
+
+    static let notify: APIRoute.Handler = { service, exchange, body in
+        change(JobCall(service, exchange), body) { .notify(result: readResult(&$0)) }
+    }
+
+    /// Null is a result too.
+    private static func readResult(_ fields: inout JSONFields) -> [UInt8]? {
+        let faults = fields.faults
+        guard let value = fields.value("result") else { return nil }
+        return JSONShape.shortSource.read(value, faults)
+    }
+
+    private static func change(
+        _ call: JobCall, _ body: Span<UInt8>, _ readAction: (inout JSONFields) -> StepRequest.Action?
+    ) {
+        guard let id = call.jobInPath() else { return }
+        let request = call.exchange.readJSON(body) { fields -> StepRequest? in
+            let name = fields.required("name", .jobName)
+            guard let action = readAction(&fields), let name else { return nil }
+            return StepRequest(id: id, name: name, action)
+        }
+        guard let request else { return }
+        call.admit(id) {
+            call.perform {
+                if !call.isGateOpen { try await openGate(for: id, call) }
+                let steps = try steps(in: try await call.run(.step(request), in: call.home(of: id)))
+                guard let step = steps.first else { throw Problem.unexpectedAnswer }
+                call.answer(.ok, step.write)
+            }
+        }
+    }
+
+    /// The gate never shuts again, so a request for a job that does not exist must not open it.
+    private static func openGate(for id: JobID, _ call: JobCall) async throws {
+        try await call.jobs.checkGate()
+        _ = try await call.ask(.steps(id), in: call.home(of: id))
+        try await call.jobs.openGate()
+    }
+
+    private static func steps(in answer: JobAnswer) throws -> [JobStep] {
+        if case .steps(let steps) = answer { return steps }
+        if case .settled(let outcomes) = answer, let problem = outcomes.first.flatMap({ Problem($0) }) { throw problem }
+        throw Problem.unexpectedAnswer
+    }
+}
+
+extension JobCall {
+    fileprivate var isGateOpen: Bool { LoopParts.of(exchange.loop).registry.view.isGateOpen }
+}
+
+extension JobService {
+    fileprivate func checkGate() throws {
+        if let problem = LoopParts.of(loop).nodeCluster.gateRefusal { throw problem }
+    }
+
+    fileprivate func openGate() async throws {
+        let problem = await awaitCallback { done in LoopParts.of(loop).nodeCluster.openGate(completion: done) }
+        if let problem { throw problem }
+    }
+}
+
+extension JobStep {
+    fileprivate func write(to json: inout JSONWriter) {
+        json.member("name", name)
+        json.member("state", "\(state)")
+        json.member("at", time: at)
+        if let result { json.member("result", json: result) }
+        if let until { json.member("runAt", time: until) }
+    }
+}

@@ -1,0 +1,129 @@
+"""The steps of jobs over plain HTTP: results, waits, the protocol gate, failover, backups and salvage."""
+import sqlite3
+from contextlib import closing
+
+import pytest
+from expectations import expect_problem, post_json
+from http_client import Connection
+from job_client import enqueue, lease, look, new_queue, settle
+from job_clusters import data, planned, running
+from job_groups import groups, partition_of
+from servers import Tribe
+from test_backup import run, succeed
+from waiting import wait_until
+
+
+def leased(client: Connection, **members) -> dict:
+    queue = new_queue()
+    enqueue(client, queue, **members)
+    return lease(client, queue)[0]
+
+
+def steps(client: Connection, job: dict) -> list[tuple] | None:
+    answer = client.request("GET", f"/v1/jobs/{job['id']}/steps")
+    if answer.status != 200:
+        return None
+    return [(step["name"], step["state"], step.get("result")) for step in answer.json()["steps"]]
+
+
+def notify(client: Connection, job: dict, name: str, **members):
+    return post_json(client, f"/v1/jobs/{job['id']}/notify", {"name": name, **members})
+
+
+def waiting_booking(client: Connection) -> dict:
+    job = leased(client)
+    wait_until(lambda: steps(client, job) == [], "the gate is open")
+    assert settle(client, job, "step", name="charge", result={"é": 1}).json()["state"] == "done"
+    assert settle(client, job, "wait", name="review", delay="3d").json()["state"] == "waiting"
+    return job
+
+
+def check_resumes(client: Connection, job: dict) -> None:
+    assert wait_until(lambda: notify(client, job, "review", result=5).json().get("state"), "an answer") == "notified"
+    assert [again["id"] for again in lease(client, job["queue"], wait="5s")] == [job["id"]]
+    assert steps(client, job) == [("charge", "done", {"é": 1}), ("review", "notified", 5)]
+
+
+def test_steps_work_in_tribe_dev():
+    with Tribe() as dev, Connection(dev.port) as client:
+        check_resumes(client, waiting_booking(client))
+
+
+def test_every_request_can_be_repeated(client):
+    job = leased(client)
+    assert [settle(client, job, "step", name="a", result=result).json()["result"] for result in (1, 2)] == [1, 1]
+    first, second = (settle(client, job, "wait", name="a", delay=delay).json() for delay in ("3d", "1s"))
+    assert first == second and look(client, job["id"])["runAt"] == first["runAt"]
+    assert [notify(client, job, "a", result=result).json()["result"] for result in (None, 4)] == [None, None]
+
+
+@pytest.mark.parametrize("word, members", [
+    ("step", {}), ("step", {"name": ""}), ("step", {"name": "a\nb"}), ("step", {"name": "a" * 513}),
+    ("step", {"name": "a", "result": "x" * 70_000}), ("step", {"name": "a", "delay": "1s"}), ("wait", {"name": "a"}),
+    ("wait", {"name": "a", "delay": None}), ("wait", {"name": "a", "runAt": "tomorrow"}), ("notify", {"name": "a"}),
+    ("wait", {"name": "a", "delay": "1s", "runAt": "2020-01-01T00:00:00Z"})])
+def test_a_bad_body_changes_nothing(client, word, members):
+    job = leased(client)
+    before = look(client, job["id"])
+    expect_problem(settle(client, job, word, **members), 422)
+    assert steps(client, job) == [] and look(client, job["id"]) == before
+
+
+def test_a_waiting_job_outlives_its_leader_and_comes_through_a_backup(tmp_path):
+    with running(loops=2) as cluster:
+        with Connection(cluster["n1"].port) as client:
+            job = waiting_booking(client)
+        shown = run(cluster["n2"], "jobs", "show", job["id"]).stdout
+        assert "charge" in shown and "waits for review, 3 days left" in shown
+        succeed(cluster["n1"], "backup", tmp_path / "backup")
+        leader = cluster[groups(cluster["n1"])[partition_of(job["id"])]["leader"]]
+        leader.kill()
+        with Connection(cluster.others(leader)[0].port) as client:
+            check_resumes(client, job)
+    with running(1) as target, Connection(target["n1"].port) as client:
+        succeed(target["n1"], "restore", tmp_path / "backup")
+        check_resumes(client, job)
+
+
+def test_all_four_routes_wait_for_a_node_that_has_not_been_met():
+    with planned() as cluster:
+        for node in cluster.nodes[:2]:
+            node.start()
+        wait_until(lambda: run(cluster["n1"], "jobs", "begin", "--without", "n3").returncode == 0, "jobs begin", 30)
+        with Connection(cluster["n1"].port) as client:
+            job = leased(client)
+            for answer in (client.request("GET", f"/v1/jobs/{job['id']}/steps"), settle(client, job, "step", name="a"),
+                           settle(client, job, "wait", name="a", delay="1s"), notify(client, job, "a")):
+                assert answer.json()["code"] == "upgrade_pending" and answer.json()["detail"].endswith(": n3.")
+            assert run(cluster["n1"], "jobs", "show", job["id"]).returncode == 0
+            cluster["n3"].start()
+            wait_until(lambda: steps(client, job) == [], "the gate is open", 30)
+
+
+def test_a_single_node_opens_the_gate_for_good_only_at_its_first_step():
+    with running(1) as cluster, Connection(cluster["n1"].port) as client:
+        def is_open():
+            return any(b"state/protocol-7" in file.read_bytes() for file in data(cluster["n1"]).glob("registry*"))
+
+        job = leased(client)
+        expect_problem(notify(client, {"id": "0" * 16}, "a"), 404)
+        assert steps(client, job) == [] and not is_open()
+        assert notify(client, job, "a").status == 200 and is_open()
+
+
+def test_a_job_that_lost_a_step_is_dead_after_a_salvage():
+    with running(1, jobPartitions=1) as cluster:
+        node = cluster["n1"]
+        with Connection(node.port) as client:
+            sound, hurt = waiting_booking(client), waiting_booking(client)
+        node.stop()
+        file = data(node) / "jobs-00.sqlite"
+        with closing(sqlite3.connect(file)) as database, database:
+            database.execute("DELETE FROM steps WHERE job = ? AND name = 'charge'", [int(hurt["id"], 16)])
+        file.rename(f"{file}.damaged")
+        node.start()
+        assert wait_until(lambda: run(node, "jobs", "salvage").stdout, "the salvage") == "1 jobs salvaged, 1 lost\n"
+        with Connection(node.port) as client:
+            check_resumes(client, sound)
+            notify(client, hurt, "review")
+            assert lease(client, hurt["queue"]) == [] and look(client, hurt["id"])["state"] == "dead"
