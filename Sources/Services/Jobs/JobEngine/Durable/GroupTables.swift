@@ -14,6 +14,9 @@ final class GroupTables {
     /// The rows that were read or written. A rollback needs new `GroupTables`.
     private(set) var rows: [UInt8: Row] = [:]
 
+    /// The groups whose rows in the table are out of date.
+    private var unsaved: Set<UInt8> = []
+
     struct Row {
         var state = GroupState()
         /// How many there are, so that a salvage can tell whether any is missing.
@@ -78,7 +81,13 @@ final class GroupTables {
             let count = try trim(group, .base, before: row.state.start) + trim(group, .tail, before: row.state.start)
             (row.chunks, row.state.hasGarbage) = (row.chunks - count, count > 0)
         }
-        try save(row, of: group)
+        rows[group] = row
+        unsaved.insert(group)
+    }
+
+    /// Call it before a commit, and before reading the table `groups`.
+    func saveRows() throws(DatabaseFault) {
+        while let group = unsaved.popFirst() { if let row = rows[group] { try save(row, of: group) } }
     }
 
     /// Returns how many chunks it has deleted.

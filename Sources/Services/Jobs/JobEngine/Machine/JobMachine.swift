@@ -90,6 +90,7 @@ extension JobMachine {
             try keys.forget(at: last.time)
             try requests.forget(at: last.time)
             try queues.save()
+            try groups?.saveRows()
             try saveLast.bind(last.number).bind(last.time).bind(last.job.rawValue).run()
         }
         try committing.run()

@@ -108,6 +108,7 @@ extension JobCopy {
     /// Returns when all that was staged is on the disk.
     package func commit() throws(DatabaseFault) {
         guard database.isInTransaction else { return }
+        try log.saveEntries()
         if needsSave { machine.noteChange() }
         if machine.isChanged { try log.save() }
         try machine.commit()

@@ -11,6 +11,8 @@ final class JobLog {
     /// The total size of the entries in the table.
     private(set) var bytes: Int
 
+    /// The end of the log. The table gets these entries only if they are still needed at the next commit.
+    private var unsaved: Deque<RaftEntry> = []
     /// The table is known to have no entries.
     private var isEmpty = false
 
@@ -41,6 +43,7 @@ final class JobLog {
 
     /// Loads the persistent state that Raft starts from.
     func stored() throws(DatabaseFault) -> RaftStored {
+        try saveEntries()
         var outline = LogOutline(base: state.base)
         let positions = try database.prepare("SELECT number, term FROM entries ORDER BY number").all {
             LogPosition(index: LogIndex(rawValue: $0.uint(0)), term: Term(rawValue: $0.uint(1)))
@@ -72,14 +75,19 @@ final class JobLog {
         guard let first = entries.first?.index else { return }
         if let last = unapplied.last, last.index >= first {
             unapplied.removeAll { $0.index >= first }
+            try saveEntries()
             try remove(first, through: last.index)
         }
         let previous = unapplied.last?.index ?? state.applied.index
         precondition(first == previous.next, "a gap: entry \(first) after \(previous)")
         unapplied += entries
-        guard isKept else { return }
-        isEmpty = false
-        for entry in entries {
+        if isKept { unsaved += entries }
+    }
+
+    /// Call it before a commit, and before reading the table.
+    func saveEntries() throws(DatabaseFault) {
+        while let entry = unsaved.popFirst() {
+            isEmpty = false
             let (kind, content) = (entry.content.kind, entry.content.bytes)
             insert.bind(entry.index.rawValue).bind(entry.term.rawValue).bind(Int(kind.rawValue))
             try insert.bind(Self.checksum(entry.term, kind, content)).run(blob: content)
@@ -99,6 +107,7 @@ final class JobLog {
     /// At least one entry, unless `first` is no longer kept.
     func read(_ first: LogIndex, through last: LogIndex, bytesMax: Int) throws(DatabaseFault) -> [RaftEntry] {
         guard first > state.base.index else { return [] }
+        try saveEntries()
         var (next, size, isDamaged) = (first, 0, false)
         let entries: [RaftEntry] = try select.bind(first.rawValue).bind(last.rawValue).prefix { row in
             guard let entry = Self.entry(row), entry.index == next else {
@@ -116,6 +125,12 @@ final class JobLog {
     func drop(through index: LogIndex) throws(DatabaseFault) {
         let end = min(index, state.applied.index, LogIndex(rawValue: state.base.index.rawValue + Self.dropsMax))
         guard end > state.base.index else { return }
+        if let first = unsaved.first?.index, first <= end {
+            if state.base.index.next < first { try remove(.zero, through: first.previous) }
+            let count = Int(end.rawValue - first.rawValue) + 1
+            state.base = unsaved[count - 1].position
+            return unsaved.removeFirst(count)
+        }
         guard let term = try selectTerm.bind(end.rawValue).first({ $0.uint(0) }) else { throw Self.damaged(end) }
         try remove(.zero, through: end)
         state.base = LogPosition(index: end, term: Term(rawValue: term))
@@ -124,7 +139,7 @@ final class JobLog {
     /// Deletes all entries, also those that are not applied.
     func clear() throws(DatabaseFault) {
         if !isEmpty { try remove(.zero, through: Self.end) }
-        (unapplied, state.base, isEmpty) = ([], state.applied, true)
+        (unapplied, unsaved, state.base, isEmpty) = ([], [], state.applied, true)
     }
 
     private func remove(_ first: LogIndex, through last: LogIndex) throws(DatabaseFault) {
