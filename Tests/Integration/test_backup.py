@@ -256,7 +256,14 @@ def test_the_first_format_is_still_restored(tmp_path):
 
 
 def test_the_procedure_of_the_manual(tmp_path):
-    nightly, drill, real = re.findall(r"```sh\n(.*?)```", (ROOT / "docs/backup.md").read_text(), re.DOTALL)[:3]
+    folder = re.search(r"install -d -m 700 (\S+)", (ROOT / "scripts/deploy/backup").read_text())[1]
+    blocks = re.findall(r"```\w+\n(.*?)```", (ROOT / "docs/backup.md").read_text(), re.DOTALL)
+    assert [folder in block for block in blocks] == [True, False, True, True]
+    nightly, settings, drill, real = (block.replace(folder, "backups") for block in blocks)
+    (tmp_path / "drill.json").write_text(settings)
+    assert tribe("config", "check", str(tmp_path / "drill.json"), "--node", "n1").returncode == 0
+    drill_url = "http://{host}:{http}".format(**json.loads(settings)["nodes"][0])
+    assert drill_url in drill
 
     def follow(steps: str, node):
         environment = os.environ | {"PATH": f"{TRIBE.parent}:{os.environ['PATH']}", "TRIBE_URL": node.url}
@@ -269,7 +276,8 @@ def test_the_procedure_of_the_manual(tmp_path):
         ask(cluster["n1"], ("SET", "session", "ada"))
         follow(nightly, cluster["n1"])
     with planned(1, cluster="drill", groups={"durable": True}) as cluster:
-        follow(drill, cluster["n1"].start())
+        node = cluster["n1"].start()
+        follow(drill.replace(drill_url, node.url), node)
         assert count(cluster["n1"], "ready") == ready and lease(cluster["n1"], *QUEUES) == []
         assert ask(cluster["n1"], ("GET", "session")) == [b"ada"]
     with planned(groups={"durable": True}) as cluster:
