@@ -88,6 +88,10 @@ export async function use() {
   const { done }: { done: number } = await processQueue('SEND_EMAIL', sendEmail)
   const charge: { paid: boolean } | null = await safeStripeCall(async () => ({ paid: true }), null)
   const rate: number = await breaker('rates').call(() => 5)
+  await processQueue('booking', async (mail: Mail, { step }) => {
+    const found: { since: Date }[] = await step.run('find', findCaregivers)
+    const stars: number | undefined = (await step.waitFor<{ stars: number }>('review', '3d'))?.data.stars
+  })
   return { since, done, charge, rate }
 }
 

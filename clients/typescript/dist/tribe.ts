@@ -117,6 +117,31 @@ export interface Job {
    * the request's signal.
    */
   signal: AbortSignal
+  step: Steps
+}
+
+/**
+ * Lets a job remember what it has done, and wait. After each wait or failure the handler starts from the top, so code
+ * outside steps runs again. Steps are matched by name: use each name once.
+ */
+export interface Steps {
+  /**
+   * Calls `work` and saves its result, or returns the result that is already saved. A step that is cut off runs again
+   * with the same `key`, so pass that on as an idempotency key. An error fails the attempt, even if you catch it.
+   *
+   * Results travel as JSON, up to 64 KiB; a `Date`, `bigint`, `Map` or `Set` comes back as such.
+   *
+   * @example const payment = await step.run('charge', key => charge(booking, key))
+   */
+  run<Result>(name: string, work: (key: string) => Result | PromiseLike<Result>): Promise<Result>
+  /** Ends this run of the handler. The job continues at a date, or after a time span. */
+  sleep(name: string, until: TimeSpan | Date): Promise<void>
+  /**
+   * Like `sleep`, but ends early with the data of a `notifyJob` for this name. `null`: none came in time.
+   *
+   * @example const review = await step.waitFor<Review>('review', '3d')
+   */
+  waitFor<Data = unknown>(name: string, until: TimeSpan | Date): Promise<{ data: Data } | null>
 }
 
 /**
@@ -259,6 +284,13 @@ export interface Tribe {
   cancelJob(id: string): Promise<boolean>
   /** Runs a job now that has ended or waits for its time. False: it is running, or is unknown. */
   retryJob(id: string): Promise<boolean>
+  /**
+   * Ends the `step.waitFor` of this name, in the job with an id or in all jobs with a tag. A job that is not waiting yet
+   * keeps the notification, and the first one stands. False: it came too late, or there is no such job.
+   *
+   * @example await notifyJob({ tag: `booking:${id}` }, 'review', { stars: 5 })
+   */
+  notifyJob(job: string | { tag: string; queue?: string }, name: string, data?: unknown): Promise<boolean>
 
   /**
    * The circuit breaker of this name, shared by all processes.
@@ -329,11 +361,11 @@ export interface TestTribe {
   readonly schedules: TestSchedule[]
   /** Runs the due jobs of these types in all queues, one at a time, until none is due. Other types keep waiting. */
   drain(handlers: Record<string, Handler<any>>, options?: DrainOptions): Promise<Drained>
-  /** Moves the clock of delays, backoff and expiry forward. `Date` is not affected. */
+  /** Moves the clock of delays, waits, backoff and expiry forward. `Date` is not affected. */
   advance(span: TimeSpan): void
   /** After `open`, the breaker refuses all calls until `close`. */
   breaker(name: string): { open(): void; close(): void }
-  /** A signed request for a route of `receive`, with the first attempt of a job that is in no queue. */
+  /** A signed request for a route of `receive`, with the first attempt of a job that is in no queue and can run no steps. */
   request(type: string, payload?: unknown): Request
   /** Forgets everything, including what the client itself remembers. */
   reset(): void
@@ -512,6 +544,9 @@ const isNotFound = (error: unknown) => causes(error).some(each =>
 
 /** A breaker's refusal is no failure of any service. */
 const isBreakerOpen = (error: unknown) => causes(error).some(each => each?.code === 'breaker_open')
+
+/** The job must not be tried again. */
+const isDiscard = (error: unknown): boolean => Object(error).isDiscard === true || describe(error).name === 'Discard'
 
 /** `useTestTribe` was asked for something that only a real node does. The test has to hear of it. */
 const isNotImitated = (error: any): boolean => error?.code === 'not_imitated'
@@ -1508,6 +1543,27 @@ const typedTag = 'tribe:typed'
 const payloadOf = ({ payload, tags }: { payload: unknown; tags?: string[] }) =>
   tags?.includes(typedTag) ? decode(JSON.stringify(payload)) : payload
 
+/** Bytes of a result that a node keeps, for a job or a step. */
+const resultMax = 65_536
+const nameBytesMax = 512
+
+/** Whether a node takes this as the name of a type, queue, tag or step. */
+const isJobName = (text: unknown): boolean => typeof text === 'string'
+  && /^[^\x00-\x1f\x7f\ud800-\udfff]+$/u.test(text) && new TextEncoder().encode(text).length <= nameBytesMax
+
+/** A step as a node shows it. `done` marks a result, and the other states a wait. */
+interface StoredStep {
+  name: string
+  state: 'done' | 'waiting' | 'notified' | 'elapsed'
+  result?: unknown
+}
+
+/** A step's result or a notification's data as a node takes it: with the marks of a cached value. */
+function stepResultOf(value: unknown, warn: (text: string) => void): unknown {
+  const { text } = encode(value, true, warn)
+  return text === undefined ? undefined : JSON.parse(text)
+}
+
 const isPassing = (error: unknown) => error instanceof TribeError
   && (error.status >= 500 || error.status === 429 || ['unreachable', 'idempotency_key_in_flight'].includes(error.code))
 
@@ -1573,7 +1629,7 @@ function jobRequestsOver({ ask, onReset }: Connection) {
   return { insist, askQueue }
 }
 
-function jobsOver({ warn, standIn }: Connection, { insist, askQueue }: JobRequests) {
+function jobsOver({ warn, checkOptions, standIn }: Connection, { insist, askQueue }: JobRequests) {
   /** Null: it is unknown, or not in a state for this. */
   const askIfThere = (path: string, content?: object, question?: Asking) =>
     insist(path, content, clock() + restartTime, question).catch(error => {
@@ -1583,6 +1639,26 @@ function jobsOver({ warn, standIn }: Connection, { insist, askQueue }: JobReques
   const askAbout = (id: string, rest: string, content?: object, wait = 0) =>
     askIfThere(`/v1/jobs/${segment(id)}${rest}`, content, { wait })
   const schedulePath = (id: string, queue = 'default') => `/v1/queues/${segment(queue)}/schedules/${segment(id)}`
+
+  async function notify(id: string, content: object): Promise<boolean> {
+    return (await askAbout(id, '/notify', content))?.state === 'notified'
+  }
+
+  /** If some queues cannot be searched, it notifies the jobs of the others and then throws. */
+  async function notifyTagged({ tag, queue }: { tag: string; queue?: string }, content: object): Promise<boolean> {
+    let [isNotified, isPartial] = [false, false]
+    // A page may be empty before the end of its list.
+    for (let cursor: string | undefined = ''; cursor != null;) {
+      const query: string = `tag=${segment(tag)}${queue ? `&queue=${segment(queue)}` : ''}${cursor && `&cursor=${segment(cursor)}`}`
+      const page = await insist(`/v1/jobs?${query}`, undefined, clock() + restartTime)
+      const answers = await Promise.all(page.items.map(({ id }: { id: string }) => notify(id, content)))
+      isNotified ||= answers.includes(true)
+      isPartial ||= page.missing?.length > 0
+      cursor = page.next
+    }
+    if (isPartial) throw new TribeError(`Some queues could not be searched for the tag '${tag}'`, 503, 'no_quorum')
+    return isNotified
+  }
 
   return {
     async enqueue(type: string, payload: unknown, { idempotencyKey, ...options }: EnqueueOptions = {}) {
@@ -1612,6 +1688,14 @@ function jobsOver({ warn, standIn }: Connection, { insist, askQueue }: JobReques
 
     cancelJob: async (id: string) => await askAbout(id, '/cancel', {}) !== null,
     retryJob: async (id: string) => await askAbout(id, '/retry', {}) !== null,
+
+    async notifyJob(job: string | { tag: string; queue?: string }, name: string, data?: unknown) {
+      const content = { name, result: stepResultOf(data, warn) }
+      if (typeof job === 'string') return job !== '' && notify(job, content)
+      if (!isJobName(job?.tag)) throw optionError("notifyJob needs a job's id, or { tag }")
+      checkOptions('notifyJob', job, 'tag queue')
+      return notifyTagged(job, content)
+    },
   }
 }
 
@@ -1693,9 +1777,205 @@ async function isSigned(headers: Headers, body: string, keys: string) {
   return false
 }
 
+// ---- Steps (docs/steps.md) ----
+//
+// A run is one call of a handler. To stop it, a step returns a promise that stays pending. An exception would enter the
+// handler's `catch` and `finally` blocks, which might then undo a booking that is only waiting.
+
+/** Why a run starts no more steps. `wait`: the node has ended the lease. `release`: the run has had its time. */
+type Stop = { word: 'complete'; result: unknown } | { word: 'fail'; error: unknown } | { word: 'wait' | 'release' }
+
+/** Times are in milliseconds. */
+interface RunSettings {
+  id: string
+  /** Nodes that cannot keep steps push jobs without one. */
+  token: string | undefined
+  lease: number
+  timeout: number
+  controller: AbortController
+  insist: JobRequests['insist']
+  warn(text: string): void
+}
+
+/** After this time, or a third of its `timeout`, a run leaves the next step to a new run. */
+const runTimeMax = 20_000
+/** How long open steps get after another one was stopped. They may have started it, and then never finish. */
+const graceTime = 20_000
+
+/** Thrown within `Run` to leave a step's promise pending. */
+const stopped = Symbol('stopped')
+
+/** Waits and results have separate names. */
+const stepLabel = (isWait: boolean, name: string): string => `${isWait ? 'wait' : 'step'} '${name}'`
+
+const resultOf = ({ result }: StoredStep): any => result === undefined ? undefined : decode(JSON.stringify(result))
+
+/** For errors that every attempt would meet again. */
+function orDiscard<Value>(message: string, make: () => Value): Value {
+  try {
+    return make()
+  } catch (cause) {
+    throw new Discard(message, { cause })
+  }
+}
+
+class Run {
+  readonly step: Steps = {
+    run: (name, work) => this.begin(false, name, label => this.runStep(name, label, work)),
+    waitFor: (name, until) => this.begin(true, name, label => this.wait(name, label, until)),
+    sleep: (name, until) => this.begin(true, name, async label => { await this.wait(name, label, until) }),
+  }
+
+  private readonly settings: RunSettings
+  private readonly startedAt = clock()
+  /** The steps that the job had when this run first needed them, by label. */
+  private stored: Promise<Map<string, StoredStep>> | undefined
+  private readonly usedLabels = new Set<string>()
+  /** The steps that have begun and not ended, and whether each is a wait. */
+  private readonly open = new Map<Promise<unknown>, boolean>()
+  /** Open steps whose function has been called. */
+  private workingCount = 0
+  private hasSaved = false
+  private stop: Stop | undefined
+  private noteStall = (): void => undefined
+  /** Resolves once a step's promise is left pending. */
+  private readonly stalled = new Promise<void>(resolve => { this.noteStall = resolve })
+
+  constructor(settings: RunSettings) {
+    this.settings = settings
+  }
+
+  /** Calls the handler. Resolves when it has ended or is stopped, and its open steps have finished. */
+  async follow(handler: () => unknown): Promise<Stop> {
+    const handled = (async () => handler())().catch(error => { this.fail(error) })
+    const result = await Promise.race([handled, this.stalled])
+    while (this.open.size) {
+      const finished = Promise.allSettled(this.open.keys())
+      if (!await Promise.race([finished, this.stalled.then(() => within(graceTime, finished, () => undefined))])) break
+    }
+    return this.stop ??= { word: 'complete', result }
+  }
+
+  /** The first error stands, unless a later one forbids a retry. A job that waits has no attempt left to fail. */
+  fail(error: unknown): Stop {
+    const { stop } = this
+    if (stop?.word === 'wait' || stop?.word === 'fail' && (isDiscard(stop.error) || !isDiscard(error))) return stop
+    return this.stop = { word: 'fail', error }
+  }
+
+  /** Returns the promise that the handler gets for a step. */
+  private begin<Value>(isWait: boolean, name: string, perform: (label: string) => Promise<Value>): Promise<Value> {
+    const performed = (async () => perform(this.admit(isWait, name)))()
+    this.open.set(performed, isWait)
+    const promise = performed.then(value => {
+      this.open.delete(performed)
+      return value
+    }, error => {
+      this.open.delete(performed)
+      if (error !== stopped) {
+        this.fail(error)
+        throw error
+      }
+      this.noteStall()
+      return new Promise<never>(() => undefined)
+    })
+    // The error fails the attempt. It must not also end the process, if the handler has yet to await this step.
+    promise.catch(() => undefined)
+    return promise
+  }
+
+  /** Returns the label of a step that may begin. */
+  private admit(isWait: boolean, name: string): string {
+    this.checkGoesOn()
+    const label = stepLabel(isWait, name)
+    if (!isJobName(name)) this.discard(`The ${shortened(label, 80)} needs a name of 1 to 512 bytes without control characters`)
+    if (this.usedLabels.has(label)) this.discard(`The ${label} is used twice; give each its own name`)
+    if ([...this.open.values()].some(isOtherWait => isWait || isOtherWait)) {
+      this.discard(`The ${label} overlaps another; a wait cannot be beside or inside a step`)
+    }
+    this.usedLabels.add(label)
+    return label
+  }
+
+  private async runStep(name: string, label: string, work: (key: string) => unknown): Promise<any> {
+    const { id, timeout, warn } = this.settings
+    const found = await this.find(label)
+    if (found) return resultOf(found)
+    const isLate = this.hasSaved && clock() - this.startedAt >= Math.min(timeout / 3, runTimeMax)
+    if (isLate && !this.workingCount) this.stop ??= { word: 'release' }
+    this.checkGoesOn()
+    this.workingCount++
+    try {
+      const value = await work(`${id}:${segment(name)}`)
+      const error = returnedError(value)
+      if (error) throw error
+      const result = orDiscard(`The result of the ${label} cannot be encoded`, () => stepResultOf(value, warn))
+      if (new TextEncoder().encode(JSON.stringify(result)).length > resultMax) {
+        this.discard(`The result of the ${label} has more than 64 KiB`)
+      }
+      const saved = await this.ask('step', label, { name, result })
+      this.hasSaved = true
+      return resultOf(saved)
+    } finally {
+      this.workingCount--
+    }
+  }
+
+  private async wait(name: string, label: string, until: TimeSpan | Date): Promise<{ data: any } | null> {
+    const deadline = orDiscard(`The ${label} needs a valid Date or time span`, () => until instanceof Date
+      ? { runAt: until.toISOString() } : { delay: spanText(Math.max(inMilliseconds(until, 'until'), 0)) })
+    const found = await this.find(label)
+    this.checkGoesOn()
+    const step: StoredStep = found && found.state !== 'waiting' ? found : await this.ask('wait', label, { name, ...deadline })
+    if (step.state !== 'waiting') return step.state === 'notified' ? { data: resultOf(step) } : null
+    this.stop = { word: 'wait' }
+    throw stopped
+  }
+
+  private async find(label: string): Promise<StoredStep | undefined> {
+    if (!this.settings.token) {
+      const advice = 'Upgrade all nodes; in a unit test, use drain.'
+      this.fail(new TribeError(`This job came without a token, so it cannot save steps. ${advice}`, 0, 'upgrade_pending'))
+      throw stopped
+    }
+    this.stored ??= this.ask('steps', label).then(({ steps }: { steps: StoredStep[] }) =>
+      new Map(steps.map(step => [stepLabel(step.state !== 'done', step.name), step])))
+    return (await this.stored).get(label)
+  }
+
+  /** Tries for as long as a lease lasts, because a step that is not saved runs again. */
+  private async ask(route: 'steps' | 'step' | 'wait', label: string, content?: object): Promise<any> {
+    const { id, token, lease, controller, insist } = this.settings
+    try {
+      return await insist(`/v1/jobs/${segment(id)}/${route}`, content && { token, ...content }, clock() + lease)
+    } catch (error) {
+      const { status, code } = Object(error)
+      if (content && (code === 'conflict' || [400, 413, 422].includes(status))) {
+        throw new Discard(`The ${label} cannot be kept`, { cause: error })
+      }
+      this.fail(error)
+      if ([404, 409].includes(status)) controller.abort(error)
+      throw stopped
+    }
+  }
+
+  private checkGoesOn(): void {
+    const { signal } = this.settings.controller
+    if (signal.aborted) this.fail(signal.reason)
+    if (this.stop) throw stopped
+  }
+
+  /** Stops the run at once, so that a step which has just begun beside this one does nothing. */
+  private discard(message: string): never {
+    const error = new Discard(message)
+    this.fail(error)
+    throw error
+  }
+}
+
 // ---- Workers ----
 
-interface LeasedJob extends Omit<Job, 'signal'> {
+interface LeasedJob extends Omit<Job, 'signal' | 'step'> {
   token: string
   payload: unknown
 }
@@ -1707,9 +1987,9 @@ interface Plan extends Omit<ProcessOptions, 'lease' | 'timeout'> {
   timeout: number
 }
 
-/** How an attempt ended: the last part of the route, the members of its body, and what was thrown. */
+/** How an attempt ended: the last part of the route, the members of its body, and what was thrown. A `wait` is already reported. */
 interface Ending {
-  word: 'complete' | 'fail' | 'release'
+  word: 'complete' | 'fail' | 'release' | 'wait'
   report?: object
   error?: unknown
 }
@@ -1723,8 +2003,8 @@ const planOf = (handler: Handler<never>, options: ProcessOptions): Plan => ({
 })
 
 const workOptions = 'queue concurrency lease timeout isFailure keepResult waitsForBreakers'
-/** Bytes of a result that a node keeps. */
-const resultMax = 65_536
+/** How long the lease of a pushed job lasts. The node extends it. */
+const pushLease = 15_000
 /** After a 429, no job is started for as long as the service asks, up to this time. */
 const pauseMax = 10_000
 
@@ -1744,12 +2024,15 @@ function workersOver({ warn, checkOptions, standIn }: Connection, { insist, askQ
 
   async function attempt(job: LeasedJob, plan: Plan, controller: AbortController): Promise<Ending> {
     const { token, payload, ...details } = job
+    const run = new Run({ id: job.id, token, lease: plan.lease, timeout: plan.timeout, controller, insist, warn })
+    const handle = () => plan.handler(payloadOf(job) as never, { ...details, signal: controller.signal, step: run.step })
     try {
-      const result = await limited(plan.timeout, controller, () =>
-        plan.handler(payloadOf(job) as never, { ...details, signal: controller.signal }))
-      const error = returnedError(result, plan.isFailure)
+      const stop = await limited(plan.timeout, controller, () => run.follow(handle)).catch(error => run.fail(error))
+      if (stop.word === 'fail') throw stop.error
+      if (stop.word !== 'complete') return stop
+      const error = returnedError(stop.result, plan.isFailure)
       if (error) throw error
-      return { word: 'complete', report: plan.keepResult ? kept(result) : {} }
+      return { word: 'complete', report: plan.keepResult ? kept(stop.result) : {} }
     } catch (error) {
       if (isSignal(error)) {
         warn(`the handler of '${job.type}' ended with a signal of Next.js, so its job stays in the queue`)
@@ -1760,8 +2043,7 @@ function workersOver({ warn, checkOptions, standIn }: Connection, { insist, askQ
       if (isBreakerOpen(error) && plan.waitsForBreakers) {
         return { word: 'release', report: { retryIn: '5s' } }
       }
-      const isLast = Object(error).isDiscard === true || name === 'Discard'
-      return { word: 'fail', report: { error: { class: name, ...words }, ...isLast && { retry: false } }, error }
+      return { word: 'fail', report: { error: { class: name, ...words }, ...isDiscard(error) && { retry: false } }, error }
     }
   }
 
@@ -1778,10 +2060,13 @@ function workersOver({ warn, checkOptions, standIn }: Connection, { insist, askQ
         error => { if ([404, 409].includes(error.status) || clock() > extendedAt + lease) controller.abort() })
     }, lease / 3)
     const ending = await attempt(job, plan, controller).finally(() => clearInterval(heartbeat))
-    // As long as the lease lasts: what is done but not noted would be done again.
-    const isNoted = await insist(`${path}/${ending.word}`, { token, ...ending.report }, clock() + lease).then(
-      () => true, () => false)
-    return { ...ending, isNoted }
+    return { ...ending, isNoted: await tell(job, ending, lease) }
+  }
+
+  /** Whether a node knows the ending. Tries as long as the lease lasts: what is done but not noted would be done again. */
+  async function tell({ id, token }: LeasedJob, { word, report }: Ending, lease: number): Promise<boolean> {
+    return word === 'wait'
+      || insist(`/v1/jobs/${segment(id)}/${word}`, { token, ...report }, clock() + lease).then(() => true, () => false)
   }
 
   /** Whether jobs wait only for a limit. A pause or an open breaker may last for hours. */
@@ -1818,7 +2103,7 @@ function workersOver({ warn, checkOptions, standIn }: Connection, { insist, askQ
     function start(job: LeasedJob) {
       const run = perform(job, plan).then(({ word, error, isNoted }) => {
         running.delete(run)
-        if (word === 'release') signal ??= error
+        if (word === 'release' || word === 'wait') signal ??= error
         else counts[isNoted && word === 'complete' ? 'done' : 'failed']++
         // Otherwise every waiting job would spend an attempt on the same rate limit.
         if (isRateLimit(error) && !standIn()) pausedUntil = clock() + Math.min(retryAfterOf(error) ?? 1000, pauseMax)
@@ -1874,16 +2159,22 @@ function workersOver({ warn, checkOptions, standIn }: Connection, { insist, askQ
       const job: LeasedJob = JSON.parse(body)
       if (job.type === 'tribe.test') return new Response('{}')
       if (!Object.keys(handlers).includes(job.type)) return new Response(`No handler for '${job.type}'`, { status: 501 })
-      const plan = { ...options, handler: handlers[job.type]!, lease: 0 }
+      const plan = { ...options, handler: handlers[job.type]!, lease: pushLease }
       const timeout = inMilliseconds(options.timeout ?? Infinity, 'timeout')
       // A node ends its call when the job is cancelled or has timed out.
       const controller = new AbortController()
       const abort = (): void => controller.abort(request.signal.reason)
       if (request.signal?.aborted) abort()
       request.signal?.addEventListener('abort', abort)
-      const { word, report, error } = await attempt(job, { ...plan, timeout }, controller)
+      const ending = await attempt(job, { ...plan, timeout }, controller)
+      const { word, report, error } = ending
       request.signal?.removeEventListener('abort', abort)
       if (isSignal(error)) throw error
+      if (word === 'wait' || word === 'release') {
+        // While the lease holds, any 2xx would complete the job.
+        if (await tell(job, ending, pushLease)) return new Response('{}', { status: 202 })
+        return new Response('The job has steps left, and could not be released', { status: 500 })
+      }
       const { result, retry } = Object(report)
       const wait = retryAfterOf(error)
       return new Response(JSON.stringify(word === 'complete' ? result : report), {
@@ -2465,13 +2756,10 @@ interface NewJob extends Pick<EnqueueOptions, 'queue' | 'delay' | 'priority' | '
 const jobDefaults = { queue: 'default', priority: 5, maxAttempts: 20, base: 15_000, max: 3_600_000 }
 const payloadBytesMax = 1 << 20
 const jobTagsMax = 10
-const nameBytesMax = 512
 
 /** Whether a member is valid. A rule for an object throws for the first of its members that is not. */
 type Rule = (value: any, pointer: string) => boolean
 
-const isJobName = (text: unknown): boolean =>
-  typeof text === 'string' && /^[^\x00-\x1f\x7f]+$/.test(text) && utf8Of(text).length <= nameBytesMax
 const isSpan: Rule = span => /^\d+(\.\d+)?(ms|s|m|h|d)?$/.test(String(span))
 const integerIn = (least: number, most: number): Rule => value => Number.isInteger(value) && value >= least && value <= most
 const oneOf = (...words: string[]): Rule => word => words.includes(word)
@@ -2527,6 +2815,73 @@ function pauseAfter(attempt: number, job: NewJob): number {
   return Math.min(base * factor, max)
 }
 
+// ---- The steps of one job in the imitated node (docs/steps.md) ----
+
+/** A node's limits for one job. */
+const stepsMax = 1000
+const stepBytesMax = 1 << 20
+const waitTimeMax = 3650 * 86_400_000
+
+interface ImitatedStep extends StoredStep {
+  /** The deadline of a wait. */
+  until?: number
+}
+
+const resultBytesOf = (result: unknown): number => utf8Of(JSON.stringify(result) ?? '').length
+
+class ImitatedSteps {
+  private readonly steps = new Map<string, ImitatedStep>()
+  /** Of all names and results. */
+  private bytes = 0
+
+  list(): ImitatedStep[] {
+    return [...this.steps.values()]
+  }
+
+  save(name: string, result: unknown): { step: ImitatedStep; isNew: boolean } {
+    const found = this.steps.get(stepLabel(false, name))
+    return { step: found ?? this.put({ name, state: 'done', result }), isNew: !found }
+  }
+
+  wait(name: string, until: number, now: number): ImitatedStep {
+    if (until > now + waitTimeMax) throw new Refusal(422, 'invalid_body', 'A wait may last up to 3650 days.')
+    return this.findWait(name, now) ?? this.put({ name, state: until > now ? 'waiting' : 'elapsed', until })
+  }
+
+  /** `isOver`: the job is completed or cancelled. `endsWait`: it was waiting for this name. */
+  notify(name: string, result: unknown, now: number, isOver: boolean): { step: ImitatedStep; endsWait: boolean } {
+    if (!isJobName(name)) throw new Refusal(422, 'invalid_body', `/name cannot be ${JSON.stringify(name)}`)
+    if (resultBytesOf(result) > resultMax) throw new Refusal(422, 'invalid_body', '/result has more than 64 KiB')
+    const found = this.findWait(name, now)
+    if (found && found.state !== 'waiting') return { step: found, endsWait: false }
+    if (isOver) throw new Refusal(409, 'conflict', 'The job has ended.')
+    return { step: this.put({ name, state: 'notified', result }), endsWait: found !== undefined }
+  }
+
+  endOpenWaits(): void {
+    for (const step of this.steps.values()) if (step.state === 'waiting') step.state = 'elapsed'
+  }
+
+  private findWait(name: string, now: number): ImitatedStep | undefined {
+    const step = this.steps.get(stepLabel(true, name))
+    if (step?.state === 'waiting' && step.until! <= now) step.state = 'elapsed'
+    return step
+  }
+
+  /** Adds a step, or replaces an open wait. */
+  private put(step: ImitatedStep): ImitatedStep {
+    const label = stepLabel(step.state !== 'done', step.name)
+    const isNew = !this.steps.has(label)
+    const bytes = this.bytes + resultBytesOf(step.result) + (isNew ? utf8Of(step.name).length : 0)
+    if (bytes > stepBytesMax || isNew && this.steps.size >= stepsMax) {
+      throw new Refusal(409, 'conflict', 'A job keeps up to 1,000 steps, and 1 MiB of names and results.')
+    }
+    this.bytes = bytes
+    this.steps.set(label, step)
+    return step
+  }
+}
+
 // ---- The jobs of the imitated node (docs/jobs.md) ----
 
 /** Jobs that are kept, ended ones included. */
@@ -2549,6 +2904,7 @@ interface StoredJob {
   runAt: number
   attempt: number
   attempts: JobDetails['attempts']
+  steps: ImitatedSteps
   token?: string
   result?: unknown
 }
@@ -2611,7 +2967,7 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     const runAt = given.runAt ? Date.parse(given.runAt) : enqueuedAt + inMilliseconds(given.delay ?? 0, 'delay')
     const job: StoredJob = {
       id: nextSerial(), queue, given, idempotencyKey, state: 'waiting', enqueuedAt, runAt: Math.max(runAt, enqueuedAt),
-      attempt: 0, attempts: [],
+      attempt: 0, attempts: [], steps: new ImitatedSteps(),
     }
     jobs.set(job.id, job)
     takeUniqueKey(job)
@@ -2692,10 +3048,16 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     add(job.queue, { ...next, payload, tags: [...next.tags ?? [], `parent:${job.id}`] })
   }
 
+  function heldWith(token: string, id: string): StoredJob {
+    const job = known(id)
+    if (job.state !== 'leased' || job.token !== token) throw new Refusal(409, 'lease_lost', 'The lease has ended.')
+    return job
+  }
+
   /** A route for the worker that holds a job's lease. `outcome` is noted for the attempt. */
   const forHolder = (outcome: string, change: (job: StoredJob, report: any) => void) => ({ body }: Asked, id: string): Answer => {
-    const [job, report] = [known(id), JSON.parse(body)]
-    if (job.state !== 'leased' || job.token !== report.token) throw new Refusal(409, 'lease_lost', 'The lease has ended.')
+    const report = JSON.parse(body)
+    const job = heldWith(report.token, id)
     Object.assign(job.attempts.at(-1)!, { outcome }, report.error && { error: report.error })
     change(job, report)
     return answerWith(200)
@@ -2705,6 +3067,8 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     job.state = 'waiting'
     job.runAt = now() + milliseconds
   }
+
+  const isReleased = (job: StoredJob): boolean => job.state === 'waiting' && job.attempts.at(-1)?.outcome === 'released'
 
   const wrongState = (): Refusal => new Refusal(409, 'conflict', "The job's current state does not allow this.")
 
@@ -2736,10 +3100,45 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
       else putBack(job, pauseAfter(job.attempt, job.given))
     }),
 
-    'POST /v1/jobs/*/release': forHolder('released', (job, { retryIn }) => {
+    'POST /v1/jobs/*/release': forHolder('released', (job, { retryIn = 0 }) => {
       job.attempt--
       putBack(job, inMilliseconds(retryIn, 'retryIn'))
     }),
+
+    'GET /v1/jobs/*/steps': (_, id) => answerWith(200, { steps: known(id).steps.list() }),
+
+    'POST /v1/jobs/*/step'({ body }, id) {
+      const { token, name, result } = JSON.parse(body)
+      const job = heldWith(token, id)
+      const { step, isNew } = job.steps.save(name, result)
+      if (isNew) job.attempt = job.attempts.at(-1)!.number = 1
+      return answerWith(200, step)
+    },
+
+    'POST /v1/jobs/*/wait'({ body }, id) {
+      const { token, name, delay, runAt } = JSON.parse(body)
+      const job = heldWith(token, id)
+      const step = job.steps.wait(name, runAt ? Date.parse(runAt) : now() + inMilliseconds(delay, 'delay'), now())
+      if (step.state === 'waiting') {
+        job.attempts.at(-1)!.outcome = 'released'
+        Object.assign(job, { state: 'waiting', runAt: step.until, attempt: job.attempt - 1 })
+      }
+      return answerWith(200, step)
+    },
+
+    'POST /v1/jobs/*/notify'({ body }, id) {
+      const [job, { name, result }] = [known(id), JSON.parse(body)]
+      const { step, endsWait } = job.steps.notify(name, result, now(), ['completed', 'cancelled'].includes(job.state))
+      if (endsWait && isReleased(job)) putBack(job, 0)
+      return answerWith(200, step)
+    },
+
+    // The client searches only by tag.
+    'GET /v1/jobs'({ query }) {
+      const found = [...jobs.values()].filter(({ queue, given }) =>
+        given.tags?.includes(query.get('tag')!) && queue === (query.get('queue') ?? queue))
+      return answerWith(200, { items: found.map(fieldsOf), next: null })
+    },
 
     'GET /v1/jobs/*'({ query }, id) {
       const job = known(id)
@@ -2758,6 +3157,7 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     'POST /v1/jobs/*/retry'(_, id) {
       const job = known(id)
       if (job.state === 'leased') throw wrongState()
+      if (isReleased(job)) job.steps.endOpenWaits()
       if (job.state !== 'waiting') {
         job.attempt = 0
         job.result = undefined
@@ -3042,6 +3442,7 @@ export const unschedule: Tribe['unschedule'] = standard.unschedule
 export const getJob: Tribe['getJob'] = standard.getJob
 export const cancelJob: Tribe['cancelJob'] = standard.cancelJob
 export const retryJob: Tribe['retryJob'] = standard.retryJob
+export const notifyJob: Tribe['notifyJob'] = standard.notifyJob
 export const breaker: Tribe['breaker'] = standard.breaker
 export const safeStripeCall: Tribe['safeStripeCall'] = standard.safeStripeCall
 export const safeEmailCall: Tribe['safeEmailCall'] = standard.safeEmailCall

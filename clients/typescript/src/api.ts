@@ -117,6 +117,31 @@ export interface Job {
    * the request's signal.
    */
   signal: AbortSignal
+  step: Steps
+}
+
+/**
+ * Lets a job remember what it has done, and wait. After each wait or failure the handler starts from the top, so code
+ * outside steps runs again. Steps are matched by name: use each name once.
+ */
+export interface Steps {
+  /**
+   * Calls `work` and saves its result, or returns the result that is already saved. A step that is cut off runs again
+   * with the same `key`, so pass that on as an idempotency key. An error fails the attempt, even if you catch it.
+   *
+   * Results travel as JSON, up to 64 KiB; a `Date`, `bigint`, `Map` or `Set` comes back as such.
+   *
+   * @example const payment = await step.run('charge', key => charge(booking, key))
+   */
+  run<Result>(name: string, work: (key: string) => Result | PromiseLike<Result>): Promise<Result>
+  /** Ends this run of the handler. The job continues at a date, or after a time span. */
+  sleep(name: string, until: TimeSpan | Date): Promise<void>
+  /**
+   * Like `sleep`, but ends early with the data of a `notifyJob` for this name. `null`: none came in time.
+   *
+   * @example const review = await step.waitFor<Review>('review', '3d')
+   */
+  waitFor<Data = unknown>(name: string, until: TimeSpan | Date): Promise<{ data: Data } | null>
 }
 
 /**
@@ -259,6 +284,13 @@ export interface Tribe {
   cancelJob(id: string): Promise<boolean>
   /** Runs a job now that has ended or waits for its time. False: it is running, or is unknown. */
   retryJob(id: string): Promise<boolean>
+  /**
+   * Ends the `step.waitFor` of this name, in the job with an id or in all jobs with a tag. A job that is not waiting yet
+   * keeps the notification, and the first one stands. False: it came too late, or there is no such job.
+   *
+   * @example await notifyJob({ tag: `booking:${id}` }, 'review', { stars: 5 })
+   */
+  notifyJob(job: string | { tag: string; queue?: string }, name: string, data?: unknown): Promise<boolean>
 
   /**
    * The circuit breaker of this name, shared by all processes.
@@ -329,11 +361,11 @@ export interface TestTribe {
   readonly schedules: TestSchedule[]
   /** Runs the due jobs of these types in all queues, one at a time, until none is due. Other types keep waiting. */
   drain(handlers: Record<string, Handler<any>>, options?: DrainOptions): Promise<Drained>
-  /** Moves the clock of delays, backoff and expiry forward. `Date` is not affected. */
+  /** Moves the clock of delays, waits, backoff and expiry forward. `Date` is not affected. */
   advance(span: TimeSpan): void
   /** After `open`, the breaker refuses all calls until `close`. */
   breaker(name: string): { open(): void; close(): void }
-  /** A signed request for a route of `receive`, with the first attempt of a job that is in no queue. */
+  /** A signed request for a route of `receive`, with the first attempt of a job that is in no queue and can run no steps. */
   request(type: string, payload?: unknown): Request
   /** Forgets everything, including what the client itself remembers. */
   reset(): void

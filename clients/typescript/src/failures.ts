@@ -24,6 +24,9 @@ export const isNotFound = (error: unknown) => causes(error).some(each =>
 /** A breaker's refusal is no failure of any service. */
 export const isBreakerOpen = (error: unknown) => causes(error).some(each => each?.code === 'breaker_open')
 
+/** The job must not be tried again. */
+export const isDiscard = (error: unknown): boolean => Object(error).isDiscard === true || describe(error).name === 'Discard'
+
 /** `useTestTribe` was asked for something that only a real node does. The test has to hear of it. */
 export const isNotImitated = (error: any): boolean => error?.code === 'not_imitated'
 

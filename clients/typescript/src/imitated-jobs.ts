@@ -1,5 +1,6 @@
 import type { JobDetails, TestJob, TestSchedule, TimeSpan } from './api.js'
 import { checkJob, jobDefaults, pauseAfter, type NewJob } from './imitated-options.js'
+import { ImitatedSteps } from './imitated-steps.js'
 import { answerWith, notImitated, Refusal, type Asked, type Routes, type TestClock } from './imitation.js'
 import { payloadOf, typedTag } from './jobs.js'
 import type { Answer } from './platform.js'
@@ -28,6 +29,7 @@ interface StoredJob {
   runAt: number
   attempt: number
   attempts: JobDetails['attempts']
+  steps: ImitatedSteps
   token?: string
   result?: unknown
 }
@@ -90,7 +92,7 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     const runAt = given.runAt ? Date.parse(given.runAt) : enqueuedAt + inMilliseconds(given.delay ?? 0, 'delay')
     const job: StoredJob = {
       id: nextSerial(), queue, given, idempotencyKey, state: 'waiting', enqueuedAt, runAt: Math.max(runAt, enqueuedAt),
-      attempt: 0, attempts: [],
+      attempt: 0, attempts: [], steps: new ImitatedSteps(),
     }
     jobs.set(job.id, job)
     takeUniqueKey(job)
@@ -171,10 +173,16 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     add(job.queue, { ...next, payload, tags: [...next.tags ?? [], `parent:${job.id}`] })
   }
 
+  function heldWith(token: string, id: string): StoredJob {
+    const job = known(id)
+    if (job.state !== 'leased' || job.token !== token) throw new Refusal(409, 'lease_lost', 'The lease has ended.')
+    return job
+  }
+
   /** A route for the worker that holds a job's lease. `outcome` is noted for the attempt. */
   const forHolder = (outcome: string, change: (job: StoredJob, report: any) => void) => ({ body }: Asked, id: string): Answer => {
-    const [job, report] = [known(id), JSON.parse(body)]
-    if (job.state !== 'leased' || job.token !== report.token) throw new Refusal(409, 'lease_lost', 'The lease has ended.')
+    const report = JSON.parse(body)
+    const job = heldWith(report.token, id)
     Object.assign(job.attempts.at(-1)!, { outcome }, report.error && { error: report.error })
     change(job, report)
     return answerWith(200)
@@ -184,6 +192,8 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     job.state = 'waiting'
     job.runAt = now() + milliseconds
   }
+
+  const isReleased = (job: StoredJob): boolean => job.state === 'waiting' && job.attempts.at(-1)?.outcome === 'released'
 
   const wrongState = (): Refusal => new Refusal(409, 'conflict', "The job's current state does not allow this.")
 
@@ -215,10 +225,45 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
       else putBack(job, pauseAfter(job.attempt, job.given))
     }),
 
-    'POST /v1/jobs/*/release': forHolder('released', (job, { retryIn }) => {
+    'POST /v1/jobs/*/release': forHolder('released', (job, { retryIn = 0 }) => {
       job.attempt--
       putBack(job, inMilliseconds(retryIn, 'retryIn'))
     }),
+
+    'GET /v1/jobs/*/steps': (_, id) => answerWith(200, { steps: known(id).steps.list() }),
+
+    'POST /v1/jobs/*/step'({ body }, id) {
+      const { token, name, result } = JSON.parse(body)
+      const job = heldWith(token, id)
+      const { step, isNew } = job.steps.save(name, result)
+      if (isNew) job.attempt = job.attempts.at(-1)!.number = 1
+      return answerWith(200, step)
+    },
+
+    'POST /v1/jobs/*/wait'({ body }, id) {
+      const { token, name, delay, runAt } = JSON.parse(body)
+      const job = heldWith(token, id)
+      const step = job.steps.wait(name, runAt ? Date.parse(runAt) : now() + inMilliseconds(delay, 'delay'), now())
+      if (step.state === 'waiting') {
+        job.attempts.at(-1)!.outcome = 'released'
+        Object.assign(job, { state: 'waiting', runAt: step.until, attempt: job.attempt - 1 })
+      }
+      return answerWith(200, step)
+    },
+
+    'POST /v1/jobs/*/notify'({ body }, id) {
+      const [job, { name, result }] = [known(id), JSON.parse(body)]
+      const { step, endsWait } = job.steps.notify(name, result, now(), ['completed', 'cancelled'].includes(job.state))
+      if (endsWait && isReleased(job)) putBack(job, 0)
+      return answerWith(200, step)
+    },
+
+    // The client searches only by tag.
+    'GET /v1/jobs'({ query }) {
+      const found = [...jobs.values()].filter(({ queue, given }) =>
+        given.tags?.includes(query.get('tag')!) && queue === (query.get('queue') ?? queue))
+      return answerWith(200, { items: found.map(fieldsOf), next: null })
+    },
 
     'GET /v1/jobs/*'({ query }, id) {
       const job = known(id)
@@ -237,6 +282,7 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     'POST /v1/jobs/*/retry'(_, id) {
       const job = known(id)
       if (job.state === 'leased') throw wrongState()
+      if (isReleased(job)) job.steps.endOpenWaits()
       if (job.state !== 'waiting') {
         job.attempt = 0
         job.result = undefined

@@ -1,5 +1,6 @@
 import type { EnqueueOptions, TimeSpan } from './api.js'
 import { Refusal, utf8Of } from './imitation.js'
+import { isJobName } from './jobs.js'
 import { inMilliseconds } from './time.js'
 
 // ---- The options of a job, as the imitated node checks and reads them (docs/jobs.md) ----
@@ -18,13 +19,10 @@ export interface NewJob extends Pick<EnqueueOptions, 'queue' | 'delay' | 'priori
 export const jobDefaults = { queue: 'default', priority: 5, maxAttempts: 20, base: 15_000, max: 3_600_000 }
 const payloadBytesMax = 1 << 20
 const jobTagsMax = 10
-const nameBytesMax = 512
 
 /** Whether a member is valid. A rule for an object throws for the first of its members that is not. */
 type Rule = (value: any, pointer: string) => boolean
 
-const isJobName = (text: unknown): boolean =>
-  typeof text === 'string' && /^[^\x00-\x1f\x7f]+$/.test(text) && utf8Of(text).length <= nameBytesMax
 const isSpan: Rule = span => /^\d+(\.\d+)?(ms|s|m|h|d)?$/.test(String(span))
 const integerIn = (least: number, most: number): Rule => value => Number.isInteger(value) && value >= least && value <= most
 const oneOf = (...words: string[]): Rule => word => words.includes(word)

@@ -54,6 +54,7 @@ export const unschedule: Tribe['unschedule'] = standard.unschedule
 export const getJob: Tribe['getJob'] = standard.getJob
 export const cancelJob: Tribe['cancelJob'] = standard.cancelJob
 export const retryJob: Tribe['retryJob'] = standard.retryJob
+export const notifyJob: Tribe['notifyJob'] = standard.notifyJob
 export const breaker: Tribe['breaker'] = standard.breaker
 export const safeStripeCall: Tribe['safeStripeCall'] = standard.safeStripeCall
 export const safeEmailCall: Tribe['safeEmailCall'] = standard.safeEmailCall

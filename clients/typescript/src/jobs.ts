@@ -16,6 +16,27 @@ export const typedTag = 'tribe:typed'
 export const payloadOf = ({ payload, tags }: { payload: unknown; tags?: string[] }) =>
   tags?.includes(typedTag) ? decode(JSON.stringify(payload)) : payload
 
+/** Bytes of a result that a node keeps, for a job or a step. */
+export const resultMax = 65_536
+const nameBytesMax = 512
+
+/** Whether a node takes this as the name of a type, queue, tag or step. */
+export const isJobName = (text: unknown): boolean => typeof text === 'string'
+  && /^[^\x00-\x1f\x7f\ud800-\udfff]+$/u.test(text) && new TextEncoder().encode(text).length <= nameBytesMax
+
+/** A step as a node shows it. `done` marks a result, and the other states a wait. */
+export interface StoredStep {
+  name: string
+  state: 'done' | 'waiting' | 'notified' | 'elapsed'
+  result?: unknown
+}
+
+/** A step's result or a notification's data as a node takes it: with the marks of a cached value. */
+export function stepResultOf(value: unknown, warn: (text: string) => void): unknown {
+  const { text } = encode(value, true, warn)
+  return text === undefined ? undefined : JSON.parse(text)
+}
+
 export const isPassing = (error: unknown) => error instanceof TribeError
   && (error.status >= 500 || error.status === 429 || ['unreachable', 'idempotency_key_in_flight'].includes(error.code))
 
@@ -81,7 +102,7 @@ export function jobRequestsOver({ ask, onReset }: Connection) {
   return { insist, askQueue }
 }
 
-export function jobsOver({ warn, standIn }: Connection, { insist, askQueue }: JobRequests) {
+export function jobsOver({ warn, checkOptions, standIn }: Connection, { insist, askQueue }: JobRequests) {
   /** Null: it is unknown, or not in a state for this. */
   const askIfThere = (path: string, content?: object, question?: Asking) =>
     insist(path, content, clock() + restartTime, question).catch(error => {
@@ -91,6 +112,26 @@ export function jobsOver({ warn, standIn }: Connection, { insist, askQueue }: Jo
   const askAbout = (id: string, rest: string, content?: object, wait = 0) =>
     askIfThere(`/v1/jobs/${segment(id)}${rest}`, content, { wait })
   const schedulePath = (id: string, queue = 'default') => `/v1/queues/${segment(queue)}/schedules/${segment(id)}`
+
+  async function notify(id: string, content: object): Promise<boolean> {
+    return (await askAbout(id, '/notify', content))?.state === 'notified'
+  }
+
+  /** If some queues cannot be searched, it notifies the jobs of the others and then throws. */
+  async function notifyTagged({ tag, queue }: { tag: string; queue?: string }, content: object): Promise<boolean> {
+    let [isNotified, isPartial] = [false, false]
+    // A page may be empty before the end of its list.
+    for (let cursor: string | undefined = ''; cursor != null;) {
+      const query: string = `tag=${segment(tag)}${queue ? `&queue=${segment(queue)}` : ''}${cursor && `&cursor=${segment(cursor)}`}`
+      const page = await insist(`/v1/jobs?${query}`, undefined, clock() + restartTime)
+      const answers = await Promise.all(page.items.map(({ id }: { id: string }) => notify(id, content)))
+      isNotified ||= answers.includes(true)
+      isPartial ||= page.missing?.length > 0
+      cursor = page.next
+    }
+    if (isPartial) throw new TribeError(`Some queues could not be searched for the tag '${tag}'`, 503, 'no_quorum')
+    return isNotified
+  }
 
   return {
     async enqueue(type: string, payload: unknown, { idempotencyKey, ...options }: EnqueueOptions = {}) {
@@ -120,6 +161,14 @@ export function jobsOver({ warn, standIn }: Connection, { insist, askQueue }: Jo
 
     cancelJob: async (id: string) => await askAbout(id, '/cancel', {}) !== null,
     retryJob: async (id: string) => await askAbout(id, '/retry', {}) !== null,
+
+    async notifyJob(job: string | { tag: string; queue?: string }, name: string, data?: unknown) {
+      const content = { name, result: stepResultOf(data, warn) }
+      if (typeof job === 'string') return job !== '' && notify(job, content)
+      if (!isJobName(job?.tag)) throw optionError("notifyJob needs a job's id, or { tag }")
+      checkOptions('notifyJob', job, 'tag queue')
+      return notifyTagged(job, content)
+    },
   }
 }
 

@@ -1,15 +1,16 @@
 import type { Handler, Job, ProcessOptions, ReceiveOptions, WorkOptions } from './api.js'
 import type { Connection } from './connection.js'
-import { describe, isBreakerOpen, isNotImitated, isRateLimit, isSignal, retryAfterOf, returnedError } from './failures.js'
-import { isPassing, payloadOf, type JobRequests } from './jobs.js'
+import { describe, isBreakerOpen, isDiscard, isNotImitated, isRateLimit, isSignal, retryAfterOf, returnedError } from './failures.js'
+import { isPassing, payloadOf, resultMax, type JobRequests } from './jobs.js'
 import { randomName, variable } from './platform.js'
 import { isSigned } from './signatures.js'
+import { Run } from './steps.js'
 import { clock, inMilliseconds, limited, sleep, spanText } from './time.js'
 import { plainJSON, segment, warnOfLosses } from './values.js'
 
 // ---- Workers ----
 
-export interface LeasedJob extends Omit<Job, 'signal'> {
+export interface LeasedJob extends Omit<Job, 'signal' | 'step'> {
   token: string
   payload: unknown
 }
@@ -21,9 +22,9 @@ interface Plan extends Omit<ProcessOptions, 'lease' | 'timeout'> {
   timeout: number
 }
 
-/** How an attempt ended: the last part of the route, the members of its body, and what was thrown. */
+/** How an attempt ended: the last part of the route, the members of its body, and what was thrown. A `wait` is already reported. */
 interface Ending {
-  word: 'complete' | 'fail' | 'release'
+  word: 'complete' | 'fail' | 'release' | 'wait'
   report?: object
   error?: unknown
 }
@@ -37,8 +38,8 @@ const planOf = (handler: Handler<never>, options: ProcessOptions): Plan => ({
 })
 
 const workOptions = 'queue concurrency lease timeout isFailure keepResult waitsForBreakers'
-/** Bytes of a result that a node keeps. */
-const resultMax = 65_536
+/** How long the lease of a pushed job lasts. The node extends it. */
+const pushLease = 15_000
 /** After a 429, no job is started for as long as the service asks, up to this time. */
 const pauseMax = 10_000
 
@@ -58,12 +59,15 @@ export function workersOver({ warn, checkOptions, standIn }: Connection, { insis
 
   async function attempt(job: LeasedJob, plan: Plan, controller: AbortController): Promise<Ending> {
     const { token, payload, ...details } = job
+    const run = new Run({ id: job.id, token, lease: plan.lease, timeout: plan.timeout, controller, insist, warn })
+    const handle = () => plan.handler(payloadOf(job) as never, { ...details, signal: controller.signal, step: run.step })
     try {
-      const result = await limited(plan.timeout, controller, () =>
-        plan.handler(payloadOf(job) as never, { ...details, signal: controller.signal }))
-      const error = returnedError(result, plan.isFailure)
+      const stop = await limited(plan.timeout, controller, () => run.follow(handle)).catch(error => run.fail(error))
+      if (stop.word === 'fail') throw stop.error
+      if (stop.word !== 'complete') return stop
+      const error = returnedError(stop.result, plan.isFailure)
       if (error) throw error
-      return { word: 'complete', report: plan.keepResult ? kept(result) : {} }
+      return { word: 'complete', report: plan.keepResult ? kept(stop.result) : {} }
     } catch (error) {
       if (isSignal(error)) {
         warn(`the handler of '${job.type}' ended with a signal of Next.js, so its job stays in the queue`)
@@ -74,8 +78,7 @@ export function workersOver({ warn, checkOptions, standIn }: Connection, { insis
       if (isBreakerOpen(error) && plan.waitsForBreakers) {
         return { word: 'release', report: { retryIn: '5s' } }
       }
-      const isLast = Object(error).isDiscard === true || name === 'Discard'
-      return { word: 'fail', report: { error: { class: name, ...words }, ...isLast && { retry: false } }, error }
+      return { word: 'fail', report: { error: { class: name, ...words }, ...isDiscard(error) && { retry: false } }, error }
     }
   }
 
@@ -92,10 +95,13 @@ export function workersOver({ warn, checkOptions, standIn }: Connection, { insis
         error => { if ([404, 409].includes(error.status) || clock() > extendedAt + lease) controller.abort() })
     }, lease / 3)
     const ending = await attempt(job, plan, controller).finally(() => clearInterval(heartbeat))
-    // As long as the lease lasts: what is done but not noted would be done again.
-    const isNoted = await insist(`${path}/${ending.word}`, { token, ...ending.report }, clock() + lease).then(
-      () => true, () => false)
-    return { ...ending, isNoted }
+    return { ...ending, isNoted: await tell(job, ending, lease) }
+  }
+
+  /** Whether a node knows the ending. Tries as long as the lease lasts: what is done but not noted would be done again. */
+  async function tell({ id, token }: LeasedJob, { word, report }: Ending, lease: number): Promise<boolean> {
+    return word === 'wait'
+      || insist(`/v1/jobs/${segment(id)}/${word}`, { token, ...report }, clock() + lease).then(() => true, () => false)
   }
 
   /** Whether jobs wait only for a limit. A pause or an open breaker may last for hours. */
@@ -132,7 +138,7 @@ export function workersOver({ warn, checkOptions, standIn }: Connection, { insis
     function start(job: LeasedJob) {
       const run = perform(job, plan).then(({ word, error, isNoted }) => {
         running.delete(run)
-        if (word === 'release') signal ??= error
+        if (word === 'release' || word === 'wait') signal ??= error
         else counts[isNoted && word === 'complete' ? 'done' : 'failed']++
         // Otherwise every waiting job would spend an attempt on the same rate limit.
         if (isRateLimit(error) && !standIn()) pausedUntil = clock() + Math.min(retryAfterOf(error) ?? 1000, pauseMax)
@@ -188,16 +194,22 @@ export function workersOver({ warn, checkOptions, standIn }: Connection, { insis
       const job: LeasedJob = JSON.parse(body)
       if (job.type === 'tribe.test') return new Response('{}')
       if (!Object.keys(handlers).includes(job.type)) return new Response(`No handler for '${job.type}'`, { status: 501 })
-      const plan = { ...options, handler: handlers[job.type]!, lease: 0 }
+      const plan = { ...options, handler: handlers[job.type]!, lease: pushLease }
       const timeout = inMilliseconds(options.timeout ?? Infinity, 'timeout')
       // A node ends its call when the job is cancelled or has timed out.
       const controller = new AbortController()
       const abort = (): void => controller.abort(request.signal.reason)
       if (request.signal?.aborted) abort()
       request.signal?.addEventListener('abort', abort)
-      const { word, report, error } = await attempt(job, { ...plan, timeout }, controller)
+      const ending = await attempt(job, { ...plan, timeout }, controller)
+      const { word, report, error } = ending
       request.signal?.removeEventListener('abort', abort)
       if (isSignal(error)) throw error
+      if (word === 'wait' || word === 'release') {
+        // While the lease holds, any 2xx would complete the job.
+        if (await tell(job, ending, pushLease)) return new Response('{}', { status: 202 })
+        return new Response('The job has steps left, and could not be released', { status: 500 })
+      }
       const { result, retry } = Object(report)
       const wait = retryAfterOf(error)
       return new Response(JSON.stringify(word === 'complete' ? result : report), {

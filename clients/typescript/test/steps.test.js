@@ -1,0 +1,100 @@
+import assert from 'node:assert/strict'
+import { createHmac } from 'node:crypto'
+import { test } from 'node:test'
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import { connect, gate, passTime, stubNode } from './scripted-node.js'
+
+const secret = Buffer.alloc(32, 7)
+const refusal = (status, code) => ({ status, body: { code } })
+const usualAnswers = {
+  steps: () => ({ body: { steps: [] } }),
+  step: ({ body }) => ({ body: { ...body, state: 'done' } }),
+  wait: ({ body }) => ({ body: { ...body, state: 'waiting' } }),
+  release: () => ({}),
+}
+
+/** Pushes a job to `handler`. Returns the status of the answer, followed by the routes that the client has asked. */
+async function push(handler, { answers, job, options } = {}) {
+  const routeOf = ({ path }) => path.replace('/v1/jobs/1/', '')
+  const node = stubNode(request => ({ ...usualAnswers, ...answers })[routeOf(request)](request))
+  const [body, time] = [JSON.stringify({ id: '1', type: 'a', token: 't', ...job }), Math.floor(Date.now() / 1000)]
+  const signature = createHmac('sha256', secret).update(`1.${time}.${body}`).digest('base64')
+  const headers = { 'webhook-id': '1', 'webhook-timestamp': time, 'webhook-signature': `v1,${signature}` }
+  const key = `whsec_${secret.toString('base64')}`
+  const route = connect(node).receive({ a: (_, { step }) => handler(step) }, { key, ...options })
+  const { status } = await route(new Request('http://shop/', { method: 'POST', headers, body }))
+  return [status, ...node.requests.map(routeOf)].join(' ')
+}
+
+/** An answer that stays the same until the client gives up. */
+const lasting = (test, answer) => () => {
+  passTime(test, 15_000)
+  return answer
+}
+
+test('a job without steps asks for none', async () => {
+  assert.equal(await push(() => {}), '200')
+})
+
+test('a push that waits is answered with 202, unless the wait was refused', async () => {
+  const handler = step => step.run('a', () => 1).then(() => step.sleep('b', '1h'))
+  assert.equal(await push(handler), '202 steps step wait')
+  assert.equal(await push(handler, { answers: { wait: () => refusal(409, 'lease_lost') } }), '500 steps step wait')
+})
+
+test('a long push is answered with 202 only once it is released', async test => {
+  const handler = step => step.run('a', () => passTime(test, 20_000)).then(() => step.run('b', () => 1))
+  assert.equal(await push(handler), '202 steps step release')
+  const answers = { release: lasting(test, refusal(503, 'no_quorum')) }
+  assert.equal(await push(handler, { answers }), '500 steps step release')
+})
+
+test('a long run is not released within a step', async test => {
+  assert.equal(await push(step => step.run('outer', async () => {
+    await step.run('a', () => passTime(test, 20_000))
+    await step.run('b', () => 1)
+  })), '200 steps step step step')
+})
+
+test('no step starts that could not be saved', async test => {
+  const called = test.mock.fn()
+  const handler = step => step.run('a', called).finally(called)
+  assert.equal(await push(handler, { job: { token: undefined } }), '500')
+  assert.equal(await push(handler, { answers: { steps: lasting(test, refusal(503, 'upgrade_pending')) } }), '500 steps')
+  assert.equal(called.mock.callCount(), 0)
+})
+
+test('an outage stops the handler without an exception', async test => {
+  const called = test.mock.fn()
+  const answers = { step: lasting(test, refusal(503, 'no_quorum')) }
+  assert.equal(await push(step => step.run('a', () => 1).finally(called), { answers }), '500 steps step')
+  assert.equal(called.mock.callCount(), 0)
+})
+
+test('a save is repeated, and the handler gets the result that stands', async () => {
+  const replies = [refusal(503, 'no_quorum'), { body: { state: 'done', result: 'first' } }]
+  const handler = async step => assert.equal(await step.run('a', () => 'second'), 'first')
+  assert.equal(await push(handler, { answers: { step: () => replies.shift() } }), '200 steps step step')
+})
+
+test('no step starts after the timeout', async test => {
+  const [slow, called] = [gate(), test.mock.fn()]
+  assert.equal(await push(step => slow.then(() => step.run('a', called)), { options: { timeout: '1ms' } }), '500')
+  slow.open()
+  await nextTurn()
+  assert.equal(called.mock.callCount(), 0)
+})
+
+test('a run ends even if a step is stopped within another', async test => {
+  const realTimeout = setTimeout
+  test.mock.method(globalThis, 'setTimeout', (action, time) => realTimeout(action, time === 20_000 ? 0 : time))
+  const answers = { step: () => refusal(409, 'lease_lost') }
+  assert.equal(await push(step => step.run('outer', () => step.run('inner', () => 1)), { answers }), '500 steps step')
+})
+
+test('notifyJob reads all pages, and rejects if some queues were left out', async () => {
+  const pages = [{ items: [], next: 'more', missing: [{ partition: 1 }] }, { items: [{ id: '1' }], next: null }]
+  const node = stubNode(() => ({ body: pages.shift() ?? { state: 'notified' } }))
+  await assert.rejects(connect(node).notifyJob({ tag: 't' }, 'review'), { code: 'no_quorum' })
+  assert.deepEqual(node.requests.map(({ path, query }) => query.cursor ?? path), ['/v1/jobs', 'more', '/v1/jobs/1/notify'])
+})
