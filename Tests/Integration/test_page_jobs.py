@@ -4,6 +4,7 @@ from functools import partial
 
 import pytest
 import test_page
+from application import Application
 from browser import Browser, Page
 from busy_shop import MARKUP
 from expectations import post_json
@@ -54,6 +55,31 @@ def confirm(page: Page, name: str):
     click(page, name)
     page.wait("document.querySelector('dialog .main')", "the dialog is open")
     page.evaluate("document.querySelector('dialog .main').click()")
+
+
+def test_a_waiting_booking_shows_its_steps_and_run_now_completes_it(browser, node, client, axe):
+    job = enqueue(client, "default", "booking")
+    with Application(f"http://127.0.0.1:{node.port}") as application:
+        application.run("""tribe.worker('booking', async (_, { step }) => {
+            await step.run(markup, () => ({ receipt: markup }))
+            await step.waitFor('review', '3d')
+            await step.run('payout', () => {})
+        })""", markup=MARKUP)
+        page = open_page(browser, node.port, f"jobs/{job}")
+        page.evaluate(f"{axe}; 0")
+        wait_for_text(page, "waits for review, 3 days left", ".details .headline")
+        wait_for_text(page, f"{MARKUP}Done", ".steps")
+        assert json.loads(page.evaluate("document.querySelector('.steps pre').textContent")) == {"receipt": MARKUP}
+        judge(page, "jobs-waiting")
+        click(page, "Run now")
+        wait_for_text(page, "Completed", ".details .headline")
+        for text in ("reviewElapsed", "payoutDone"):
+            wait_for_text(page, text, ".steps")
+    enqueue(client, "default")
+    show(page, "queue/default")
+    click(page, "Empty queue…")
+    wait_for_text(page, "waiting between two steps", "dialog")
+    assert page.errors == []
 
 
 def test_errors_workers_and_run_times_are_readable_and_stay_text(browser, node, client, axe):

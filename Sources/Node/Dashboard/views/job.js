@@ -1,8 +1,8 @@
 // The details of one job.
 
 import { h } from '../dom.js'
-import { post, query, request, segment } from '../api.js'
-import { ago, bytes, full, milliseconds } from '../format.js'
+import { getExact, post, query, request, segment } from '../api.js'
+import { ago, bytes, full, milliseconds, span } from '../format.js'
 import { ask, attempt, button, empty, problem, section, state, stateIn } from '../parts.js'
 import { valueOf } from '../value.js'
 
@@ -19,6 +19,18 @@ export const jobStates = {
 
 export const isOver = (name) => ['completed', 'dead', 'cancelled'].includes(name)
 export const canRetry = (name) => isOver(name) || name === 'scheduled' || name === 'retrying'
+
+/** A job with its `steps`. If only those cannot be read, it has a `stepsProblem`. */
+export async function loadJob(id, signal) {
+  const path = `/v1/jobs/${segment(id)}`
+  const job = await getExact(path, signal)
+  try {
+    return { ...job, steps: (await getExact(`${path}/steps`, signal)).steps }
+  } catch (error) {
+    // No job has steps until all nodes are upgraded.
+    return { ...job, steps: [], stepsProblem: error.code === 'upgrade_pending' ? null : error }
+  }
+}
 
 /** job: a `Resource`. back: the address of the list. changed: called after the job was retried, cancelled or deleted. */
 export function jobDetails(job, back, changed) {
@@ -40,6 +52,7 @@ export function jobDetails(job, back, changed) {
     changed()
   }
   const over = isOver(found.state)
+  const steps = found.steps.map((step) => stepItem(step, over))
   const attempts = [...found.attempts].reverse()
   return section(
     found.type,
@@ -47,7 +60,7 @@ export function jobDetails(job, back, changed) {
     h.p(
       { class: 'headline' },
       stateIn(jobStates, found.state),
-      when(found),
+      openWait(found) ?? when(found),
       h.span(
         { class: 'actions' },
         canRetry(found.state) &&
@@ -71,6 +84,8 @@ export function jobDetails(job, back, changed) {
     ),
     h.h3('Payload', h.small(bytes(JSON.stringify(found.payload)?.length ?? 0))),
     valueOf(found.payload),
+    found.stepsProblem && [h.h3('Steps'), problem(found.stepsProblem)],
+    steps.length > 0 && [h.h3('Steps'), h.ol({ class: 'attempts steps', key: 'steps' }, steps)],
     attempts.length > 0 && [h.h3('Attempts'), h.ol({ class: 'attempts' }, attempts.map(attemptItem))],
     found.progress !== undefined && [h.h3('Progress'), valueOf(found.progress)],
     found.result !== undefined && [h.h3('Result'), valueOf(found.result)]
@@ -86,6 +101,38 @@ function when({ state: now, runAt, expiresAt, readyAt, finishedAt }) {
   return time && h.time({ datetime: time, title: full(time) }, `${words[now] ?? ''} ${text}`)
 }
 
+/** `waits for review, 3 days left`, if the job is waiting between two steps. */
+function openWait({ state: now, steps, attempts }) {
+  const wait = steps.findLast((step) => step.state === 'waiting')
+  // In an ordered queue, a waiting job is `retrying`.
+  if (!wait || !['scheduled', 'retrying'].includes(now) || attempts.at(-1)?.outcome !== 'released') return null
+  const left = (Date.parse(wait.runAt) - Date.now()) / 1000
+  // `span` rounds down, so a wait of three days would begin with two left.
+  const unit = left >= 2 * 86_400 ? 86_400 : ([3_600, 60].find((size) => left >= size) ?? 1)
+  const text = `waits for ${wait.name}, ${span(Math.round(left / unit) * unit)} left`
+  return h.time({ datetime: wait.runAt, title: full(wait.runAt) }, text)
+}
+
+const stepStates = {
+  done: ['good', 'Done'],
+  waiting: ['busy', 'Waiting'],
+  notified: ['good', 'Notified'],
+  elapsed: ['idle', 'Elapsed']
+}
+
+function stepItem({ name, state: now, at, runAt, result }, isJobOver) {
+  const isOpen = now === 'waiting'
+  return h.li(
+    h.p(
+      h.b(name),
+      isOpen && isJobOver ? state('idle', 'Unfinished') : stateIn(stepStates, now),
+      h.time({ datetime: at, title: full(at) }, isOpen ? `since ${full(at)}` : ago(at)),
+      isOpen && h.time({ datetime: runAt }, `until ${full(runAt)}`)
+    ),
+    result !== undefined && valueOf(result)
+  )
+}
+
 const outcomes = {
   completed: ['good', 'Completed'],
   failed: ['bad', 'Failed'],
@@ -98,7 +145,8 @@ const outcomes = {
 function attemptItem({ number, outcome, startedAt, endedAt, worker, error }) {
   const took = endedAt && Date.parse(endedAt) - Date.parse(startedAt)
   return h.li(
-    { key: number },
+    // Numbers repeat after a release or a step.
+    { key: `${number} ${startedAt}` },
     h.p(
       h.b(`${number}.`),
       stateIn(outcomes, outcome),

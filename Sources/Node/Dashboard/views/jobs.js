@@ -1,11 +1,11 @@
 // The view of jobs: queues, schedules, the search for jobs, and workers.
 
 import { h } from '../dom.js'
-import { get, getExact, query, segment } from '../api.js'
+import { get, query, segment } from '../api.js'
 import { ago, full } from '../format.js'
 import { live, page, Resource } from '../live.js'
 import { button, empty, field, section, stateIn, table } from '../parts.js'
-import { jobDetails, jobStates } from './job.js'
+import { jobDetails, jobStates, loadJob } from './job.js'
 import { toneOf } from './overview.js'
 import { queueTable } from './queues.js'
 import { gaps, scheduleTable } from './schedules.js'
@@ -89,7 +89,7 @@ function adopt({ item, queue, state, type, tag, since, search }) {
   if (item === shownItem) return
   job?.stop()
   shownItem = item
-  job = item ? new Resource((signal) => getExact(`/v1/jobs/${segment(item)}`, signal), 2_000) : null
+  job = item ? new Resource((signal) => loadJob(item, signal), 2_000) : null
 }
 
 const address = (item, changes = {}) => `#/jobs${item ? `/${segment(item)}` : ''}${query({ ...filter, ...changes })}`

@@ -86,7 +86,7 @@ const purges = [
     label: 'Empty queue…',
     noun: 'waiting job',
     states: ['ready', 'scheduled', 'retrying', 'held'],
-    rest: 'They never run. Jobs that are running or finished stay.'
+    rest: 'They never run. This includes jobs that are waiting between two steps. Jobs that are running or finished stay.'
   }
 ]
 
