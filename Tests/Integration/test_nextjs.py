@@ -82,13 +82,18 @@ def test_the_page_quotes_the_example():
     assert len(quoted) == 4 and all((EXAMPLE / name).read_text() == code for name, code in quoted)
 
 
-def test_a_booking_gets_its_mail_and_the_report_is_scheduled(app):
+def test_a_booking_gets_its_mails_and_the_report_is_scheduled(app):
     configure(app.node, "default", push={"url": f"http://127.0.0.1:{app.port}/api/jobs"}, breaker="email")
     assert app_json(app, "/api/tours")[0]["id"] == 1
-    assert send(app, "POST", "/api/bookings", {"email": "ada@example.com"}).status == 201
+    booking = {"email": "ada@example.com", "startsAt": (time.time() + 7 * 86_400) * 1000}
+    assert send(app, "POST", "/api/bookings", booking).status == 201
+    (job,) = wait_until(lambda: app.node.get("/v1/jobs?type=booking&state=scheduled")["items"], "the booking waits")
+    assert [mail["subject"] for mail in app_json(app, "/sent")] == ["Your booking"]
+    assert send(app.node, "POST", f"/v1/jobs/{job['id']}/retry").status == 200
+    job_in(app.node, job["id"], "completed")
     assert send(app.node, "POST", "/v1/queues/default/schedules/nightly/run").status == 202
-    wait_until(lambda: [mail["subject"] for mail in app_json(app, "/sent")] == ["Your booking", "1 bookings"],
-               "two mails")
+    subjects = ["Your booking", "See you tomorrow", "1 bookings"]
+    wait_until(lambda: [mail["subject"] for mail in app_json(app, "/sent")] == subjects, "three mails")
     assert send(app, "POST", "/unschedule").json() == [5, True, False]
 
 

@@ -68,8 +68,12 @@ class Shop(Server):
     def send_mail(self) -> int:
         return ask(f"{self.url}/cron/mail", method="POST")[0]
 
-    def settle_payments(self):
-        ask(f"{self.url}/cron/payments", method="POST")
+    def follow_bookings(self):
+        ask(f"{self.url}/cron/bookings", method="POST")
+
+    def run_cron(self) -> int:
+        self.follow_bookings()
+        return self.send_mail()
 
     def payment(self, booking: dict) -> str:
         return ask(f"{self.url}/payment?booking={booking['id']}")[1]["payment"]
@@ -123,8 +127,8 @@ def test_pages_come_from_the_cache_and_each_booking_gets_one_mail(cluster, shop)
     for number in range(5):
         assert shop.book(number)["payment"] == "paid"
     assert not shop.mails()
-    assert shop.send_mail() == 200
-    assert shop.send_mail() == 200
+    assert shop.run_cron() == 200
+    assert shop.run_cron() == 200
     assert shop.mails() == {f"{number}@{shop.domain}": 1 for number in range(5)}
 
     def is_counted() -> bool:
@@ -175,21 +179,21 @@ def test_a_payment_service_that_answers_after_the_timeout_charges_nobody_twice(i
     with pushing(1, jobs={"push": push}) as cluster, Shop(cluster, PAYMENT_TIMEOUT="1s") as shop:
         node = cluster.nodes[0]
         if not is_pushed:
-            assert ask(f"{node.url}/v1/queues/payments", {}, "PUT")[0] == 200
+            assert ask(f"{node.url}/v1/queues/bookings", {}, "PUT")[0] == 200
         assert ask(f"{node.url}/v1/breakers/stripe/disable", {"reason": "every charge is tried"})[0] == 200
 
         def jobs(state: str) -> list[dict]:
-            return node.get(f"/v1/jobs?queue=payments&state={state}")["items"]
+            return node.get(f"/v1/jobs?queue=bookings&state={state}")["items"]
 
         def has_reached(**counts: int) -> bool:
             if not is_pushed:
-                shop.settle_payments()
+                shop.follow_bookings()
             return all(len(jobs(state)) == count for state, count in counts.items())
 
         def is_settled() -> bool:
             for job in jobs("retrying"):
                 ask(f"{node.url}/v1/jobs/{job['id']}/retry", method="POST")
-            return has_reached(completed=2, dead=1)
+            return has_reached(scheduled=2, dead=1)
 
         ask(f"{shop.payments_url}/late", method="POST")
         cards = ["tok_visa", "tok_chargeDeclined", "tok_serverError"]
@@ -226,10 +230,10 @@ def test_no_page_fails_and_no_mail_is_lost_when_a_node_is_killed(cluster, shop):
             for _ in range(4):
                 shop.book(booked)
                 booked += 1
-            shop.send_mail()
+            shop.run_cron()
             node.start()
             wait_until(lambda node=node: is_served(node.port), "it is back", 30)
-        wait_until(lambda: shop.send_mail() == 200 and len(shop.mails()) == booked, "all mails are sent", 60)
+        wait_until(lambda: shop.run_cron() == 200 and len(shop.mails()) == booked, "all mails are sent", 60)
     finally:
         is_over.set()
         visitor.join()
@@ -243,4 +247,4 @@ def test_the_shop_that_the_packages_install_takes_a_booking_and_mails_it(cluster
     shop.root = tmp_path
     with shop:
         assert shop.book(1)["payment"] == "paid"
-        wait_until(lambda: shop.send_mail() == 200 and shop.mails(), "the mail is sent", 30)
+        wait_until(lambda: shop.run_cron() == 200 and shop.mails(), "the mail is sent", 30)

@@ -1,6 +1,6 @@
 """A day of examples/shop, compressed: a booking every 0.6 s stands for one every three minutes.
 
-Only two things are sped up to match: the breakers' times, and the backoff of mails after an outage.
+Only two things are sped up to match: the breakers' times, and the backoff of jobs after an outage.
 """
 import threading
 import time
@@ -28,7 +28,8 @@ class Day:
     def __init__(self, shop: Shop):
         self.shop, self.is_over, self.pool = shop, threading.Event(), ThreadPoolExecutor(64)
         self.orders = []
-        self.loops = [self.pool.submit(self.repeat, step) for step in (self.arrive, shop.send_mail)]
+        self.loops = [self.pool.submit(self.repeat, step)
+                      for step in (self.arrive, shop.follow_bookings, shop.send_mail)]
 
     def repeat(self, step):
         while not self.is_over.wait(PAUSE):
@@ -83,7 +84,7 @@ def news(slack: Recorder) -> Counter:
 
 
 def skip_backoff(node):
-    for job in node.get("/v1/jobs?queue=default&state=retrying&limit=1000")["items"]:
+    for job in node.get("/v1/jobs?state=retrying&limit=1000")["items"]:
         ask(f"{node.url}/v1/jobs/{job['id']}/retry", method="POST")
 
 
@@ -109,12 +110,12 @@ def test_a_day_with_three_outages(node, slack, request):
             expected.update(f"✅ (name: {name})" for name in outages)
             wait_until(lambda: news(slack) == expected, "Slack hears of its end", 60)
             skip_backoff(node)
-            shop.settle_payments()
         if not request.config.getoption("--quick"):
             day.wait_for_orders(BOOKINGS_OF_A_DAY)
     finally:
         orders = day.end()
 
+    shop.follow_bookings()
     booked = {booking["email"]: shop.payment(booking) for status, booking in orders if status == 201}
     began = time.monotonic()
     while len(shop.mails()) < len(booked):
@@ -149,4 +150,5 @@ def test_a_deployment_that_breaks_the_job_route_brings_one_alert_and_one_all_cle
             skip_backoff(node)
             wait_until(lambda: len(slack.lines()) > 1 and node.get("/api/health")["score"] == 100, "the all-clear", 90)
         alert, all_clear = slack.lines()
-        assert alert[0] != all_clear[0] and all("keep failing (queue: default)" in line for line in (alert, all_clear))
+        assert alert[0] != all_clear[0]
+        assert all("keep failing (queue: bookings)" in line for line in (alert, all_clear))

@@ -149,4 +149,4 @@ def test_the_example_of_the_manual_passes(tmp_path: Path) -> None:
 
 
 def test_the_unit_tests_of_the_shop_pass() -> None:
-    assert passed_tests(REPOSITORY / "examples/shop/shop.test.js") == 3
+    assert passed_tests(REPOSITORY / "examples/shop/shop.test.js") == 4

@@ -6,6 +6,7 @@ const tours = [
   { id: 2, name: 'Along the river by bike', price: 25 },
 ]
 const bookings = []
+const payouts = new Map()
 
 export async function findTours() {
   await sleep(300)
@@ -19,7 +20,7 @@ export async function addTour({ name, price }) {
 }
 
 export async function addBooking(booking) {
-  bookings.push({ ...booking, isConfirmed: false })
+  bookings.push({ ...booking, hasJob: false })
   return bookings.at(-1)
 }
 
@@ -29,16 +30,27 @@ export async function findBooking(id) {
 
 export async function setPayment(booking, payment) {
   booking.payment = payment
+  return payment
 }
 
 export async function countBookings() {
   return bookings.length
 }
 
-export async function findUnconfirmedBookings() {
-  return bookings.filter(booking => !booking.isConfirmed)
+export async function findBookingsWithoutJob() {
+  return bookings.filter(booking => !booking.hasJob)
 }
 
-export async function markConfirmed(booking) {
-  booking.isConfirmed = true
+export async function markStarted(booking) {
+  booking.hasJob = true
+}
+
+/** Adds one payout for each key. */
+export async function addPayout(key, payout) {
+  if (!payouts.has(key)) payouts.set(key, payout)
+  return payouts.get(key)
+}
+
+export async function findPayouts() {
+  return [...payouts.values()]
 }

@@ -20,10 +20,11 @@ const url = await serve({
   'GET /tours': shop.listTours,
   'POST /tours': shop.addTour,
   'POST /bookings': shop.book,
+  'POST /reviews': shop.review,
   'GET /payment': shop.showPayment,
   'POST /api/jobs': shop.jobs,
   'POST /cron/mail': shop.sendMail,
-  'POST /cron/payments': shop.settlePayments,
+  'POST /cron/bookings': shop.followBookings,
   'GET /api/health': shop.admin,
   'GET /api/admin/metrics': shop.admin,
   'GET /api/admin/circuit-breakers': shop.admin,
@@ -36,7 +37,7 @@ async function setUpPush() {
   const keys = await fetch(`${node}/v2/keys`).catch(() => undefined)
   if (!keys?.ok) return false
   process.env.TRIBE_SIGNING_KEY ??= (await keys.json()).current
-  const queues = { default: { rate: { count: 2, per: '1s' }, breaker: 'email' }, payments: { breaker: 'stripe' } }
+  const queues = { default: { rate: { count: 2, per: '1s' }, breaker: 'email' }, bookings: {} }
   for (const [name, rules] of Object.entries(queues)) {
     const body = new Blob([JSON.stringify({ push: { url: `${url}/api/jobs` }, ...rules })])
     if (!(await fetch(`${node}/v1/queues/${name}`, { method: 'PUT', body })).ok) return false
@@ -55,9 +56,10 @@ const mailing = isPushed
 The report is scheduled for every night. To get one now:
 
     curl -X POST ${node}/v1/queues/default/schedules/nightly/run`
-  : `the cron route sends it:
+  : `two cron routes run it:
 
     curl ${url}/bookings -d '{"tour": 1, "email": "ada@example.com"}'
+    curl -X POST ${url}/cron/bookings
     curl -X POST ${url}/cron/mail
     curl ${mail}`
 
@@ -66,7 +68,12 @@ The shop is open. Look at the tours: slow the first time, then from the cache.
 
     curl ${url}/tours
 
-Book one. The confirmation is a job, and ${mailing}
+Book one. A job with steps confirms the booking, and ${mailing}
+
+The booking's job now waits: for the day before the tour, for the tour, and for a review. "Run now" skips a wait, at
+${node}/#/jobs?queue=bookings. To send the review, use the booking's id:
+
+    curl ${url}/reviews -d '{"booking": "ID", "stars": 5}'
 
 A declined card is refused, and is no outage:
 
@@ -84,7 +91,7 @@ and the card is charged once.
 
     curl -X POST ${payments}/late
     curl ${url}/bookings -d '{"tour": 1, "email": "ada@example.com"}'
-    curl -X POST ${payments}/up${isPushed ? '' : `\n    curl -X POST ${url}/cron/payments`}
+    curl -X POST ${payments}/up${isPushed ? '' : `\n    curl -X POST ${url}/cron/bookings`}
     curl '${url}/payment?booking=ID'
 
 Ask the shop itself how it is doing:

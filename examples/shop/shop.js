@@ -4,11 +4,14 @@ import { randomUUID } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
 // An application imports this from 'tribe-client', or from its own copy of tribe.ts.
 import {
-  adminHandler, cacheWithRefresh, Discard, enqueue, invalidate, processQueue, receive, safeEmailCall, safeStripeCall,
-  schedule, track, withMetrics,
+  adminHandler, cacheWithRefresh, Discard, enqueue, invalidate, notifyJob, processQueue, receive, safeEmailCall,
+  safeStripeCall, schedule, track, withMetrics,
 } from '../../clients/typescript/dist/tribe.js'
 import * as database from './database.js'
 import { resendAt, stripeAt } from './libraries.js'
+
+const hour = 3_600_000
+const day = 24 * hour
 
 let stripe, resend
 
@@ -33,13 +36,17 @@ export const addTour = withMetrics(async request => {
 
 /** A booking waits for no service that is down: it can be paid on arrival, and confirmed later. */
 export const book = withMetrics(async request => {
-  const { tour: id, email, card = 'tok_visa' } = await request.json()
+  const { tour: id, email, card = 'tok_visa', date = Date.now() + 7 * day } = await request.json()
   track.user(email)
   const tour = (await findTours()).find(tour => tour.id === id)
   if (!tour) return Response.json({ error: 'There is no such tour.' }, { status: 404 })
+  const startsAt = new Date(date).getTime()
+  if (!(startsAt > 0 && startsAt < Date.now() + 365 * day)) {
+    return Response.json({ error: 'Give a date that is at most a year ahead.' }, { status: 422 })
+  }
 
   const order = { amount: tour.price * 100, currency: 'eur', source: card, receipt_email: email }
-  const details = { id: randomUUID(), tour: tour.name, email, bookedAt: Date.now() }
+  const details = { id: randomUUID(), tour: tour.name, email, bookedAt: Date.now(), startsAt }
   let payment
   try {
     payment = await charge(order, details.id, null) ? 'paid' : 'due on arrival'
@@ -48,9 +55,37 @@ export const book = withMetrics(async request => {
     // The card may have been charged, so the customer must not be asked to pay on arrival.
     payment = 'payment pending'
   }
-  await confirm(await database.addBooking({ ...details, order, payment }))
+  await startJob(await database.addBooking({ ...details, order, payment }))
   return Response.json({ ...details, payment }, { status: 201 })
 })
+
+/** The booking's job keeps a review that comes before it waits for one. */
+export const review = withMetrics(async request => {
+  const { booking, stars } = await request.json()
+  if (await notifyJob({ tag: `booking:${booking}`, queue: 'bookings' }, 'review', { stars })) return Response.json({})
+  return Response.json({ error: 'No such booking waits for a review.' }, { status: 404 })
+})
+
+/** All that follows a booking, as one job. After each wait it starts from the top, and skips its finished steps. */
+export async function followBooking({ id }, { step }) {
+  const booking = await database.findBooking(id)
+  // This shop's database forgets its bookings at a restart.
+  if (!booking) return
+  // Mails have a queue of their own, because a queue's rate and breaker apply to whole runs and not to steps.
+  const mail = subject => async key => {
+    await enqueue('send_mail', { to: booking.email, subject }, { idempotencyKey: key })
+  }
+
+  await step.run('confirm', mail(`Your booking: ${booking.tour}`))
+  await step.run('settle payment', () => settlePayment(booking))
+  if (booking.startsAt - booking.bookedAt > day) {
+    await step.sleep('the day before', new Date(booking.startsAt - day))
+    await step.run('remind', mail(`Tomorrow: ${booking.tour}`))
+  }
+  await step.sleep('the tour', new Date(booking.startsAt + 2 * hour))
+  const review = await step.waitFor('review', '3d')
+  await step.run('pay the guide', key => database.addPayout(key, { booking: id, hasBonus: review?.data.stars === 5 }))
+}
 
 export const showPayment = withMetrics(async request => {
   const booking = await database.findBooking(new URL(request.url).searchParams.get('booking'))
@@ -68,16 +103,15 @@ const charge = (order, idempotencyKey, fallback) =>
 const isRefused = error => error.type === 'StripeCardError' || error.param === 'source'
 
 /** Stripe may forget a key after 24 hours, and would then charge again. */
-const repeatTime = 23 * 3_600_000
+const repeatTime = 23 * hour
 
 /** Repeats a charge to learn how it ended. If that cannot be learned, the dead job tells the owner to look it up. */
-async function settlePayment({ id }) {
-  const booking = await database.findBooking(id)
-  if (booking?.payment !== 'payment pending') return
+async function settlePayment(booking) {
+  if (booking.payment !== 'payment pending') return booking.payment
   if (Date.now() - booking.bookedAt > repeatTime) throw new Discard('Too late to repeat: look the charge up at Stripe.')
   try {
-    await charge(booking.order, id)
-    await database.setPayment(booking, 'paid')
+    await charge(booking.order, booking.id)
+    return await database.setPayment(booking, 'paid')
   } catch (error) {
     if (isRefused(error)) return database.setPayment(booking, 'due on arrival')
     // Stripe has saved this error under the key, so further attempts would get it too.
@@ -87,24 +121,21 @@ async function settlePayment({ id }) {
 }
 
 /**
- * Leaves the mail and a pending payment to jobs. Should no node take them, the report or a cron route tries again: the
- * first try may have got through all the same, so all give a job the same key, under which it is added once.
+ * Leaves the rest of a booking to its job. Should no node take it, the report or a cron route tries again: the first
+ * try may have got through all the same, so all give the job the same key, under which it is added once.
  */
-async function confirm(booking) {
-  const mail = { to: booking.email, subject: `Your booking: ${booking.tour}` }
+async function startJob(booking) {
+  const { id, email } = booking
   try {
-    if (booking.payment === 'payment pending') {
-      await enqueue('settle_payment', { id: booking.id }, { queue: 'payments', idempotencyKey: `pay:${booking.id}` })
-    }
-    await enqueue('send_mail', mail, { idempotencyKey: booking.id })
-    await database.markConfirmed(booking)
+    await enqueue('booking', { email, id }, { queue: 'bookings', tags: [`booking:${id}`], idempotencyKey: id })
+    await database.markStarted(booking)
   } catch (error) {
     track.error(error)
   }
 }
 
-async function confirmTheRest() {
-  for (const booking of await database.findUnconfirmedBookings()) await confirm(booking)
+async function startMissingJobs() {
+  for (const booking of await database.findBookingsWithoutJob()) await startJob(booking)
 }
 
 /** No fallback: the job has to fail while the breaker is open. The key keeps a second attempt from sending twice. */
@@ -114,9 +145,9 @@ const deliver = (mail, job) =>
 /** Tribe calls this route the moment a job is ready, at the rate that the queue allows. */
 export const jobs = receive({
   send_mail: deliver,
-  settle_payment: settlePayment,
+  booking: followBooking,
   async report(_, job) {
-    await confirmTheRest()
+    await startMissingJobs()
     const mail = { to: 'owner@example.com', subject: `Bookings so far: ${await database.countBookings()}` }
     await enqueue('send_mail', mail, { idempotencyKey: job.id })
   },
@@ -126,7 +157,6 @@ export const scheduleReport = () => schedule('nightly', '0 3 * * *', 'report', n
 
 /** The alternative to push: for cron, every five minutes. With `withMetrics` its long runs would pass for slow pages. */
 export async function sendMail() {
-  await confirmTheRest()
   return Response.json(await processQueue('send_mail', async (mail, job) => {
     const result = await deliver(mail, job)
     // The mail service takes two calls a second.
@@ -135,10 +165,11 @@ export async function sendMail() {
   }))
 }
 
-/** The cron route for pending payments. */
-export async function settlePayments() {
-  await confirmTheRest()
-  return Response.json(await processQueue('settle_payment', settlePayment, { queue: 'payments' }))
+/** The cron route for bookings. A payment that hangs must not hold up the others. */
+export async function followBookings() {
+  await startMissingJobs()
+  const options = { queue: 'bookings', concurrency: 10, waitsForBreakers: true }
+  return Response.json(await processQueue('booking', followBooking, options))
 }
 
 /** A real shop looks at the user's session instead. */

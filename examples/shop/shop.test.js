@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { after, beforeEach, test } from 'node:test'
 import { useTestTribe } from '../../clients/typescript/dist/tribe.js'
+import { findPayouts } from './database.js'
 import * as shop from './shop.js'
 
 const tribe = useTestTribe()
@@ -11,11 +12,35 @@ after(() => tribe.restore())
 
 const post = (path, content) => new Request(`http://localhost${path}`, { method: 'POST', body: JSON.stringify(content) })
 
+/** Moves the clock, runs the jobs that are due, and returns the subjects of their mails. */
+async function mailsAfter(span) {
+  const subjects = []
+  tribe.advance(span)
+  const { failed } = await tribe.drain({ booking: shop.followBooking, send_mail: mail => subjects.push(mail.subject) })
+  assert.deepEqual(failed, [])
+  return subjects
+}
+
 test('while payments are down, a booking is due on arrival and still confirmed', async () => {
   tribe.breaker('stripe').open()
   const response = await shop.book(post('/bookings', { tour: 1, email: 'ada@example.com' }))
   assert.equal((await response.json()).payment, 'due on arrival')
-  assert.deepEqual(tribe.jobs.map(job => [job.type, job.payload.to]), [['send_mail', 'ada@example.com']])
+  assert.deepEqual(await mailsAfter(0), ['Your booking: Old town on foot'])
+})
+
+test('guests are reminded the day before, and the guide is paid after a review or three days', async () => {
+  tribe.breaker('stripe').open()
+  const book = async email => (await (await shop.book(post('/bookings', { tour: 1, email }))).json()).id
+  const [ada, bob] = [await book('ada@example.com'), await book('bob@example.com')]
+  await mailsAfter(0)
+  assert.deepEqual(await mailsAfter('5d'), [])
+  assert.deepEqual(await mailsAfter('1d'), Array(2).fill('Tomorrow: Old town on foot'))
+  assert.equal((await shop.review(post('/reviews', { booking: ada, stars: 5 }))).status, 200)
+  await mailsAfter('2d')
+  assert.deepEqual(await findPayouts(), [{ booking: ada, hasBonus: true }])
+  await mailsAfter('3d')
+  assert.deepEqual((await findPayouts()).slice(1), [{ booking: bob, hasBonus: false }])
+  assert.equal((await shop.review(post('/reviews', { booking: bob, stars: 5 }))).status, 404)
 })
 
 test('a new tour shows at once, though the list was cached', async () => {

@@ -1,12 +1,17 @@
-import { countBookings, sendMail, type Mail } from '../../../lib/services'
-import { enqueue, receive, safeEmailCall } from '../../../lib/tribe'
+import { countBookings, sendMail, type Booking, type Mail } from '../../../lib/services'
+import { receive, safeEmailCall } from '../../../lib/tribe'
 
 export const maxDuration = 60
 
+const send = (mail: Mail, key: string) => safeEmailCall(() => sendMail(mail, key), undefined, { timeout: '10s' })
+
 export const POST = receive({
-  send_mail: (mail: Mail, job) => safeEmailCall(() => sendMail(mail, job.id), undefined, { timeout: '10s' }),
+  async booking({ email, dayBefore }: Booking, { step }) {
+    await step.run('confirm', key => send({ to: email, subject: 'Your booking' }, key))
+    await step.sleep('the day before', new Date(dayBefore))
+    await step.run('remind', key => send({ to: email, subject: 'See you tomorrow' }, key))
+  },
   async report(_, job) {
-    const mail = { to: 'owner@example.com', subject: `${await countBookings()} bookings` }
-    await enqueue('send_mail', mail, { idempotencyKey: job.id })
+    return send({ to: 'owner@example.com', subject: `${await countBookings()} bookings` }, job.id)
   },
 }, { timeout: '50s' })
