@@ -76,13 +76,17 @@ class Network:
 
     def _drop(self, host: int, other: int, condition: str):
         for here, there in ((host, other), (other, host)):
-            source = f"ip saddr {self.address(there)}"
-            rules = f"""
-                table inet cut{there} {{
-                    chain input {{ type filter hook input priority 0; {source} {condition}drop; }}
-                }}
-            """
-            self._add_rules(here, rules)
+            self.drop(here, there, condition)
+
+    def drop(self, here: int, there: int, condition: str = "") -> None:
+        """Cuts one direction: `here` drops the packets from `there`, until `admit`."""
+        source = f"ip saddr {self.address(there)}"
+        rules = f"""
+            table inet cut{there} {{
+                chain input {{ type filter hook input priority 0; {source} {condition}drop; }}
+            }}
+        """
+        self._add_rules(here, rules)
 
     def _add_rules(self, host: int, rules: str):
         with tempfile.NamedTemporaryFile("w", suffix=".nft") as file:
@@ -112,7 +116,10 @@ class Network:
 
     def heal(self, host: int, other: int):
         for here, there in ((host, other), (other, host)):
-            run(*self.inside(here), "nft", "delete", "table", "inet", f"cut{there}")
+            self.admit(here, there)
+
+    def admit(self, here: int, there: int) -> None:
+        run(*self.inside(here), "nft", "delete", "table", "inet", f"cut{there}")
 
     def __exit__(self, *_):
         for link in self.slow_links:

@@ -9,6 +9,7 @@ import soak_differential
 import soak_everything
 import soak_fuzz
 import soak_membership
+import soak_operators
 import soak_outage
 import soak_slow
 import soak_strangers
@@ -22,7 +23,8 @@ from servers import raise_descriptor_limit
 SOAKS = {
     "slow": soak_slow, "fuzz": soak_fuzz, "tsan": soak_tsan, "differential": soak_differential, "torn": soak_torn,
     "subscribers": soak_subscribers, "membership": soak_membership, "strangers": soak_strangers, "backup": soak_backup,
-    "outage": soak_outage, "structures": soak_structures, "everything": soak_everything, "twenty": soak_twenty}
+    "outage": soak_outage, "structures": soak_structures, "everything": soak_everything, "twenty": soak_twenty,
+    "operators": soak_operators}
 
 
 def parse_arguments() -> argparse.Namespace:
