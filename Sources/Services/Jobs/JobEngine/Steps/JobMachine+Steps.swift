@@ -34,9 +34,12 @@ extension JobMachine {
         var step = known ?? JobStep(name: name, state: .waiting, at: time, until: until)
         guard step.state == .waiting, let deadline = step.until else { return .steps([step]) }
         if deadline <= time { (step.state, step.at) = (.elapsed, time) }
-        let answer = try store(step, over: known, in: try namedJob(id))
+        let job = try namedJob(id)
+        let answer = try store(step, over: known, in: job)
         if case .steps = answer, step.state == .waiting {
             _ = try settle(Settlement(id: id, token: token, outcome: .release(after: deadline - time)))
+            // The run has ended well, although the job may not complete for days.
+            failures.noteSuccess(in: queues.name(of: job.queue))
         }
         return answer
     }
