@@ -4,7 +4,7 @@ import Reactor
 import Web
 
 /// How well the cluster and its applications are: 100 less a penalty for each thing that is wrong. All nodes have the
-/// same figures, so all come to the same result. docs/internals/health-score.md has the penalties.
+/// same figures, so all come to the same result. docs/metrics.md has the penalties.
 struct Health: Equatable, Sendable {
     enum Status: String, CaseIterable, Sendable {
         case healthy, degraded, unhealthy
