@@ -38,7 +38,9 @@ struct CopyHealthTests {
         watch.sent(write)
         for _ in 0..<4 { watch.tick() }
         #expect(watch.isHung(JobStoreSettings()) && !watch.isHung(large) && watch.isFull)
-        watch.answered(write: 1)
+        watch.synced(write: 1)
+        #expect(watch.isHung(JobStoreSettings()), "a batch of the ring says nothing about the database")
+        watch.answered()
         #expect(!watch.isHung(JobStoreSettings()) && !watch.isFull)
     }
 

@@ -89,7 +89,7 @@ extension JobsCommand {
                     let lost = document.root.member("lost")?.integer(as: Int.self)
                 else { return Terminal.print(json: answer.body) }
                 HostProcess.writeToStandardOutput("\(salvaged) jobs salvaged, \(lost) lost\n")
-                JobsCommand.printDatabases(in: document)
+                JobsCommand.printLosses(in: document)
             }
         }
     }
@@ -102,10 +102,13 @@ extension JobsCommand {
         let answer = try options.client().send("POST", "/v1/cluster/jobs/\(word)", json.bytes)
         guard !options.json else { return Terminal.print(json: answer.body) }
         HostProcess.writeToStandardOutput(done + "\n")
-        if let document = try? JSONDocument(answer.body) { printDatabases(in: document) }
+        if let document = try? JSONDocument(answer.body) { printLosses(in: document) }
     }
 
-    private static func printDatabases(in document: JSONDocument) {
+    private static func printLosses(in document: JSONDocument) {
+        if document.root.member("lacksLatest")?.boolean == true {
+            HostProcess.writeToStandardOutput("the last changes before the damage could not be read, and may be lost\n")
+        }
         for (name, fate) in [("lostDatabases", "is lost"), ("rewoundDatabases", "may lack its latest writes")] {
             guard var numbers = document.root.member(name)?.elements else { continue }
             while let number = numbers.next() {

@@ -68,6 +68,9 @@ package enum HostFile {
             mode: status.st_mode & 0o7777, isOwn: status.st_uid == geteuid(), group: status.st_gid)
     }
 
+    /// Whether there is certainly no such file. False after any other error.
+    package static func isMissing(_ path: String) -> Bool { unsafe access(path, F_OK) != 0 && errno == ENOENT }
+
     package struct Fault: Error, CustomStringConvertible {
         package let path: String
         package let reason: String

@@ -158,6 +158,21 @@ package enum Mutant: String, CaseIterable, Sendable {
     /// All chunks seem to be of one epoch, so an unfinished record is not discarded.
     case eraseChunkEpochs = "erase-chunk-epochs"
 
+    // The redo ring.
+
+    /// A batch counts as synced when it is sent to the disk.
+    case answerBeforeBatch = "answer-before-batch"
+    /// Each opening uses the same generations, so old batches can be replayed.
+    case keepGeneration = "keep-generation"
+    /// A batch may follow a write that is neither in the ring nor committed.
+    case ignoreBarrier = "ignore-barrier"
+    /// A snapshot removes the mark while batches go on.
+    case batchWhileFrozen = "batch-while-frozen"
+    /// An append is answered at its commit, although a claim before it is not applied.
+    case appendPastClaim = "append-past-claim"
+    /// A single copy without a ring answers appends that a full disk may still refuse.
+    case shortcutWithoutRing = "shortcut-without-ring"
+
     /// Where it can be found.
     package var plane: ClusterSimulation.Plane {
         switch self {
@@ -177,7 +192,8 @@ package enum Mutant: String, CaseIterable, Sendable {
             .dropParkedLeases, .genesisWithoutAll, .foundAgain, .acknowledgeUnheld, .repeatTerms, .leadByOwnClock:
             .jobs
         case .replyBeforeLog, .checkLocally, .rewriteStaleEpoch, .dropWriteMarks, .trustFailedAppend, .expireOnStandby,
-            .hideNewStart, .eraseChunkEpochs:
+            .hideNewStart, .eraseChunkEpochs, .answerBeforeBatch, .keepGeneration, .ignoreBarrier, .batchWhileFrozen,
+            .appendPastClaim, .shortcutWithoutRing:
             .durable
         }
     }

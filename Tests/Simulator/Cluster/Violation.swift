@@ -84,6 +84,7 @@ package enum Invariant: String, CaseIterable, Sendable {
     case oneLease = "only the latest lease settles a job"
     case jobTime = "the time of a partition goes back only by a rewind"
     case notEarly = "no delayed job runs early"
+    case soundRing = "a crash leaves a ring that can be replayed"
     case keptResults = "a saved result never changes"
     case waitsEndOnce = "a wait ends once"
     case leaseGrace = "a new leader ends no lease for ten seconds"

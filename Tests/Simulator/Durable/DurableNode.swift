@@ -41,6 +41,11 @@ final class DurableNode {
         defer { releaseReplies() }
         if core.phase == .idle { firstPage = nil }
         guard let call = core.nextCall(&keys.table, now: moment.monotonic) else { return nil }
+        if case .append(var append) = call.request {
+            // The real figure depends on the sizes of malloc's blocks, so a seed would not always be the same run.
+            append.size.bytes = append.size.keys * 2_000
+            return (call.ticket, .append(append))
+        }
         guard mutant == .checkLocally, case .check = call.request else { return call }
         core.answered(call.ticket, core.known, &keys.table, at: moment)
         return nil

@@ -3,7 +3,7 @@ import JobEngine
 import Raft
 import TestSupport
 
-/// A `DurableNode` and a `JobProcess` in one process. It takes the node's calls to the log's leader, as `JobCalls` does.
+/// A `DurableNode` and a `JobProcess` in one process. Like `JobCalls`, it takes calls to the log's leader.
 struct DurableProcess: SimulatedProcess {
     typealias Configuration = RaftProcess.Configuration
 

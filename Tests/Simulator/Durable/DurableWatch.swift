@@ -10,6 +10,7 @@ final class DurableWatch {
 
     let homes: DurableHomes
     var onElection: ((Int, DurableWorld) -> Void)?
+    var onReply: ((DurableWorld) -> Void)?
     private(set) var violation: Violation?
     private(set) var ledger = DurableLedger()
     private var random: SeededRandom
@@ -77,6 +78,7 @@ final class DurableWatch {
         } catch {
             fail(error.invariant, error.text, world)
         }
+        if !node.replies.isEmpty { onReply?(world) }
         node.replies = []
     }
 
@@ -86,9 +88,12 @@ final class DurableWatch {
         case .leads:
             world.trace.note(.news, machine: machine, at: world.now, "leads the log")
             onElection?(machine, world)
+        // Alone, entries that change nothing are not stored, so their numbers are used again after a crash.
+        case .reached where world.machines[machine].configuration.copies.count == 1: break
         case .reached(let position, _, let digest):
             guard let known = digests.updateValue(digest, forKey: position.index), known != digest else { return }
             fail(.oneHistory, "n\(machine + 1) has other tables at entry \(position.index)", world)
+        case .damaged(let reason): fail(.soundRing, "n\(machine + 1): \(reason)", world)
         case .fault, .diverged: fail(.soundDisks, "n\(machine + 1): \(news)", world)
         case .applied, .answered, .heard, .endsLeases, .rewinds: break
         }

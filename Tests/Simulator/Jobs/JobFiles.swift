@@ -44,8 +44,11 @@ final class JobFiles: @unchecked Sendable {
     /// Copies the database that a disk's record names, and returns a record that names the copy.
     func backUp(_ record: [UInt8]) throws -> [UInt8] {
         guard !record.isEmpty else { return record }
-        return try snapshot(of: copies[UInt64(littleEndian: record)]!, without: nil).littleEndianBytes
-            + UInt64.zero.littleEndianBytes
+        let file = try snapshot(of: copies[UInt64(littleEndian: record)]!, without: nil)
+        let backup = try open(file)
+        try backup.stage(mark: nil)
+        try backup.commit()
+        return file.littleEndianBytes + UInt64.zero.littleEndianBytes
     }
 
     func snapshot(of copy: JobCopy, without omitted: String?) throws -> UInt64 {

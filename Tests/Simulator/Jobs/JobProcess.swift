@@ -4,7 +4,7 @@ import Raft
 import Reactor
 import TestSupport
 
-/// A node with one job partition: the shipping `JobReplica` and `JobCopy`, on SQLite in memory.
+/// A node with one job partition: the shipping `JobReplica`, `RedoCore` and `JobCopy`, on SQLite in memory.
 struct JobProcess: SimulatedProcess {
     typealias Configuration = RaftProcess.Configuration
 
@@ -21,6 +21,8 @@ struct JobProcess: SimulatedProcess {
         case rewinds(LogIndex)
         case fault(RaftFault)
         case diverged
+        /// Its ring could not be replayed.
+        case damaged(String)
         /// A message for the process that wraps this one.
         case heard(RaftLinks.Message, from: RaftMember)
     }
@@ -37,15 +39,17 @@ struct JobProcess: SimulatedProcess {
     private var copy: JobCopy?
     private var file: UInt64 = 0
     private let found: [String: [UInt8]]
-    private var tasks: [JobTask] = []
+    /// Present together with `replica`, and after a divergence until its writes have ended.
+    private var disks: JobDisks?
+    /// A write that creates, replaces or removes the file.
+    private var wait: Wait?
     private var snapshots: [RaftMember] = []
     private var sentSnapshots: [RaftMember: LogIndex] = [:]
-    /// The disk operation in progress. Only one runs at a time.
-    private var wait: Wait?
     private var led: (term: Term, since: UInt64)?
     private var clock: ClusterClock
     private var clockOrigins: [NodeID: Int64] = [:]
     private var tellTimeAt: UInt64 = 0
+    private var backUpAt: UInt64 = 0
     /// Its file is to be set aside once the disk is free.
     private var isDiverged = false
     private var desk = LeaseDesk()
@@ -55,8 +59,6 @@ struct JobProcess: SimulatedProcess {
     private enum Wait {
         case identity
         case loss
-        /// `results`: nil if they did not have to wait.
-        case sync(write: UInt64?, results: JobResults?)
         case install(from: RaftMember?)
     }
 
@@ -81,7 +83,7 @@ struct JobProcess: SimulatedProcess {
             preconditionFailure("a database in memory has failed: \(error)")
         }
         let deadline = replica.map { min($0.deadline, $0.raft.deadline) } ?? moment.monotonic + 60_000
-        wakeAt = min(links.nextWake, deadline, tellTimeAt)
+        wakeAt = min(links.nextWake, deadline, tellTimeAt, disks?.commitAt ?? .max)
         calls.append(.wake(at: wakeAt))
     }
 
@@ -93,12 +95,17 @@ struct JobProcess: SimulatedProcess {
         switch event {
         case .started: try start(at: moment, calls: &calls)
         case .timer: if replica?.raft.deadline ?? .max <= now { replica?.raft.tick(at: now) }
-        case .persisted: try persisted(at: moment, calls: &calls)
+        case .persisted(0): try persisted(at: moment, calls: &calls)
+        case .persisted(let token):
+            guard try disks?.persisted(JobDisks.Write(rawValue: token)!, at: now) == true else { break }
+            replica?.noteCommit()
+            if try copy!.status().applied.rawValue % 16 == 0, !isDiverged { try noteState() }
         case .reload(let configuration):
             self.configuration = configuration
+            disks?.configuration = configuration
             adoptTarget(at: now)
         case .terminate:
-            replica = nil
+            (replica, disks) = (nil, nil)
             calls.append(.exit)
         case .asked(let bytes): try ask(UInt64(littleEndian: bytes), Array(bytes[8...]), at: moment)
         default: break
@@ -122,6 +129,7 @@ struct JobProcess: SimulatedProcess {
         file = UInt64(littleEndian: record)
         let tampering = mutant == .letTimeGoBack ? "UPDATE meta SET time = 0" : ""
         copy = try files.open(file, lastSync: UInt64(littleEndian: Array(record[8...])), tampering: tampering)
+        do { try copy!.replay(found["ring"] ?? [], JobDisks.limits) } catch { return news.append(.damaged("\(error)")) }
         try begin(at: moment)
     }
 
@@ -137,6 +145,7 @@ struct JobProcess: SimulatedProcess {
             own: own, logID: 1, stored: try copy!.stored(), settings: limits, seed: random.next(),
             termMin: Term(rawValue: mutant == .repeatTerms ? 0 : moment.wall), at: now)
         replica = JobReplica(raft, try copy!.status(), settings)
+        disks = JobDisks(copy!, file: file, ring: found["ring"], configuration, seed: random.next())
         adoptTarget(at: now)
         try noteState()
     }
@@ -155,10 +164,6 @@ struct JobProcess: SimulatedProcess {
             file = files.add(copy!)
             sync(.install(from: nil), calls: &calls)
         case .identity, .loss: break
-        case .sync(let write, let results):
-            replica?.synced(write: write, at: moment.monotonic)
-            if let results { take(results, at: moment) }
-            if try copy!.status().applied.rawValue % 32 == 0, write != nil { try noteState() }
         case .install(let leader):
             try begin(at: moment)
             if let leader { links.send(.copy(.receipt(transfer: 0, .installed)), to: leader, calls: &calls) }
@@ -241,12 +246,14 @@ struct JobProcess: SimulatedProcess {
             let index = sentSnapshots[peer]
             replica?.raft.snapshotEnded(for: peer, at: receipt == .installed ? index : nil, at: now)
         case .message(.copy(.part(let part)), let peer):
-            if let refusal = wait == nil && !isDiverged ? part.refusal(by: own, replica?.raft) : .declined {
+            if let refusal = wait == nil && disks?.isQuiet != false && !isDiverged
+                ? part.refusal(by: own, replica?.raft) : .declined
+            {
                 return links.send(.copy(.receipt(transfer: 0, refusal)), to: peer, calls: &calls)
             }
             (file, copy) = (part.transfer, try files.open(part.transfer))
             try copy!.adoptSnapshot(promise: part.promise(from: peer, replica?.raft))
-            (replica, tasks, snapshots) = (nil, [], [])
+            (replica, disks, snapshots) = (nil, nil, [])
             unpark()
             self.news.append(.reset)
             sync(.install(from: peer), calls: &calls)
@@ -278,6 +285,7 @@ struct JobProcess: SimulatedProcess {
             return replica!.ask(ticket, try JobQuery(reading: bytes.span.extracting(droppingFirst: 1)), at: moment)
         }
         var entry = try JobEntry(reading: bytes.span)
+        if mutant == .appendPastClaim { replica!.shortcut.barrier = .zero }
         if mutant == .forgetRequestIDs { entry.id = nil }
         if mutant == .takeOldToken, case .settle(var all) = entry.command {
             let select = try copy!.database.prepare("SELECT token FROM jobs WHERE id = ?").bind(all[0].id.rawValue)
@@ -324,35 +332,54 @@ struct JobProcess: SimulatedProcess {
     // MARK: Work
 
     private mutating func work(at moment: Moment, calls: inout [SystemCall]) throws {
+        _ = passResults(at: moment)
         while let work = replica?.takeWork(at: moment) {
             watch(work, at: moment.monotonic)
             guard !work.isDiverged else {
-                (replica, tasks, snapshots, isDiverged) = (nil, [], [], true)
+                (replica, snapshots, isDiverged) = (nil, [], true)
                 unpark()
                 news += [.diverged, .reset]
                 break
             }
             for (member, message) in work.messages { links.send(.copy(message), to: member, calls: &calls) }
-            tasks += work.tasks
+            disks!.redo.take(work.tasks, isAwaited: work.isAwaited)
             snapshots += work.snapshots
-            if answer(work, at: moment) { continue }
-            guard wait == nil else { return }
-            while let member = snapshots.popLast() { try sendSnapshot(to: member, at: moment.monotonic, calls: &calls) }
-            guard !tasks.isEmpty else { return }
-            let results = try copy!.stage(tasks)
-            tasks = []
-            let waits = results.awaitsCommit
-            if !waits { take(results, at: moment) }
-            if results.needsCommit { sync(.sync(write: results.write, results: waits ? results : nil), calls: &calls) }
+            try driveDisks(at: moment.monotonic, calls: &calls)
+            let isWoken = answer(work, at: moment)
+            guard passResults(at: moment) || isWoken else { return }
         }
-        guard isDiverged, wait == nil else { return }
-        (copy, isDiverged, wait) = (nil, false, .loss)
+        guard isDiverged else { return }
+        try disks!.drive(at: moment.monotonic, calls: &calls)
+        guard disks!.isQuiet else { return }
+        (copy, disks, isDiverged, wait) = (nil, nil, false, .loss)
         calls.append(.persist(0, name: "file", []))
     }
 
-    private mutating func take(_ results: JobResults, at moment: Moment) {
-        news += results.answers.map { .applied($0.position, $0.answer) }
-        replica?.take(results, at: moment)
+    /// Snapshots and backups wait until the file has no mark. Nobody reads these backups: only their freeze matters.
+    private mutating func driveDisks(at now: UInt64, calls: inout [SystemCall]) throws {
+        let isRead = !snapshots.isEmpty || backUpAt <= now
+        disks!.redo.isFrozen = isRead && mutant != .batchWhileFrozen
+        replica!.hasRing = disks!.redo.isArmed || mutant == .shortcutWithoutRing
+        try disks!.drive(at: now, calls: &calls)
+        guard isRead, disks!.isIdle else { return }
+        if copy!.storedMark != nil { try copy!.stage(mark: nil) }
+        try copy!.commit()
+        while let member = snapshots.popLast() { try sendSnapshot(to: member, at: now, calls: &calls) }
+        backUpAt = now + .random(in: 5_000...60_000, using: &random)
+    }
+
+    /// Returns whether the replica has learned anything.
+    private mutating func passResults(at moment: Moment) -> Bool {
+        guard replica != nil else { return false }
+        let synced = disks!.redo.takeSynced()
+        var isNews = synced != nil
+        if let synced { replica!.synced(write: synced, at: moment.monotonic) }
+        while let results = disks!.redo.nextResults() {
+            news += results.answers.map { .applied($0.position, $0.answer) }
+            replica!.take(results, at: moment)
+            isNews = true
+        }
+        return isNews
     }
 
     private mutating func watch(_ work: JobReplica.Work, at now: UInt64) {

@@ -14,6 +14,8 @@ package struct RaftProcess: SimulatedProcess {
         /// For a `JobProcess`.
         let files = JobFiles()
         var mayLoseFile = true
+        /// A copy without other members and without a ring sometimes refuses all commands.
+        var mayFillDisk = false
 
         func target(linked: [RaftMember]) -> RaftTarget {
             let nodes = copies.map { NodeID("n\($0 + 1)")! }

@@ -70,12 +70,21 @@ package struct RaftRun {
 
     /// A durable database on top of the log.
     func runDurable() -> (world: World<DurableProcess>, watch: DurableWatch) {
-        let world = makeWorld(of: DurableProcess.self).world
+        // Every fourth log has a single copy, which nothing can repair and which a full disk lets refuse entries.
+        let isAlone = seed % 4 == 2
+        let world = makeWorld(of: DurableProcess.self, copies: isAlone ? [0] : [0, 1, 2]).world
+        world.machines[0].configuration.mayFillDisk = isAlone
+        world.schedule(at: SimulatedTime(milliseconds: FaultSchedule.healing)) { world in
+            var configuration = world.machines[0].configuration
+            configuration.mayFillDisk = false
+            world.configure(0, configuration)
+        }
         let (watch, nemesis) = (DurableWatch(seed: seed), RaftNemesis(seed: seed))
         // A run whose only voter loses its file has no final history to check.
         for machine in world.machines { machine.configuration.mayLoseFile = false }
         world.afterTurn = { world, machine in watch.look(at: machine, in: world) }
         if !schedule.faults.isEmpty { watch.onElection = { nemesis.strike($0, in: $1) } }
+        if schedule.faults.contains(where: { $0.family == .power }) { watch.onReply = { nemesis.cutAllPower(in: $0) } }
         watch.homes.plan(schedule, in: world)
         world.schedule(at: SimulatedTime(milliseconds: Self.clientsFrom), watch.goOn)
         world.schedule(at: SimulatedTime(milliseconds: FaultSchedule.end - 1), watch.demandAll)
@@ -117,17 +126,18 @@ package struct RaftRun {
     }
 
     private func makeWorld<Process: GroupProcess>(
-        of _: Process.Type, starts: ClosedRange<UInt64> = 0...3_000
+        of _: Process.Type, starts: ClosedRange<UInt64> = 0...3_000, copies: [Int] = [0, 1, 2]
     ) -> (world: World<Process>, operators: RaftOperators) {
         var shape = SeededRandom(seed: seed, for: .shape)
-        let configuration = RaftProcess.Configuration(machines: nodes, copies: [0, 1, 2], mutant: mutant)
+        let configuration = RaftProcess.Configuration(machines: nodes, copies: copies, mutant: mutant)
         let world = World<Process>(
             seed: seed, shape: NetworkShape(using: &shape),
             configurations: Array(repeating: configuration, count: nodes), keeping: keeping)
         world.machines[0].configuration.isFounder = true
-        let operators = RaftOperators(nodes: nodes, losesDisks: schedule.faults.contains { $0.family == .wipe })
+        let operators = RaftOperators(
+            nodes: nodes, copies: copies, losesDisks: schedule.faults.contains { $0.family == .wipe })
         world.edit = { world, edit in operators.edit(edit, in: world) }
-        world.schedule(schedule)
+        world.schedule(FaultSchedule(schedule.faults.filter { copies.count > 1 || $0.family != .wipe }))
         for machine in 0..<nodes {
             world.schedule(at: SimulatedTime(milliseconds: .random(in: starts, using: &shape))) {
                 $0.putIntoService(machine)
@@ -154,6 +164,15 @@ private final class RaftNemesis {
 
     init(seed: UInt64) { random = SeededRandom(seed: seed, for: .clients, index: 1) }
 
+    /// Right after a reply, when a write that was answered too early is on no disk yet.
+    func cutAllPower(in world: World<some GroupProcess>) {
+        let (start, duration) = (world.now.milliseconds + 1, 300 as UInt64)
+        guard random.happens(permille: 5), start >= FaultSchedule.beginning, start + duration < FaultSchedule.healing
+        else { return }
+        world.schedule(
+            FaultSchedule(world.machines.indices.map { Fault(start: start, duration: duration, kind: .powerCut($0)) }))
+    }
+
     func strike(_ machine: Int, in world: World<some GroupProcess>) {
         let isDue = random.happens(permille: 300)
         let wait = UInt64.random(in: 0...8, using: &random)
@@ -171,11 +190,14 @@ private final class RaftOperators {
     private let nodes: Int
     /// Two nodes are one voter, whose jobs go with its disk.
     private let losesDisks: Bool
-    private(set) var copies = [0, 1, 2]
+    private(set) var copies: [Int]
 
-    init(nodes: Int, losesDisks: Bool) { (self.nodes, self.losesDisks) = (nodes, losesDisks) }
+    init(nodes: Int, copies: [Int], losesDisks: Bool) {
+        (self.nodes, self.copies, self.losesDisks) = (nodes, copies, losesDisks)
+    }
 
     func edit(_ edit: RosterEdit, in world: World<some GroupProcess>) {
+        guard copies.count > 1 else { return }
         switch edit {
         case .add:
             let others = (0..<nodes).filter { !copies.contains($0) }

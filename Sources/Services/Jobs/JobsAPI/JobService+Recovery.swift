@@ -89,7 +89,12 @@ extension JobService.Parts {
         } completion: { result in
             for partition in damaged { partition.assumeIsolated { $0.state = .absent } }
             do {
-                let recovery = JobRecovery(partitions: files.count, empty: 0, salvaged: try result.get())
+                var recovery = JobRecovery(partitions: files.count, empty: 0, salvaged: try result.get())
+                let behind = zip(files, recovery.salvaged).filter(\.1.lacksLatest).map(\.0.1)
+                let lost = recovery.salvaged.flatMap(\.lostGroups)
+                recovery.rewoundDatabases = databases(in: held.groups.filter { behind.contains($0.id) }).filter {
+                    !lost.contains($0)
+                }
                 let founders = Dictionary(uniqueKeysWithValues: damaged.map { ($0.id, held.own.id) })
                 found(founders, without: [], recovery, time, completion)
             } catch {

@@ -43,6 +43,7 @@ extension Operation {
         .required("empty", .integer, "Those of them that start without jobs."),
         .optional("salvaged", .integer, "Jobs that were read from damaged files."),
         .optional("lost", .integer, "Jobs in them that are known to be lost."),
+        .optional("lacksLatest", .boolean, "true: the last changes before the damage may be lost too."),
         .optional("lostDatabases", .array(.integer), "Durable databases without a sound copy. They are empty now."),
         .optional("rewoundDatabases", .array(.integer), "Durable databases that may lack their latest writes."),
     ])

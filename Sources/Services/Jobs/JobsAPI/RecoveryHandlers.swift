@@ -85,6 +85,7 @@ enum RecoveryHandlers {
                 guard !recovery.salvaged.isEmpty else { return }
                 json.member("salvaged", recovery.salvaged.reduce(0) { $0 + $1.jobs })
                 json.member("lost", recovery.salvaged.reduce(0) { $0 + $1.lost })
+                json.member("lacksLatest", recovery.salvaged.contains(where: \.lacksLatest))
             }
         case .failure(let problem): call.exchange.respond(problem)
         }

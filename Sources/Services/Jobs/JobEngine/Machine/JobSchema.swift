@@ -89,42 +89,65 @@ enum JobSchema {
     /// version, so the next step waits for the entry `raise` (Job rule 46).
     private static let openingVersion = 2
 
+    /// `isMarked`: the file has a `RedoMark`.
+    typealias Version = (tables: Int, isMarked: Bool)
+
+    /// A mark adds this to `user_version`. Only the next two functions touch that number.
+    private static let markOffset = 100
+
+    static func version(of database: Database) throws(DatabaseFault) -> Version {
+        let number = try database.number(of: "user_version")
+        return number > markOffset ? (number - markOffset, true) : (number, false)
+    }
+
+    static func changeVersion(of database: Database, _ change: (inout Version) -> Void) throws(DatabaseFault) {
+        let old = try version(of: database)
+        var new = old
+        change(&new)
+        if new != old { try database.execute("PRAGMA user_version = \(new.tables + (new.isMarked ? markOffset : 0));") }
+    }
+
+    private static func upgrade(_ database: Database, to tables: Int) throws(DatabaseFault) {
+        try database.execute(migrations[tables - 1])
+        try changeVersion(of: database) { $0.tables = tables }
+    }
+
     static func isRaised(_ database: Database) throws(DatabaseFault) -> Bool {
-        try database.number(of: "user_version") > openingVersion
+        try version(of: database).tables > openingVersion
     }
 
     /// Within the caller's transaction.
     static func raise(_ database: Database) throws(DatabaseFault) {
-        try database.execute("\(migrations[openingVersion]) PRAGMA user_version = \(openingVersion + 1);")
+        try upgrade(database, to: openingVersion + 1)
     }
 
     private static let groupsVersion = 4
 
     static func hasGroups(_ database: Database) throws(DatabaseFault) -> Bool {
-        try database.number(of: "user_version") >= groupsVersion
+        try version(of: database).tables >= groupsVersion
     }
 
     /// Within the caller's transaction, in a raised file.
     static func addGroups(_ database: Database) throws(DatabaseFault) {
-        try database.execute("\(migrations[groupsVersion - 1]) PRAGMA user_version = \(groupsVersion);")
+        try upgrade(database, to: groupsVersion)
     }
 
     private static let stepsVersion = 5
 
     static func hasSteps(_ database: Database) throws(DatabaseFault) -> Bool {
-        try database.number(of: "user_version") >= stepsVersion
+        try version(of: database).tables >= stepsVersion
     }
 
     /// Within the caller's transaction, in a raised file. Only a step does this, so 0.3.0 can read all other files.
     static func addSteps(_ database: Database) throws(DatabaseFault) {
         if try !hasGroups(database) { try addGroups(database) }
-        try database.execute("\(migrations[stepsVersion - 1]) PRAGMA user_version = \(stepsVersion);")
+        try upgrade(database, to: stepsVersion)
     }
 
     /// Brings the tables of a new or older file to `openingVersion`, and refuses a file that isn't ours to write.
     static func migrate(_ database: Database, _ partition: JobPartitionID) throws(JobStoreFault) {
         try JobStoreFault.catching {
-            let version = try database.number(of: "user_version")
+            let version = try version(of: database).tables
             let mark = try database.number(of: "application_id")
             guard version <= migrations.count else { throw JobStoreFault.laterVersion(version) }
             guard mark == (version == 0 ? 0 : applicationID) else { throw JobStoreFault.foreign }
@@ -139,7 +162,8 @@ enum JobSchema {
     private static func migrate(
         _ database: Database, _ partition: JobPartitionID, _ step: Int
     ) throws(DatabaseFault) {
-        try database.execute("BEGIN IMMEDIATE; \(migrations[step]) PRAGMA user_version = \(step + 1);")
+        try database.execute("BEGIN IMMEDIATE;")
+        try upgrade(database, to: step + 1)
         if step == 0 {
             try database.execute("PRAGMA application_id = \(applicationID);")
             try database.execute("INSERT INTO meta VALUES (1, \(partition.rawValue), 0, 0, 0);")

@@ -30,9 +30,10 @@ struct DiskWatch: Sendable {
         bytes += size
     }
 
-    /// A transaction is on the disk. `number`: of the last write in it.
-    mutating func answered(write number: UInt64?) {
-        unanswered = 0
-        while let number, let first = writes.first, first.number <= number { bytes -= writes.removeFirst().bytes }
+    /// The database has committed. A batch of the ring does not count, or it would hide a hang of the other thread.
+    mutating func answered() { unanswered = 0 }
+
+    mutating func synced(write number: UInt64) {
+        while let first = writes.first, first.number <= number { bytes -= writes.removeFirst().bytes }
     }
 }

@@ -14,6 +14,10 @@ package final class JobCopy {
     private var oldPlace = 0
     /// Waits for its entry to be applied.
     private var probe: StateProbe?
+    /// The mark that the next commit stores. Nil: there is no ring, and only a commit makes a write count.
+    package private(set) var mark: RedoMark?
+    /// As of the last commit. One that a crash left, with no writes behind it, stays until something is saved.
+    package private(set) var storedMark: RedoMark?
 
     /// Entries wait for absent members until they take this much, and half of the file: then a snapshot is cheaper.
     private static let logBytesMax = 256 << 20
@@ -29,6 +33,7 @@ package final class JobCopy {
         machine = try JobMachine(database, partition)
         do throws(DatabaseFault) {
             log = try JobLog(database, try JobLogState(in: database))
+            storedMark = try RedoMark.stored(in: database)
         } catch {
             throw .database(error)
         }
@@ -109,9 +114,13 @@ extension JobCopy {
     package func commit() throws(DatabaseFault) {
         guard database.isInTransaction else { return }
         try log.saveEntries()
-        if needsSave { machine.noteChange() }
-        if machine.isChanged { try log.save() }
+        if needsSave || mark != nil && mark != storedMark { machine.noteChange() }
+        if machine.isChanged {
+            try log.save()
+            if mark != storedMark { try RedoMark.store(mark, in: database) }
+        }
         try machine.commit()
+        if machine.isChanged { storedMark = mark }
         needsSave = false
     }
 
@@ -123,7 +132,7 @@ extension JobCopy {
     }
 
     /// Whether no other member knows the entries of these tasks, so that this copy may still refuse them.
-    func isAlone(with tasks: [JobTask]) -> Bool {
+    package func isAlone(with tasks: [JobTask]) -> Bool {
         log.state.members.members.all.count == 1 && log.state.base == log.state.applied && log.unapplied.isEmpty
             && !needsSave
             && tasks.allSatisfy { if case .write(let write) = $0 { write.isForMachineAlone } else { true } }
@@ -148,6 +157,7 @@ extension JobCopy {
 
     private func keep(_ write: RaftWrite, _ admission: Admission, _ results: inout JobResults) throws(DatabaseFault) {
         results.write = write.number
+        if let old = mark { mark = RedoMark(generation: old.generation, write: write.number) }
         if let promise = write.promise { log.state.promise = promise }
         if let first = write.entries.first, first.index <= write.committed { results.awaitsCommit = true }
         let isKept = !write.isForMachineAlone || write.entries.last?.index != write.committed
@@ -177,6 +187,39 @@ extension JobCopy {
         case .query(let query): try machine.answer(query)
         case .probe(let request, let id): try machine.mayGrant(request, id: id) ? nil : .leased([])
         }
+    }
+}
+
+// MARK: - The ring
+
+extension JobCopy {
+    /// Has the next commit store this mark, or remove the stored one.
+    package func stage(mark: RedoMark?) throws(DatabaseFault) {
+        if !database.isInTransaction { try machine.begin() }
+        (self.mark, needsSave) = (mark, true)
+    }
+
+    /// Commits the writes that only the ring has. If there are none it writes nothing, so it works on a full disk.
+    ///
+    /// - Parameter ring: empty if the file is missing.
+    package func replay(_ ring: [UInt8], _ limits: RedoLimits = RedoLimits()) throws(DatabaseFault) {
+        guard let storedMark else { return }
+        let (writes, damage) = RedoCodec.writes(in: ring, of: limits.ringBytes, after: storedMark)
+        if let damage { throw DatabaseFault(.corrupt, "its redo file \(damage)") }
+        guard !writes.isEmpty else { return }
+        guard try stage(replaying: writes) else { throw DatabaseFault(.corrupt, "its redo file does not fit its log") }
+        try saveAll()
+    }
+
+    /// Stops and returns false at the first write whose entries do not continue the log.
+    func stage(replaying writes: [RaftWrite]) throws(DatabaseFault) -> Bool {
+        for write in writes {
+            let applied = log.state.applied.index
+            let places = applied.next...(log.unapplied.last?.index ?? applied).next
+            if let first = write.entries.first, !places.contains(first.index) { return false }
+            _ = try stage([.write(write)])
+        }
+        return true
     }
 }
 

@@ -2,7 +2,7 @@ import Cluster
 import Raft
 import Reactor
 
-/// The one row of the table `vote`: what a copy knows beside its entries and jobs.
+/// Row 1 of the table `vote`: what a copy knows beside its entries and jobs.
 struct JobLogState: Hashable, Sendable {
     /// Nil: the file belongs to no group yet.
     var log: UInt64?
@@ -35,7 +35,9 @@ struct JobLogState: Hashable, Sendable {
 extension JobLogState {
     init(in database: Database) throws(DatabaseFault) {
         self.init()
-        let row = try database.prepare("SELECT checksum, state FROM vote").first { ($0.uint(0), $0.blob(1)) }
+        let row = try database.prepare("SELECT checksum, state FROM vote WHERE id = 1").first {
+            ($0.uint(0), $0.blob(1))
+        }
         guard let (checksum, bytes) = row else { return }
         guard checksum == XXH3.hash(bytes.span, seed: 0), (try? read(bytes.span)) != nil else {
             throw DatabaseFault(.corrupt, "the table vote can't be read")

@@ -13,6 +13,9 @@ package struct JobReplica: Sendable {
     package var settings: JobStoreSettings
     /// False: the disk is below its reserve.
     package var hasRoom = true
+    /// See `RedoCore.isArmed`.
+    package var hasRing = false { didSet { if oldValue, !hasRing { resetShortcut() } } }
+    package var shortcut = GroupShortcut()
     package var clock = ClusterClock.machine {
         // Terms that a wrong clock had moved ahead could be repeated after a restore, until time caught up with them.
         didSet { if let start = clock.slowestStart { raft.termMin = Term(rawValue: start) } }
@@ -57,6 +60,8 @@ package struct JobReplica: Sendable {
 
     package struct Work: Sendable {
         package var tasks: [JobTask] = []
+        /// The tasks apply entries whose results are needed soon.
+        package var isAwaited = false
         package var answers: [(ticket: UInt64, answer: JobAnswer?)] = []
         /// For the workers that wait at a leader.
         package var ready: [ReadyJobs] = []
@@ -91,7 +96,10 @@ extension JobReplica {
     /// - Parameter id: the same id gets the same answer for two minutes, from any leader (Job rule 5).
     package mutating func submit(_ ticket: UInt64, _ command: JobCommand, id: WriteID?, at moment: Moment) {
         noteRole(at: moment)
-        if case .lease(let request) = command, hasOthers, !request.queues.contains(where: busyQueues.contains) {
+        // Alone and without a ring, a lease that finds nothing costs no sync.
+        if case .lease(let request) = command, hasOthers || hasRing,
+            !request.queues.contains(where: busyQueues.contains)
+        {
             probes[ticket] = JobEntry(command, id: id)
             read(ticket, .probe(request, id: id), at: moment)
         } else if !status.automation.isRaised, command.needsRaise, !raise(at: moment) {
@@ -141,8 +149,24 @@ extension JobReplica {
         guard case .accepted(let position) = raft.propose(bytes, at: moment.monotonic) else {
             return answer(ticket, nil)
         }
+        if case .group(let call) = entry.command, takesShortcut(ticket, call, at: position) { return }
         let queues: [String] = if case .lease(let request) = entry.command { request.queues } else { [] }
         proposals.append(Proposal(ticket: ticket, position: position, queues: queues))
+    }
+
+    /// Alone and without a ring, a full disk can still refuse an entry that Raft calls committed.
+    private mutating func takesShortcut(_ ticket: UInt64, _ call: GroupCall, at position: LogPosition) -> Bool {
+        guard hasRing || raft.members.all.count > 1, let state = shortcut.predict(call, status) else {
+            shortcut.barrier = position.index
+            return false
+        }
+        shortcut.add(GroupShortcut.Append(ticket: ticket, position: position, group: call.group, state: state))
+        return true
+    }
+
+    /// A repeated append is harmless, so its sender may simply ask again.
+    private mutating func resetShortcut() {
+        for ticket in shortcut.reset(through: raft.log.lastIndex) { answer(ticket, nil) }
     }
 
     /// Puts `raise` into the log (Job rule 46). Returns whether it is there.
@@ -165,6 +189,7 @@ extension JobReplica {
         while let last = proposals.last, last.position.index > raft.committed {
             answer(proposals.removeLast().ticket, nil)
         }
+        resetShortcut()
         (busyQueues, comparison, isRaising) = ([], StateComparison(), false)
         timekeeper = term.map { JobTimekeeper($0, status, settings, clock, at: moment) }
         proposeTick(at: moment)
@@ -214,11 +239,16 @@ extension JobReplica {
 // MARK: - Results
 
 extension JobReplica {
-    /// A transaction is on the disk. `write`: the last one in it.
-    package mutating func synced(write: UInt64?, at now: UInt64) {
-        disk.answered(write: write)
+    /// The database has committed, so its disk is working.
+    package mutating func noteCommit() {
+        disk.answered()
         raft.isFitToLead = true
-        if let write { raft.written(write, at: now) }
+    }
+
+    /// The writes up to this one are on the disk, in the database or in its ring.
+    package mutating func synced(write: UInt64, at now: UInt64) {
+        disk.synced(write: write)
+        raft.written(write, at: now)
     }
 
     package mutating func take(_ results: JobResults, at moment: Moment) {
@@ -263,6 +293,10 @@ extension JobReplica {
 
     /// With a single voter a commit means one disk, so answers give a learner that keeps up the time to make it two.
     private mutating func releaseAnswers(at moment: Moment) {
+        while let append = shortcut.takeCommitted(through: raft.committed) {
+            let proposal = Proposal(ticket: append.ticket, position: append.position, queues: [])
+            held.append((proposal, .group(GroupAnswer(append.state)), moment.monotonic + Self.learnerWaitMax))
+        }
         guard !held.isEmpty else { return }
         let mayGetCopy = raft.hasLiveFollower
         while let (proposal, found, until) = held.first {
@@ -287,21 +321,24 @@ extension JobReplica {
         if !status.automation.isRaised { _ = raise(at: moment) }
         releaseAnswers(at: moment)
         let next = raft.takeWork()
+        let appliedBefore = applying
         let mayApply = isBatchDue(adding: next.write, at: moment.monotonic)
         if var write = next.write {
             if !mayApply { write.committed = min(write.committed, applying) }
             work.tasks += [.release(raft.releasable), .write(write)]
             applying = max(applying, write.committed)
             disk.sent(write)
+            shortcut.note(write)
         }
         if mayApply, raft.committed > applying {
             applying = raft.committed
             work.tasks.append(.apply(applying))
         }
+        work.isAwaited = applying > appliedBefore && shortcut.lastOther > appliedBefore
         // They follow the task that applies all they have to see.
         while let confirmed = next.reads, let first = reads.first, first.round <= confirmed.through {
             reads.removeFirst()
-            if status.applied >= confirmed.index, let known = answerFromStatus(first.read) {
+            if let known = answerFromStatus(first.read, asOf: confirmed.index) {
                 answer(first.ticket, known)
             } else {
                 work.tasks.append(.read(ticket: first.ticket, first.read))
@@ -318,10 +355,10 @@ extension JobReplica {
     }
 
     /// Every read of a durable group waits for a check, so one that passes does not go to the disk's thread.
-    private func answerFromStatus(_ read: JobRead) -> JobAnswer? {
-        guard case .query(.group(let call)) = read, let state = status.groups[call.group]?.state,
-            call.request == .check(epoch: state.epoch, last: state.last)
-        else { return nil }
+    private func answerFromStatus(_ read: JobRead, asOf index: LogIndex) -> JobAnswer? {
+        guard case .query(.group(let call)) = read else { return nil }
+        let state = status.applied >= index ? status.groups[call.group]?.state : shortcut.state(of: call.group, status)
+        guard let state, call.request == .check(epoch: state.epoch, last: state.last) else { return nil }
         return .group(GroupAnswer(state))
     }
 

@@ -19,6 +19,9 @@ package struct JobFile: Sendable {
     /// Where SQLite keeps what it has not written into the database yet.
     private var log: String { path + "-wal" }
 
+    /// See `RedoCore`. It counts only while the database has a mark.
+    var ring: String { path + "-redo" }
+
     package var exists: Bool { HostFile.status(of: path) != nil }
 
     /// Where a file is put together that is to take this one's place.
@@ -63,16 +66,29 @@ package struct JobFile: Sendable {
         try copy?.commit()
     }
 
+    /// Empty if there is no such file. Any other error is no damage, and is worth another try.
+    func readRing() throws(HostFile.Fault) -> [UInt8] {
+        HostFile.isMissing(ring) ? [] : try HostFile.contents(of: ring, bytesMax: RedoLimits().ringBytes)
+    }
+
+    /// The database must have no mark.
+    func makeRing(of generation: UInt64) throws(HostFile.Fault) -> SyncedFile {
+        let (file, header) = (try SyncedFile(ring, bytes: RedoLimits().ringBytes), RedoBatch.header(of: generation))
+        try file.write(header.bytes, at: header.offset)
+        return file
+    }
+
     private var hasLog: Bool {
         get throws(HostFile.Fault) { HostFile.status(of: log) == nil ? false : try StoredFile(log).count > 0 }
     }
 
-    // The database always goes before its log. After a crash in between the node finds no file, and knows that it has
-    // lost one. A database without its log would look sound, and lack what it had acknowledged.
+    // The database always goes before its log and its ring. After a crash in between the node finds no file, and knows
+    // that it has lost one. A database without its log would look sound, and lack what it had acknowledged.
 
     package func remove() {
         HostFile.remove(path)
         HostFile.remove(log)
+        HostFile.remove(ring)
     }
 
     /// Puts `incoming`, whose write-ahead log is empty, in this file's place. SQLite must not find the old log there.
@@ -80,6 +96,7 @@ package struct JobFile: Sendable {
         if try hasLog { remove() } else { HostFile.remove(log) }
         try HostFile.sync(folder: HostFile.folder(of: path))
         try HostFile.move(incoming.path, to: path)
+        HostFile.remove(ring)
         incoming.remove()
     }
 
@@ -88,6 +105,7 @@ package struct JobFile: Sendable {
         let other = path(reason, count(reason) + 1)
         HostFile.rename(path, to: other)
         HostFile.rename(log, to: other + "-wal")
+        HostFile.rename(ring, to: JobFile(path: other).ring)
         return other
     }
 

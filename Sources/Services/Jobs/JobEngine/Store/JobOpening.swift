@@ -58,6 +58,7 @@ package struct JobOpening: Sendable {
         try JobStoreFault.catching {
             try file?.prepare()
             let copy = try JobCopy(try Database(file?.path, settings.database(isInMemory: file == nil)), partition)
+            if let file, copy.storedMark != nil { try copy.replay(try file.readRing()) }
             guard copy.log.state.log != log else { return copy }
             wasUsed = copy.isUsed
             // Jobs without a log were given up before the upgrade.

@@ -1,4 +1,6 @@
 package import Cluster
+import DequeModule
+import Raft
 import Reactor
 
 /// Makes a new file of the rows that can still be read in a damaged one (Job rule 17). Indexes and counts are rebuilt.
@@ -9,6 +11,8 @@ package struct JobSalvage: Sendable {
     package private(set) var lost = 0
     /// The numbers of durable groups that are empty now.
     package private(set) var lostGroups: [UInt8] = []
+    /// The latest changes, which were only in the log or the ring, could not all be applied. `lost` omits them.
+    package private(set) var lacksLatest = false
 
     /// How often a range of rows with damage at both ends is halved, in search of sound pages in between.
     private static let splitsMax = 12
@@ -20,7 +24,16 @@ package struct JobSalvage: Sendable {
         defer { file.incoming.remove() }
         try JobStoreFault.catching {
             try file.incoming.prepare()
-            try rebuild(try JobCopy(try Database(file.incoming.path), partition), from: try Database(damaged))
+            let (old, new) = (try Database(damaged), try Database(file.incoming.path))
+            try rebuild(try JobCopy(new, partition), from: old)
+            let ring = (try? JobFile(path: damaged).readRing()) ?? []
+            do {
+                try replay(ring, from: old, to: new, partition)
+            } catch {
+                if new.isInTransaction { try new.execute("ROLLBACK") }
+                lacksLatest = true
+            }
+            try new.checkpoint(emptiesLog: true)
         }
         try JobStoreFault.catching { try file.replace(with: file.incoming) }
     }
@@ -65,7 +78,25 @@ package struct JobSalvage: Sendable {
         copy.log.state.log = 0
         try copy.log.save()
         try new.execute("COMMIT")
-        try new.checkpoint(emptiesLog: true)
+    }
+
+    /// Applies the entries and the ring's writes that the damaged file had not, as far as they follow without a gap.
+    private mutating func replay(_ ring: [UInt8], from old: Database, to new: Database, _ partition: JobPartitionID)
+        throws
+    {
+        let (state, mark) = (try JobLogState(in: old), try RedoMark.stored(in: old))
+        try new.execute("BEGIN IMMEDIATE")
+        try Rows("vote", key: "id", from: old, to: new).copy(1, 1)
+        try Rows("entries", key: "number", from: old, to: new).copy(Int(clamping: state.applied.index.next.rawValue))
+        let copy = try JobCopy(new, partition)
+        let count = { copy.machine.queues.rows.flatMap(\.counts).reduce(0, +) }
+        let (before, found) = (count(), mark.map { RedoCodec.writes(in: ring, of: RedoLimits().ringBytes, after: $0) })
+        lacksLatest = try !copy.stage(replaying: found?.writes ?? []) || found?.damage != nil
+        if let last = copy.log.unapplied.last { _ = try copy.stage([.apply(last.index)]) }
+        try copy.log.clear()
+        copy.log.state.log = 0
+        try copy.saveAll()
+        jobs = max(0, jobs + count() - before)
     }
 
     /// A job that has lost a step loses its payload too: it must die rather than repeat that step.

@@ -2,7 +2,7 @@ import Raft
 import Reactor
 
 /// The part of a `JobStore` that runs on its disk thread. It runs all waiting tasks in one transaction and syncs once
-/// for the batch (Job rule 6).
+/// for the batch (Job rule 6). While the copy has a ring, it commits only when `RedoCore` says so.
 ///
 /// A snapshot is the database file itself. While one is sent, changes stay in the write-ahead log, so the file stands
 /// still. That takes no second connection, no copy on this disk, and no pause.
@@ -10,7 +10,7 @@ final class JobStorage: @unchecked Sendable {
     // Made on one thread and handed to another, which alone uses it then.
 
     enum Item: Sendable {
-        case tasks([JobTask])
+        case order(RedoCore.Order)
         case adopt(JobStoreSettings)
         /// The first one freezes the file.
         case readPart(transfer: UInt64, offset: UInt64)
@@ -21,8 +21,10 @@ final class JobStorage: @unchecked Sendable {
     }
 
     enum Report: Sendable {
-        /// Results that need not wait for the sync.
-        case early(JobResults)
+        /// Results ahead of their commit.
+        case staged(JobResults)
+        /// Without a file, no mark was stored.
+        case marked(generation: UInt64, SyncedFile?)
         case done(JobResults?, written: UInt64?, JobStoreStatistics)
         case part(SnapshotPart)
         case answer(ticket: UInt64, JobAnswer)
@@ -58,6 +60,8 @@ final class JobStorage: @unchecked Sendable {
     private var idle = 0
     /// Compacting is tried once, because a failure would cost the same again.
     private var mayCompact = true
+    /// There may be a ring to delete once no mark is stored.
+    private var mayHaveRing = true
 
     private static let shortageTime: UInt64 = 30_000_000_000
     /// Nanoseconds for which one step removes free pages, and pages between two looks at the clock.
@@ -83,7 +87,7 @@ final class JobStorage: @unchecked Sendable {
             try JobStoreFault.catching { try run(items, send) }
             guard case .close(let isDiverged) = items.last else { return }
             // After an orderly end the next opening finds no write-ahead log to speak of.
-            try JobStoreFault.catching { try copy?.commit() }
+            try JobStoreFault.catching { if let copy { try commitWithoutMark(copy) } }
             if file != nil { try? copy?.database.checkpoint(emptiesLog: true) }
             copy = nil
             if isDiverged, let file { fault = .diverged(file.setAside(as: .diverged)) }
@@ -96,6 +100,11 @@ final class JobStorage: @unchecked Sendable {
     }
 
     private func run(_ items: [Item], _ send: (Report) -> Void) throws {
+        // `serve` follows all orders before it reads the file, and a read must not meet a mark that was ordered later.
+        if let thaw = items.dropLast().firstIndex(where: { if case .thaw = $0 { true } else { false } }) {
+            try run(Array(items[...thaw]), send)
+            return try run(Array(items[(thaw + 1)...]), send)
+        }
         let needsCompacting = try serve(items, send)
         if needsCompacting, let file { try compact(file) }
     }
@@ -103,22 +112,40 @@ final class JobStorage: @unchecked Sendable {
     /// Returns whether the file should be compacted, for which nothing may hold it open.
     private func serve(_ items: [Item], _ send: (Report) -> Void) throws(DatabaseFault) -> Bool {
         guard let copy else { return false }
-        var tasks: [JobTask] = []
-        for case .tasks(let more) in items { tasks += more }
         for case .adopt(let settings) in items {
             self.settings = settings
             try copy.database.adopt(settings.database(isInMemory: file == nil))
         }
-        if !tasks.isEmpty { try transact(tasks, copy, send) }
+        let isTidied = try follow(items, copy, send)
         for item in items {
             switch item {
             case .readPart(let transfer, let offset): send(.part(try part(transfer, at: offset, copy)))
             case .readForBackup(let ticket, let offset): send(.answer(ticket: ticket, try backupPart(at: offset, copy)))
             case .thaw: frozen = nil
-            case .tasks, .adopt, .close: break
+            case .order, .adopt, .close: break
             }
         }
-        return tasks.hasTidy ? try giveSpaceBack(copy) : false
+        return isTidied && !copy.database.isInTransaction ? try giveSpaceBack(copy) : false
+    }
+
+    /// Follows the orders among the items. Tasks in a row share a transaction. Returns whether any was a `tidy`.
+    private func follow(_ items: [Item], _ copy: JobCopy, _ send: (Report) -> Void) throws(DatabaseFault) -> Bool {
+        var orders: ArraySlice<RedoCore.Order> = []
+        for case .order(let order) in items { orders.append(order) }
+        var isTidied = false
+        while let order = orders.popMerged() {
+            switch order {
+            case .tasks(let tasks, let commits):
+                isTidied = isTidied || tasks.hasTidy
+                if copy.mark == nil { try transact(tasks, copy, send) } else { try stage(tasks, commits, copy, send) }
+            case .mark(let mark): send(.marked(generation: mark.generation, try store(mark, copy)))
+            case .unmark:
+                let written = copy.mark?.write
+                try commitWithoutMark(copy)
+                try noteCommit(of: [], nil, written: written, copy, send)
+            }
+        }
+        return isTidied
     }
 }
 
@@ -133,18 +160,27 @@ extension JobStorage {
         } else {
             results = try copy.stage(tasks)
             isSent = !results.awaitsCommit && (results.isAwaited || !results.needsCommit)
-            if isSent { send(.early(results)) }
+            if isSent { send(.staged(results)) }
             guard results.needsCommit else { return }
             try copy.commit()
             statistics.shortage = try shortage(copy)
         }
+        try noteCommit(of: tasks, isSent ? nil : results, written: results.write, copy, send)
+    }
+
+    private func noteCommit(
+        of tasks: [JobTask], _ results: JobResults?, written: UInt64?, _ copy: JobCopy, _ send: (Report) -> Void
+    ) throws(DatabaseFault) {
         if copy.machine.isChanged { (statistics.commits, idle) = (statistics.commits + 1, 0) }
         if tasks.hasTidy {
             let fileBytes = try copy.database.fileBytes
             statistics.fileBytes = fileBytes + copy.database.logBytes
             statistics.spareBytes = try fileBytes - copy.database.usedBytes
         }
-        send(.done(isSent ? nil : results, written: results.write, statistics))
+        let hasRoom = statistics.shortage == nil && !space.isTight && settings.bytesMax == nil
+        statistics.allowsRing = file != nil && hasRoom && copy.machine.last.number > 0
+        send(.done(results, written: written, statistics))
+        deleteUnusedRing(copy)
         logFileBytes = max(logFileBytes, copy.database.logBytes)
         if copy.database.logBytes > space.logLimit { try checkpoint(copy, emptiesLog: space.isTight) }
     }
@@ -185,6 +221,43 @@ extension [JobTask] {
     fileprivate var hasTidy: Bool { contains { if case .tidy = $0 { true } else { false } } }
 }
 
+// MARK: - The ring
+
+extension JobStorage {
+    /// These writes may have been answered, so nothing is refused or undone. After a fault the next opening replays.
+    private func stage(_ tasks: [JobTask], _ commits: Bool, _ copy: JobCopy, _ send: (Report) -> Void)
+        throws(DatabaseFault)
+    {
+        send(.staged(try copy.stage(tasks)))
+        guard commits else { return }
+        try copy.commit()
+        statistics.shortage = try shortage(copy)
+        try noteCommit(of: tasks, nil, written: copy.mark?.write, copy, send)
+    }
+
+    /// Returns the ring, or nil if it cannot be made.
+    private func store(_ mark: RedoMark, _ copy: JobCopy) throws(DatabaseFault) -> SyncedFile? {
+        try commitWithoutMark(copy)
+        mayHaveRing = true
+        guard let ring = try? file?.makeRing(of: mark.generation) else { return nil }
+        try copy.stage(mark: mark)
+        try copy.commit()
+        return ring
+    }
+
+    private func commitWithoutMark(_ copy: JobCopy) throws(DatabaseFault) {
+        if copy.storedMark != nil { try copy.stage(mark: nil) }
+        try copy.commit()
+        deleteUnusedRing(copy)
+    }
+
+    private func deleteUnusedRing(_ copy: JobCopy) {
+        guard mayHaveRing, copy.storedMark == nil, let file else { return }
+        HostFile.remove(file.ring)
+        mayHaveRing = false
+    }
+}
+
 // MARK: - Space
 
 extension JobStorage {
@@ -221,7 +294,7 @@ extension JobStorage {
         } else if space.emptiesLog(ofBytes: logFileBytes, idle: idle) {
             try checkpoint(copy, emptiesLog: true)
         }
-        return step == .compact && mayCompact
+        return step == .compact && mayCompact && copy.mark == nil
     }
 
     private func shrink(_ database: Database, by bytes: Int) throws(DatabaseFault) {
@@ -279,7 +352,8 @@ extension JobStorage {
 
     private func freeze(_ copy: JobCopy) throws(DatabaseFault) -> Frozen {
         if let frozen { return frozen }
-        try copy.commit()
+        precondition(copy.mark == nil, "a file is frozen while its ring is in use")
+        try commitWithoutMark(copy)
         try copy.database.checkpoint()
         var figures = JobFilePart()
         (figures.size, figures.queues) = (UInt64(try copy.database.fileBytes), copy.machine.queues.rows.count)

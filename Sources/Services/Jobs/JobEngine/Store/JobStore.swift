@@ -2,7 +2,7 @@ package import Cluster
 package import Raft
 package import Reactor
 
-/// An open copy of a partition: the shell of a `JobReplica`, on one loop, with a thread of its own for the disk.
+/// An open copy of a partition: the shell of a `JobReplica` and a `RedoCore`, on one loop, with threads for the disk.
 ///
 /// The store defers all work to the end of the loop's turn, so the commands of a turn share one write and one message,
 /// and no callback runs during a call.
@@ -28,6 +28,11 @@ package final class JobStore {
     package private(set) var statistics = JobStoreStatistics()
 
     package private(set) var replica: JobReplica
+    private var redo: RedoCore
+    /// Present while `redo` is armed.
+    private var ring: RingWriter?
+    /// The end of the database's thread, while it waits for the ring's last batch.
+    private var heldEnd: JobStorage.Report?
     private var transfers: SnapshotTransfers
     /// The backups that are reading the file, each with the monotonic time at which it is given up.
     private var backups: [UInt64: UInt64] = [:]
@@ -105,6 +110,8 @@ package final class JobStore {
             own: opening.own, logID: opening.log, stored: storage.stored, settings: Self.raftSettings(settings),
             seed: random.next(), termMin: Term(rawValue: loop.now), at: loop.monotonicNow)
         replica = JobReplica(raft, storage.status, settings)
+        var system = SystemRandom()
+        redo = RedoCore(seed: system.next())
         transfers = SnapshotTransfers(seed: random.next())
         self.loop = loop
         do throws(UVError) {
@@ -127,6 +134,8 @@ package final class JobStore {
 
     private func close(isDiverged: Bool) {
         timer?.close()
+        redo.dropRing()
+        driveDisks()
         thread?.send(.close(isDiverged: isDiverged))
         thread?.stop()
         (timer, thread) = (nil, nil)
@@ -197,6 +206,11 @@ extension JobStore {
 
     package func adopt(_ settings: JobStoreSettings) {
         guard settings != replica.settings, !replica.isDiskHung else { return }
+        // Under a mark, the new limits would be noticed only at the next commit.
+        if (settings.diskReserve, settings.bytesMax) != (replica.settings.diskReserve, replica.settings.bytesMax) {
+            redo.dropRing()
+            driveDisks()
+        }
         (replica.settings, replica.raft.settings) = (settings, Self.raftSettings(settings))
         thread?.send(.adopt(settings))
         flushSoon()
@@ -237,7 +251,7 @@ extension JobStore {
         guard replica.raft.hears(member), let number = transfers.begin(for: member, at: now) else {
             return replica.raft.snapshotEnded(for: member, at: nil, at: now)
         }
-        thread?.send(.readPart(transfer: number, offset: 0))
+        readFrozen(.readPart(transfer: number, offset: 0))
     }
 
     private func endTransfers(where isOver: (SnapshotTransfers.Transfer) -> Bool) {
@@ -265,14 +279,24 @@ extension JobStore {
         }
         guard let ticket else { return }
         backups[transfer] = now + Self.backupPauseMax
-        thread?.send(.readForBackup(ticket: ticket, offset: offset))
+        readFrozen(.readForBackup(ticket: ticket, offset: offset))
     }
 
     private func endBackup(_ transfer: UInt64) {
         if backups.removeValue(forKey: transfer) != nil { thawIfUnread() }
     }
 
-    private func thawIfUnread() { if transfers.all.isEmpty, backups.isEmpty { thread?.send(.thaw) } }
+    private func readFrozen(_ item: JobStorage.Item) {
+        redo.isFrozen = true
+        driveDisks()
+        thread?.send(item)
+    }
+
+    private func thawIfUnread() {
+        guard transfers.all.isEmpty, backups.isEmpty else { return }
+        thread?.send(.thaw)
+        redo.isFrozen = false
+    }
 }
 
 extension JobAnswer? {
@@ -286,15 +310,22 @@ extension JobAnswer? {
 extension JobStore {
     private func take(_ report: JobStorage.Report) {
         switch report {
-        case .early(let results): replica.take(results, at: moment)
+        case .staged(let results): redo.stage(results)
+        case .marked(let generation, let file):
+            ring = file.flatMap(makeWriter)
+            redo.marked(generation, isStored: ring != nil)
         case .done(let results, let written, let statistics):
             (self.statistics, replica.hasRoom) = (statistics, statistics.shortage == nil)
-            replica.synced(write: written, at: now)
-            if let results { replica.take(results, at: moment) }
+            replica.noteCommit()
+            redo.noteCommit(through: written, allowsRing: statistics.allowsRing)
+            if let results { redo.stage(results) }
         case .part(var part):
             (part.log, part.term) = (replica.raft.logID, replica.raft.promise.term)
             if thread != nil, let member = transfers.sending(part, at: now) { tell(.send(.part(part), to: member)) }
         case .answer(let ticket, let answer): waiting.removeValue(forKey: ticket)?(answer)
+        case .ended where redo.isWriting:
+            close()
+            heldEnd = report
         case .ended(let fault):
             close()
             let tell = tell
@@ -302,7 +333,33 @@ extension JobStore {
             answerAll(nil)
             tell(.ended(fault))
         }
+        passResults()
+    }
+
+    private func makeWriter(for file: SyncedFile) -> RingWriter? {
+        guard thread != nil else { return nil }
+        return RingWriter(file) { [loop, store = LoopBound(self, on: loop)] isSynced in
+            loop.execute { store.value.batchEnded(isSynced: isSynced) }
+        }
+    }
+
+    private func batchEnded(isSynced: Bool) {
+        redo.batchEnded(isSynced: isSynced)
+        if let end = heldEnd.take() { take(end) } else { passResults() }
+    }
+
+    private func passResults() {
+        if let write = redo.takeSynced() { replica.synced(write: write, at: now) }
+        while let results = redo.nextResults() { replica.take(results, at: moment) }
         flushSoon()
+    }
+
+    /// Passes the core's work to the two threads. The replica learns of a dropped ring before the database does.
+    private func driveDisks() {
+        replica.hasRing = redo.isArmed
+        if !redo.isArmed { ring = nil }
+        if let batch = redo.nextBatch() { ring?.write(batch) }
+        for order in redo.takeOrders() { thread?.send(.order(order)) }
     }
 
     private var raftDeadline: UInt64 {
@@ -335,10 +392,11 @@ extension JobStore {
 
     private func flush() {
         isFlushDue = false
-        guard let thread else { return }
+        guard thread != nil else { return }
         let work = replica.takeWork(at: moment)
         guard !work.isDiverged else { return close(isDiverged: true) }
-        if !work.tasks.isEmpty { thread.send(.tasks(work.tasks)) }
+        redo.take(work.tasks, isAwaited: work.isAwaited)
+        driveDisks()
         for member in work.snapshots { beginTransfer(for: member) }
         if !transfers.all.isEmpty, replica.raft.role != .leader { endTransfers { _ in true } }
         setTimer(to: min(raftDeadline, read { $0.deadline }))

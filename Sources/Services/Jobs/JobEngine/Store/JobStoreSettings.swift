@@ -34,6 +34,8 @@ package struct JobStoreStatistics: Hashable, Sendable {
     package var freeBytes: Int?
     /// Free pages of the file, as of the last second.
     package var spareBytes = 0
+    /// See `RedoCore.noteCommit`.
+    var allowsRing = false
 
     package init() {}
 

@@ -1,0 +1,41 @@
+import Glibc
+
+/// A file of a fixed size whose blocks are overwritten in place. Each write returns once it is on the disk. Blocking.
+///
+/// The file is filled with zeros first, so that a write changes no metadata and costs one trip to the device.
+package final class SyncedFile: Sendable {
+    package static let blockBytes = 4_096
+
+    private let path: String
+    private let descriptor: Int32
+
+    /// Opens the file, after creating it and syncing its folder if it does not have this size.
+    package init(_ path: String, bytes: Int) throws(HostFile.Fault) {
+        if (try? StoredFile(path).count) != bytes {
+            try HostFile.replace(path, with: Array(repeating: 0, count: bytes))
+        }
+        let flags = O_WRONLY | O_DSYNC | O_CLOEXEC
+        var opened = unsafe open(path, flags | __O_DIRECT)
+        // Some file systems, such as tmpfs, cannot bypass the page cache.
+        if opened < 0 { opened = unsafe open(path, flags) }
+        guard opened >= 0 else { throw HostFile.fault(path) }
+        (self.path, descriptor) = (path, opened)
+    }
+
+    deinit { close(descriptor) }
+
+    /// Writes the bytes, and zeros up to the end of their last block.
+    package func write(_ bytes: [UInt8], at offset: Int) throws(HostFile.Fault) {
+        precondition(offset.isMultiple(of: Self.blockBytes), "a write at \(offset)")
+        let count = (bytes.count + Self.blockBytes - 1) / Self.blockBytes * Self.blockBytes
+        let buffer = UnsafeMutableRawPointer.allocate(byteCount: count, alignment: Self.blockBytes)
+        defer { unsafe buffer.deallocate() }
+        unsafe buffer.copyMemory(from: bytes, byteCount: bytes.count)
+        unsafe memset(buffer + bytes.count, 0, count - bytes.count)
+        var written: Int
+        repeat { written = unsafe pwrite(descriptor, buffer, count, offset) } while written < 0 && errno == EINTR
+        guard written == count else {
+            throw written < 0 ? HostFile.fault(path) : HostFile.Fault(path: path, reason: "a write was cut short")
+        }
+    }
+}

@@ -1,0 +1,91 @@
+import Cluster
+import Raft
+import Reactor
+
+/// Bytes for a ring, at the start of one of its blocks.
+package struct RedoBatch: Sendable {
+    package let offset: Int
+    package let bytes: [UInt8]
+
+    /// Makes a file the ring of this generation. No mark may be stored while it is written.
+    package static func header(of generation: UInt64) -> RedoBatch {
+        RedoBatch(offset: 0, bytes: RedoCodec.batch(RedoCodec.signature, generation: generation))
+    }
+}
+
+/// The format of a ring. Each batch has blocks of its own, so a torn one cannot damage another.
+///
+///     batch  generation 8 | checksum 8 | length 4 | writes, or in the first block the signature
+///     write  number 8 | committed 8 | is alone 1 | has promise 1 | promise | count 4 | entries
+///     entry  position 16 | kind 1 | length 4 | content
+enum RedoCodec {
+    static let blockBytes = SyncedFile.blockBytes
+    static let signature = Array("Tribe redo 1".utf8)
+
+    static func batch(_ body: [UInt8], generation: UInt64) -> [UInt8] {
+        var writer = WireWriter(capacity: 20 + body.count)
+        writer.append(generation)
+        writer.append(XXH3.hash(body.span, seed: generation))
+        writer.append(data: body)
+        return writer.bytes
+    }
+
+    static func append(_ write: RaftWrite, to writer: inout WireWriter) {
+        writer.append(write.number)
+        writer.append(write.committed.rawValue)
+        writer.append(write.isForMachineAlone)
+        writer.append(optional: write.promise) { writer, promise in
+            writer.append(promise.term.rawValue)
+            writer.append(optional: promise.vote) { $0.append($1) }
+        }
+        writer.append(UInt32(write.entries.count))
+        for entry in write.entries {
+            writer.append(entry.position)
+            writer.append(entry.content.kind.rawValue)
+            writer.append(data: entry.content.bytes)
+        }
+    }
+
+    /// The writes that follow the mark without a gap. `damage` says why acknowledged ones may be missing. Batches are
+    /// written one at a time, so only the last can be torn, and that one was never acknowledged.
+    static func writes(in ring: [UInt8], of size: Int, after mark: RedoMark) -> (writes: [RaftWrite], damage: String?) {
+        var found: [UInt64: RaftWrite] = [:]
+        for offset in stride(from: blockBytes, to: ring.count, by: blockBytes) {
+            let batch = body(in: ring, at: offset, of: mark.generation).flatMap { try? readWrites($0) }
+            for write in batch ?? [] where write.number > mark.write { found[write.number] = write }
+        }
+        var writes: [RaftWrite] = []
+        while let next = found[mark.write + UInt64(writes.count) + 1] { writes.append(next) }
+        guard ring.count == size else { return (writes, ring.isEmpty ? "is missing" : "is cut short") }
+        guard body(in: ring, at: 0, of: mark.generation) == signature else { return (writes, "is not its own") }
+        return (writes, writes.count == found.count ? nil : "lacks a write")
+    }
+
+    private static func body(in ring: [UInt8], at offset: Int, of generation: UInt64) -> [UInt8]? {
+        var reader = WireReader(ring.span.extracting(droppingFirst: offset))
+        guard (try? reader.number(UInt64.self)) == generation, let checksum = try? reader.number(UInt64.self),
+            let body = try? reader.data()
+        else { return nil }
+        return XXH3.hash(body.span, seed: generation) == checksum ? body : nil
+    }
+
+    private static func readWrites(_ body: [UInt8]) throws(WireFault) -> [RaftWrite] {
+        var reader = WireReader(body.span)
+        var writes: [RaftWrite] = []
+        while reader.remaining > 0 {
+            var write = RaftWrite(number: try reader.number(), committed: try reader.logIndex())
+            write.isForMachineAlone = try reader.flag()
+            if try reader.flag() {
+                write.promise = RaftPromise(
+                    term: try reader.term(), vote: try reader.flag() ? try reader.raftMember() : nil)
+            }
+            for _ in 0..<(try reader.number(UInt32.self)) {
+                let (position, kind) = (try reader.logPosition(), try reader.word(RaftContent.Kind.self))
+                let content = try RaftContent(kind, reading: try reader.data())
+                write.entries.append(RaftEntry(index: position.index, term: position.term, content))
+            }
+            writes.append(write)
+        }
+        return writes
+    }
+}

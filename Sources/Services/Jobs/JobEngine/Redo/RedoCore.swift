@@ -1,0 +1,228 @@
+import Cluster
+import DequeModule
+import Raft
+
+/// Decides how a copy's writes reach the disk (Job rules 56 to 58). A pure core between a `JobReplica` and two threads:
+/// tell it what happens, then call `nextBatch`, `takeOrders`, `takeSynced` and `nextResults`.
+///
+/// A commit of SQLite rewrites several B-tree pages. So a busy copy syncs each write to a plain *ring* file instead,
+/// and the database takes the same writes in a transaction that stays open. Each commit stores a *mark* that names its
+/// last write, and opening the file replays the ring from there.
+///
+/// A commit covers all earlier writes. That frees their room in the ring, and is the way out of every difficulty: a
+/// full ring, a large write, a failed batch, a snapshot. The replica's `tidy`, once a second, is the only clock.
+package struct RedoCore: Sendable {
+    /// For the database's thread, which follows them in order.
+    package enum Order: Sendable {
+        /// Under a mark, the transaction stays open unless `commits`. Without one, every write is committed.
+        case tasks([JobTask], commits: Bool)
+        /// Remove any old mark, sync the ring's header, and commit with this mark. Then call `marked`.
+        case mark(RedoMark)
+        /// Commit without a mark. Only then may the ring be deleted.
+        case unmark
+    }
+
+    private enum Phase: Equatable {
+        case off
+        case arming(generation: UInt64)
+        case armed(generation: UInt64)
+    }
+
+    /// A snapshot or a backup is reading the file, which must have no mark.
+    package var isFrozen = false { didSet { if isFrozen { dropRing() } } }
+    /// Writes up to this one may be missing from the ring, so no batch follows until they are committed.
+    package var barrier: UInt64 = 0
+
+    private let limits: RedoLimits
+    private var phase = Phase.off
+    /// Random at each opening, and higher for each ring, so that no batch of an earlier ring is replayed.
+    private var latestGeneration: UInt64
+    private var allowsRing = false
+    private var demand = RedoDemand()
+
+    /// Numbers of writes: `committed <= synced <= lastWrite`, and `syncedTold <= synced`.
+    private var lastWrite: UInt64 = 0
+    private var synced: UInt64 = 0
+    private var syncedTold: UInt64 = 0
+    private var committed: UInt64 = 0
+
+    /// The writes of the next batch, through `lastWrite`.
+    private var gathered = WireWriter()
+    /// The batch that is being written: its last write, and for how many ticks.
+    private var underWay: (write: UInt64, ticks: Int)?
+    private var space: RingSpace
+
+    /// Tasks that nobody waits for. They go to the database with the next one that somebody does, or with a commit.
+    private var backlog: [JobTask] = []
+    /// Since a commit was last ordered: bytes of writes, and bytes of the ring.
+    private var uncommitted = (writes: 0, ring: 0)
+    private var orders: [Order] = []
+
+    /// Results that may leave once `after` is synced.
+    private var staged: Deque<(results: JobResults, after: UInt64)> = []
+    /// The last write whose entries were applied before they were on any disk.
+    private var awaited: UInt64 = 0
+
+    package init(_ limits: RedoLimits = RedoLimits(), seed: UInt64) {
+        (self.limits, latestGeneration, space) = (limits, seed, RingSpace(bytes: limits.ringBytes))
+    }
+
+    /// New writes are staged under a mark, so the database cannot refuse them.
+    package var isArmed: Bool { if case .armed = phase { true } else { false } }
+
+    /// The file must not be opened again before this batch has ended.
+    package var isWriting: Bool { underWay != nil }
+}
+
+// MARK: - Inputs
+
+extension RedoCore {
+    /// - Parameter isAwaited: somebody waits for the entries that these tasks apply.
+    package mutating func take(_ tasks: [JobTask], isAwaited: Bool) {
+        guard !tasks.isEmpty else { return }
+        var (isUrgent, commits, isTick) = (isAwaited, !isArmed, false)
+        for task in tasks {
+            switch task {
+            case .write(let write): if !gather(write) { commits = true }
+            case .apply, .release: break
+            case .read, .fetch, .checksum: isUrgent = true
+            case .tidy: (commits, isTick) = (true, true)
+            }
+        }
+        if backlog.isEmpty { backlog = tasks } else { backlog += tasks }
+        if uncommitted.writes >= limits.transactionBytesMax { commits = true }
+        if isUrgent || commits || backlog.count >= limits.backlogMax { orderBacklog(commits: commits) }
+        if isTick { tick() }
+        maybeArm()
+    }
+
+    /// The database has run tasks, and may not have committed them.
+    package mutating func stage(_ results: JobResults) {
+        if results.awaitsCommit, let write = results.write { awaited = write }
+        staged.append((results, awaited))
+    }
+
+    /// The database has committed. `allowsRing`: it is a file in use, on a disk with plenty of room.
+    package mutating func noteCommit(through write: UInt64?, allowsRing: Bool) {
+        committed = max(committed, write ?? 0)
+        (synced, self.allowsRing) = (max(synced, committed), allowsRing)
+        space.free(through: committed)
+        if !allowsRing { dropRing() }
+    }
+
+    /// The answer to `Order.mark`.
+    package mutating func marked(_ generation: UInt64, isStored: Bool) {
+        guard phase == .arming(generation: generation) else { return }
+        guard isStored else { return dropRing(resting: limits.failureTicks) }
+        (phase, barrier, space) = (.armed(generation: generation), lastWrite, RingSpace(bytes: limits.ringBytes))
+    }
+
+    /// A batch counts even if its ring has been dropped meanwhile, since the commit that removes the mark covers it.
+    package mutating func batchEnded(isSynced: Bool) {
+        guard let batch = underWay.take() else { preconditionFailure("no batch is being written") }
+        if isSynced { synced = max(synced, batch.write) } else { dropRing(resting: limits.failureTicks) }
+    }
+
+    /// Stops writing batches, and orders a commit without a mark. From then on only a commit makes a write count.
+    package mutating func dropRing(resting ticks: Int = 1) {
+        guard phase != .off else { return }
+        if !backlog.isEmpty { orderBacklog(commits: false) }
+        orders.append(.unmark)
+        (phase, gathered, demand) = (.off, WireWriter(), RedoDemand(restTicks: ticks))
+    }
+}
+
+// MARK: - Outputs
+
+extension RedoCore {
+    /// For the ring's thread; answer with `batchEnded`. Call it before `takeOrders`.
+    package mutating func nextBatch() -> RedoBatch? {
+        guard case .armed(let generation) = phase, underWay == nil, !gathered.bytes.isEmpty, committed >= barrier
+        else { return nil }
+        defer { gathered = WireWriter() }
+        guard lastWrite > committed else { return nil }
+        let bytes = RedoCodec.batch(gathered.bytes, generation: generation)
+        guard let range = space.allot(bytes.count, through: lastWrite) else {
+            barrier = lastWrite
+            orderBacklog(commits: true)
+            return nil
+        }
+        underWay = (lastWrite, 0)
+        uncommitted.ring += range.count
+        if uncommitted.ring >= limits.ringBytes / 2 { orderBacklog(commits: true) }
+        return RedoBatch(offset: range.lowerBound, bytes: bytes)
+    }
+
+    package mutating func takeOrders() -> [Order] {
+        defer { orders = [] }
+        return orders
+    }
+
+    /// The last write that is on the disk, if that has changed. Tell the replica before it gets any results.
+    package mutating func takeSynced() -> UInt64? {
+        defer { syncedTold = synced }
+        return synced > syncedTold ? synced : nil
+    }
+
+    /// In order, so that a read cannot show what a sole voter has not synced.
+    package mutating func nextResults() -> JobResults? {
+        guard let after = staged.first?.after, after <= synced else { return nil }
+        return staged.removeFirst().results
+    }
+}
+
+// MARK: - Steps
+
+extension RedoCore {
+    /// Returns false if the write needs a commit instead.
+    private mutating func gather(_ write: RaftWrite) -> Bool {
+        precondition(write.number == lastWrite + 1, "write \(write.number) after \(lastWrite) would look like damage")
+        lastWrite = write.number
+        demand.note(write)
+        guard isArmed else { return false }
+        let size = write.entries.reduce(0) { $0 + $1.size }
+        guard gathered.bytes.count + size <= limits.batchBytesMax else {
+            (barrier, gathered) = (write.number, WireWriter())
+            return false
+        }
+        if gathered.bytes.isEmpty { gathered = WireWriter(capacity: size + 128) }
+        RedoCodec.append(write, to: &gathered)
+        uncommitted.writes += size
+        return true
+    }
+
+    private mutating func orderBacklog(commits: Bool) {
+        orders.append(.tasks(backlog, commits: commits))
+        backlog = []
+        if commits { uncommitted = (0, 0) }
+    }
+
+    /// A hung batch gives way to commits. If the whole disk hangs, so do those, and `DiskWatch` notices.
+    private mutating func tick() {
+        demand.tick(limits)
+        underWay?.ticks += 1
+        if underWay?.ticks ?? 0 >= limits.hangTicks { dropRing(resting: limits.failureTicks) }
+        if demand.isIdle(limits) { dropRing() }
+    }
+
+    private mutating func maybeArm() {
+        guard phase == .off, allowsRing, !isFrozen, underWay == nil, demand.isBusy(limits) else { return }
+        latestGeneration &+= 1
+        phase = .arming(generation: latestGeneration)
+        orders.append(.mark(RedoMark(generation: latestGeneration, write: lastWrite)))
+    }
+}
+
+extension ArraySlice<RedoCore.Order> {
+    /// Removes the first order, together with the tasks that directly follow its own.
+    package mutating func popMerged() -> RedoCore.Order? {
+        let order = popFirst()
+        guard case .tasks(var tasks, var commits) = order else { return order }
+        while case .tasks(let more, let commitsMore) = first {
+            tasks += more
+            commits = commits || commitsMore
+            removeFirst()
+        }
+        return .tasks(tasks, commits: commits)
+    }
+}

@@ -1,0 +1,22 @@
+/// A tick is a second.
+package struct RedoLimits: Sendable {
+    /// The size of the file, which is part of its format.
+    package var ringBytes = 8 << 20
+    /// More than this is committed instead: it would be written twice, and gain little.
+    package var batchBytesMax = 1 << 20
+    /// The database commits after this many bytes of entries, because requests that need it wait for each commit.
+    package var transactionBytesMax = 256 << 10
+    /// Tasks that are held back for the database's thread.
+    package var backlogMax = 512
+    /// A copy gets a ring after this many writes of clients in one window.
+    package var busyWrites = 64
+    package var windowTicks = 10
+    /// It drops the ring after so long without one.
+    package var idleTicks = 600
+    /// A batch that lasts for this many ticks counts as failed.
+    package var hangTicks = 3
+    /// The backoff after a ring has failed.
+    package var failureTicks = 60
+
+    package init() {}
+}

@@ -1,0 +1,28 @@
+import DequeModule
+
+/// Allots the blocks of a ring, so that no batch overwrites one that the database has not committed.
+struct RingSpace: Sendable {
+    /// Bytes behind the header.
+    private let capacity: Int
+    /// Bytes allotted or skipped so far: `position - kept[0].start <= capacity`.
+    private var position = 0
+    private var kept: Deque<(write: UInt64, start: Int)> = []
+
+    init(bytes: Int) { capacity = bytes - RedoCodec.blockBytes }
+
+    /// The place in the file for a batch that ends with this write. It never wraps around. Nil: the ring is full.
+    mutating func allot(_ bytes: Int, through write: UInt64) -> Range<Int>? {
+        let block = RedoCodec.blockBytes
+        let (size, rest) = ((bytes + block - 1) / block * block, capacity - position % capacity)
+        let start = size > rest ? position + rest : position
+        guard start + size - (kept.first?.start ?? start) <= capacity else { return nil }
+        kept.append((write, start))
+        position = start + size
+        let offset = block + start % capacity
+        return offset..<offset + size
+    }
+
+    mutating func free(through write: UInt64) {
+        while let first = kept.first, first.write <= write { kept.removeFirst() }
+    }
+}

@@ -1,0 +1,37 @@
+import Cluster
+import Raft
+import TestSupport
+import Testing
+
+@testable import JobEngine
+
+struct GroupShortcutTests {
+    @Test(arguments: 1...5 as ClosedRange<UInt64>) func everyPredictionIsTheAnswerOfTheTables(seed: UInt64) throws {
+        var (random, predictions) = (SeededRandom(seed: seed), 0)
+        let jobs = try RaisedMachine()
+        let claim = JobCommand.group(GroupCall(group: 8, .claim))
+        try jobs.apply(claim)
+        for round in 0..<500 {
+            let status = JobCopyStatus(isUsed: true, groups: jobs.machine.groups!.rows)
+            let state = status.groups[8]!.state
+            var append = GroupAppend(epoch: state.epoch, number: state.last + 1)
+            (append.tail, append.size) = ([1], GroupSize(keys: round, bytes: 2 * round))
+            switch Int.random(in: 0..<16, using: &random) {
+            case 0: append.epoch -= 1
+            case 1: append.number -= 1
+            case 2: append.number += 1
+            case 3: append.base = [2]
+            case 4: append.seals = append.number
+            case 5: append.tail = []
+            default: break
+            }
+            let call = GroupCall(group: 8, .append(append))
+            let answer = try jobs.apply(.group(call))
+            if round % 50 == 0 { try jobs.apply(claim) }
+            guard let predicted = GroupShortcut().predict(call, status) else { continue }
+            #expect(answer == .group(GroupAnswer(predicted)))
+            predictions += 1
+        }
+        #expect(predictions > 200)
+    }
+}

@@ -1,0 +1,102 @@
+import Cluster
+import Raft
+import Testing
+
+@testable import JobEngine
+
+/// The simulator covers crashes. These are the decisions that it cannot tell from bad luck.
+struct RedoCoreTests {
+    private var core: RedoCore
+    private var lastWrite: UInt64 = 0
+
+    private static let change = JobEntry(.cancel(JobID(rawValue: 1))).bytes
+
+    init() {
+        var limits = RedoLimits()
+        (limits.ringBytes, limits.batchBytesMax, limits.busyWrites, limits.idleTicks) = (5 * 4_096, 3_000, 2, 5)
+        core = RedoCore(limits, seed: 0)
+        core.noteCommit(through: nil, allowsRing: true)
+    }
+
+    private mutating func write(_ bytes: [UInt8] = change) {
+        lastWrite += 1
+        var write = RaftWrite(number: lastWrite, committed: .zero)
+        write.entries = [RaftEntry(index: LogIndex(rawValue: lastWrite), term: .zero, .command(bytes))]
+        core.take([.write(write)], isAwaited: false)
+    }
+
+    private mutating func orders() -> [String] {
+        core.takeOrders().map {
+            switch $0 {
+            case .tasks(_, let commits): commits ? "commit" : "stage"
+            case .mark(let mark): "mark \(mark.generation)"
+            case .unmark: "unmark"
+            }
+        }
+    }
+
+    private mutating func offset() -> Int? { core.nextBatch()?.offset }
+
+    private mutating func arm(as generation: UInt64 = 1) {
+        for _ in 0..<2 { write() }
+        #expect(orders().last == "mark \(generation)")
+        core.noteCommit(through: lastWrite, allowsRing: true)
+        core.marked(generation, isStored: true)
+    }
+
+    private mutating func tick(_ count: Int) { for _ in 0..<count { core.take([.tidy(time: nil)], isAwaited: false) } }
+
+    @Test mutating func electionsAndIdleWorkersArmNoRing() {
+        for _ in 0..<5 {
+            for bytes in [JobEntry.raise, JobEntry(.lease(LeaseRequest(queues: ["q"]))).bytes] { write(bytes) }
+        }
+        #expect(Set(orders()) == ["commit"])
+    }
+
+    @Test mutating func anIdleRingIsDroppedAndTheNextHasANewGeneration() {
+        arm()
+        tick(5)
+        #expect(orders().suffix(2) == ["commit", "unmark"])
+        tick(1)
+        arm(as: 2)
+    }
+
+    @Test mutating func aHungBatchGivesWayToCommitsAndKeepsTheNextRingAway() {
+        arm()
+        write()
+        #expect(offset() == 4_096)
+        tick(3)
+        #expect(orders().last == "unmark")
+        tick(100)
+        for _ in 0..<3 { write() }
+        #expect(Set(orders()) == ["commit"])
+    }
+
+    @Test mutating func aFullRingWaitsForACommitAndThenWraps() {
+        arm()
+        for block in 1...4 {
+            write()
+            #expect(offset() == block * 4_096)
+            core.batchEnded(isSynced: true)
+        }
+        write()
+        #expect(offset() == nil)
+        core.noteCommit(through: lastWrite - 1, allowsRing: true)
+        write()
+        #expect(offset() == nil, "the write before it is in neither place")
+        core.noteCommit(through: lastWrite - 1, allowsRing: true)
+        #expect(offset() == 4_096)
+    }
+
+    @Test mutating func aReadWaitsForTheSyncOfWhatItHasSeen() {
+        arm()
+        write()
+        _ = offset()
+        core.stage(JobResults(write: lastWrite, awaitsCommit: true))
+        core.stage(JobResults(reads: [(1, nil)]))
+        let early = core.nextResults()
+        core.batchEnded(isSynced: true)
+        let reads = [core.nextResults(), core.nextResults()].map { $0?.reads.count }
+        #expect(early == nil && reads == [0, 1])
+    }
+}

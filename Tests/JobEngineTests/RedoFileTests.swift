@@ -1,0 +1,106 @@
+import Cluster
+import Foundation
+import Raft
+import Reactor
+import Testing
+
+@testable import JobEngine
+
+/// A crashed copy on a real disk, with three jobs in its database and three more only in its ring.
+final class RedoFileTests {
+    private let folder: String
+    private let file: JobFile
+    private var copy: JobCopy?
+    private let ring: SyncedFile
+    private var lastWrite: UInt64 = 0
+
+    private static let enqueue = JobCommand.enqueue(EnqueueRequest(queue: "q", jobs: [.make()]))
+
+    init() throws {
+        folder = try HostFile.makeTemporaryFolder(prefix: "tribe-redo-")
+        file = JobFile(path: folder + "/jobs")
+        copy = try TestJobStore.opening(file.path, .found).open(JobStoreSettings())
+        ring = try file.makeRing(of: 9)
+        try copy?.stage(mark: RedoMark(generation: 9, write: 0))
+        for number in 1...6 {
+            try write(JobEntry(Self.enqueue, time: 1).bytes)
+            if number == 3 { try copy?.commit() }
+        }
+    }
+
+    deinit { HostFile.removeFolder(folder) }
+
+    /// Each write has the block of its number.
+    private func write(_ bytes: [UInt8]) throws {
+        lastWrite += 1
+        let index = copy!.log.state.applied.index.next
+        var (write, writer) = (RaftWrite(number: lastWrite, committed: index), WireWriter())
+        (write.entries, write.isForMachineAlone) = ([RaftEntry(index: index, term: .zero, .command(bytes))], true)
+        RedoCodec.append(write, to: &writer)
+        try ring.write(RedoCodec.batch(writer.bytes, generation: 9), at: Int(lastWrite) * 4_096)
+        _ = try copy?.stage([.write(write)])
+    }
+
+    private func flipByte(inBlock block: Int) throws {
+        let offset = block * 4_096 + 25
+        try HostFile.overwrite(file.ring, at: offset, with: [try file.readRing()[offset] ^ 1])
+    }
+
+    private func jobsAfterCrash(_ purpose: JobOpening.Purpose = .resume) throws(JobStoreFault) -> Int? {
+        copy = nil
+        copy = try TestJobStore.opening(file.path, purpose).open(JobStoreSettings())
+        return copy?.machine.queues.rows[0][.ready]
+    }
+
+    private var version: Int? { try? copy?.database.number(of: "user_version") }
+
+    @Test(arguments: [(2, 6), (6, 5), (7, 6)])
+    func aTornLastBatchAndAnythingUpToTheMarkAreNoDamage(block: Int, jobs: Int) throws {
+        try flipByte(inBlock: block)
+        #expect(try jobsAfterCrash() == jobs && version == 2)
+    }
+
+    @Test(arguments: [("missing", 3), ("short", 4), ("header", 6), ("generation", 6), ("gap", 4)])
+    func damageIsReportedAndASalvageReplaysUpToIt(damage: String, jobs: Int) throws {
+        switch damage {
+        case "missing": HostFile.remove(file.ring)
+        case "short": try HostFile.replace(file.ring, with: Array(try file.readRing().prefix(5 * 4_096)))
+        case "header": try flipByte(inBlock: 0)
+        case "generation": _ = try file.makeRing(of: 10)
+        default: try flipByte(inBlock: 5)
+        }
+        let fault = #expect(throws: JobStoreFault.self) { try jobsAfterCrash() }
+        #expect(fault?.isDamage == true)
+        let damaged = URL(filePath: file.setAside(as: .damaged))
+        let (before, salvage) = (try Data(contentsOf: damaged), try JobSalvage(file, TestJobStore.partition))
+        #expect(salvage.jobs == jobs && salvage.lacksLatest)
+        #expect(try jobsAfterCrash(.found) == jobs && version == 2 && Data(contentsOf: damaged) == before)
+    }
+
+    @Test func aRingThatCannotBeReadIsTriedAgain() throws {
+        HostFile.rename(file.ring, to: folder + "/away")
+        try HostFile.makeFolder(file.ring)
+        let fault = #expect(throws: JobStoreFault.self) { try jobsAfterCrash() }
+        HostFile.removeFolder(file.ring)
+        HostFile.rename(folder + "/away", to: file.ring)
+        #expect(try fault?.isDamage == false && jobsAfterCrash() == 6)
+    }
+
+    @Test func aMarkWithNothingBehindItGoesWithTheFirstCommit() throws {
+        try copy?.commit()
+        #expect(try jobsAfterCrash() == 6 && version == 102)
+        try write(JobEntry(Self.enqueue, time: 1).bytes)
+        try copy?.commit()
+        #expect(version == 2 && copy?.storedMark == nil)
+    }
+
+    @Test(arguments: 3...5, [true, false]) func newTablesKeepTheMark(tables: Int, areCommitted: Bool) throws {
+        let step = StepRequest(id: copy!.machine.last.job, name: "a", .notify(result: nil))
+        let commands: [JobCommand] = [.group(GroupCall(group: 8, .claim)), .step(step)]
+        for bytes in ([JobEntry.raise] + commands.map { JobEntry($0).bytes }).prefix(tables - 2) { try write(bytes) }
+        if areCommitted { try copy?.commit() }
+        #expect(version == 100 + tables)
+        try write(JobEntry(Self.enqueue, time: 1).bytes)
+        #expect(try jobsAfterCrash() == 7 && version == tables)
+    }
+}
