@@ -189,3 +189,24 @@ def test_copied_data_directories_at_other_addresses_leave_their_origin_alone():
         news = [line for node, count in zip(origin.nodes, logged) for line in node.log()[count:]]
         assert not [line for line in news if "refused" in line["message"] or line.get("before") == "alive"
                     and line["message"] == "member is alive"]
+
+
+def test_a_node_that_ran_alone_takes_nothing_before_it_has_met_its_cluster():
+    with running(generation=2) as cluster:
+        *others, new = cluster.nodes
+        ids = fill(new)
+        wait_until_copied(cluster)
+        for node in cluster.nodes:
+            node.kill()
+        shutil.rmtree(data(new))
+        new.write(cluster.members([new]) | {"generation": 1})
+        wait_until_settled([new.start()])
+        new.stop()
+        cluster.give_settings(new)
+        new.start()
+        (problem,) = try_to_fill(new)
+        assert problem["status"] == 503 and "Not seen yet: n1, n2" in problem["detail"]
+        for node in others:
+            node.start()
+        wait_until_all_is_well(new)
+        assert set(all_jobs(new)) == ids and takes_jobs(new)

@@ -24,7 +24,7 @@ extension JobService.Parts {
 
     /// Jobs begin although these nodes have never been up.
     func begin(without nodes: [NodeID], time: UInt64, completion: @escaping RecoveryCompletion) {
-        guard keeper.plane == nil else {
+        guard keeper.plane == nil || keeper.isUnconfirmed else {
             let detail = "Jobs have already begun. If a node has lost its disk: tribe jobs recover."
             return completion(.failure(Problem(.conflict, detail)))
         }

@@ -162,7 +162,8 @@ extension JobService.Parts {
         keeper.weigh(use, holders: Set(held.groups.flatMap(\.members.all).map(\.id)))
         (held.outrankedBy, calls.outrankedBy) = (keeper.outrankedBy, keeper.outrankedBy)
         leases.dismissMisplaced()
-        calls.changed(held.currentRoutes())
+        // Without routes, calls wait as they do before jobs have begun.
+        if !keeper.isUnconfirmed, held.plane?.id == keeper.plane?.id { calls.changed(held.currentRoutes()) }
         pusher.review()
         schedules.review()
     }

@@ -69,12 +69,17 @@ package struct JobGenesis: Sendable {
     /// The nodes with a record that outranks this node's. While there are any, this node must refuse jobs.
     package private(set) var outrankedBy: [NodeID] = []
 
+    /// The node has started with a record that it may have made alone, and its roster has other nodes. It serves
+    /// nothing until one of them has the same record, or it finds data of its own: the jobs may be elsewhere.
+    package private(set) var isUnconfirmed: Bool
+
     /// Milliseconds: requests that were taken before the two records met have their effect by then.
     private static let yieldTime: UInt64 = 2_000
 
     package init(own: PeerIdentity, partitions: Int, seed: PlacementSeed, roster: Roster, record: Record = Record()) {
         (self.own, self.partitions, self.seed) = (own, partitions, seed)
         (self.roster, self.record) = (roster, record)
+        isUnconfirmed = record.plane?.partitions.allSatisfy { $0.founder.id == own.id } ?? false
     }
 
     /// Nil: jobs have not begun.
@@ -83,7 +88,7 @@ package struct JobGenesis: Sendable {
     private var others: [NodeID] { roster.nodes.map(\.id).filter { $0 != own.id && givenUp?.contains($0) != true } }
 
     /// Nodes without which jobs can't begin, and that can't be reached.
-    package var missing: [NodeID] { plane == nil ? others.filter { linked[$0] == nil } : [] }
+    package var missing: [NodeID] { plane == nil || isUnconfirmed ? others.filter { linked[$0] == nil } : [] }
 
     private var isProposing: Bool {
         givenUp != nil || plane == nil && roster.nodes.map(\.id).min() ?? own.id == own.id
@@ -122,7 +127,7 @@ extension JobGenesis {
     }
 
     private func learn(using random: inout some RandomNumberGenerator) -> [JobGenesisDirective] {
-        guard rivals.isEmpty else { return askAll() }
+        guard rivals.isEmpty, !isUnconfirmed else { return askAll() }
         guard plane == nil, let id = linked.keys.sorted().randomElement(using: &random) else { return [] }
         return [.ask(id, .know(above: 0))]
     }
@@ -133,7 +138,7 @@ extension JobGenesis {
     }
 
     private mutating func adopt(_ plane: JobPlane) -> [JobGenesisDirective] {
-        record = Record(plane: plane)
+        (record, isUnconfirmed) = (Record(plane: plane), false)
         (givenUp, renewed, agreed, asked) = (nil, [:], [], [])
         return keep() + [.changed]
     }
@@ -256,6 +261,9 @@ extension JobGenesis {
     {
         let (rivals, since) = (rivals, worthlessSince ?? now)
         (outrankedBy, worthlessSince) = ([], nil)
+        if roster.nodes.allSatisfy({ $0.id == own.id }) || use[own.id] == .used || planes.count > rivals.count {
+            isUnconfirmed = false
+        }
         guard !rivals.isEmpty else { return [] }
         let allies = (planes.keys.filter { rivals[$0] == nil } + [own.id]).sorted()
         let sides = Dictionary(grouping: rivals.keys.sorted()) { rivals[$0]?.id }.values + [allies]

@@ -20,7 +20,7 @@ final class JobPlaneKeeper {
     /// Nodes that are being told of a record that has come into force.
     private var telling = 0
     private let ask: (NodeID, [UInt8], @escaping ([UInt8]?) -> Void) -> Void
-    /// Another record is on the disk.
+    /// Another record is on the disk, or a peer may have confirmed this one.
     private let onChange: () -> Void
 
     /// Milliseconds between two attempts to begin, or to learn that jobs have begun.
@@ -47,6 +47,7 @@ final class JobPlaneKeeper {
     }
 
     var plane: JobPlane? { core.plane }
+    var isUnconfirmed: Bool { core.isUnconfirmed }
     var missing: [NodeID] { core.missing }
     var outrankedBy: [NodeID] { core.outrankedBy }
 
@@ -127,6 +128,7 @@ final class JobPlaneKeeper {
                     telling -= tells
                     let answer = bytes.flatMap { try? JobPlaneAnswer(reading: $0.span) }
                     perform(core.answered(node, question, answer, using: &random))
+                    if core.isUnconfirmed { onChange() }
                     endChange()
                 }
             case .changed:
