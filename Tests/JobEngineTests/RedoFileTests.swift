@@ -77,6 +77,27 @@ final class RedoFileTests {
         #expect(try jobsAfterCrash(.found) == jobs && version == 2 && Data(contentsOf: damaged) == before)
     }
 
+    @Test func aSalvageFindsTheLogAndTheRingOfADatabaseThatWasRenamedAlone() throws {
+        copy = nil
+        HostFile.rename(file.path, to: file.path + ".damaged")
+        let salvage = try JobSalvage(file, TestJobStore.partition)
+        #expect(salvage.jobs == 6 && !salvage.lacksLatest)
+    }
+
+    @Test func aJobWhoseStepASalvageCannotReplayLosesItsPayload() throws {
+        try write(JobEntry.raise)
+        try copy?.commit()
+        let ids = try copy!.database.prepare("SELECT id FROM jobs ORDER BY id").all { JobID(rawValue: $0.uint(0)) }
+        try write(JobEntry(.cancel(ids[0])).bytes)
+        try write(JobEntry(.lease(LeaseRequest(queues: ["q"]))).bytes)
+        let token = try copy!.machine.namedJob(ids[1]).token
+        try write(JobEntry(.step(StepRequest(id: ids[1], name: "charge", .save(token, result: nil)))).bytes)
+        copy = nil
+        try Database(file.setAside(as: .damaged)).execute("DELETE FROM jobs WHERE id = \(ids[0].rawValue)")
+        #expect(try JobSalvage(file, TestJobStore.partition).lacksLatest)
+        #expect(try jobsAfterCrash(.found) == 4 && copy?.machine.tables.payload(of: ids[1]) == nil)
+    }
+
     @Test func aRingThatCannotBeReadIsTriedAgain() throws {
         HostFile.rename(file.ring, to: folder + "/away")
         try HostFile.makeFolder(file.ring)

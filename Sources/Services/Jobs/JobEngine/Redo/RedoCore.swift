@@ -107,7 +107,8 @@ extension RedoCore {
         committed = max(committed, write ?? 0)
         (synced, self.allowsRing) = (max(synced, committed), allowsRing)
         space.free(through: committed)
-        if !allowsRing { dropRing() }
+        // The ring itself may have made the disk tight, so the next one must not follow at once.
+        if !allowsRing { dropRing(resting: limits.failureTicks) }
     }
 
     /// The answer to `Order.mark`.

@@ -207,17 +207,20 @@ extension JobCopy {
         let (writes, damage) = RedoCodec.writes(in: ring, of: limits.ringBytes, after: storedMark)
         if let damage { throw DatabaseFault(.corrupt, "its redo file \(damage)") }
         guard !writes.isEmpty else { return }
-        guard try stage(replaying: writes) else { throw DatabaseFault(.corrupt, "its redo file does not fit its log") }
+        let fits = try stage(replaying: writes) { task throws(DatabaseFault) in _ = try stage([task]) }
+        guard fits else { throw DatabaseFault(.corrupt, "its redo file does not fit its log") }
         try saveAll()
     }
 
     /// Stops and returns false at the first write whose entries do not continue the log.
-    func stage(replaying writes: [RaftWrite]) throws(DatabaseFault) -> Bool {
+    func stage(replaying writes: [RaftWrite], by run: (JobTask) throws(DatabaseFault) -> Void) throws(DatabaseFault)
+        -> Bool
+    {
         for write in writes {
             let applied = log.state.applied.index
             let places = applied.next...(log.unapplied.last?.index ?? applied).next
             if let first = write.entries.first, !places.contains(first.index) { return false }
-            _ = try stage([.write(write)])
+            try run(.write(write))
         }
         return true
     }

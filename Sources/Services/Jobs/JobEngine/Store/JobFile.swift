@@ -109,6 +109,13 @@ package struct JobFile: Sendable {
         return other
     }
 
+    /// A crash, or an operator, may have renamed only the database.
+    func finishSettingAside(as other: JobFile) {
+        guard HostFile.isMissing(path) else { return }
+        if HostFile.isMissing(other.log) { HostFile.rename(log, to: other.log) }
+        if HostFile.isMissing(other.ring) { HostFile.rename(ring, to: other.ring) }
+    }
+
     func setAsideIfDamaged(_ fault: JobStoreFault) -> JobStoreFault {
         fault.isDamage ? .setAside(setAside(as: .damaged)) : fault
     }

@@ -20,13 +20,14 @@ package struct JobSalvage: Sendable {
     /// The damaged file stays as it is.
     package init(_ file: JobFile, _ partition: JobPartitionID) throws(JobStoreFault) {
         guard let damaged = file.damaged else { throw .missing }
+        file.finishSettingAside(as: JobFile(path: damaged))
         file.incoming.remove()
         defer { file.incoming.remove() }
         try JobStoreFault.catching {
             try file.incoming.prepare()
             let (old, new) = (try Database(damaged), try Database(file.incoming.path))
             try rebuild(try JobCopy(new, partition), from: old)
-            let ring = (try? JobFile(path: damaged).readRing()) ?? []
+            let ring = try JobFile(path: damaged).readRing()
             do {
                 try replay(ring, from: old, to: new, partition)
             } catch {
@@ -91,12 +92,28 @@ package struct JobSalvage: Sendable {
         let copy = try JobCopy(new, partition)
         let count = { copy.machine.queues.rows.flatMap(\.counts).reduce(0, +) }
         let (before, found) = (count(), mark.map { RedoCodec.writes(in: ring, of: RedoLimits().ringBytes, after: $0) })
-        lacksLatest = try !copy.stage(replaying: found?.writes ?? []) || found?.damage != nil
-        if let last = copy.log.unapplied.last { _ = try copy.stage([.apply(last.index)]) }
+        let fits = try copy.stage(replaying: found?.writes ?? []) { task throws(DatabaseFault) in try run(task, copy) }
+        if !fits || found?.damage != nil { lacksLatest = true }
+        if let last = copy.log.unapplied.last { try run(.apply(last.index), copy) }
         try copy.log.clear()
         copy.log.state.log = 0
         try copy.saveAll()
         jobs = max(0, jobs + count() - before)
+    }
+
+    /// Tokens count changes, so a lost row shifts those of all later leases. Their workers' reports are then refused,
+    /// although they were acknowledged, and a job whose step is among them must not run again.
+    private mutating func run(_ task: JobTask, _ copy: JobCopy) throws(DatabaseFault) {
+        var entries = Array(copy.log.unapplied)
+        if case .write(let write) = task { entries += write.entries }
+        for (position, answer) in try copy.stage([task]).answers where lost > 0 || !lostGroups.isEmpty {
+            guard case .settled(let outcomes) = answer, outcomes.contains(.leaseLost) else { continue }
+            lacksLatest = true
+            let bytes = entries.last { $0.position == position }?.content.bytes ?? []
+            guard case .step(let step) = (try? JobEntry(reading: bytes.span))?.command, case .save = step.action
+            else { continue }
+            try copy.machine.tables.markPayloadLost(of: step.id)
+        }
     }
 
     /// A job that has lost a step loses its payload too: it must die rather than repeat that step.

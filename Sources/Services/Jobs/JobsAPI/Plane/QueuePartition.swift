@@ -263,6 +263,7 @@ extension QueuePartition {
             case .snapshotRejected: suspect("another node found this copy damaged")
             case .ended(let fault):
                 guard case .closing(let next) = state else { return fail(fault ?? .missing) }
+                if let fault { log(.warning, "a job file was not closed cleanly", ["reason": "\(fault)"]) }
                 state = .busy
                 next()
             }
