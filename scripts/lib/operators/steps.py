@@ -51,7 +51,7 @@ KINDS = {
     # A release need not read the backups of a later one.
     "restore": Kind(2, lambda shape: shape.previous in (0, shape.nodes), moves_primaries=True),
     "flush": Kind(1),
-    "upgrade": Kind(4, lambda shape: shape.previous > 0),
+    "upgrade": Kind(1, lambda shape: shape.previous > 0),
 }
 
 
@@ -69,6 +69,12 @@ class Step:
 
 def draw(random: Random, shape: Shape) -> Step:
     allowed = {name: kind.weight for name, kind in KINDS.items() if kind.is_allowed(shape)}
+    if shape.nodes < REDUNDANT_MIN:
+        # Otherwise half of a walk is spent on clusters that cannot fail over.
+        allowed["add"] *= 3
+    elif shape.previous == shape.nodes:
+        # The first upgrade comes early and the others late, so that many steps meet both releases.
+        allowed["upgrade"] *= 15
     (name,) = random.choices(list(allowed), list(allowed.values()))
     sequel = Step(random.choice(SEQUELS), random.randrange(NUMBERS)) if random.random() < SEQUEL_SHARE else None
     return Step(name, random.randrange(NUMBERS), sequel)
