@@ -5,7 +5,8 @@ package struct RedoLimits: Sendable {
     /// More than this is committed instead: it would be written twice, and gain little.
     package var batchBytesMax = 1 << 20
     /// The database commits after this many bytes of entries, because requests that need it wait for each commit.
-    package var transactionBytesMax = 256 << 10
+    /// Much less would cost a quarter of the throughput, without a better p99.
+    package var transactionBytesMax = 3 << 20
     /// Tasks that are held back for the database's thread.
     package var backlogMax = 512
     /// A copy gets a ring after this many writes of clients in one window.
