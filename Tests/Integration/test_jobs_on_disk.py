@@ -142,7 +142,7 @@ def test_salvage_keeps_rules_schedules_and_the_limits_of_keys(node):
         """Completes jobs until none is left, or the damage is met. Returns the size of each lease."""
         sizes = []
         with Connection(node.http_port) as connection:
-            while leased := post(connection, "/v1/queues/mail/lease", max=500).json().get("jobs"):
+            while leased := post(connection, "/v1/queues/mail/lease", max=500, lease="5s").json().get("jobs"):
                 sizes.append(len(leased))
                 for job in leased:
                     assert post(connection, f"/v1/jobs/{job['id']}/complete", token=job["token"]).status == 200
@@ -150,6 +150,9 @@ def test_salvage_keeps_rules_schedules_and_the_limits_of_keys(node):
 
     before = work()
     assert jobs(node, "salvage").stdout.endswith(f"{gone} lost\n")
+    # The salvage replays the lease that ran into the damage, and its jobs hold their slots until it expires.
+    with Connection(node.http_port) as connection:
+        wait_until(lambda: not connection.request("GET", "/v1/queues/mail").json()["counts"]["leased"], "no lease", 30)
     # A lease is empty if all jobs whose turn it is have lost their payloads.
     after = []
     wait_until(lambda: after.extend(work()) or sum(before + after) == 300 - gone, "all sound jobs")

@@ -102,18 +102,15 @@ def test_a_leader_that_lacks_a_zone_says_so(tmp_path):
         status_says(node, "lacks the time zone Asia/Tokyo")
 
 
-def test_new_features_wait_until_every_node_has_been_heard():
+def test_a_new_cluster_takes_schedules_while_a_node_is_missing():
     with planned(3) as cluster:
         first, second, third = cluster.nodes
         first.start(), second.start()
         wait_until(lambda: tribe("jobs", "begin", "--without", third.id, "--url", first.url).returncode == 0,
                    "jobs begin")
         enqueue(first, "q")
-        refused = put(first, "q", "s", "@daily")
-        assert (refused.status, refused.json()["code"]) == (503, "upgrade_pending")
-        assert second.get("/v1/schedules")["items"] == []
-        third.start()
-        wait_until(lambda: put(first, "q", "s", "@daily").status == 200, "the partition is raised", 20)
+        assert put(first, "q", "s", "@daily").status == 200
+        assert len(second.get("/v1/schedules")["items"]) == 1
 
 
 def test_a_waiting_worker_gets_the_next_job_of_a_key_when_its_slot_is_free(node):

@@ -48,7 +48,7 @@ def test_ten_faults_are_ten_lines_with_pointer_line_and_hint(tmp_path):
     pointers = []
     for line in lines:
         match = re.fullmatch(
-            re.escape(file) + r":(\d+):(\d+): (/\S+): .+\. (Write|Did you mean|Give|Choose|Remove) .+", line)
+            re.escape(file) + r":(\d+):(\d+): (/\S+): .+\. (Write|Did you mean|Give|Choose|Remove|Merge) .+", line)
         assert match, line
         pointers.append((int(match[1]), match[3]))
     assert pointers == [
