@@ -18,6 +18,7 @@ import bench_snapshot
 import bench_tls
 import bench_types
 import bench_upstash
+import bench_writes
 import report
 from servers import raise_descriptor_limit
 
@@ -25,7 +26,7 @@ BENCHES = {"http": bench_http, "resp": bench_resp, "upstash": bench_upstash, "me
            "connections": bench_connections, "tls": bench_tls, "cluster": bench_cluster, "jobs": bench_jobs,
            "snapshot": bench_snapshot, "page": bench_page, "services": bench_services,
            "forwarding": bench_forwarding, "count": bench_count, "push": bench_push, "types": bench_types,
-           "groups": bench_groups}
+           "groups": bench_groups, "writes": bench_writes}
 # These help a user choose. The others are for contributors.
 COMPARISONS = {"resp", "cluster", "types", "groups", "jobs", "http", "memory"}
 

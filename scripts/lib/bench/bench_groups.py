@@ -11,6 +11,7 @@ import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager, suppress
+from pathlib import Path
 
 import report
 from bench_memory import settled_memory
@@ -21,7 +22,7 @@ from job_groups import wait_until_settled
 from replicated_queue import running
 from report import Target, median
 from resp_client import Error, RESPConnection, encode
-from servers import Redis
+from servers import TRIBE, Redis
 from waiting import wait_until
 
 SYNCING = {"appendonly": "yes", "appendfsync": "always", "repl-diskless-sync-delay": "0"}
@@ -43,8 +44,10 @@ def measure(arguments: argparse.Namespace) -> Part:
 
 
 @contextmanager
-def durable(count: int) -> Iterator[Cluster]:
+def durable(count: int, program: Path = TRIBE) -> Iterator[Cluster]:
     cluster = Cluster(count, {"replicas": 3, "cache": {"memory": "1GiB"}, "groups": {"durable": True}})
+    for node in cluster.nodes:
+        node.program = program
     try:
         settle(cluster.start())
         yield cluster

@@ -36,14 +36,14 @@ def payload() -> bytes:
 
 
 def run(servers: Sequence[Server], name: str, work: str, content: bytes, seconds: float,
-        client_core: str = CLIENT_CORE) -> Load:
+        client_core: str = CLIENT_CORE, clients: int = CLIENTS) -> Load:
     """The clients are spread evenly over the servers; the processor time is that of all servers together."""
     program, file = servers[0].folder / "job_load", servers[0].folder / "payload"
     if not program.exists():
         subprocess.run(["clang", "-O2", "-Wall", "-Wextra", "-Werror", "-o", program, *SOURCES], check=True)
     file.write_bytes(content)
     ports = ",".join(str(server.port) for server in servers)
-    command = [str(program), name, work, str(CLIENTS), str(seconds), ports, str(file)]
+    command = [str(program), name, work, str(clients), str(seconds), ports, str(file)]
     before = sum(server.cpu_seconds() for server in servers)
     result = subprocess.run(
         pinned(command, client_core), check=False, capture_output=True, text=True, timeout=seconds + 60)
