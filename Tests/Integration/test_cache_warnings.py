@@ -16,7 +16,7 @@ from waiting import wait_until
 
 def status(node, *more: str, code: int = 0) -> str:
     result = tribe("status", "--url", node.url, *more)
-    assert result.returncode == code, result
+    assert result.returncode == code, result.stdout + result.stderr
     return " ".join(result.stdout.split())
 
 

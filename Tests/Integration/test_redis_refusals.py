@@ -18,13 +18,16 @@ CATCHING = "redis.pcall('GET', 'undeclared') redis.pcall('KEYS', '*') return 1"
 def cluster(start_cluster):
     cluster = start_cluster(3, settings=durable(loops=2))
     cluster.wait_until_copied()
+    # Copied partitions may still be on their way home, and the durable databases may not be served yet.
+    wait_until(lambda: all(node.get("/v1/cluster/status")["status"] == "ok" for node in cluster.nodes),
+               "no issue", 60, 0.2)
     return cluster
 
 
 def refusals(node) -> dict:
     """Of all nodes, by command and database."""
-    counts = Counter()
-    for name, database, count in re.findall(rf"({SCRIPT}|[A-Z_]+) in database (\d+) \((\d+)\)", status(node)):
+    counts, text = Counter(), status(node, "--wait", "all")
+    for name, database, count in re.findall(rf"({SCRIPT}|[A-Z_]+) in database (\d+) \((\d+)\)", text):
         counts[name, int(database)] += int(count)
     return dict(counts)
 
@@ -53,7 +56,8 @@ def test_each_refusal_counts_once_under_its_command_and_database(cluster):
     wait_for(cluster["n2"], {("LMOVE", 0): 2, ("BLMOVE", 0): 1, ("WATCH", 0): 2, ("SORT", 0): 1, ("SORT", 3): 1,
                              ("EVAL", 0): 1, (SCRIPT, 0): 2, (SCRIPT, 3): 10})
     assert condition(node, "commands_refused") == 1
-    assert "tribe token new --database 8" in status(node) and "all is well" not in status(node)
+    text = status(node, "--wait", "all")
+    assert "tribe token new --database 8" in text and "all is well" not in text
 
 
 def test_refusals_over_http_count_too(cluster):
