@@ -210,3 +210,20 @@ def test_a_node_that_ran_alone_takes_nothing_before_it_has_met_its_cluster():
             node.start()
         wait_until_all_is_well(new)
         assert set(all_jobs(new)) == ids and takes_jobs(new)
+
+
+def test_a_node_that_ran_alone_can_begin_without_peers_that_never_came():
+    with planned(generation=2) as cluster:
+        first, *others = cluster.nodes
+        first.write(cluster.members([first]) | {"generation": 1})
+        wait_until_settled([first.start()])
+        first.stop()
+        cluster.give_settings(first)
+        first.start()
+        begun = tribe("jobs", "begin", "--without", "n2", "--without", "n3", "--url", first.url)
+        assert begun.returncode == 0, begun.stderr
+        ids = fill(first)
+        for node in others:
+            node.start()
+        wait_until_all_is_well(others[0])
+        assert set(all_jobs(others[0])) == ids and takes_jobs(others[0])
