@@ -1,7 +1,8 @@
 // Preloaded into a node: SQLite's writes or syncs fail while the folder $DISK_FAULTS has a file "full" or "sync",
-// and its syncs hang while there is a file "hang".
+// and its syncs hang while there is a file "hang". The files "ring-fail" and "ring-hang" do that to a redo file.
 #define _GNU_SOURCE
 #include <errno.h>
+#include <fcntl.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -23,4 +24,12 @@ int fdatasync(int descriptor) {
 
 ssize_t pwrite64(int descriptor, const void *bytes, size_t count, off64_t offset) {
     return fails("full", ENOSPC) ? -1 : syscall(SYS_pwrite64, descriptor, bytes, count, offset);
+}
+
+ssize_t pwrite(int descriptor, const void *bytes, size_t count, off_t offset) {
+    if (fcntl(descriptor, F_GETFL) & O_DSYNC) {
+        while (fails("ring-hang", 0)) usleep(20000);
+        if (fails("ring-fail", EIO)) return -1;
+    }
+    return syscall(SYS_pwrite64, descriptor, bytes, count, offset);
 }

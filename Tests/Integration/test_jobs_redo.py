@@ -144,20 +144,45 @@ def test_a_damaged_ring_is_never_taken_for_an_empty_one(damage):
         assert len(all_jobs(node)) == int(said.split()[0]) > 0
 
 
-@pytest.mark.parametrize("fault, words", [("full", "disk is full"), ("sync", "I/O error"), ("hang", "not answered")])
-def test_a_disk_that_fails_under_load_loses_nothing(fault, words, tmp_path):
+@pytest.fixture
+def frail(tmp_path):
+    """A node whose disk has the faults that files in `tmp_path` name."""
     library = tmp_path / "failing_disk.so"
     subprocess.run(["clang", "-shared", "-fPIC", "-o", library, Path(__file__).with_name("failing_disk.c")], check=True)
     with planned(1, **SETTINGS) as cluster:
-        node = cluster["n1"]
-        node.prefix = ("env", f"LD_PRELOAD={library}", f"DISK_FAULTS={tmp_path}")
-        cluster.start()
-        with Load(node) as load:
-            load.wait_for_rings([node])
-            (tmp_path / fault).touch()
-            try:
-                wait_until(lambda: any(words in line.get("reason", "") for line in node.log()), "a complaint", 30)
-            finally:
-                (tmp_path / fault).unlink()
-            load.wait_for_rings([node])
-        load.check()
+        cluster["n1"].prefix = ("env", f"LD_PRELOAD={library}", f"DISK_FAULTS={tmp_path}")
+        yield cluster.start()["n1"]
+
+
+def wait_for_complaint(node, words: str):
+    wait_until(lambda: any(words in line.get("reason", "") for line in node.log()), "a complaint", 30)
+
+
+@pytest.mark.parametrize("fault, words", [("full", "disk is full"), ("sync", "I/O error"), ("hang", "not answered")])
+def test_a_disk_that_fails_under_load_loses_nothing(frail, fault, words, tmp_path):
+    with Load(frail) as load:
+        load.wait_for_rings([frail])
+        (tmp_path / fault).touch()
+        try:
+            wait_for_complaint(frail, words)
+        finally:
+            (tmp_path / fault).unlink()
+        load.wait_for_rings([frail])
+    load.check()
+
+
+@pytest.mark.parametrize("fault, words, is_made", [
+    ("ring-fail", "sqlite-redo", False), ("ring-fail", "sqlite-redo", True), ("ring-hang", "a write hangs", True)])
+def test_a_ring_that_fails_is_logged_and_gives_way_to_commits(frail, fault, words, is_made, tmp_path):
+    if not is_made:
+        (tmp_path / fault).touch()
+    with Load(frail) as load:
+        if is_made:
+            load.wait_for_rings([frail])
+        (tmp_path / fault).touch()
+        wait_for_complaint(frail, words)
+        load.wait_for_rings([])
+        frail.kill()
+    assert not ring(frail).exists() and stored(frail, "PRAGMA user_version") == 4
+    wait_until_settled([frail.start()])
+    load.check()

@@ -67,7 +67,10 @@ struct RedoCoreTests {
         #expect(offset() == 4_096)
         tick(3)
         #expect(orders().last == "unmark")
+        let isTold = core.takeHang()
         tick(100)
+        let isToldAgain = core.takeHang()
+        #expect(isTold && !isToldAgain)
         for _ in 0..<3 { write() }
         #expect(Set(orders()) == ["commit"])
     }

@@ -160,7 +160,7 @@ extension JobService {
             groups(.noQuorum, "tribe_jobs_partitions_without_quorum", "Job partitions that have lost their majority."),
             groups(.atRisk, "tribe_jobs_partitions_at_risk", "Job partitions with too few sound copies, or no leader."),
             MetricFamily(
-                "tribe_jobs_commits_total", .counter, "Transactions of jobs, each synced to the disk once.",
+                "tribe_jobs_commits_total", .counter, "Transactions of job files. Syncs of redo files do not count.",
                 statistics.reduce(0) { $0 + $1.commits }),
             MetricFamily(
                 "tribe_jobs_file_bytes", .gauge, "Size of the job files of this node.",

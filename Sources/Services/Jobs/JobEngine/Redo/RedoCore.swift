@@ -50,6 +50,7 @@ package struct RedoCore: Sendable {
     private var gathered = WireWriter()
     /// The batch that is being written: its last write, and for how many ticks.
     private var underWay: (write: UInt64, ticks: Int)?
+    private var isHangUntold = false
     private var space: RingSpace
 
     /// Tasks that nobody waits for. They go to the database with the next one that somebody does, or with a commit.
@@ -165,6 +166,12 @@ extension RedoCore {
         return synced > syncedTold ? synced : nil
     }
 
+    /// True once for each batch that hangs.
+    package mutating func takeHang() -> Bool {
+        defer { isHangUntold = false }
+        return isHangUntold
+    }
+
     /// In order, so that a read cannot show what a sole voter has not synced.
     package mutating func nextResults() -> JobResults? {
         guard let after = staged.first?.after, after <= synced else { return nil }
@@ -202,6 +209,7 @@ extension RedoCore {
     private mutating func tick() {
         demand.tick(limits)
         underWay?.ticks += 1
+        if underWay?.ticks == limits.hangTicks { isHangUntold = true }
         if underWay?.ticks ?? 0 >= limits.hangTicks { dropRing(resting: limits.failureTicks) }
         if demand.isIdle(limits) { dropRing() }
     }

@@ -4,10 +4,18 @@ import Reactor
 final class RingWriter {
     private let thread: WorkThread<RedoBatch>
 
-    /// `ended` is called on that thread, once for each batch. Nil: the system gives no thread.
-    init?(_ file: SyncedFile, ended: @escaping @Sendable (_ isSynced: Bool) -> Void) {
+    /// `ended` is called on that thread, once for each batch, with its fault if it has one. Returns nil if the system
+    /// gives no thread.
+    init?(_ file: SyncedFile, ended: @escaping @Sendable (HostFile.Fault?) -> Void) {
         let thread = try? WorkThread<RedoBatch> { batches in
-            for batch in batches { ended((try? file.write(batch.bytes, at: batch.offset)) != nil) }
+            for batch in batches {
+                do throws(HostFile.Fault) {
+                    try file.write(batch.bytes, at: batch.offset)
+                    ended(nil)
+                } catch {
+                    ended(error)
+                }
+            }
         }
         guard let thread else { return nil }
         self.thread = thread

@@ -23,8 +23,8 @@ final class JobStorage: @unchecked Sendable {
     enum Report: Sendable {
         /// Results ahead of their commit.
         case staged(JobResults)
-        /// Without a file, no mark was stored.
-        case marked(generation: UInt64, SyncedFile?)
+        /// After a failure, no mark was stored.
+        case marked(generation: UInt64, Result<SyncedFile, HostFile.Fault>)
         case done(JobResults?, written: UInt64?, JobStoreStatistics)
         case part(SnapshotPart)
         case answer(ticket: UInt64, JobAnswer)
@@ -235,11 +235,13 @@ extension JobStorage {
         try noteCommit(of: tasks, nil, written: copy.mark?.write, copy, send)
     }
 
-    /// Returns the ring, or nil if it cannot be made.
-    private func store(_ mark: RedoMark, _ copy: JobCopy) throws(DatabaseFault) -> SyncedFile? {
+    /// Makes the ring, and stores the mark if that succeeds.
+    private func store(_ mark: RedoMark, _ copy: JobCopy) throws(DatabaseFault) -> Result<SyncedFile, HostFile.Fault> {
+        guard let file else { preconditionFailure("a copy in memory allows no ring") }
         try commitWithoutMark(copy)
         mayHaveRing = true
-        guard let ring = try? file?.makeRing(of: mark.generation) else { return nil }
+        let ring = Result { () throws(HostFile.Fault) in try file.makeRing(of: mark.generation) }
+        guard case .success = ring else { return ring }
         try copy.stage(mark: mark)
         try copy.commit()
         return ring

@@ -21,6 +21,8 @@ package final class JobStore {
         case rewound(by: UInt64)
         /// A member found this copy's snapshot damaged.
         case snapshotRejected
+        /// Writes fall back to commits for a while, which are as safe but slower.
+        case ringFailed(reason: String)
         /// The file is closed, by `close` or by a fault, and all requests are answered.
         case ended(JobStoreFault?)
     }
@@ -311,8 +313,11 @@ extension JobStore {
     private func take(_ report: JobStorage.Report) {
         switch report {
         case .staged(let results): redo.stage(results)
-        case .marked(let generation, let file):
-            ring = file.flatMap(makeWriter)
+        case .marked(let generation, .failure(let fault)):
+            redo.marked(generation, isStored: false)
+            tell(.ringFailed(reason: "\(fault)"))
+        case .marked(let generation, .success(let file)):
+            ring = makeWriter(for: file)
             redo.marked(generation, isStored: ring != nil)
         case .done(let results, let written, let statistics):
             (self.statistics, replica.hasRoom) = (statistics, statistics.shortage == nil)
@@ -338,13 +343,16 @@ extension JobStore {
 
     private func makeWriter(for file: SyncedFile) -> RingWriter? {
         guard thread != nil else { return nil }
-        return RingWriter(file) { [loop, store = LoopBound(self, on: loop)] isSynced in
-            loop.execute { store.value.batchEnded(isSynced: isSynced) }
+        let writer = RingWriter(file) { [loop, store = LoopBound(self, on: loop)] fault in
+            loop.execute { store.value.batchEnded(fault) }
         }
+        if writer == nil { tell(.ringFailed(reason: "the system gives no thread")) }
+        return writer
     }
 
-    private func batchEnded(isSynced: Bool) {
-        redo.batchEnded(isSynced: isSynced)
+    private func batchEnded(_ fault: HostFile.Fault?) {
+        redo.batchEnded(isSynced: fault == nil)
+        if let fault { tell(.ringFailed(reason: "\(fault)")) }
         if let end = heldEnd.take() { take(end) } else { passResults() }
     }
 
@@ -403,6 +411,7 @@ extension JobStore {
         for (member, message) in work.messages { tell(.send(message, to: member)) }
         if let lead = work.rewoundBy { tell(.rewound(by: lead)) }
         for fault in work.faults { tell(.fault(fault)) }
+        if redo.takeHang() { tell(.ringFailed(reason: "a write hangs")) }
         for (ticket, answer) in work.answers { waiting.removeValue(forKey: ticket)?(answer) }
         if read({ $0.isDiskHung }) { answerAll(answerWithoutDisk) }
         if !work.ready.isEmpty { tell(.ready(work.ready)) }

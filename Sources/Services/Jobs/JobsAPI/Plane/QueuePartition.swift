@@ -261,6 +261,8 @@ extension QueuePartition {
             case .fault: suspect("two nodes lead this partition at once, as if a data directory had been copied")
             case .rewound(let lead): host.noteRewind(by: lead)
             case .snapshotRejected: suspect("another node found this copy damaged")
+            case .ringFailed(let reason):
+                log(.warning, "a redo file has failed, so writes are slower for a minute", ["reason": "\(reason)"])
             case .ended(let fault):
                 guard case .closing(let next) = state else { return fail(fault ?? .missing) }
                 if let fault { log(.warning, "a job file was not closed cleanly", ["reason": "\(fault)"]) }
