@@ -51,6 +51,10 @@ struct ClusterClockTests {
         #expect(keeper.time(at: Self.moment(15_000), status, clock) == status.time + 10_000)
         let enqueue = { start in JobCommand.enqueue(EnqueueRequest(queue: "q", jobs: [.make { $0.start = start }])) }
         #expect(keeper.translate(enqueue(.after(7)), time: 100, wall: 500) == enqueue(.at(507)))
+        func wait(_ start: NewJob.Start) -> JobCommand {
+            .step(StepRequest(id: .lowest, name: "a", .wait(JobToken(rawValue: 1), until: start)))
+        }
+        #expect(keeper.translate(wait(.after(7)), time: 100, wall: 500) == wait(.at(507)))
     }
 
     @Test func aTimeThatIsAheadIsSetBackAfterTenSeconds() {
