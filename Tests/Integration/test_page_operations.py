@@ -106,6 +106,28 @@ def test_dead_and_waiting_jobs_are_deleted_after_a_question(browser, start_node,
     assert page.errors == []
 
 
+@pytest.mark.parametrize("view", ["jobs", "cache"])
+def test_a_slow_deletion_leaves_the_user_where_they_went(browser, start_node, view):
+    node = start_node()
+    [name] = kill_jobs(node, 1)
+    with RESPConnection(node.resp_port) as redis:
+        redis.call("SET", name, "7")
+    page = open_page(browser, node.port, f"{view}/{name}")
+    page.evaluate("""{
+        const [send, held] = [fetch, new Promise((resolve) => (window.release = resolve))]
+        window.fetch = async (url, options) => {
+            if (options?.method === 'DELETE') await (window.isHeld = true, held)
+            return send(url, options)
+        }
+    }; 0""")
+    confirm(page, "Delete…")
+    page.wait("window.isHeld", "the deletion is under way")
+    show(page, "breakers")
+    page.evaluate("release()")
+    wait_for_text(page, "has been deleted", "body")
+    assert page.evaluate("location.hash") == "#/breakers"
+
+
 @pytest.mark.parametrize("database", [0, 8])
 def test_an_expiry_is_changed_and_removed(browser, start_node, axe, database):
     node = start_node()

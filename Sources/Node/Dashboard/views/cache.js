@@ -305,10 +305,11 @@ function details() {
     database === '0' ? request('DELETE', `/v1/cache/${segment(shownItem)}`) : commands(database, [['DEL', shownItem]])
   const remove = async () => {
     if (!(await ask({ title: 'Delete this entry?', text: shownItem, action: 'Delete', tone: 'danger' }))) return
+    const former = location.hash
     if (await attempt(erase, 'The entry has been deleted.')) {
       list.refresh()
       survey.refresh()
-      location.hash = address(null)
+      if (location.hash === former) location.hash = address(null)
     }
   }
   return section(

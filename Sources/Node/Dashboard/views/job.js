@@ -48,7 +48,9 @@ export function jobDetails(job, back, changed) {
   const remove = async () => {
     const text = `1 dead job, ${found.type}, is deleted with its payload and attempts.`
     if (!(await ask({ title: 'Delete this job?', text, action: 'Delete', tone: 'danger' }))) return
-    if (await attempt(() => request('DELETE', `/v1/jobs/${found.id}`), 'The job has been deleted.')) location.hash = back
+    const former = location.hash
+    const isDeleted = await attempt(() => request('DELETE', `/v1/jobs/${found.id}`), 'The job has been deleted.')
+    if (isDeleted && location.hash === former) location.hash = back
     changed()
   }
   const over = isOver(found.state)
