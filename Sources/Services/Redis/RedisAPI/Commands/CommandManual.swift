@@ -25,7 +25,7 @@ struct CommandManual {
 
         Generated from the command table: `TRIBE_WRITE_MANUAL=1 swift test --filter CommandManual`.
 
-        Commands match those of Redis 7.0, except where [redis.md](redis.md) says otherwise. `COMMAND DOCS` describes
+        Commands match those of Redis 7.4, except where [redis.md](redis.md) says otherwise. `COMMAND DOCS` describes
         each, and those with subcommands also have `HELP`. Most are listed by their cost in Tribe and the role that a
         token needs: *any* means that every token will do, *open* that none is needed. *Words* includes the name, and an
         empty *cost* is O(1). Commands marked † are not available over HTTP. Some calls of `FLUSHDB`, `CONFIG`,
