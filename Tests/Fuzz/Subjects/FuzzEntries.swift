@@ -49,9 +49,13 @@ final class FuzzEntries: FuzzSubject {
         func list(_ value: [UInt8], part: EntryCodec.Part? = nil) -> [UInt8] {
             EntryCodec.encode(key: Self.key.span, value.span, CacheMetadata(kind: .list), part: part)
         }
+        let header: [UInt8] = [26] + [UInt8](repeating: 0, count: 16) + [9] + [UInt8](repeating: 0, count: 9)
+        let times = FieldTimes(flat: header.span)
+        let hash = EntryCodec.encode(key: Self.key.span, header.span, CacheMetadata(kind: .hash), times)
         let scripts: [[(Action, [UInt8])]] = [
             [(.put, plain), (.drop, plain), (.restore, list(run)), (.clear, plain)],
             [(.restore, plain), (.put, list(run))],
+            [(.restore, hash), (.put, hash)],
             [(.plantTree, list([])), (.edit, list([1, 3, 1, 97, 0, 2]))],
             [
                 (.addPart, list(run, part: .init(start: 0, total: 4))),
@@ -87,7 +91,11 @@ final class FuzzEntries: FuzzSubject {
                 ? table.apply(entry(.put(bytes)), at: 0, now: Self.now)
                 : table.restore(bytes.span, version, at: 0, now: Self.now) == .taken
             guard isTaken, case .put(let stored) = held(keyHash)?.content else { return false }
-            check(stored == bytes || isPart, "\(bytes) is stored as \(stored)")
+            // The flag for deadlines of fields follows from the value, whatever the sender says.
+            var presence = EntryCodec.Presence(rawValue: bytes[0]).subtracting(.fieldDeadlines)
+            if read.kind == .hash, FieldTimes(flat: read.value).first != 0 { presence.insert(.fieldDeadlines) }
+            let expected: [UInt8] = [presence.rawValue] + bytes.dropFirst()
+            check(stored == expected || isPart, "\(bytes) is stored as \(stored)")
             return true
         case .plantTree:
             return read.kind != .bytes && table.applyPut(entry(.stub), bytes, elements: tree, at: 0, now: Self.now)

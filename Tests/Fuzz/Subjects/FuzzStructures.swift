@@ -45,6 +45,10 @@ struct FuzzStructures: FuzzSubject {
         header.write(to: &start)
         var (hash, set, sorted) = (HashValue(start), NameTable(start, hasValues: false), SortedSetValue(start))
         hash.table.put(name.span, name.span, at: hash.table.find(name.span))
+        let expired = Array("b".utf8)
+        hash.set(expired.span, name.span)
+        hash.table.setDeadline(500, of: expired.span)
+        hash.table.settleHeader()
         set.put(name.span, Span(), at: set.find(name.span))
         sorted.set(name.span, to: 1, replacing: nil)
         for (kind, elements) in [(ValueKind.hash, hash.elements), (.set, set.elements), (.sortedSet, sorted.elements)] {

@@ -40,13 +40,22 @@ struct RedisType {
 
     private static var hash: RedisType {
         RedisType(
-            .hash, building: [Command("hset k a 1 b 2.5", HashCommands.set)],
+            .hash,
+            building: [
+                Command("hset k a 1 b 2.5", HashCommands.set),
+                Command("hexpire k 9 fields 1 a", FieldExpiryCommands.expire(.seconds, isRelative: true, name: "")),
+                Command("hsetex k px 5 fields 1 b 3", FieldExpiryCommands.setAndExpire),
+            ],
             others: [
                 Command("hdel k a b", HashCommands.remove), Command("hincrby k a 5", HashCommands.incrementBy),
                 Command("hincrbyfloat k b 0.5", HashCommands.incrementByFloat),
                 Command("hgetall k", HashCommands.all(fields: true, values: true)),
                 Command("hrandfield k -2 withvalues", HashCommands.random),
                 Command("hscan k 0 count 2", HashCommands.scan),
+                Command("httl k fields 2 a b", FieldExpiryCommands.time(.seconds, isRelative: true)),
+                Command("hpersist k fields 2 a b", FieldExpiryCommands.persist),
+                Command("hgetex k pxat 1 fields 2 a b", FieldExpiryCommands.getAndExpire),
+                Command("hrandfield k", HashCommands.random), Command("hash-sweep k", FieldExpiryCommands.sweep),
             ])
     }
 

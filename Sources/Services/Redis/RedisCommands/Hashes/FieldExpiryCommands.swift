@@ -41,6 +41,8 @@ package enum FieldExpiryCommands {
                     guard hash.has(arguments[place]) else { return absent }
                     let deadline = hash.table.deadline(of: arguments[place])
                     guard deadline != 0 else { return endless }
+                    // The header of a malformed hash may hide that the field has expired.
+                    guard deadline > hash.now else { return absent }
                     let time = Int64(clamping: isRelative ? deadline - hash.now : deadline)
                     return .integer(unit == .seconds ? (time - 1) / 1_000 + 1 : time)
                 })
