@@ -104,7 +104,8 @@ package struct JobSalvage: Sendable {
     /// Tokens count changes, so a lost row shifts those of all later leases. Their workers' reports are then refused,
     /// although they were acknowledged, and a job whose step is among them must not run again.
     private mutating func run(_ task: JobTask, _ copy: JobCopy) throws(DatabaseFault) {
-        var entries = Array(copy.log.unapplied)
+        // `Array(_:)` of an empty deque writes to the shared empty array, which is a data race.
+        var entries = copy.log.unapplied.map(\.self)
         if case .write(let write) = task { entries += write.entries }
         for (position, answer) in try copy.stage([task]).answers where lost > 0 || !lostGroups.isEmpty {
             guard case .settled(let outcomes) = answer, outcomes.contains(.leaseLost) else { continue }
