@@ -103,12 +103,12 @@ def test_a_slow_copy_never_shows_a_value_older_than_an_answered_write(cluster, p
     with (RESPConnection(cluster.nodes[0].resp_port) as writer, RESPConnection(slow.resp_port) as reader,
           stuttering(slow, pause)):
         end, value = time.monotonic() + 2.5, 0
-        while time.monotonic() < end or value <= 20:
+        while time.monotonic() < end:
             value += 1
             key = f"slow:{pause}:{value % 20}"
             if writer.call("SET", key, value) == OK and reader.call("GET", key) != b"%d" % value:
                 stale.append(value)
-    assert stale == []
+    assert value > 20 and stale == []
     cluster.wait_until_copied(copies=3)
 
 
