@@ -59,6 +59,16 @@ def test_a_purged_queue_makes_room_for_the_others():
         wait_until(lambda: size(disk) < 10 * MIB, "the files have shrunk", 20)
 
 
+def test_an_idle_file_gives_back_a_few_megabytes_too():
+    with running(1, jobPartitions=1) as cluster:
+        (node,) = cluster.nodes
+        for _ in range(3):
+            enqueue(node, "burst", "x" * 1_000_000)
+        assert size(data(node)) > 2 * MIB
+        assert post(node, "/v1/queues/burst/purge", {}).status == 200
+        wait_until(lambda: size(data(node)) < 2 * MIB, "the file has shrunk", 30, 0.2)
+
+
 def test_workers_can_finish_their_jobs_within_the_reserve():
     with planned(jobs={"diskReserve": "8MiB"}) as cluster, ExitStack() as stack:
         disks = [stack.enter_context(small_disk(node, "12m")) for node in cluster.nodes]

@@ -54,9 +54,20 @@ struct CopyHealthTests {
     @Test func anOldFileIsCompactedOnlyIfThatIsWorthItAndFits() {
         let step = { (free: Int, used: Int) in
             JobSpace(free: free << 20, JobStoreSettings()).step(
-                fileBytes: 1 << 30, usedBytes: used << 20, canShrink: false)
+                fileBytes: 1 << 30, usedBytes: used << 20, canShrink: false, idle: 0)
         }
         #expect([step(5_000, 100), step(5_000, 400), step(150, 100), step(200, 600)] == [.compact, nil, nil, nil])
+    }
+
+    @Test func anIdleFileKeepsFewerFreePages() {
+        let step = { (file: Int, used: Int, canShrink: Bool, idle: Int) in
+            JobSpace(free: 1 << 40, JobStoreSettings()).step(
+                fileBytes: file << 20, usedBytes: used << 20, canShrink: canShrink, idle: idle)
+        }
+        #expect(step(9, 1, true, 5) == .shrink(8 << 20))
+        #expect(step(9, 1, true, 4) == nil, "it is busy")
+        #expect(step(2, 1, true, 5) == nil && step(100, 75, true, 5) == nil, "it keeps 1 MiB, or a quarter")
+        #expect(step(9, 1, false, 5) == nil, "too little to rewrite a file for")
     }
 
     @Test func aSilentLinkIsBypassedUntilItIsHeardAgain() {

@@ -20,6 +20,8 @@ struct JobSpace {
     private static let idleLogBytes = 1 << 20
     /// Free pages that a file keeps for new jobs while the disk has room: this much, or a quarter of the file.
     private static let spareBytes = 8 << 20
+    /// An idle file that can shrink keeps less.
+    private static let idleSpareBytes = 1 << 20
     private static let shrinkBytesMax = 64 << 20
     /// Compacting holds the partition up, so a file with more jobs than this waits until the disk is nearly full.
     private static let compactBytesMax = 256 << 20
@@ -41,9 +43,10 @@ struct JobSpace {
         bytes > (isTight ? logLimit : 2 * logLimit) || idle >= Self.idleTime && bytes > Self.idleLogBytes
     }
 
-    func step(fileBytes: Int, usedBytes: Int, canShrink: Bool) -> Step? {
+    func step(fileBytes: Int, usedBytes: Int, canShrink: Bool, idle: Int) -> Step? {
         let spare = fileBytes - usedBytes
-        guard spare > (isTight ? Self.logBytesMin : max(Self.spareBytes, fileBytes / 4)) else { return nil }
+        let kept = canShrink && idle >= Self.idleTime ? Self.idleSpareBytes : Self.spareBytes
+        guard spare > (isTight ? Self.logBytesMin : max(kept, fileBytes / 4)) else { return nil }
         // Pages that move go through the log.
         guard !canShrink else { return .shrink(min(spare, free / 2, Self.shrinkBytesMax)) }
         let isWorthIt = spare > usedBytes && (usedBytes <= Self.compactBytesMax || isTight)

@@ -289,7 +289,8 @@ extension JobStorage {
         guard file != nil, frozen == nil else { return false }
         let database = copy.database
         let step = space.step(
-            fileBytes: try database.fileBytes, usedBytes: try database.usedBytes, canShrink: try database.canShrink)
+            fileBytes: try database.fileBytes, usedBytes: try database.usedBytes, canShrink: try database.canShrink,
+            idle: idle)
         if case .shrink(let bytes) = step {
             try unlessFull(copy) { () throws(DatabaseFault) in try shrink(database, by: bytes) }
             try checkpoint(copy, emptiesLog: true)
