@@ -2,6 +2,8 @@
 import json
 import os
 import subprocess
+import threading
+from http.server import BaseHTTPRequestHandler, HTTPServer
 
 import pytest
 
@@ -96,6 +98,23 @@ def test_status_and_stats_tell_of_the_node(tribe, node):
 
 def test_status_waits_until_the_node_is_ready(tribe):
     assert tribe("status", "--wait", "ready", "--timeout", "20s").returncode == DONE
+
+
+def test_status_shows_the_answer_that_ended_its_wait(tribe):
+    real = json.loads(tribe("status", "--json").stdout)
+    verdicts = iter(["degraded", "ok"])
+
+    class Flapping(BaseHTTPRequestHandler):
+        def do_GET(self):
+            self.send_response(200)
+            self.end_headers()
+            self.wfile.write(json.dumps(real | {"status": next(verdicts, "degraded")}).encode())
+
+    with HTTPServer(("127.0.0.1", 0), Flapping) as server:
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        shown = tribe("status", "--wait", "all", "--json", TRIBE_URL=f"http://127.0.0.1:{server.server_port}")
+        server.shutdown()
+    assert (shown.returncode, json.loads(shown.stdout)["status"]) == (DONE, "ok")
 
 
 @pytest.mark.parametrize("words", [("status",), ("cache", "get", "k"), ("redis", "PING"), ("cache", "stats"),

@@ -38,13 +38,12 @@ package struct StatusCommand: ParsableCommand {
 
     package func run() throws {
         try reportingFailures {
-            if let wait { try waitUntil(wait) }
-            let answer = try options.client().request("GET", Self.path)
-            guard let report = StatusReport(answer.body) else {
+            let body = try wait.flatMap(waitUntil) ?? options.client().request("GET", Self.path).body
+            guard let report = StatusReport(body) else {
                 throw CommandFailure(kind: .negative, message: "the answer to \(Self.path) cannot be read")
             }
             if options.json {
-                Terminal.print(json: answer.body)
+                Terminal.print(json: body)
             } else {
                 HostProcess.writeToStandardOutput(report.text)
             }
@@ -52,15 +51,19 @@ package struct StatusCommand: ParsableCommand {
         }
     }
 
-    private func waitUntil(_ condition: Condition) throws {
+    /// Returns the status that met `.all`, since a later one may differ.
+    private func waitUntil(_ condition: Condition) throws -> [UInt8]? {
         var client = try options.client()
         let wait = try ClientOptions.milliseconds(options.timeout ?? Self.waitDefault, of: "--timeout")
         var latest: String?
+        var status: [UInt8]?
         // Whether all is well is a question to every node, which has enough to do as it starts.
         let isMet = try Polling(for: wait, every: condition == .all ? 200 : 10).until { left in
             client.timeout = left
             do throws(CommandFailure) {
-                latest = try obstacle(to: condition, client)
+                let answer = try client.ask("GET", condition == .all ? Self.path : "/readyz")
+                if condition == .all { status = answer.body }
+                latest = try obstacle(to: condition, in: answer)
                 return latest == nil
             } catch {
                 guard error.kind == .unreachable else { throw error }
@@ -75,17 +78,16 @@ package struct StatusCommand: ParsableCommand {
             throw CommandFailure(
                 kind: .unreachable, message: "\(subject) was not ready in time (\(time)): \(latest ?? "")")
         }
+        return status
     }
 
     /// Nil: the condition is met.
-    private func obstacle(to condition: Condition, _ client: NodeClient) throws(CommandFailure) -> String? {
+    private func obstacle(to condition: Condition, in answer: HTTPTransfer.Response) throws(CommandFailure) -> String? {
         switch condition {
         case .ready:
-            let answer = try client.ask("GET", "/readyz")
             let words = String(decoding: answer.body.prefix(200), as: UTF8.self).prefix { !$0.isNewline }
             return answer.status == 200 ? nil : "it answers \(answer.status) \(words)"
         case .all:
-            let answer = try client.ask("GET", Self.path)
             // The node is busy, as one may be that has just started.
             if answer.status == 503 { return NodeClient.failure(answer).message }
             guard answer.status == 200 else { throw NodeClient.failure(answer) }
