@@ -1,10 +1,12 @@
 """`tribe start` and its settings: the data directory, and what a reload does."""
 import base64
+import hashlib
 import json
 import os
 import signal
 import stat
 import subprocess
+from pathlib import Path
 
 import pytest
 
@@ -12,7 +14,7 @@ from cluster_node import ClusterNode
 from conftest import finish
 from expectations import expect_problem, post_json
 from http_client import Connection
-from resp_client import RESPConnection, Status
+from resp_client import OK, RESPConnection, Status
 from servers import TRIBE, Tribe
 from waiting import wait_until
 
@@ -191,6 +193,42 @@ def test_a_change_of_the_file_is_noticed(start, is_renamed):
             node.file.write_text(json.dumps(node.members))
         wait_until(lambda: config(node, b"maxmemory") == b"%d" % (memory << 20), "the change is in force")
     assert logged(node, "settings reloaded")[-1]["cause"] == "a file has changed"
+
+
+def start_and_replace(node, file: Path, contents):
+    """Replaces `file` after the node has read it, and before the node serves."""
+    library, draft = node.folder / "early_edit.so", node.folder / "draft"
+    subprocess.run(["clang", "-shared", "-fPIC", "-o", library, Path(__file__).with_name("early_edit.c")], check=True)
+    draft.touch(0o600)
+    draft.write_text(json.dumps(contents))
+    node.settings = node.settings | {"LD_PRELOAD": str(library), "EDIT_DRAFT": str(draft), "EDIT_FILE": str(file)}
+    node.start()
+    assert not draft.exists()
+
+
+def test_settings_that_change_during_the_start_are_noticed(start):
+    node = start()
+    assert node.stop() == 0
+    start_and_replace(node, node.file, node.members | {"cache": {"memory": "80MiB"}})
+    wait_until(lambda: config(node, b"maxmemory") == b"%d" % (80 << 20), "the change is in force")
+
+
+def test_tokens_that_change_during_the_start_are_noticed(start, tmp_path):
+    def entries(token: str) -> list[dict]:
+        return [{"name": token, "sha256": hashlib.sha256(token.encode()).hexdigest(), "roles": ["read"]}]
+
+    def is_valid(token: str) -> bool:
+        with RESPConnection(node.resp_port) as client:
+            return client.call("AUTH", token) == OK
+
+    file = tmp_path / "tokens.json"
+    file.touch(0o600)
+    file.write_text(json.dumps(entries("old")))
+    node = start({"tokensFile": str(file)})
+    assert is_valid("old") and node.stop() == 0
+    start_and_replace(node, file, entries("new"))
+    wait_until(lambda: not is_valid("old"), "the old token is refused", interval=0.1)
+    assert is_valid("new")
 
 
 def test_a_file_that_comes_back_is_noticed(start):

@@ -22,7 +22,6 @@ static inline uv_handle_t *tribe_handle_of_pipe(uv_pipe_t *pipe) { return (uv_ha
 static inline uv_handle_t *tribe_handle_of_process(uv_process_t *process) { return (uv_handle_t *)process; }
 static inline uv_handle_t *tribe_handle_of_timer(uv_timer_t *timer) { return (uv_handle_t *)timer; }
 static inline uv_handle_t *tribe_handle_of_signal(uv_signal_t *signal) { return (uv_handle_t *)signal; }
-static inline uv_handle_t *tribe_handle_of_fs_poll(uv_fs_poll_t *poll) { return (uv_handle_t *)poll; }
 static inline uv_handle_t *tribe_handle_of_poll(uv_poll_t *poll) { return (uv_handle_t *)poll; }
 static inline uv_handle_t *tribe_handle_of_async(uv_async_t *async) { return (uv_handle_t *)async; }
 static inline uv_handle_t *tribe_handle_of_prepare(uv_prepare_t *prepare) { return (uv_handle_t *)prepare; }

@@ -30,12 +30,12 @@ final class SettingsKeeper: @unchecked Sendable {
     private var isReading = false
     /// Those who wait for a reading that has not begun, and why.
     private var waiting: [(cause: String, completion: @Sendable (ReloadReport) -> Void)] = []
-    private var watches: [LoopFileWatch] = []
-    private var watchedPaths: [String] = []
+    /// Nil: closed.
+    private var watch: LoopFileWatch?
     private var settling: LoopTimer?
 
     /// How often files are looked at, and how long one must have been quiet (ms), so that none is read half written.
-    private static let watchInterval: UInt32 = 250
+    private static let watchInterval: UInt64 = 250
     private static let quietTime: UInt64 = 100
 
     private var loop: EventLoop { node.group.loops[0] }
@@ -55,7 +55,7 @@ final class SettingsKeeper: @unchecked Sendable {
         // As it was asked for: it may be lower for want of descriptors.
         settings.limits.connections = reading.settings.limits.connections
         contents = reading.contents
-        watch()
+        startWatch(since: reading.stamps)
     }
 
     /// Reads the settings anew and puts in force what may change; `completion` is called on the first loop.
@@ -77,8 +77,7 @@ final class SettingsKeeper: @unchecked Sendable {
 
     /// Closes its handles.
     func close() {
-        for watch in watches { watch.close() }
-        watches = []
+        watch.take()?.close()
         settling?.close()
         settling = nil
     }
@@ -134,7 +133,7 @@ extension SettingsKeeper {
         (settings, contents) = (change.settings, change.contents)
         putInForce(change.applied, former: former)
         fresh.files?.adopt(node, tls)
-        if !change.applied.isEmpty { watch() }
+        if let watch, watch.paths != fresh.reading.stamps.map(\.path) { startWatch(since: fresh.reading.stamps) }
         if roster.generation > clusterGeneration,
             former.roster != settings.roster || former.replicas != settings.replicas
         {
@@ -183,18 +182,10 @@ extension SettingsKeeper {
 
     // MARK: Watching
 
-    private func watch() {
-        let named = reader.table.all.filter(\.isFile).compactMap { setting -> String? in
-            guard case .text(let path) = setting.value(settings) else { return nil }
-            return path
-        }
-        let paths = [reader.sources.file].compactMap(\.self) + named
-        // A new watch does not see what has changed since the file was read: those that there are go on.
-        guard paths != watchedPaths else { return }
-        for watch in watches { watch.close() }
-        watchedPaths = paths
-        watches = paths.map { path in
-            LoopFileWatch(loop: loop, path: path, interval: Self.watchInterval) { [unowned self] in fileChanged() }
+    private func startWatch(since stamps: [FileStamp]) {
+        watch?.close()
+        watch = LoopFileWatch(loop: loop, since: stamps, interval: Self.watchInterval) { [unowned self] in
+            fileChanged()
         }
     }
 

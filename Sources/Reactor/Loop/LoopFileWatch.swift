@@ -1,38 +1,37 @@
-import CLibuv
-
-/// Reports when a file is modified, replaced by a rename, deleted or recreated. Used only on its loop.
+/// Reports when files are modified, replaced by a rename, deleted or recreated. Used only on its loop.
 ///
-/// It polls the file's status (libuv's fs_poll). inotify watches an inode, so it loses a file that an editor replaces
-/// by renaming. It also misses changes on network file systems, and swaps of a symbolic link in the path.
-@safe
+/// It polls their status. inotify watches an inode, so it loses a file that an editor replaces by renaming. It also
+/// misses changes on network file systems, and swaps of a symbolic link in the path. libuv's fs_poll takes its own
+/// first status, so it misses a change between the caller's reading and that moment.
 package final class LoopFileWatch {
-    private let handle: UnsafeMutablePointer<uv_fs_poll_t>
+    private let loop: EventLoop
+    private let interval: UInt64
     private let action: () -> Void
-    private var isClosed = false
+    private var stamps: [FileStamp]
+    /// Nil: closed.
+    private var timer: LoopTimer?
 
-    /// Checks `path` every `interval` milliseconds in libuv's thread pool, and calls `action` on each change. The watch
-    /// lives until `close`.
-    package init(loop: EventLoop, path: String, interval: UInt32, action: @escaping () -> Void) {
-        loop.assertInLoop()
-        self.action = action
-        unsafe handle = .allocate(capacity: 1)
-        UV.must(unsafe uv_fs_poll_init(loop.uv, handle), "uv_fs_poll_init")
-        unsafe handle.pointee.data = unsafe Unmanaged.passRetained(self).toOpaque()
-        let status = unsafe uv_fs_poll_start(
-            handle,
-            { handle, _, _, _ in
-                unsafe Unmanaged<LoopFileWatch>.fromOpaque(handle!.pointee.data).takeUnretainedValue().action()
-            }, path, interval)
-        UV.must(status, "uv_fs_poll_start")
+    /// Checks the files every `interval` milliseconds in libuv's thread pool, and calls `action` on each change. Take
+    /// the stamps before you read the files. The watch lives until `close`.
+    package init(loop: EventLoop, since stamps: [FileStamp], interval: UInt64, action: @escaping () -> Void) {
+        (self.loop, self.stamps, self.interval, self.action) = (loop, stamps, interval, action)
+        timer = LoopTimer(loop: loop) { self.poll() }
+        timer?.start(after: interval)
     }
 
-    package func close() {
-        guard !isClosed else { return }
-        isClosed = true
-        unsafe uv_close(tribe_handle_of_fs_poll(handle)) { handle in
-            let watch = unsafe UnsafeMutableRawPointer(handle!).assumingMemoryBound(to: uv_fs_poll_t.self)
-            unsafe Unmanaged<LoopFileWatch>.fromOpaque(watch.pointee.data).release()
-            unsafe watch.deallocate()
+    package var paths: [String] { stamps.map(\.path) }
+
+    package func close() { timer.take()?.close() }
+
+    private func poll() {
+        loop.offload { [paths] in
+            paths.map(FileStamp.init)
+        } completion: { [self] current in
+            guard let timer else { return }
+            timer.start(after: interval)
+            guard current != stamps else { return }
+            stamps = current
+            action()
         }
     }
 }

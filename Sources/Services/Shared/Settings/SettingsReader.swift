@@ -1,5 +1,5 @@
 import Cluster
-import Reactor
+package import Reactor
 
 /// Where the settings of a node come from. A flag wins over a variable, that over the file, that over the default.
 package struct SettingsSources: Sendable {
@@ -71,6 +71,8 @@ package struct SettingsReading: Sendable {
     package var faultsOmitted = 0
     /// The file's contents, ignoring its generation and formatting. Nil if the file is missing or unreadable.
     package var contents: String?
+    /// The settings file and the files that it names, each stamped before it is read.
+    package var stamps: [FileStamp] = []
 
     package func origin(of setting: Setting) -> SettingOrigin { origins[setting.key] ?? .fallback }
 }
@@ -91,6 +93,16 @@ package struct SettingsReader: Sendable {
     private static let foreignVariables = ["TRIBE_URL", "TRIBE_TOKEN"]
 
     package func read() -> SettingsReading {
+        var stamps = sources.file.map { [FileStamp(of: $0)] } ?? []
+        var reading = readValues()
+        for setting in table.all where setting.isFile {
+            if case .text(let path) = setting.value(reading.settings) { stamps.append(FileStamp(of: path)) }
+        }
+        reading.stamps = stamps
+        return reading
+    }
+
+    private func readValues() -> SettingsReading {
         var settings = NodeSettings()
         settings.isDevelopment = sources.file == nil
         settings.nodeID = sources.nodeID ?? settings.nodeID
