@@ -14,7 +14,6 @@ from application import Application  # noqa: E402
 from cluster import Cluster  # noqa: E402
 from cluster_node import ClusterNode  # noqa: E402
 from http_client import Connection  # noqa: E402
-from job_groups import wait_until_settled  # noqa: E402
 from servers import Tribe, raise_descriptor_limit  # noqa: E402
 from waiting import wait_until  # noqa: E402
 
@@ -24,18 +23,14 @@ raise_descriptor_limit()
 THREE_NODES = "3-nodes"
 # With `groups.durable`: so many nodes, and loops in each.
 DURABLE = {"durable-alone": (1, 3), f"durable-{THREE_NODES}": (3, 2)}
-# `--quick` keeps the configuration with several loops, which has the ways within a loop and between loops.
-OTHER_CONFIGURATIONS = {"1-loop", THREE_NODES}
-# `--quick` starts with this file, so that no worker is left with it when the others have finished.
-LONGEST_FILE = "test_groups.py"
-
-
-def pytest_addoption(parser):
-    parser.addoption("--quick", action="store_true", help="one configuration of nodes; no browser, no packaging")
+# These start first, longest first, so that no worker is left with one when the others have finished.
+# `scripts/test --integration` prints the current ten.
+LONGEST_FILES = ["test_groups.py"]
 
 
 def pytest_configure(config):
-    config.addinivalue_line("markers", "full: is slow, or needs a browser or packages; not with --quick")
+    config.addinivalue_line("markers", "full: is slow, or needs the packages of `scripts/install full`")
+    config.addinivalue_line("markers", "timed: asserts work within a time, so scripts/test runs it alone, at the end")
     config.addinivalue_line("markers", "clustered: these tests run against three nodes too (of a file: pytestmark)")
     config.addinivalue_line("markers", "alone: but not this one, for the reason it gives")
     config.addinivalue_line("markers", "grouped: these tests run with durable groups too")
@@ -45,18 +40,12 @@ def pytest_configure(config):
     config.addinivalue_line("markers", "release: looks into the program as it is shipped, which no instrumented one is")
 
 
-def pytest_collection_modifyitems(config, items):
+@pytest.hookimpl(trylast=True)
+def pytest_collection_modifyitems(items):
     """Three nodes and durable groups are for the tests that say so."""
     items[:] = [item for item in items if asks_for_its_nodes(item)]
-    if config.getoption("--quick"):
-        config.hook.pytest_deselected(items=[item for item in items if not is_quick(item)])
-        items[:] = [item for item in items if is_quick(item)]
-        items.sort(key=lambda item: item.path.name != LONGEST_FILE)
-
-
-def is_quick(item) -> bool:
-    case = f"-{item.callspec.id}-" if hasattr(item, "callspec") else ""
-    return item.get_closest_marker("full") is None and not any(f"-{name}-" in case for name in OTHER_CONFIGURATIONS)
+    ranks = {name: rank for rank, name in enumerate(LONGEST_FILES)}
+    items.sort(key=lambda item: ranks.get(item.path.name, len(ranks)))
 
 
 def is_clustered(item) -> bool:
@@ -90,7 +79,6 @@ class AsOneNode:
 
     def __init__(self, count: int = 3, **settings):
         self.cluster = Cluster(count, settings={"cache": {"memory": "256MiB"}} | settings).start()
-        wait_until_settled(self.cluster.nodes)
         self.port = self.cluster["n1"].port
         self.resp_port = self.cluster.nodes[count // 2].entry["resp"]
 
@@ -138,9 +126,9 @@ def start_cluster():
     """Starts clusters with settings of the test's choice."""
     clusters = []
 
-    def start(count: int = 3, **options) -> Cluster:
+    def start(count: int = 3, settled: bool = True, **options) -> Cluster:
         clusters.append(Cluster(count, **options))
-        return clusters[-1].start()
+        return clusters[-1].start(settled)
 
     yield start
     for cluster in clusters:

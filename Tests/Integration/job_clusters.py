@@ -31,7 +31,7 @@ def planned(count: int = 3, **settings):
 @contextmanager
 def running(count: int = 3, **settings):
     with planned(count, **settings) as cluster:
-        wait_until_settled(cluster.start().nodes)
+        cluster.start()
         yield cluster
 
 

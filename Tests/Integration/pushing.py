@@ -3,7 +3,6 @@ from contextlib import contextmanager
 
 import receiver
 from job_clusters import planned
-from job_groups import wait_until_settled
 from receiver import send
 from waiting import wait_until
 
@@ -14,7 +13,7 @@ KEY, NEXT_KEY = receiver.new_key(), receiver.new_key()
 def pushing(count: int = 1, **settings):
     with planned(count, **receiver.SETTINGS | settings) as cluster:
         receiver.give_keys(cluster, KEY, NEXT_KEY)
-        wait_until_settled(cluster.start().nodes)
+        cluster.start()
         yield cluster
 
 

@@ -10,7 +10,6 @@ import tokens
 from cluster import Cluster
 from http_client import Connection
 from job_client import enqueue, lease, new_queue, settle
-from job_groups import wait_until_settled
 from waiting import wait_until
 
 pytestmark = pytest.mark.full
@@ -77,7 +76,7 @@ def cluster(recorder):
         "webhooks": [{"url": recorder.url(f"/hook?{tokens.MARKER}")}], "heartbeatURL": recorder.url("/heartbeat")}})
     for node in cluster.nodes:
         node.settings["TRIBE_SLACK_WEBHOOK_URL"] = recorder.url(f"/slack?{tokens.MARKER}")
-    wait_until_settled(cluster.start().nodes)
+    cluster.start()
     yield cluster
     for node in cluster.nodes:
         assert tokens.MARKER not in node.output(), "the URL of a webhook is in the log"

@@ -99,7 +99,7 @@ def test_never_evicted_entries_are_loaded_into_a_full_cache(start_cluster, loops
     # With less memory, the cache is certain to be full before the file ends.
     cluster.settings, cluster.generation = saving("32MiB", loops=loops), 2
     cluster.give_settings(node)
-    cluster.start()
+    cluster.start(settled=False)
     assert int(said(node, "cache read from disk")["unfitting"]) > 0
     with client(node) as redis:
         wait_until(lambda: redis.call("SET", "page", bytes(20_000)) == OK, "eviction pays the overdraft back")
@@ -116,7 +116,7 @@ def test_never_evicted_entries_overdraw_by_a_quarter_at_most(start_cluster):
     assert node.stop() == 0
     cluster.settings, cluster.generation = saving("32MiB"), 2
     cluster.give_settings(node)
-    cluster.start()
+    cluster.start(settled=False)
     lengths = ask_each_list(node, "LLEN")
     assert set(lengths) == {0, 64} and 32 < lengths.count(64) <= 40
     assert int(said(node, "cache read from disk")["unfitting"]) == lengths.count(0)
@@ -128,7 +128,7 @@ def test_the_shipped_settings_keep_lists_across_a_restart(start_cluster, file):
     node = cluster["n1"]
     assert ask_each_list(node, "RPUSH", "job") == [1] * COUNT
     assert node.stop() == 0
-    cluster.start()
+    cluster.start(settled=False)
     assert ask_each_list(node, "LLEN") == [1] * COUNT
 
 

@@ -60,7 +60,7 @@ def test_an_incomplete_snapshot_is_a_warning_and_an_alert(start_cluster, cause):
     else:
         cluster.settings, cluster.generation = saving("32MiB"), 2
         cluster.give_settings(node)
-    cluster.start()
+    cluster.start(settled=False)
     text = status(node, "--wait", "all")
     assert "serving, with warnings" in text and cause in text and condition(node, "snapshot_incomplete") == 1
     put_rule(node, "needs-attention", **{"for": "0s"})

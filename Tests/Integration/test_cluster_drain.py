@@ -126,6 +126,7 @@ def test_a_stopped_node_hands_over_first(cluster):
     assert missing(cluster["n1"]) == []
 
 
+@pytest.mark.timed
 def test_a_cluster_that_is_stopped_at_once_does_not_wait_for_itself(cluster):
     write(cluster["n1"])
     began = time.monotonic()

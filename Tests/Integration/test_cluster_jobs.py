@@ -5,7 +5,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 from cluster import Cluster, tribe
 from http_client import Connection
-from job_groups import groups, wait_until_settled
+from job_groups import groups
 from waiting import wait_until
 
 QUEUES = [f"queue-{number}" for number in range(12)]
@@ -15,7 +15,7 @@ QUEUES = [f"queue-{number}" for number in range(12)]
 def cluster():
     cluster = Cluster(3, settings={"loops": 1})
     try:
-        wait_until_settled(cluster.start().nodes)
+        cluster.start()
         yield cluster
     finally:
         cluster.end()

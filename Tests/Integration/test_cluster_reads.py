@@ -98,6 +98,7 @@ def test_a_connection_that_watches_reads_at_the_primary(cluster):
 
 
 @pytest.mark.parametrize("pause", [0.03, 0.35])
+@pytest.mark.timed
 def test_a_slow_copy_never_shows_a_value_older_than_an_answered_write(cluster, pause):
     slow, stale = cluster.nodes[2], []
     with (RESPConnection(cluster.nodes[0].resp_port) as writer, RESPConnection(slow.resp_port) as reader,

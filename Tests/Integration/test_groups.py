@@ -7,7 +7,6 @@ from contextlib import contextmanager
 import pytest
 from expectations import metrics, total
 from http_client import Connection
-from job_groups import wait_until_settled
 from resp_client import OK, BrokenReply, Error, NullArray, RESPConnection, encode
 from servers import REPOSITORY
 from test_jobs_space import MIB, size
@@ -56,14 +55,12 @@ def primary(cluster, number: int = 8):
 def crash_and_restart(cluster):
     for node in cluster.nodes:
         node.kill()
-    cluster.start()
+    cluster.start(settled=False)
 
 
 @pytest.fixture
 def three(start_cluster):
     cluster = start_cluster(3, settings=durable())
-    cluster.wait_until_copied()
-    wait_until_settled(cluster.nodes)
     ask(cluster["n1"])
     return cluster
 

@@ -82,7 +82,7 @@ def test_a_snapshot_moves_in_whole_despite_a_crash_and_only_once(start_cluster):
     assert ask(node, *READS, ("DEL", "text")) == [*before, 1]
     node.kill()
     (data(node) / "snapshot").write_bytes(snapshot)
-    cluster.start()
+    cluster.start(settled=False)
     assert ask(node, ("EXISTS", "text", *range(100))) == [100]
 
 
@@ -90,7 +90,7 @@ def test_a_new_node_serves_no_group_until_all_have_the_setting():
     with planned(2) as cluster:
         first, second = cluster.nodes
         cluster.give_settings(first, groups={"durable": True})
-        cluster.start()
+        cluster.start(settled=False)
         status_says(first, "groups.durable: waiting for n2")
         with group(first) as redis:
             assert redis.call("SET", "a", 1).code == "CLUSTERDOWN"

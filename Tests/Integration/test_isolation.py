@@ -1,11 +1,11 @@
 """Nodes that cannot reach each other: both say so, and name the likely cause."""
-import os
 import secrets
 import socket
 
 import pytest
 from cluster import Cluster, tribe, write_secret
 from http_client import Connection
+from privileges import require_root
 from waiting import wait_until
 
 WARNING_SECONDS = 10
@@ -94,12 +94,12 @@ def test_a_secret_that_went_through_an_editor_is_the_same_secret(pair, spoil):
 
 def test_a_host_that_is_loopback_only_for_its_own_node_is_reached_by_the_others(pair):
     """Debian's installer gives a machine's own name the address 127.0.1.1. Each node has an /etc/hosts of its own."""
-    namespace = ["-m"] if os.geteuid() == 0 else ["-Urm"]
+    require_root("a mount namespace")
     for node, other in zip(pair.nodes, reversed(pair.nodes)):
         hosts = node.folder / "hosts"
         hosts.write_text(f"127.0.0.1 localhost\n127.0.1.1 web-{node.id}\n127.0.0.1 web-{other.id}\n")
         node.entry["host"] = f"web-{node.id}"
-        node.prefix = ("unshare", *namespace, "sh", "-c", 'mount --bind "$0" /etc/hosts && exec "$@"', str(hosts))
+        node.prefix = ("unshare", "--mount", "sh", "-c", 'mount --bind "$0" /etc/hosts && exec "$@"', str(hosts))
     for node in pair.nodes:
         pair.give_settings(node, insecure=True)
         node.start()

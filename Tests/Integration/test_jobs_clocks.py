@@ -15,7 +15,6 @@ from job_clusters import (
     status_says,
     wait_until_all_is_well,
 )
-from job_groups import wait_until_settled
 from test_cluster_jobs import lease
 from waiting import wait_until
 
@@ -71,7 +70,7 @@ def test_partitions_whose_time_is_ahead_say_so_and_are_set_back(ahead, nodes):
         first = cluster["n1"]
         for node in cluster.nodes:
             node.prefix = ahead
-        wait_until_settled(cluster.start().nodes)
+        cluster.start()
         fill(first)
         leased = {job["id"] for job in lease(first, *QUEUES, count=1)}
         for node in cluster.nodes:

@@ -1,5 +1,4 @@
 """Job files give disk space back, and a node on a full disk still starts."""
-import os
 import sqlite3
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
@@ -21,6 +20,7 @@ from job_clusters import (
     try_to_fill,
 )
 from job_groups import wait_until_settled
+from privileges import require_root
 from test_cluster_jobs import complete, enqueue, lease, post
 from waiting import wait_until
 
@@ -30,13 +30,13 @@ MIB = 1 << 20
 @contextmanager
 def small_disk(node, size: str):
     """Gives the node a tmpfs as its data directory, and yields the path by which this process sees it."""
+    require_root("a mount namespace")
     data(node).mkdir()
-    as_user = os.geteuid() != 0
     mount = f'mount -t tmpfs -o size={size},mode=700 tmpfs "$0" && echo && exec cat'
-    command = ["unshare", "--mount", *["--map-root-user"] * as_user, "sh", "-c", mount, data(node)]
+    command = ["unshare", "--mount", "sh", "-c", mount, data(node)]
     with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as holder:
         assert holder.stdout.readline() == b"\n"
-        node.prefix = ("nsenter", f"--target={holder.pid}", "--mount", *["--user", "--preserve-credentials"] * as_user)
+        node.prefix = ("nsenter", f"--target={holder.pid}", "--mount")
         yield Path(f"/proc/{holder.pid}/root{data(node)}")
 
 

@@ -183,7 +183,7 @@ def test_copied_data_directories_at_other_addresses_leave_their_origin_alone():
         refused = tribe("start", "--config", str(twin.settings_file), "--node", "n1")
         assert refused.returncode == 2 and "give all nodes new addresses" in refused.stderr
         drill.give_settings(twin)
-        wait_until_settled(drill.start().nodes)
+        drill.start()
         assert set(all_jobs(twin)) == ids and takes_jobs(twin)
         assert set(all_jobs(origin["n1"])) == ids
         news = [line for node, count in zip(origin.nodes, logged) for line in node.log()[count:]]

@@ -50,12 +50,6 @@ wait_until(lambda: ssl.get_server_certificate(address) != before, "the new certi
 """
 
 
-def has_namespaces() -> bool:
-    """Whether this machine allows networks of one's own, with a firewall."""
-    firewall = ["unshare", "--mount", "--net", "nft", "list", "ruleset"]
-    return subprocess.run(firewall, check=False, capture_output=True).returncode == 0
-
-
 def on(server: int, text: str) -> str:
     return f"on {server} {shlex.quote(text)}"
 
@@ -102,7 +96,7 @@ def steps() -> list[str]:
             "echo GROWTH", *growth, *application]
 
 
-@pytest.mark.skipif(not has_namespaces(), reason="needs namespaces")
+@pytest.mark.skipif(os.geteuid() != 0, reason="needs root for namespaces")
 def test_the_page_sets_up_a_cluster_that_works_alerts_backs_up_upgrades_and_survives_a_server(tmp_path: Path):
     script = "\n".join([f". {WORLD}", *steps()])
     result = subprocess.run(

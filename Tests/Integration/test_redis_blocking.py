@@ -74,6 +74,7 @@ FORMS = [
 
 @pytest.mark.grouped
 @pytest.mark.parametrize("database", [0, 3, 8])
+@pytest.mark.timed
 def test_each_command_is_woken_by_a_write_and_does_not_block_if_there_is_something(resp, database):
     admin, worker = resp(database), resp(database)
     for words, write, expected in FORMS:
@@ -94,6 +95,7 @@ def test_keys_are_served_in_the_order_given(resp):
     assert client.call("LMPOP", 8, *names, "LEFT") == NullArray
 
 
+@pytest.mark.timed
 def test_the_client_that_blocked_first_is_served_first(start_node, open_resp):
     """On one loop. Elsewhere the next client is woken too if the first needs more than 20 ms to pop."""
     server = start_node()
@@ -105,6 +107,7 @@ def test_the_client_that_blocked_first_is_served_first(start_node, open_resp):
         assert read_promptly(worker) == [b"queue", b"%d" % number]
 
 
+@pytest.mark.timed
 def test_a_timeout_gives_null_and_commands_behind_it_wait(resp):
     client, start = resp(), time.monotonic()
     replies = client.pipeline([["PING"], ["BLPOP", "a", "b", 0.15], ["BRPOPLPUSH", "{a}", "{a}2", "0.0001"],
@@ -145,6 +148,7 @@ def test_transactions_scripts_and_rest_get_one_try(resp, client):
     [["SET", "queue", "text"], ["RPUSH", "new", "job"], ["RENAME", "new", "queue"]],
     [["RPUSH", "{queue}2", "job"], ["LMOVE", "{queue}2", "queue", "LEFT", "LEFT"]],
 ], ids=["script", "transaction", "rename", "move"])
+@pytest.mark.timed
 def test_every_way_of_writing_wakes_a_client(resp, writes):
     admin, worker = resp(), resp()
     block(admin, worker, "BLPOP", "queue", 0)
@@ -178,6 +182,7 @@ def test_a_blocked_client_is_counted_and_can_be_unblocked(resp):
     assert b"blocked_clients:0\r\n" in admin.call("INFO", "clients")
 
 
+@pytest.mark.timed
 def test_an_entry_wakes_every_reader_and_one_consumer_of_each_group(resp):
     admin, readers, consumers = resp(), [resp(), resp()], [resp(), resp(), resp()]
     admin.pipeline([["XADD", "s", "1-1", "old", 1], *(["XGROUP", "CREATE", "s", name, "$"] for name in "gh")])

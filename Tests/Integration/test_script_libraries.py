@@ -136,6 +136,7 @@ def test_garbage_does_not_count_against_the_memory_of_a_script(db):
     assert b"more than 64 MiB" in db.call("EVAL", text, 0, 70).text
 
 
+@pytest.mark.timed
 def test_the_time_limit_is_reported_and_can_be_lowered(db):
     assert db.call("CONFIG", "GET", "lua-time-limit") == [b"lua-time-limit", b"2000"]
     assert db.call("CONFIG", "SET", "busy-reply-threshold", 50) == OK

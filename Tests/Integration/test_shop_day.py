@@ -68,7 +68,7 @@ def node(slack):
     for member in cluster.nodes:
         member.settings["TRIBE_SLACK_WEBHOOK_URL"] = slack.url("/slack")
     try:
-        wait_until_settled(cluster.start().nodes)
+        cluster.start()
         for name in ("stripe", "email"):
             settings = {"window": "2s", "openFor": "1s", "openForMax": "2s"}
             assert ask(f"{cluster.nodes[0].url}/v1/breakers/{name}", settings, "PUT")[0] == 200
@@ -88,7 +88,7 @@ def skip_backoff(node):
         ask(f"{node.url}/v1/jobs/{job['id']}/retry", method="POST")
 
 
-def test_a_day_with_three_outages(node, slack, request):
+def test_a_day_with_three_outages(node, slack):
     node, shop = node
     day, expected = Day(shop), Counter()
     try:
@@ -110,8 +110,7 @@ def test_a_day_with_three_outages(node, slack, request):
             expected.update(f"✅ (name: {name})" for name in outages)
             wait_until(lambda: news(slack) == expected, "Slack hears of its end", 60)
             skip_backoff(node)
-        if not request.config.getoption("--quick"):
-            day.wait_for_orders(BOOKINGS_OF_A_DAY)
+        day.wait_for_orders(BOOKINGS_OF_A_DAY)
     finally:
         orders = day.end()
 

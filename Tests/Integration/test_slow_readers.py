@@ -76,6 +76,7 @@ def read_at(rate: int, reader: socket.socket) -> int:
     return received
 
 
+@pytest.mark.timed
 def test_who_reads_at_twice_the_minimum_is_served_and_who_waits_is_left_alone(node):
     subscriber, monitor = RESPConnection(node.resp_port), RESPConnection(node.resp_port)
     assert subscriber.call("SUBSCRIBE", "news") == [b"subscribe", b"news", 1]

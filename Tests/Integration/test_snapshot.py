@@ -10,6 +10,7 @@ import pytest
 
 from cluster import Cluster, ClusterMember
 from http_client import Connection
+from privileges import require_root
 from resp_client import RESPConnection
 from waiting import wait_until
 
@@ -203,8 +204,8 @@ def test_it_is_switched_on_and_off_while_the_node_runs(start_cluster):
 def test_a_full_disk_costs_the_new_snapshot_alone(start_cluster, tmp_path):
     small = tmp_path / "small"
     small.mkdir()
-    if subprocess.run(["mount", "-t", "tmpfs", "-o", "size=2m", "tmpfs", small], capture_output=True).returncode:
-        pytest.skip("this machine lets nobody mount")
+    require_root("a mount")
+    subprocess.run(["mount", "-t", "tmpfs", "-o", "size=2m", "tmpfs", small], check=True)
     try:
         cluster = start_cluster(1, settings=settings(snapshot={"every": "1s"}) | {"dataDir": str(small / "data")})
         node = cluster.nodes[0]
@@ -242,7 +243,7 @@ def test_a_cluster_that_was_stopped_has_all_again(start_cluster):
         assert redis.call("DEL", "key-7") == 1
         redis.call("SET", "short", "value", "PX", "200")
     stop_all(cluster)
-    cluster.start()
+    cluster.start(settled=False)
     for node in cluster.nodes:
         wait_until(lambda node=node: held(node) == KEYS - 1, f"{node.id} has all", 20)
         with client(node) as redis:
@@ -258,7 +259,7 @@ def test_all_nodes_that_crash_have_their_last_snapshots(start_cluster):
         wait_until(lambda node=node: metric(node, "tribe_snapshot_time_seconds") > written, "one of afterwards")
     for node in cluster.nodes:
         node.kill()
-    cluster.start()
+    cluster.start(settled=False)
     for node in cluster.nodes:
         wait_until(lambda node=node: held(node, 500) == 500, f"{node.id} has all", 20)
 

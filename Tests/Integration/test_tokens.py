@@ -258,6 +258,7 @@ class RESPCaller(Caller):
         return self.connection.call("GET", "load")
 
 
+@pytest.mark.timed
 def test_a_removed_token_is_refused_within_a_second_and_no_other_request_fails(node):
     reload(node, [tokens.entry("web"), tokens.entry("gone")])
     with RESPConnection(node.resp_port) as setter:

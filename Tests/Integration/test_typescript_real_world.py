@@ -4,7 +4,6 @@ import tokens
 from application import Application, JavaScriptError
 from cluster import Cluster
 from job_client import new_queue
-from job_groups import wait_until_settled
 from test_alerts import ask
 from waiting import wait_until
 
@@ -20,7 +19,7 @@ REFUSAL = "({ data: null, error: { name: 'application_error', statusCode: 500, m
 def shared():
     cluster = Cluster(1)
     try:
-        wait_until_settled(cluster.start().nodes)
+        cluster.start()
         yield cluster.nodes[0]
     finally:
         cluster.end()
@@ -121,6 +120,7 @@ def test_maps_and_sets_survive_and_a_prefix_is_invalidated(application, name):
               0, True, ["$set:", 1], 0, True, None, 1]
 
 
+@pytest.mark.timed
 def test_a_refused_store_keeps_nobody_waiting(application, name):
     assert application.run("""
         const options = { tags: Array.from({ length: 40 }, (_, number) => `${number}`) }

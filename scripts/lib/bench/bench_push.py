@@ -13,7 +13,6 @@ import receiver
 import report
 from cluster import Cluster, ClusterMember
 from http_client import Connection
-from job_groups import wait_until_at_rest
 from receiver import Receiver, Reply, send
 from report import Target, median
 from servers import Nginx
@@ -34,7 +33,7 @@ def measure(arguments: argparse.Namespace) -> tuple[str, list[Target]]:
     cluster = Cluster(3, receiver.SETTINGS)
     receiver.give_keys(cluster, receiver.new_key())
     try:
-        wait_until_at_rest(cluster.start().nodes)
+        cluster.start()
         node = cluster.nodes[0]
         plain, _ = latencies(cluster.nodes, None, arguments.jobs)
         with Receiver() as quick, Receiver(lambda _: Reply(after=3_600)) as hanging, Nginx() as nginx:

@@ -13,7 +13,6 @@ from browser import Browser
 from cluster import Cluster, ClusterMember
 from deployed import Deployed
 from http_client import Connection
-from job_groups import wait_until_at_rest
 from report import Target, median
 from waiting import wait_until
 
@@ -43,7 +42,7 @@ def measure(arguments: argparse.Namespace) -> tuple[str, list[Target]]:
 def settled_cluster() -> Iterator[Cluster]:
     cluster = Cluster(3)
     try:
-        wait_until_at_rest(cluster.start().nodes)
+        cluster.start()
         yield cluster
     finally:
         cluster.end()

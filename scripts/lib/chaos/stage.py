@@ -1,5 +1,4 @@
 """Nodes that a scenario plays on: three of them on the loopback interface, or on hosts of their own."""
-import subprocess
 import sys
 import time
 from typing import Callable
@@ -9,6 +8,7 @@ from chaos.load import Plan, Target as LoadTarget
 from chaos.results import Check, Failed
 from cluster import Cluster, ClusterMember
 from network import Network
+from privileges import NeedsRoot
 from report import Target
 
 REPLICAS = 2
@@ -84,13 +84,11 @@ def say(text: str):
 
 
 def network_fault() -> str | None:
-    """Why this machine cannot play on hosts of their own, None if it can."""
+    """Why this user cannot play on hosts of their own. None for root, for whom any obstacle is a failure."""
     try:
         with Network(2) as network:
             network.cut(1, 2)
             network.heal(1, 2)
-    except FileNotFoundError as error:
-        return f"{error.filename} is missing"
-    except subprocess.CalledProcessError as error:
-        return f"`{' '.join(error.cmd)}`: {error.stderr.strip()}"
+    except NeedsRoot as error:
+        return str(error)
     return None

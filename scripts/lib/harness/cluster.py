@@ -53,6 +53,13 @@ class ClusterMember(Tribe):
         with Connection(self.port, self.entry["host"]) as client:
             return client.request("GET", "/readyz").status == 200
 
+    def issues(self) -> list[str]:
+        """Why the cluster has not settled, as this node sees it."""
+        issues = self.get("/v1/cluster/status")["issues"]
+        if not issues and not self.get("/v1/cluster/partitions")["jobs"]:
+            issues = ["jobs have not begun"]
+        return [f"{self.id} says: {issue}" for issue in issues]
+
     def states(self) -> dict[str, str]:
         """How it sees each member."""
         return {member["id"]: member["state"] for member in self.get("/v1/cluster")["members"]}
@@ -92,7 +99,8 @@ class Cluster:
     def __getitem__(self, node_id: str) -> ClusterMember:
         return next(node for node in self.nodes if node.id == node_id)
 
-    def start(self):
+    def start(self, settled: bool = True):
+        """Returns once the cluster has settled or, with `settled=False`, as soon as every node is ready."""
         for node in self.nodes:
             node.start()
         self.wait_until_well()
@@ -100,7 +108,22 @@ class Cluster:
         wait_until(lambda: not any(node.get("/v1/cluster/status")["missing"] for node in self.nodes),
                    "all nodes answer each other", 15)
         wait_until(lambda: all(node.takes_traffic() for node in self.nodes), "all nodes are ready", 60)
+        if settled:
+            self.wait_until_settled()
         return self
+
+    def wait_until_settled(self, seconds: float = 90) -> None:
+        """Until every running node reports that cache, jobs and durable databases are whole, and that nothing moves."""
+        issues: list[str] = []
+
+        def is_settled() -> bool:
+            issues[:] = next(filter(None, (node.issues() for node in self.running())), [])
+            return not issues
+
+        try:
+            wait_until(is_settled, "the cluster has settled", seconds, interval=0.05)
+        except TimeoutError as error:
+            raise TimeoutError("; ".join([str(error), *issues])) from None
 
     def running(self) -> list[ClusterMember]:
         return [node for node in self.nodes if node.process is not None and node.process.poll() is None]

@@ -5,6 +5,7 @@ import tempfile
 from pathlib import Path
 
 import slow_link
+from privileges import require_root
 
 SLOW_LINK_PORT = 7_001
 
@@ -32,6 +33,7 @@ class Network:
         return ("ip", "netns", "exec", self.name(host))
 
     def __enter__(self):
+        require_root("network namespaces")
         self._claim_subnet()
         try:
             run("ip", "addr", "add", f"{self.address(254)}/24", "dev", self.bridge)

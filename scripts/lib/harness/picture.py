@@ -99,7 +99,7 @@ def main() -> None:
     options = parser.parse_args()
     cluster = Cluster(3, settings={"cluster": "shop"})
     try:
-        wait_until_at_rest(cluster.start().nodes, 180)
+        wait_until_at_rest(cluster.start(settled=False).nodes, 180)
         with tempfile.TemporaryDirectory() as folder:
             original = Path(folder) / "original.png"
             take(cluster, options.seconds, original)

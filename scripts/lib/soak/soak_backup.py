@@ -15,7 +15,7 @@ from threading import Event
 import report
 from cluster import Cluster, ClusterMember
 from http_client import Connection
-from job_groups import wait_until_at_rest, wait_until_settled
+from job_groups import wait_until_settled
 from servers import TRIBE
 from waiting import wait_until
 
@@ -36,7 +36,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 def started(count: int) -> Iterator[Cluster]:
     cluster = Cluster(count, settings={"jobs": {"memory": "64MiB"}})
     try:
-        wait_until_at_rest(cluster.start().nodes)
+        cluster.start()
         yield cluster
     finally:
         cluster.end()

@@ -112,7 +112,7 @@ def prove(arguments: argparse.Namespace) -> tuple[str, bool]:
     run, spared, worker = Run(cluster), cluster.nodes[0], jobs.worker()
     load = [*cache.activities(), *jobs.producers(), *operations.activities(breaker, spared.folder / "backup")]
     try:
-        wait_until_at_rest(cluster.start().nodes)
+        cluster.start()
         with Receiver(jobs.answer_push) as target, running([worker], cluster):
             with Authorized(spared.port) as client:
                 jobs.begin(client, target.url)

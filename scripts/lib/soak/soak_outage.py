@@ -4,7 +4,6 @@ import time
 
 import receiver
 from cluster import Cluster, ClusterMember
-from job_groups import wait_until_settled
 from receiver import Call, Receiver, Reply, send
 from waiting import wait_until
 
@@ -38,7 +37,7 @@ def prove(arguments: argparse.Namespace) -> tuple[str, bool]:
     cluster = Cluster(3, receiver.SETTINGS)
     receiver.give_keys(cluster, receiver.new_key())
     try:
-        wait_until_settled(cluster.start().nodes)
+        cluster.start()
         node, jobs = cluster.nodes[0], int(arguments.minutes * 60 / JOB_SECONDS)
         mailer = Mailer(cluster.nodes[1])
         with Receiver(mailer.answer) as target:

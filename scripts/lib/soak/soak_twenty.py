@@ -39,7 +39,7 @@ def prove(arguments: argparse.Namespace) -> tuple[str, bool]:
     arguments.part = arguments.minutes < MINUTES or arguments.kills < KILLS
     cluster = Cluster(NODES, secret=True)
     try:
-        wait_until_at_rest(cluster.start().nodes, SETTLE_SECONDS)
+        wait_until_at_rest(cluster.start(settled=False).nodes, SETTLE_SECONDS)
         cost, calm = idle(cluster, arguments.minutes * 60)
         failovers = Failovers(cluster)
         for number in range(arguments.kills):
