@@ -17,9 +17,6 @@ let strict: [SwiftSetting] = [
 /// For tests, and for code that no request runs: optimising it would take longer than it saves.
 let cold: [SwiftSetting] = strict + [.unsafeFlags(["-Onone"], .when(configuration: .release))]
 
-/// For the code between a socket and an engine. `scripts/test` sets QUICK_BUILD, except with `--full`.
-let front = Context.environment["QUICK_BUILD"] == nil ? strict : cold
-
 /// These functions of the tests stand in for the system's, so that SQLite meets disks that fail.
 let failingDisks: [LinkerSetting] = [
     .unsafeFlags([
@@ -120,19 +117,19 @@ let package = Package(
         module("Cluster", "Structures", ["Cluster"]),
         module("Cluster", "Replication", ["Structures"]),
 
-        module("Services/Shared", "Web", ["Cluster", histogram], front),
+        module("Services/Shared", "Web", ["Cluster", histogram]),
         module("Services/Shared", "Settings", ["Cluster", logging], cold),
-        module("Services/Shared", "Host", ["Web", "Settings", "Replication"], front),
+        module("Services/Shared", "Host", ["Web", "Settings", "Replication"]),
         module("Services/Cache", "CacheEngine", ["Replication"]),
-        module("Services/Cache", "CacheAPI", ["Host", "CacheEngine"], front),
+        module("Services/Cache", "CacheAPI", ["Host", "CacheEngine"]),
         module("Services/Redis", "RedisCommands", ["CacheEngine"]),
-        module("Services/Redis", "RedisAPI", ["CacheAPI", "RedisCommands"], front),
+        module("Services/Redis", "RedisAPI", ["CacheAPI", "RedisCommands"]),
         module("Services/Jobs", "JobEngine", ["Raft"]),
-        module("Services/Jobs", "JobsAPI", ["Host", "JobEngine"], front),
+        module("Services/Jobs", "JobsAPI", ["Host", "JobEngine"]),
         module("Services/Breakers", "BreakerEngine", ["Cluster", "Reactor"]),
-        module("Services/Breakers", "BreakersAPI", ["Host", "BreakerEngine"], front),
+        module("Services/Breakers", "BreakersAPI", ["Host", "BreakerEngine"]),
         module("Services/Metrics", "MetricsEngine", ["Cluster"]),
-        module("Services/Metrics", "MetricsAPI", ["Host", "MetricsEngine"], front),
+        module("Services/Metrics", "MetricsAPI", ["Host", "MetricsEngine"]),
 
         module("Node", "Client", ["Host", "JobEngine", argumentParser], cold),
         module("Node", "Node", ["RedisAPI", "JobsAPI", "BreakersAPI", "MetricsAPI", "Client"], cold),

@@ -4,7 +4,7 @@ import Testing
 
 /// No input from a peer may cause a trap. A trap would end the process, and with it these tests.
 struct LiarTests {
-    @Test(arguments: 0..<5 as Range<UInt64>) func noFrameEndsANode(_ seed: UInt64) {
+    @Test(.optimisedOnly, arguments: 0..<5 as Range<UInt64>) func noFrameEndsANode(_ seed: UInt64) {
         let network = CoreNetwork(seed: seed)
         let nodes = (1...4).map { number in
             RosterNode(

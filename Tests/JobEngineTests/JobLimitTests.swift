@@ -96,7 +96,7 @@ struct JobLimitTests {
     }
 
     /// One worker that looks only when it is woken, among random commands.
-    @Test(arguments: 1...12 as ClosedRange<UInt64>)
+    @Test(.optimisedOnly, arguments: 1...12 as ClosedRange<UInt64>)
     func noLimitIsExceededAndNoJobStalls(_ seed: UInt64) throws {
         var random = SeededRandom(seed: seed)
         func number(_ range: ClosedRange<Int>) -> Int { Int.random(in: range, using: &random) }

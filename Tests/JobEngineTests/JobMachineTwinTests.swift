@@ -100,7 +100,7 @@ private struct JobCommands {
 struct JobMachineTwinTests {
     private static let partition = JobPartitionID(rawValue: 3)
 
-    @Test(arguments: 1...4 as ClosedRange<UInt64>)
+    @Test(.optimisedOnly, arguments: 1...4 as ClosedRange<UInt64>)
     func machineAnswersLikeItsNaiveTwin(_ seed: UInt64) throws {
         let machine = try JobMachine(try Database(nil), Self.partition)
         var twin = NaiveJobs(Self.partition)

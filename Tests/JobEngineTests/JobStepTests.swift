@@ -82,7 +82,7 @@ struct JobStepTests {
         #expect(try jobs.machine.findJob(job.id)?.rank == deadline)
     }
 
-    @Test(arguments: 1...12 as ClosedRange<UInt64>) func randomCommandsAgreeWithANaiveModel(seed: UInt64) throws {
+    @Test(.optimisedOnly, arguments: 1...12 as ClosedRange<UInt64>) func randomCommandsAgreeWithANaiveModel(seed: UInt64) throws {
         var random = SeededRandom(seed: seed)
         let copies = [try RaisedMachine(), try RaisedMachine()]
         var new = seed % 3 == 0 ? NewJob.keyed("k", JobLimit(concurrency: 1)) : .make()

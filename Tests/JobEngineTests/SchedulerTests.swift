@@ -54,7 +54,7 @@ struct SchedulerTests {
     }
 
     /// Former leaders go on firing with what they knew, and each clock is off by its own amount.
-    @Test(arguments: 1...2 as ClosedRange<UInt64>)
+    @Test(.optimisedOnly, arguments: 1...2 as ClosedRange<UInt64>)
     func eachTickOfAYearGetsOneJobWhoeverLeads(_ seed: UInt64) throws {
         var random = SeededRandom(seed: seed)
         let all = [

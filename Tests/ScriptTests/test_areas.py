@@ -17,3 +17,17 @@ def test_the_areas_have_all_integration_tests():
                for _, _, patterns in AREAS for pattern in patterns.split()}
     assert [pattern for pattern, files in matches.items() if not files] == []
     assert set().union(*matches.values()) == set(TESTS.glob("Integration/test_*.py"))
+
+
+def test_the_everyday_list_names_tests_that_exist_and_would_run():
+    for line in (TESTS / "everyday").read_text().splitlines():
+        if not line or line.startswith("#"):
+            continue
+        if line.endswith("Tests"):
+            assert any((TESTS / line).rglob("*.swift")), line
+            continue
+        file, _, name = line.partition("::")
+        blocks = (TESTS / "Integration" / file).read_text().split("\n\n\n")
+        listed = [block for block in blocks if not name or f"def {name}(" in block]
+        assert listed, line
+        assert not [block for block in [blocks[0], *listed] if "mark.timed" in block or "mark.full" in block], line

@@ -40,7 +40,7 @@ struct ElementsTests {
         }
     }
 
-    @Test(arguments: UInt64(1)...4)
+    @Test(.optimisedOnly, arguments: UInt64(1)...4)
     func aTreeHoldsWhatAnArrayHoldsAndItsJournalRepeatsIt(seed: UInt64) {
         var random = SeededRandom(seed: seed)
         var (elements, twin) = (Elements(), [[UInt8]]())

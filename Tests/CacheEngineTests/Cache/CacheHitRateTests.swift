@@ -128,7 +128,7 @@ private struct Race: ~Copyable {
 }
 
 @Suite struct CacheHitRateTests {
-    @Test(arguments: [(20_000, 0.82), (25_000, 0.85)])
+    @Test(.optimisedOnly, arguments: [(20_000, 0.82), (25_000, 0.85)])
     func hitRateUnderZipfBeatsLRU(capacity: Int, least: Double) throws {
         let zipf = Zipf(0.99, count: 100_000)
         var generator = SeededRandom(seed: 1)
@@ -142,7 +142,7 @@ private struct Race: ~Copyable {
         #expect(race.harness.table.entries <= capacity)
     }
 
-    @Test(arguments: [4_000, 5_000])
+    @Test(.optimisedOnly, arguments: [4_000, 5_000])
     func scansOfNewKeysDoNotFlushWhatIsInDemand(capacity: Int) throws {
         let zipf = Zipf(0.99, count: 20_000)
         var generator = SeededRandom(seed: 2)
@@ -162,7 +162,7 @@ private struct Race: ~Copyable {
         #expect(race.tableRate >= race.lruRate - 0.02)
     }
 
-    @Test(arguments: [0.8, 1.0, 1.2, 2.0])
+    @Test(.optimisedOnly, arguments: [0.8, 1.0, 1.2, 2.0])
     func loopsAreNoWorseThanUnderLRU(size: Double) throws {
         let capacity = 5_000
         let keys = Int(Double(capacity) * size)

@@ -1,4 +1,5 @@
 import Cluster
+import TestSupport
 import Testing
 
 @testable import CacheEngine
@@ -14,7 +15,7 @@ import Testing
         return harness.table.entries * (length + prefix.utf8.count + 6)
     }
 
-    @Test func memoryOfOneSizeServesAnother() throws {
+    @Test(.optimisedOnly) func memoryOfOneSizeServesAnother() throws {
         let budget = 16 << 20
         var harness = try TableHarness(budget: budget)
         let small = try Self.fill(&harness, "a", length: 100, count: 120_000)
@@ -32,7 +33,7 @@ import Testing
         #expect(harness.account.used <= harness.account.limit)
     }
 
-    @Test func entryCostsAtMostSixtyFourBytesMoreThanItsKeyValueAndSharedIndex() throws {
+    @Test(.optimisedOnly) func entryCostsAtMostSixtyFourBytesMoreThanItsKeyValueAndSharedIndex() throws {
         var harness = try TableHarness()
         let count = 100_000
         for number in 0..<count {
@@ -49,7 +50,7 @@ import Testing
         #expect(Double(grown - shared - payload) / Double(count) < 64 - 5.4)
     }
 
-    @Test func ghostsCostAtMostSixBytesPerEntry() throws {
+    @Test(.optimisedOnly) func ghostsCostAtMostSixBytesPerEntry() throws {
         var harness = try TableHarness(budget: 16 << 20)
         _ = try Self.fill(&harness, "a", length: 50, count: 150_000)
         #expect(harness.table.statistics.evictedFromSmall > 10_000)
@@ -57,7 +58,7 @@ import Testing
         #expect(harness.table.use.ghosts <= harness.table.entries * 6)
     }
 
-    @Test func smallerBudgetIsReachedInBoundedSteps() throws {
+    @Test(.optimisedOnly) func smallerBudgetIsReachedInBoundedSteps() throws {
         var harness = try TableHarness(budget: 32 << 20)
         _ = try Self.fill(&harness, "a", length: 200, count: 60_000)
         harness.table.clearChanges()
@@ -115,7 +116,7 @@ import Testing
         #expect(harness.table.entries == 1)
     }
 
-    @Test func roomIsMadeForALargeValueThatWasRefused() throws {
+    @Test(.optimisedOnly) func roomIsMadeForALargeValueThatWasRefused() throws {
         var harness = try TableHarness(budget: 16 << 20)
         _ = try Self.fill(&harness, "a", length: 100, count: 120_000)
         let large = [UInt8](repeating: 1, count: 6 << 20)
@@ -205,7 +206,7 @@ import Testing
         #expect(account.isShort(of: account.budget - (64 << 20) + 1))
     }
 
-    @Test func idleShardGivesWayToABusyOne() throws {
+    @Test(.optimisedOnly) func idleShardGivesWayToABusyOne() throws {
         let account = MemoryAccount(budget: 24 << 20, shards: 2)
         var idle = try TableHarness(loop: 0, loopCount: 2, account: account)
         var busy = try TableHarness(loop: 1, loopCount: 2, account: account)

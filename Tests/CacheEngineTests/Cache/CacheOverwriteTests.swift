@@ -135,7 +135,7 @@ import Testing
     }
 
     /// Even if the entry itself is among those that make room.
-    @Test func aGrowingValueEvictsOthersAndLosesNothing() throws {
+    @Test(.optimisedOnly) func aGrowingValueEvictsOthersAndLosesNothing() throws {
         var harness = try TableHarness(budget: 12 << 20)
         for number in 0..<20 {
             try harness.put(bytes("other\(number)"), [UInt8](repeating: 9, count: 300_000))
@@ -158,7 +158,7 @@ import Testing
         #expect(harness.account.used == harness.table.use.total)
     }
 
-    @Test(arguments: [1, 2, 3] as [UInt64]) func randomChangesAgreeWithAnArray(seed: UInt64) throws {
+    @Test(.optimisedOnly, arguments: [1, 2, 3] as [UInt64]) func randomChangesAgreeWithAnArray(seed: UInt64) throws {
         var harness = try TableHarness()
         var generator = SeededRandom(seed: seed)
         var values: [[UInt8]: [UInt8]] = [:]

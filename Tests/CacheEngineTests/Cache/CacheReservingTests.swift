@@ -51,7 +51,7 @@ import Testing
     }
 
     /// A reservation always covers the write that follows, for any data and however full the table is.
-    @Test(arguments: 1...6 as ClosedRange<UInt64>, [CacheTable.Policy.evict, .refuse])
+    @Test(.optimisedOnly, arguments: 1...6 as ClosedRange<UInt64>, [CacheTable.Policy.evict, .refuse])
     func whatIsReservedIsEnough(_ seed: UInt64, _ policy: CacheTable.Policy) throws {
         var random = SeededRandom(seed: seed)
         var harness = try TableHarness(budget: 8 << 20, policy: policy)

@@ -21,7 +21,7 @@ import Testing
         #expect(found.isEmpty)
     }
 
-    @Test func everyKeyOfASmallTableIsAsLikelyAsAnyOther() throws {
+    @Test(.optimisedOnly) func everyKeyOfASmallTableIsAsLikelyAsAnyOther() throws {
         var harness = try TableHarness()
         for number in 0..<100 { try harness.put(bytes("key\(number)"), bytes("v")) }
         let found = draw(&harness, 20_000)
@@ -31,7 +31,7 @@ import Testing
         #expect(areEven)
     }
 
-    @Test func inALargePartitionNoKeyIsLeftOutAndNoneIsPreferredByFar() throws {
+    @Test(.optimisedOnly) func inALargePartitionNoKeyIsLeftOutAndNoneIsPreferredByFar() throws {
         var harness = try TableHarness()
         for number in 0..<500 { try harness.put(bytes("{p}\(number)"), bytes("v")) }
         let found = draw(&harness, 50_000)

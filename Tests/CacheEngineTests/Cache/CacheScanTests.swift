@@ -6,7 +6,7 @@ import Testing
 @testable import CacheEngine
 
 @Suite struct CacheScanTests {
-    @Test(arguments: [1, 2, 3] as [UInt64])
+    @Test(.optimisedOnly, arguments: [1, 2, 3] as [UInt64])
     func entryPresentThroughoutAScanIsShownExactlyOnce(seed: UInt64) throws {
         var harness = try TableHarness()
         var generator = SeededRandom(seed: seed)

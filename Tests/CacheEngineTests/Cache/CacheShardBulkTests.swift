@@ -22,7 +22,7 @@ import Testing
         #expect(pending.wait { $0 == 0 })
     }
 
-    @Test(arguments: [1, 4])
+    @Test(.optimisedOnly, arguments: [1, 4])
     func removingAllTakesWhatWasThereAndLeavesWhatIsWrittenMeanwhile(_ loops: Int) throws {
         let cache = try TestCache(loops: loops)
         for number in 0..<20_000 { cache.later("old\(number)") { $0.put("old\(number)", "value") } }
@@ -45,7 +45,7 @@ import Testing
         }
     }
 
-    @Test(arguments: [1, 4])
+    @Test(.optimisedOnly, arguments: [1, 4])
     func whatIsBeingRemovedIsNotSeenAndNotBroughtBackByAChange(_ loops: Int) throws {
         let cache = try TestCache(loops: loops)
         for number in 0..<20_000 { cache.later("n\(number)") { $0.put("n\(number)", "5") } }
@@ -107,7 +107,7 @@ import Testing
         #expect(cache.entryCount == 0)
     }
 
-    @Test(arguments: [1, 4])
+    @Test(.optimisedOnly, arguments: [1, 4])
     func anEmptiedCacheHoldsNothingButAPageOfEachSize(_ loops: Int) throws {
         let cache = try TestCache(loops: loops)
         let account = cache.account
@@ -147,7 +147,7 @@ import Testing
         #expect(Deadline.waitUntil { isEmpty(beside: 0) })
     }
 
-    @Test func manyInvalidatedTagsLeaveASmallNodeItsMemory() throws {
+    @Test(.optimisedOnly) func manyInvalidatedTagsLeaveASmallNodeItsMemory() throws {
         let cache = try TestCache(loops: 4, memory: 16 << 20)
         _ = cache.each { shard in
             for number in 0..<20_000 { shard.invalidate(tag: "tag\(number)") }

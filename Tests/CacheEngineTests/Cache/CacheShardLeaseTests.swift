@@ -291,7 +291,7 @@ import Testing
         #expect(highest - lowest < 16_384)
     }
 
-    @Test(arguments: [1, 4])
+    @Test(.optimisedOnly, arguments: [1, 4])
     func whoLeavesWhileWaitingMakesRoomAtOnce(_ loops: Int) throws {
         let cache = try TestCache(loops: loops)
         let callers = LeaseCallers()

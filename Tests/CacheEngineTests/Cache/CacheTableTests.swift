@@ -1,5 +1,6 @@
 import Cluster
 import Reactor
+import TestSupport
 import Testing
 
 @testable import CacheEngine
@@ -9,7 +10,7 @@ import Testing
 
     // MARK: Values and metadata
 
-    @Test(arguments: [0, 1, 15, 16, 100, 4_096, 16_256, 16_352, 16_353, 16_384, 16_385, 65_536, 1 << 20])
+    @Test(.optimisedOnly, arguments: [0, 1, 15, 16, 100, 4_096, 16_256, 16_352, 16_353, 16_384, 16_385, 65_536, 1 << 20])
     func valueOfEachSizeComesBackAsItWasStored(count: Int) throws {
         var harness = try TableHarness()
         let value = (0..<count).map { UInt8(truncatingIfNeeded: $0 &* 31) }
@@ -217,7 +218,7 @@ import Testing
     }
 
     /// Beyond some 16 KiB a value lies apart from its key, however short it is.
-    @Test func incrementKeepsMetadataWhateverTheLengthOfTheKey() throws {
+    @Test(.optimisedOnly) func incrementKeepsMetadataWhateverTheLengthOfTheKey() throws {
         for length in Array(1...64) + [8_000, 16_000, 16_350, 16_384, 20_000, CacheKey.lengthMax] {
             var harness = try TableHarness()
             let key = [UInt8](repeating: 65, count: length)

@@ -186,7 +186,7 @@ private struct History: ~Copyable {
 }
 
 @Suite struct CacheTableTwinTests {
-    @Test(arguments: [1, 2, 3] as [UInt64])
+    @Test(.optimisedOnly, arguments: [1, 2, 3] as [UInt64])
     func tableWithRoomAgreesWithADictionary(seed: UInt64) throws {
         var history = try History(seed: seed, budget: 1 << 40, keys: 3_000)
         for turn in 0..<30_000 {
@@ -202,7 +202,7 @@ private struct History: ~Copyable {
         #expect(keys.isSubset(of: history.twin.entries.keys))
     }
 
-    @Test(arguments: [4, 5, 6, 7] as [UInt64])
+    @Test(.optimisedOnly, arguments: [4, 5, 6, 7] as [UInt64])
     func tableUnderABudgetFindsNothingWrongAndStaysWithinIt(seed: UInt64) throws {
         let budget = 8 << 20
         var history = try History(seed: seed, budget: budget, keys: 20_000)

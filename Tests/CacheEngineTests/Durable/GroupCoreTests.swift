@@ -13,7 +13,7 @@ private let (group, names) = (testGroup, groupNames)
 struct GroupCoreTests {
     /// Each successor's clock is behind, and it takes over in the middle of a record or of a compaction. Every
     /// fourth has another cluster name.
-    @Test(arguments: [1, 3], UInt64(1)...3) func aSuccessorLoadsWholeRequestsAndAllThatWereAnswered(
+    @Test(.optimisedOnly, arguments: [1, 3], UInt64(1)...3) func aSuccessorLoadsWholeRequestsAndAllThatWereAnswered(
         loops: Int, seed: UInt64
     ) throws {
         var random = SeededRandom(seed: seed)

@@ -189,7 +189,7 @@ private struct Replicas: ~Copyable {
 }
 
 @Suite struct CacheTableCopiesTwinTests {
-    @Test(arguments: [1, 2, 3, 4, 5, 6] as [UInt64])
+    @Test(.optimisedOnly, arguments: [1, 2, 3, 4, 5, 6] as [UInt64])
     func copiesAgreeWithADictionaryAndEachOther(seed: UInt64) throws {
         var replicas = try Replicas(seed: seed)
         for turn in 1...6_000 {

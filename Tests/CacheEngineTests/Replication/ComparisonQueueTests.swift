@@ -54,7 +54,7 @@ struct ComparisonQueueTests {
 
     /// Replicas that want to be compared with everybody, of which some are then filled, and sessions that end at
     /// random: all get their turn.
-    @Test(arguments: 1...20 as ClosedRange<UInt64>) func everyoneGetsHisTurn(seed: UInt64) {
+    @Test(.optimisedOnly, arguments: 1...20 as ClosedRange<UInt64>) func everyoneGetsHisTurn(seed: UInt64) {
         var random = SeededRandom(seed: seed)
         var queue = ComparisonQueue()
         var now: UInt64 = 0

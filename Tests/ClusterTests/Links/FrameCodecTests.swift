@@ -95,7 +95,7 @@ struct FrameCodecTests {
         #expect(decode(FrameCodec.encode(Frame(type: type))).fault == .noHello)
     }
 
-    @Test(arguments: 0..<2_000) func garbageIsAFault(seed: UInt64) {
+    @Test(.optimisedOnly, arguments: 0..<2_000) func garbageIsAFault(seed: UInt64) {
         var random = SeededRandom(seed: seed)
         let bytes = (0..<Int.random(in: 16...400, using: &random)).map { _ in UInt8.random(in: 0...255, using: &random)
         }

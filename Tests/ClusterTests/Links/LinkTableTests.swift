@@ -26,7 +26,7 @@ struct LinkTableTests {
     }
 
     /// Both ends dial in the same instant, and write from the moment at which the link is up.
-    @Test(arguments: Seeds.upTo(50)) func dialsThatCrossLeaveOneLinkAndLoseNothing(seed: UInt64) {
+    @Test(.optimisedOnly, arguments: Seeds.upTo(50)) func dialsThatCrossLeaveOneLinkAndLoseNothing(seed: UInt64) {
         var settings = LinkSettings()
         settings.yieldTime = 0
         var network = LinkNetwork(["a", "b"], seed: seed, delays: 1...30, settings: settings)
@@ -79,7 +79,7 @@ struct LinkTableTests {
     }
 
     /// The secret of a link goes, at one end or at both at once.
-    @Test(arguments: Seeds.upTo(25)) func aLinkWhoseSecretHasGoneIsMadeAgainWithoutLoss(seed: UInt64) {
+    @Test(.optimisedOnly, arguments: Seeds.upTo(25)) func aLinkWhoseSecretHasGoneIsMadeAgainWithoutLoss(seed: UInt64) {
         var network = LinkNetwork(["a", "b"], seed: seed, delays: 1...30)
         network.start()
         var sent = writeOverAndOver(&network, 500)

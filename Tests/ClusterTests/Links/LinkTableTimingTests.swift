@@ -10,7 +10,7 @@ private let b = NodeID("b")!
 struct LinkTableTimingTests {
     private let settings = LinkSettings()
 
-    @Test(arguments: 0..<20) func dialsBackOffWithJitter(seed: UInt64) {
+    @Test(.optimisedOnly, arguments: 0..<20) func dialsBackOffWithJitter(seed: UInt64) {
         var network = LinkNetwork(["a", "b"], seed: seed, delays: 1...1)
         network.kill(b)
         network.call(a) { $0.start(at: $1) }
@@ -171,7 +171,7 @@ struct LinkTableTimingTests {
     }
 
     /// Cuts, kills, restarts and black holes at random; then all is well for a while.
-    @Test(arguments: Seeds.upTo(25)) func linksComeBackAfterAnyTrouble(seed: UInt64) {
+    @Test(.optimisedOnly, arguments: Seeds.upTo(25)) func linksComeBackAfterAnyTrouble(seed: UInt64) {
         var random = SeededRandom(seed: seed)
         let ids = ["a", "b", "c", "d"].map { NodeID($0)! }
         var network = LinkNetwork(ids.map(\.text), seed: seed, delays: 1...40)

@@ -61,7 +61,7 @@ struct OutboundQueueTests {
     }
 
     /// For any interleaving of writes and sends, a decoder recovers all frames, in order within each class.
-    @Test(arguments: Seeds.upTo(30)) func everythingComesOutWholeAtTheOtherEnd(seed: UInt64) throws {
+    @Test(.optimisedOnly, arguments: Seeds.upTo(30)) func everythingComesOutWholeAtTheOtherEnd(seed: UInt64) throws {
         var random = SeededRandom(seed: seed)
         var queue = OutboundQueue()
         var decoder = FrameDecoder()

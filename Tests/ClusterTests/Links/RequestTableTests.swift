@@ -183,7 +183,7 @@ struct RequestTableTests {
     }
 
     /// Against a naive table, on random steps.
-    @Test(arguments: Seeds.upTo(50)) func everyRequestEndsOnce(seed: UInt64) {
+    @Test(.optimisedOnly, arguments: Seeds.upTo(50)) func everyRequestEndsOnce(seed: UInt64) {
         var random = SeededRandom(seed: seed)
         var pair = Pair()
         var deadlines: [UInt64: UInt64] = [:]

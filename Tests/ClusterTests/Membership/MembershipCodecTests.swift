@@ -70,7 +70,7 @@ struct MembershipCodecTests {
     }
 
     /// Each message has one encoding, so any bytes that decode must re-encode identically.
-    @Test func garbageIsRefusedOrReadAsWhatItSays() {
+    @Test(.optimisedOnly) func garbageIsRefusedOrReadAsWhatItSays() {
         var random = SeededRandom(seed: 2026)
         var read = 0
         for _ in 0..<40_000 {

@@ -1,4 +1,5 @@
 import Cluster
+import TestSupport
 import Testing
 
 /// How news reaches everybody.
@@ -6,7 +7,7 @@ struct MembershipRumourTests {
     /// In small clusters a random choice of peers, as in memberlist, misses nodes.
     ///
     /// The news is a claim that one node alone was told. A round is one interval of heartbeats.
-    @Test(arguments: [2, 3, 4, 5, 6, 7, 50]) func rumourReachesAllWithinABoundedNumberOfRounds(count: Int) {
+    @Test(.optimisedOnly, arguments: [2, 3, 4, 5, 6, 7, 50]) func rumourReachesAllWithinABoundedNumberOfRounds(count: Int) {
         for seed in 1...(count > 7 ? 2 : 10) as ClosedRange<UInt64> {
             let network = MembershipNetwork(nodes: count, seed: seed)
             #expect(network.run(atMost: 2_000) { network.isWhole })
@@ -104,7 +105,7 @@ struct MembershipRumourTests {
         return MembershipNetwork(nodes: 24, settings: settings, seed: seed)
     }
 
-    @Test func largeClusterIsWholeAndStaysSo() {
+    @Test(.optimisedOnly) func largeClusterIsWholeAndStaysSo() {
         let network = Self.large()
         #expect(network.run(atMost: 4_000) { network.isWhole })
         let time = network.now + 1
@@ -113,7 +114,7 @@ struct MembershipRumourTests {
     }
 
     /// Each probes half of `allPairsMax` members a round and answers as many: what all pairs of that many would cost.
-    @Test func roundOfALargeClusterCostsWhatOneOfTheLargestSmallOneDoes() {
+    @Test(.optimisedOnly) func roundOfALargeClusterCostsWhatOneOfTheLargestSmallOneDoes() {
         let network = Self.large()
         network.run(for: 12_000)
         let before = network.messagesSent
@@ -122,7 +123,7 @@ struct MembershipRumourTests {
         #expect((7...9).contains(perNodeAndRound))
     }
 
-    @Test(arguments: 1...3 as ClosedRange<UInt64>) func silentMemberOfALargeClusterIsFound(seed: UInt64) {
+    @Test(.optimisedOnly, arguments: 1...3 as ClosedRange<UInt64>) func silentMemberOfALargeClusterIsFound(seed: UInt64) {
         let network = Self.large(seed: seed)
         #expect(network.run(atMost: 4_000) { network.isWhole })
         network.run(for: 2_000)

@@ -1,4 +1,5 @@
 import Cluster
+import TestSupport
 import Testing
 
 /// When a silence, a kill or a pause is noticed. Times are those of the profile `lan`.
@@ -10,7 +11,7 @@ struct MembershipTimingTests {
         return network
     }
 
-    @Test(arguments: [2, 3, 5, 7, 50]) func nodesThatStartTogetherAreAllAliveWithinASecond(count: Int) {
+    @Test(.optimisedOnly, arguments: [2, 3, 5, 7, 50]) func nodesThatStartTogetherAreAllAliveWithinASecond(count: Int) {
         let network = MembershipNetwork(nodes: count)
         #expect(network.run(atMost: 1_000) { network.isWhole })
         network.run(for: count > 7 ? 2_000 : 20_000)
@@ -28,7 +29,7 @@ struct MembershipTimingTests {
         + [Silence(nodes: 20, seed: 1)]
 
     /// SIGSTOP for longer than anybody waits.
-    @Test(arguments: silences)
+    @Test(.optimisedOnly, arguments: silences)
     func silenceIsSuspectAfterOneSecondAndUnreachableAfterTwoAndAHalfToFour(_ silence: Silence) throws {
         let network = Self.started(silence.nodes, seed: silence.seed)
         network.run(for: 37 * silence.seed)
@@ -69,7 +70,7 @@ struct MembershipTimingTests {
         #expect(network.run(atMost: 1_000) { network.isWhole })
     }
 
-    @Test(arguments: silences)
+    @Test(.optimisedOnly, arguments: silences)
     func killedProcessIsUnreachableForAllWithinASecond(_ silence: Silence) throws {
         let network = Self.started(silence.nodes, seed: silence.seed)
         let (killed, time) = (network.ids[0], network.now)
@@ -98,7 +99,7 @@ struct MembershipTimingTests {
 
     // MARK: One cut link
 
-    @Test(arguments: [3, 4, 7]) func cutLinkMakesNobodyUnreachable(count: Int) {
+    @Test(.optimisedOnly, arguments: [3, 4, 7]) func cutLinkMakesNobodyUnreachable(count: Int) {
         let network = Self.started(count, seed: 9)
         let time = network.now
         network.cut(network.ids[0], network.ids[1])

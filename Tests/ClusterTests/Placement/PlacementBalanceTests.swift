@@ -6,7 +6,7 @@ import Testing
 /// How full the fullest nodes are, and what moves. The tables of docs/internals/cluster.md are printed by
 /// `TRIBE_PLACEMENT_FIGURES=1 swift test -c release -Xswiftc -enable-testing --filter placementFigures`.
 struct PlacementBalanceTests {
-    @Test(arguments: [2, 3, 4, 5, 10, 20, 50], [1, 2, 3])
+    @Test(.optimisedOnly, arguments: [2, 3, 4, 5, 10, 20, 50], [1, 2, 3])
     func noNodeIsFullerThanTheCaps(count: Int, replicas: Int) {
         for seed in 1...6 as ClosedRange<UInt64> {
             var random = SeededRandom(seed: seed)
@@ -22,7 +22,7 @@ struct PlacementBalanceTests {
     }
 
     /// Where the cap is the mean there is no slack, and every node must be exactly full.
-    @Test(arguments: [64, 128, 256], [1, 2, 3])
+    @Test(.optimisedOnly, arguments: [64, 128, 256], [1, 2, 3])
     func nodesAreAllFullWhereTheCapIsTheMean(count: Int, replicas: Int) {
         let order = PlacementOrder(
             nodes: PlacementRosters.numbered(count), replicas: replicas, seed: PlacementSeed(clusterName: "tribe"))
@@ -31,14 +31,14 @@ struct PlacementBalanceTests {
         #expect(loads.copies.allSatisfy { $0 <= PlacementLoads.cap(owners: replicas - 1, nodes: count) })
     }
 
-    @Test(arguments: [3, 5, 10], [1, 2, 3])
+    @Test(.optimisedOnly, arguments: [3, 5, 10], [1, 2, 3])
     func addingANodeMovesLittleMoreThanItsShare(count: Int, replicas: Int) {
         let figures = PlacementMovement(count: count, replicas: replicas, rosters: 4)
         #expect(figures.fetchedMean <= 1.03 && figures.primariesMean <= 1.15, "\(figures)")
         #expect(figures.fetchedMost <= (replicas == 1 && count == 10 ? 1.2 : 1.1), "\(figures)")
     }
 
-    @Test(arguments: [1, 2, 3])
+    @Test(.optimisedOnly, arguments: [1, 2, 3])
     func addingTheFiftyFirstNodeMovesNotMuchMoreThanItsShare(replicas: Int) {
         let figures = PlacementMovement(count: 50, replicas: replicas, rosters: 1)
         #expect(figures.fetchedMean <= [1.5, 1.3, 1.15][replicas - 1], "\(figures)")

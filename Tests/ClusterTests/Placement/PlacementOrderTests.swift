@@ -62,7 +62,7 @@ struct PlacementOrderTests {
         #expect(loads.primaries[0] + loads.copies[0] >= 1000)
     }
 
-    @Test(arguments: [21, 22, 23, 24] as [UInt64])
+    @Test(.optimisedOnly, arguments: [21, 22, 23, 24] as [UInt64])
     func noPartitionAndNodeWouldRatherHaveEachOther(seed: UInt64) {
         var random = SeededRandom(seed: seed)
         let nodes = PlacementRosters.drawn(Int.random(in: 4...40, using: &random), using: &random)
@@ -88,7 +88,7 @@ struct PlacementOrderTests {
         }
     }
 
-    @Test(arguments: [(6, 2, 3), (6, 3, 3), (9, 3, 3), (8, 2, 2), (50, 2, 3), (10, 3, 5), (64, 2, 4)])
+    @Test(.optimisedOnly, arguments: [(6, 2, 3), (6, 3, 3), (9, 3, 3), (8, 2, 2), (50, 2, 3), (10, 3, 5), (64, 2, 4)])
     func copiesAreInDifferentZonesWhileThereIsRoom(count: Int, replicas: Int, zones: Int) {
         for number in 0..<5 {
             let nodes = (0..<count).map {

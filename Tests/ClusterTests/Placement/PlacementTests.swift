@@ -5,7 +5,7 @@ import Testing
 struct PlacementTests {
     private static let seed = PlacementSeed(clusterName: "tribe")
 
-    @Test(arguments: [31, 32, 33, 34, 35, 36] as [UInt64])
+    @Test(.optimisedOnly, arguments: [31, 32, 33, 34, 35, 36] as [UInt64])
     func whoIsAbsentIsSkippedAndNothingElseChanges(seed: UInt64) {
         var random = SeededRandom(seed: seed)
         let nodes = PlacementRosters.drawn(Int.random(in: 1...12, using: &random), using: &random)

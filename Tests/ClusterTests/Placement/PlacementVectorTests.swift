@@ -1,5 +1,6 @@
 import Foundation
 import Reactor
+import TestSupport
 import Testing
 
 @testable import Cluster
@@ -46,7 +47,7 @@ struct PlacementVectorTests {
         roster.nodes.map { PlacementNode(id: PlacementRosters.id($0.id), weight: $0.weight, zone: $0.zone) }
     }
 
-    @Test func tablesAgreeWithThePublishedVectors() throws {
+    @Test(.optimisedOnly) func tablesAgreeWithThePublishedVectors() throws {
         let rosters = try Vectors.load().rosters
         #expect(rosters.count >= 15)
         for roster in rosters {
